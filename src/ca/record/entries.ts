@@ -19,6 +19,12 @@ export type Entry = string;
 /** The number of hex digits in a claim that identify the serial. The digest of the signed bytes follows them. */
 export const SERIAL_DIGITS = 32;
 
+/**
+ * Returns the claim that blocks a serial for every request, since no message has its digest. It sorts after all other
+ * claims of that serial, and overrides them.
+ */
+export const blockingClaim = (claim: Entry): Entry => claim.slice(0, SERIAL_DIGITS) + "f".repeat(64);
+
 /** Upper bound of all indexes, including those that members use for their own certificates. */
 export const END_OF_INDEXES = 2 ** 48 - 1;
 

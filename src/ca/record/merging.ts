@@ -5,7 +5,16 @@
  * that only dishonest members name.
  */
 import { type Clock, pause } from "../../base/runtime/clock.js";
-import { type Entry, SERIAL_DIGITS, digits, hearsayOf, isHearsay, isMark, withoutWay } from "./entries.js";
+import {
+  type Entry,
+  SERIAL_DIGITS,
+  blockingClaim,
+  digits,
+  hearsayOf,
+  isHearsay,
+  isMark,
+  withoutWay,
+} from "./entries.js";
 import { type DeviceRange, MAXIMUM_PAGE_BYTES, type RecordPage } from "./pages.js";
 import type { Quorum } from "../../base/statements/quorum.js";
 
@@ -173,9 +182,6 @@ export function witnessesOf(reports: readonly Entries[]): Map<Entry, number> {
   );
 }
 
-/** The digest of a serial that is used, but perhaps for other bytes than those reported. No message has it. */
-const UNKNOWN_DIGEST = "0".repeat(64);
-
 /**
  * Returns a claim for each serial that more than f of n members report, ascending. A repeated request for the claimed
  * bytes is signed again, so a digest is kept only if its rivals are too few to have been signed, even with all members
@@ -184,12 +190,11 @@ const UNKNOWN_DIGEST = "0".repeat(64);
 export function confirmedClaims(reports: readonly Entries[], { n, f }: Pick<Quorum, "n" | "f">): Entry[] {
   const serials = new Map<string, Entry[]>();
   for (const { entries } of reports) {
-    let last = "-";
-    // An honest member has one claim for a serial.
-    for (const entry of entries) {
-      if (entry.startsWith(last)) continue;
-      last = entry.slice(0, SERIAL_DIGITS);
-      if (serials.get(last)?.push(entry) === undefined) serials.set(last, [entry]);
+    for (const [i, entry] of entries.entries()) {
+      const serial = entry.slice(0, SERIAL_DIGITS);
+      // Only a member's last claim for a serial counts.
+      if (entries[i + 1]?.startsWith(serial)) continue;
+      if (serials.get(serial)?.push(entry) === undefined) serials.set(serial, [entry]);
     }
   }
   const confirmed: Entry[] = [];
@@ -199,7 +204,7 @@ export function confirmedClaims(reports: readonly Entries[], { n, f }: Pick<Quor
       const count = claims.filter((other) => other === claim).length;
       return count === claims.length || (count > f && claims.length - count + n - reports.length <= f);
     };
-    confirmed.push(claims.find(isUndisputed) ?? serial + UNKNOWN_DIGEST);
+    confirmed.push(claims.find(isUndisputed) ?? blockingClaim(serial));
   }
   return confirmed.sort();
 }

@@ -13,7 +13,16 @@ import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { SqliteStore } from "../../../base/runtime/sqlite-store.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type DeviceSerial, firstKeptPeriod } from "../../core/issuance-rules.js";
-import { type Entry, SERIAL_DIGITS, byDevice, bytesOf, claimOf, digits, hexOf } from "../../record/entries.js";
+import {
+  type Entry,
+  SERIAL_DIGITS,
+  blockingClaim,
+  byDevice,
+  bytesOf,
+  claimOf,
+  digits,
+  hexOf,
+} from "../../record/entries.js";
 import type { DeviceRange } from "../../record/pages.js";
 import { addBareSerials } from "../compat/bare-serials.js";
 import { type CertificateFacts, CertificateLog, entryOfFacts } from "../record/certificate-log.js";
@@ -237,7 +246,7 @@ export class IssuedStore {
     throw serialTaken(serial, this.nextSerial(serial.index, serial.period));
   }
 
-  /** Returns the stored entry with the same serial and form. */
+  /** Returns the last stored entry with the same serial and form. */
   #taken(entry: Entry): Entry | undefined {
     return this.#lastWith(entry.slice(0, SERIAL_DIGITS));
   }
@@ -255,13 +264,18 @@ export class IssuedStore {
   }
 
   /**
-   * Takes over claims of the previous committee, durably. Serials that are already claimed do not change.
+   * Takes over claims of the previous committee, durably. A serial that is already claimed for other bytes is blocked:
+   * in a smaller committee, the members that have claimed those bytes could be a quorum.
    * @param entries ascending, one for each serial
    */
   inherit(entries: readonly Entry[]): Promise<void> {
     const next = "(SELECT substr(entry, 1, 16) FROM claims WHERE entry > substr(one, 1, 16) ORDER BY entry LIMIT 1)";
     const sql = `${given("claims")} INSERT INTO claims (entry) SELECT one FROM given WHERE ${next} IS NOT substr(one, 1, 16)`;
-    return inSlices(this.store, entries, (slice) => void this.store.statement(sql).run(bytesOf(slice.join(""))));
+    return inSlices(this.store, entries, (slice) => {
+      if (Number(this.store.statement(sql).run(bytesOf(slice.join(""))).changes) === slice.length) return;
+      const block = this.store.statement("INSERT OR IGNORE INTO claims (entry) VALUES (?)");
+      for (const entry of slice) if (this.#taken(entry) !== entry) block.run(bytesOf(blockingClaim(entry)));
+    });
   }
 
   /**

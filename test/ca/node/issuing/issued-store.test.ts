@@ -84,11 +84,22 @@ describe("records of a validator's certificates", () => {
     expect(book.store.statement("SELECT 1 FROM claims").all()).to.have.length(1);
   });
 
+  it("signs no rival request that it has claimed once it has taken over another claim for the serial", async () => {
+    const book = await open();
+    await book.claim(serial, message("rival"));
+    for (let i = 0; i < 2; i++) await book.inherit([entryOf(serial, "signed")]);
+    for (const text of ["rival", "signed"])
+      expect(await codeOf(book.claim(serial, message(text)))).to.equal("serial-taken");
+    expect([book.count, book.after("", 9, 0).length, book.nextSerial(serial.index, serial.period)]).to.deep.equal([
+      1, 2, 1,
+    ]);
+  });
+
   it("blocks serials inherited from the previous committee without counting them as its own", async () => {
     const book = await open();
     await book.claim(serial, message("own"));
     const second = { ...serial, k: 1 };
-    await book.inherit([entryOf(serial, "theirs"), entryOf(second, "rival")]);
+    await book.inherit([entryOf(serial, "own"), entryOf(second, "rival")]);
     expect(book.after("", 9, 0)).to.deep.equal([entryOf(serial, "own"), entryOf(second, "rival")]);
     expect(await codeOf(book.claim(second, message("other")))).to.equal("serial-taken");
     expect([book.count, book.hasSigned(5, message("theirs")), book.hasSigned(5, message("rival"))]).to.deep.equal([
