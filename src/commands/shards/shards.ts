@@ -201,8 +201,17 @@ function withGenerator(
   work: (generator: Generator) => Promise<void>,
 ): Promise<void> {
   const erase = (generator: Generator): Promise<void> =>
-    eraseDue(generator, fleetId, (ending) => warnOfEnding(context, ending));
+    eraseDue(generator, fleetId, (ending) => warnOfEnding(context, ending)).catch((error: unknown) =>
+      warnOfUnerased(context, fleetId, error),
+    );
   return withTurns(context, fleetId, (turn) => turn((generator) => work(generator).finally(() => erase(generator))));
+}
+
+function warnOfUnerased(context: CommandContext, fleetId: number, error: unknown): void {
+  warn(
+    context,
+    `no keys were erased, so run \`swarmkeep shards check --fleet ${fleetId}\`: ${asSwarmkeepError(error).message}`,
+  );
 }
 
 async function init(context: CommandContext, options: TokenOptions): Promise<void> {
@@ -403,10 +412,9 @@ async function invalidate(context: CommandContext, options: VersionOptions): Pro
     await invalidateShards(on, name);
     context.print({ ...name, invalidated: true }, `version ${name.version} of fleet ${name.fleetId} is invalidated`);
     // The invalidation needs neither the master nor the fleet's lock, and stands without them.
-    await eraseDueKeys(registrar, name.fleetId, (ending) => warnOfEnding(context, ending)).catch((error: unknown) => {
-      const message = `no keys were erased, so run \`swarmkeep shards check --fleet ${name.fleetId}\`: ${asSwarmkeepError(error).message}`;
-      warn(context, message);
-    });
+    await eraseDueKeys(registrar, name.fleetId, (ending) => warnOfEnding(context, ending)).catch((error: unknown) =>
+      warnOfUnerased(context, name.fleetId, error),
+    );
   });
 }
 

@@ -159,6 +159,7 @@ export async function readRun(path: string): Promise<Run | undefined> {
 }
 
 export async function saveRun(path: string, run: Run): Promise<Run> {
+  await makeFolder(path);
   await writeAtomically(join(path, RUN_FILE), `${JSON.stringify(run)}\n`);
   return run;
 }

@@ -117,11 +117,12 @@ export async function generateShards(
   // sealed data can be rebuilt only from its ratchet state and entries.
   const key = await beginVersion(access, run, now.time);
   const erased = await giveNotice(folder, run, key.versions, now, onEnding);
+  // A new run truncates the entries, so an earlier run of this version must not remain to be resumed.
+  await saveRun(path, run);
   const entries = await openEntryFile(path, run);
   const holders = openHolders(generator, decodeHolders(fromHex0x(run.holders)));
   let chain: Uint8Array | undefined;
   try {
-    await saveRun(path, run);
     if (run.generated === 0) await removeRows(folder, run);
     chain = await chainFor(sealer, folder, source, ledger.mesh.meshId, name);
     run = await generateAll({ generator, path, entries, holders, chain, key }, run);
