@@ -27,8 +27,8 @@ import {
   createIssuerCertificate,
   hasConstraints,
   hasCrlUrl,
-  serialsOf,
 } from "../../ca/core/issuer/issuer-certificate.js";
+import { serialsOf } from "../../ca/core/issuer/issuer-serials.js";
 import { type IssuerRevocationReason, type RevokedIssuer, isListed } from "../../ca/core/issuer/root-crl.js";
 import { RENEWAL_SECONDS, newestIssuer, replacedFrom } from "../../ca/core/issuer/root-deadlines.js";
 import { DRAFT_SECONDS, DocumentPublisher } from "./document-publisher.js";

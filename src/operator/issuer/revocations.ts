@@ -2,7 +2,8 @@
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { derInteger } from "../../base/encoding/der.js";
 import { type CertifiedIssuer, type IssuerChain, haveSameRootKey } from "../../ca/core/issuer/chain.js";
-import { ISSUER_LIFETIME, serialsOf } from "../../ca/core/issuer/issuer-certificate.js";
+import { ISSUER_LIFETIME } from "../../ca/core/issuer/issuer-certificate.js";
+import { serialsOf } from "../../ca/core/issuer/issuer-serials.js";
 import type { IssuerRevocationReason, RevokedIssuer } from "../../ca/core/issuer/root-crl.js";
 
 /**

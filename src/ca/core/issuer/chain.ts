@@ -24,6 +24,7 @@ import { verifyRootCertificate } from "../../../base/encoding/x509/x509-root.js"
 import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { TAG } from "../../../base/statements/tags.js";
+import { serialsOf } from "./issuer-serials.js";
 import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, isListed, verifyRootCrl } from "./root-crl.js";
 
 export const CHAIN_PATH = {
@@ -147,7 +148,7 @@ export function haveSameRootKey(a: Pick<IssuerChain, "root">, b: Pick<IssuerChai
 
 /**
  * Checks a chain against the one that it replaces. The first root's key alone can then neither exchange the P-256 root,
- * nor undo its revocations, nor withdraw an issuer.
+ * nor undo its revocations, nor withdraw an issuer or bring back its earlier names.
  * @throws Refusal `root-forged` or `root-old`
  */
 export function expectContinues(next: IssuerChain, known: IssuerChain): void {
@@ -169,8 +170,13 @@ export function expectContinues(next: IssuerChain, known: IssuerChain): void {
   const time = Math.max(list.thisUpdate, ...next.issuers.map(({ certificate }) => certificate.notBefore));
   for (const { number, generation, certificate } of known.issuers) {
     if (isListed(list, certificate) || time + CLOCK_SKEW_SECONDS > certificate.notAfter) continue;
-    if (next.issuers.some((kept) => kept.number === number && kept.generation === generation)) continue;
-    throw new Refusal("root-forged", `issuer chain ${next.sequence} withdraws issuer ${number}, which is not revoked`, {
+    const kept = next.issuers.find((one) => one.number === number && one.generation === generation);
+    if (kept && serialsOf(next.meshId, kept.certificate).some((serial) => equalBytes(serial, certificate.serial)))
+      continue;
+    const change = kept
+      ? `has an earlier certificate of issuer ${number}`
+      : `withdraws issuer ${number}, which is not revoked`;
+    throw new Refusal("root-forged", `issuer chain ${next.sequence} ${change}`, {
       field: `${FIELD}.issuers`,
       advice: "Run the command again. If the founder has not signed this chain, the root key is stolen.",
     });

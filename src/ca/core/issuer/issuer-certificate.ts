@@ -2,8 +2,7 @@
  * The certificate of a P-256 issuer (docs/protocol/issuer.md, section 4), in the profile that small TLS stacks
  * accept.
  */
-import { sha256 } from "@noble/hashes/sha2.js";
-import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Signer } from "../../../base/encoding/cose.js";
@@ -28,6 +27,7 @@ import type { Validity } from "../../../base/encoding/x509/x509-root.js";
 import { type MemberHosts, hostsPermittedBy } from "../../../base/encoding/x509/x509-root-use.js";
 import { KEY_TYPE } from "../../../base/statements/cose.js";
 import { issuerName } from "./chain.js";
+import { serialOf } from "./issuer-serials.js";
 
 /**
  * Lifetime of an issuer's certificate in seconds. f + 1 colluding members can compute the issuer's private key, and the
@@ -60,20 +60,6 @@ export interface IssuerCertificateRequest extends Validity {
 /** Address of the P-256 root's list: `x-p256-root.crl` for `x.crl`. */
 export function rootCrlUrl(url: string): string {
   return url.replace(/(\.crl)?$/, "-p256-root$1");
-}
-
-/** Derives a serial from the key and the revision, so that a revocation can list every certificate for that key. */
-function serialOf(meshId: Uint8Array, subject: Uint8Array, key: X509Certificate["key"], revision: number): Uint8Array {
-  const serial = sha256(concatBytes(meshId, subject, key.bytes)).slice(0, 16);
-  serial[0] = ((serial[0] as number) & 0x3f) | 0x40;
-  serial[15] = (serial[15] as number) ^ revision;
-  return serial;
-}
-
-/** Returns the serials of an issuer's certificates, from the first to the given one. */
-export function serialsOf(meshId: Uint8Array, { subject, key, serial }: X509Certificate): Uint8Array[] {
-  const revision = (serialOf(meshId, subject, key, 0)[15] as number) ^ (serial.at(-1) as number);
-  return [...Array.from({ length: revision }, (_, earlier) => serialOf(meshId, subject, key, earlier)), serial];
 }
 
 type Constrained = Pick<IssuerCertificateRequest, "root" | "meshId" | "hosts" | "names">;

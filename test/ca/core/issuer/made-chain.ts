@@ -29,6 +29,8 @@ export interface MadeChainOptions extends Partial<Pick<IssuerChainFields, "seque
   /** Public keys of the issuers 1, 2; by default that of `plainKey(101)`. */
   readonly keys?: readonly Uint8Array[];
   readonly generation?: number;
+  /** Of the issuers' certificates; 0 by default. */
+  readonly revision?: number;
   /** The seed of the P-256 root's key; 2 by default. */
   readonly rootSeed?: number;
   /** Signs with the key of the first root; by default that of `first`. */
@@ -46,7 +48,12 @@ export async function madeChain(options: MadeChainOptions) {
   const issuers = await Promise.all(
     keys.map(async (publicKey, position) => {
       const number = position + 1;
-      const certificate = await createIssuerCertificate({ ...request, number, publicKey });
+      const certificate = await createIssuerCertificate({
+        ...request,
+        number,
+        publicKey,
+        revision: options.revision ?? 0,
+      });
       return { number, generation, leavesFrom: notBefore, certificate };
     }),
   );

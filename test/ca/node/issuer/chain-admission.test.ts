@@ -44,6 +44,15 @@ describe("validators without an issuer chain of the root key in force", () => {
     expect(sequences(3, 5, 6, 7, 8).filter((one) => one !== undefined)).to.deep.equal([2, 2, 2, 2]);
   });
 
+  it("take a later certificate of an issuer from the root key alone, but no earlier one", async () => {
+    const outcomes = [];
+    for (const [i, revision] of [0, 1, 0, 1, 3, 2].entries()) {
+      const { chain } = await madeChain({ meshId, now: NOW, sequence: i + 1, revision, sign: root.sign });
+      outcomes.push(await offer(1, chain));
+    }
+    expect(outcomes).to.deep.equal(["done", "done", "root-forged", "done", "done", "root-forged"]);
+  });
+
   it("take the mesh's first chain although f members are silent or serve another", async () => {
     await corrupt(await made(9, 66));
     expect(await offer(1, await made(1))).to.equal("done");
