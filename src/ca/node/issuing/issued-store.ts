@@ -272,7 +272,8 @@ export class IssuedStore {
     const next = "(SELECT substr(entry, 1, 16) FROM claims WHERE entry > substr(one, 1, 16) ORDER BY entry LIMIT 1)";
     const sql = `${given("claims")} INSERT INTO claims (entry) SELECT one FROM given WHERE ${next} IS NOT substr(one, 1, 16)`;
     return inSlices(this.store, entries, (slice) => {
-      if (Number(this.store.statement(sql).run(bytesOf(slice.join(""))).changes) === slice.length) return;
+      const { changes } = this.store.statement(sql).run(bytesOf(slice.join(""))) as { changes: number };
+      if (changes === slice.length) return;
       const block = this.store.statement("INSERT OR IGNORE INTO claims (entry) VALUES (?)");
       for (const entry of slice) if (this.#taken(entry) !== entry) block.run(bytesOf(blockingClaim(entry)));
     });
