@@ -8,9 +8,8 @@ import {IAdoption} from "./interfaces/IAdoption.sol";
 abstract contract Adoption is SwarmGoverned {
     /// @dev Reverts unless records may be copied: the predecessor has named this deployment as its successor, and the
     /// move is not complete yet.
-    function _requireAdopting() internal view {
-        _requireSuccessor();
-        if (_hasOffice()) revert IAdoption.MoveOver();
+    function _requireAdopting() internal {
+        anchor.permitCopy();
     }
 
     function _requireSuccessor() internal view {

@@ -8,6 +8,7 @@ import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
 import {CredentialProof} from "./libraries/CredentialProof.sol";
 import {CredentialStatements} from "./libraries/CredentialStatements.sol";
+import {Successors} from "./libraries/Successors.sol";
 
 /// @title Implements {IAnonymousCredentials}
 contract AnonymousCredentials is IAnonymousCredentials, MeshCompanion {
@@ -83,8 +84,12 @@ contract AnonymousCredentials is IAnonymousCredentials, MeshCompanion {
 
     /// @dev Returns the last period for which credentials may have been issued under the newest key. Returns 0 if the
     /// committee has changed twice since that key was set, because the end of the key's epoch is then no longer stored.
+    /// Also returns 0 while the group keys are disabled: after a dissolution no epoch would ever end the key, and a
+    /// thief of the group keys may have set it.
     function _lastPeriodOfNewest() private view returns (uint64) {
         IGroupKeys groupKeys = _groupKeys();
+        // Contracts before release 5 lack this getter.
+        if (Successors.word(address(groupKeys), IGroupKeys.areKeysDisabled.selector) != 0) return 0;
         uint64 epoch = groupKeys.epoch();
         if (epoch > _newest.epoch + 1) return 0;
         uint256 end = epoch == _newest.epoch ? block.timestamp : groupKeys.since();

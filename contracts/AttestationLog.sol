@@ -4,6 +4,7 @@ pragma solidity ^0.8.37;
 import {MeshCompanion} from "./MeshCompanion.sol";
 import {IAttestationLog} from "./interfaces/IAttestationLog.sol";
 import {IFleetRegistry} from "./interfaces/IFleetRegistry.sol";
+import {IRecovery} from "./interfaces/IRecovery.sol";
 import {IRotation} from "./interfaces/IRotation.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {IValidatorRegistry} from "./interfaces/IValidatorRegistry.sol";
@@ -15,6 +16,12 @@ import {RevocationEntries} from "./libraries/RevocationEntries.sol";
 
 /// @title Implements {IAttestationLog}
 contract AttestationLog is IAttestationLog, MeshCompanion {
+    /// @dev A value of {validatorFleet}, and the Unix time from which it applied.
+    struct Decision {
+        uint64 fleetId;
+        uint64 time;
+    }
+
     /// @dev Records that a candidate's device passed attestation during the given {FleetPolicy-term} of its fleet.
     struct Confirmation {
         uint64 index;
@@ -37,6 +44,8 @@ contract AttestationLog is IAttestationLog, MeshCompanion {
     /// @inheritdoc IAttestationLog
     uint64 public decisions;
     mapping(address account => Confirmation) private _confirmations;
+    /// @dev Numbered from 1 to {decisions}. Times do not decrease.
+    mapping(uint64 number => Decision) private _decisions;
 
     constructor(ITrustAnchor anchor_) MeshCompanion(anchor_) {}
 
@@ -105,14 +114,24 @@ contract AttestationLog is IAttestationLog, MeshCompanion {
         uint64 decision = decisions + 1;
         _consumeStatement(AttestationStatements.attestedValidators(fleetId, decision, expiry), expiry, signature);
 
-        (validatorFleet, decisions) = (fleetId, decision);
-        emit ValidatorFleetChanged(fleetId);
+        _decide(fleetId, uint64(block.timestamp));
 
         // Older versions of {Rotation} have no `followAttestations`. Detect them with a getter instead of ignoring a
         // failed call, because a sender could make that call fail by supplying too little gas.
         IRotation rotation = IRotation(_currentAnchor().rotation());
         (bool canFollow, ) = address(rotation).staticcall(abi.encodeCall(IRotation.attestations, ()));
         if (canFollow) rotation.followAttestations(fleetId, decision, expiry, signature);
+    }
+
+    /// @inheritdoc IAttestationLog
+    function undoStolenDecisions() external {
+        IRecovery recovery = IRecovery(_groupKeys().recovery());
+        uint64 decided = _decisions[decisions].time;
+        uint64 former = _fleetBefore(recovery.suspectFrom());
+        if (decided > recovery.suspectUntil() || former == validatorFleet) revert NothingToUndo();
+
+        // Backdated, so that the undoing of a later theft cannot return to this thief's decision.
+        _decide(former, decided);
     }
 
     /// @inheritdoc IAttestationLog
@@ -165,6 +184,23 @@ contract AttestationLog is IAttestationLog, MeshCompanion {
     function isHeld(uint64 index) public view returns (bool) {
         uint64 word = index / WORD_BITS;
         return word <= type(uint32).max && (held[uint32(word)] >> (index % WORD_BITS)) & 1 == 1;
+    }
+
+    function _decide(uint64 fleetId, uint64 time) private {
+        validatorFleet = fleetId;
+        _decisions[++decisions] = Decision(fleetId, time);
+        emit ValidatorFleetChanged(fleetId);
+    }
+
+    /// @dev Returns {validatorFleet} as it was before `time`. Bisects, because a thief can add any number of decisions.
+    function _fleetBefore(uint64 time) private view returns (uint64) {
+        (uint64 low, uint64 high) = (0, decisions);
+        while (low < high) {
+            uint64 middle = high - (high - low) / 2;
+            if (_decisions[middle].time < time) low = middle;
+            else high = middle - 1;
+        }
+        return _decisions[low].fleetId;
     }
 
     /// @dev Verifies the proof and returns a bitmap of its devices whose attestation deadline has passed.

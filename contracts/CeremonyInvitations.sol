@@ -295,7 +295,7 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
 
     /// @dev The dealer at `seat`, zero if there is none: a member in office in a resharing, otherwise a receiver.
     function _dealerAt(Ceremony storage c, bool isResharing, uint8 seat) internal view returns (address) {
-        return isResharing ? groupKeys.memberAt(seat) : _receiverAt(c, seat);
+        return isResharing ? groupKeys.dealerAt(seat) : _receiverAt(c, seat);
     }
 
     /// @dev Seats of the committee in office. The call is made in one place to keep the contract below the code size

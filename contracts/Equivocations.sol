@@ -90,6 +90,9 @@ abstract contract Equivocations is SwarmGoverned, IEquivocations {
     function _requireTimely(uint8 kind, uint256 number, Replacement memory replaced) private view {
         ITrustAnchor.Parameters memory parameters = anchor.parameters();
         if (replaced.time == 0) (replaced.time, replaced.epoch) = (type(uint64).max, type(uint64).max);
+        (uint64 movedHere, uint64 movedOn) = groupKeys.moveTimes();
+        // A move retires all keys here, because members then replace their keys only at the successor.
+        if (movedOn < replaced.time) replaced.time = movedOn;
         uint256 until = uint256(replaced.time) + parameters.unbondingSeconds;
         if (kind == ACTIVATION || kind == BEACON) {
             uint256 epoch = groupKeys.epoch();
@@ -102,19 +105,14 @@ abstract contract Equivocations is SwarmGoverned, IEquivocations {
             uint256 tick = number > type(uint64).max ? type(uint64).max : number;
             uint256 time = anchor.start() + tick * parameters.tickSeconds;
             if (time > block.timestamp) revert EvidenceTooEarly(time, block.timestamp);
-            _requireAfterMove(time);
+            // Heads and checkpoints are valid at all deployments, so their time decides which one punishes the offence.
+            if (_predecessor != address(0) && (movedHere == 0 || time < movedHere)) {
+                revert JudgedBefore(_predecessor, movedHere);
+            }
             if (time > replaced.time) revert KeyReplaced(replaced.time);
             until = time + parameters.unbondingSeconds;
         }
         if (block.timestamp > until) revert EvidenceExpired(until, block.timestamp);
-    }
-
-    /// @dev Rejects evidence from before the move, which must be reported to the predecessor. Heads and checkpoints are
-    /// valid at both deployments, so their time decides which deployment punishes the offence.
-    function _requireAfterMove(uint256 time) private view {
-        if (_predecessor == address(0)) return;
-        uint64 moved = groupKeys.move().time;
-        if (moved == 0 || time < moved) revert JudgedBefore(_predecessor, moved);
     }
 
     function _requireSigned(

@@ -11,6 +11,7 @@ import {IFleetRegistry} from "./interfaces/IFleetRegistry.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 import {IRevocationList} from "./interfaces/IRevocationList.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
+import {IValidatorRegistry} from "./interfaces/IValidatorRegistry.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
 import {Scope} from "./libraries/Scope.sol";
 import {Statements} from "./libraries/Statements.sol";
@@ -64,7 +65,7 @@ contract FleetRegistry is IFleetRegistry, Adoption {
     uint32 public grantCount;
     /// @inheritdoc IFleetRegistry
     uint64 public fleetCount;
-    /// @dev {nextIndex} of the predecessor when copying began.
+    /// @dev {nextIndex} of the predecessor when the first grant was copied.
     uint64 private _adoptionEnd;
     /// @inheritdoc IFleetRegistry
     mapping(uint64 fleetId => mapping(uint32 batch => bytes32 hash)) public batchHash;
@@ -163,8 +164,13 @@ contract FleetRegistry is IFleetRegistry, Adoption {
 
     /// @inheritdoc IFleetRegistry
     function adoptGrants(uint256 count) external {
-        IFleetRegistry predecessor = _beginAdoption();
-        if (grantCount == 0) _decisionsBeforeCopy = _formerDecisions();
+        _requireAdopting();
+        IFleetRegistry predecessor = IFleetRegistry(_predecessor);
+        if (grantCount == 0) {
+            // Fix which batches and candidates are copied before the first budget is, so that it has paid for them.
+            (_adoptionEnd, _decisionsBeforeCopy) = (predecessor.nextIndex(), _formerDecisions());
+            IValidatorRegistry(anchor.registry()).adopt(0);
+        }
         uint256 last = grantCount + Math.min(count, predecessor.grantCount() - grantCount);
 
         for (uint64 grantId = grantCount + 1; grantId <= last; grantId++) {
@@ -185,7 +191,8 @@ contract FleetRegistry is IFleetRegistry, Adoption {
 
     /// @inheritdoc IFleetRegistry
     function adoptBatches(Batch[] calldata batches) external {
-        IFleetRegistry predecessor = _beginAdoption();
+        _requireAdopting();
+        IFleetRegistry predecessor = IFleetRegistry(_predecessor);
         for (uint256 i = 0; i < batches.length; i++) {
             Batch calldata batch = batches[i];
             // Another account may have copied these batches meanwhile.
@@ -217,7 +224,7 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         if (grantCount != predecessor.grantCount()) {
             revert AdoptionIncomplete(address(this), grantCount, predecessor.grantCount());
         }
-        if (nextIndex < end || (end == 0 && next != 0)) revert AdoptionIncomplete(address(this), nextIndex, next);
+        if (nextIndex < end) revert AdoptionIncomplete(address(this), nextIndex, next);
 
         _adoptDecisions(predecessor);
         // Skip the indexes of batches that the predecessor registered after copying began. Those batches are not
@@ -406,13 +413,6 @@ contract FleetRegistry is IFleetRegistry, Adoption {
 
     function _counterpart(ITrustAnchor otherAnchor) internal view override returns (address) {
         return otherAnchor.fleets();
-    }
-
-    /// @dev Returns the predecessor once copying may begin. The first call fixes how much is copied.
-    function _beginAdoption() private returns (IFleetRegistry predecessor) {
-        _requireAdopting();
-        predecessor = IFleetRegistry(_predecessor);
-        if (_adoptionEnd == 0) _adoptionEnd = predecessor.nextIndex();
     }
 
     /// @dev Advances {nextIndex} over indexes that belong to no batch, because an earlier move left their devices

@@ -53,6 +53,8 @@ contract GroupKeys is IGroupKeys, MeshContract {
     /// @inheritdoc IGroupKeys
     bool public areKeysDisabled;
     Witnesses.Records private _witnesses;
+    /// @dev The ceremony that formed the committee which moved here.
+    uint64 private _movedCeremony;
 
     uint64 private immutable _deployedIn = uint64(block.number);
     address private immutable _deployer = msg.sender;
@@ -144,6 +146,7 @@ contract GroupKeys is IGroupKeys, MeshContract {
         (term.epoch, term.ceremony) = (last.epoch, last.ceremony);
         (term.verificationRoot, term.committee) = (last.verificationRoot, last.committee);
         since = uint64(block.timestamp);
+        _movedCeremony = last.ceremony;
         _move = Move({blockNumber: uint64(block.number), deployedIn: _deployedIn, time: uint64(block.timestamp)});
         IAdopter(anchor.registry()).closeAdoption();
         IAdopter(anchor.fleets()).closeAdoption();
@@ -231,6 +234,13 @@ contract GroupKeys is IGroupKeys, MeshContract {
     }
 
     /// @inheritdoc IGroupKeys
+    function moveTimes() external view returns (uint64 movedHere, uint64 movedOn) {
+        if (_predecessor != address(0)) movedHere = _move.time;
+        if (!anchor.hasMovedOn()) return (movedHere, type(uint64).max);
+        movedOn = IGroupKeys(ITrustAnchor(anchor.successor().anchor).groupKeys()).move().time;
+    }
+
+    /// @inheritdoc IGroupKeys
     function epoch() external view returns (uint64) {
         return _term().epoch;
     }
@@ -256,9 +266,17 @@ contract GroupKeys is IGroupKeys, MeshContract {
     }
 
     /// @inheritdoc IGroupKeys
-    function memberAt(uint256 seat) external view returns (address) {
+    function memberAt(uint256 seat) public view returns (address) {
         address[] storage committee_ = _term().committee;
         return seat == 0 || seat > committee_.length ? address(0) : committee_[seat - 1];
+    }
+
+    /// @inheritdoc IGroupKeys
+    function dealerAt(uint256 seat) external view returns (address member) {
+        member = memberAt(seat);
+        // Members of all other committees needed a stake here to be invited.
+        if (_predecessor == address(0) || _term().ceremony != _movedCeremony) return member;
+        if (IValidatorRegistry(anchor.registry()).validator(member).stake == 0) return address(0);
     }
 
     /// @inheritdoc IGroupKeys

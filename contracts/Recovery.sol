@@ -49,6 +49,10 @@ contract Recovery is IRecovery, SwarmGoverned {
     /// @dev The rotation's settings before the oldest change that may be the thief's.
     uint8 private _formerSeats;
     address private _formerAttestations;
+    /// @inheritdoc IRecovery
+    uint48 public suspectFrom;
+    /// @inheritdoc IRecovery
+    uint48 public suspectUntil;
 
     constructor(
         ITrustAnchor anchor_,
@@ -189,6 +193,7 @@ contract Recovery is IRecovery, SwarmGoverned {
         bool isOpen = anchor.parameters().admission == Quorum.OPEN_ADMISSION;
         (_nextSuspect, _suspectsEnd) = (isChanged && isOpen ? 0 : oldest.candidates, uint64(registry.candidateCount()));
         (_formerSeats, _formerAttestations) = (oldest.seats, oldest.attestations);
+        (suspectFrom, suspectUntil) = (uint48(oldest.time), uint48(block.timestamp));
         // The ceremony of an earlier request would end the recovery before the thief's changes are undone.
         activationDeadline = 0;
         groupKeys.disableKeys();

@@ -95,7 +95,7 @@ contract RevocationList is IRevocationList, Adoption {
     /// @inheritdoc IRevocationList
     function adoptLate(LateWord[] calldata changes) external {
         _requireSuccessor();
-        Confirmations.Voter memory voter = Confirmations.voterOf(groupKeys);
+        Confirmations.Voter memory voter = Confirmations.voterOf(anchor, groupKeys);
         uint256 end = _wordsToAdopt();
         bytes memory revocations = RevocationEntries.reserve(changes.length);
         bytes memory holds = RevocationEntries.reserve(changes.length);
@@ -179,8 +179,8 @@ contract RevocationList is IRevocationList, Adoption {
     /// @inheritdoc IRevocationList
     function uncopied() public view returns (uint64 next, uint64 end) {
         uint256 copied = _wordsToAdopt();
-        // Until batch copying has begun, no device is known to be left behind.
-        if (copied == 0) return (0, 0);
+        // Until the first grant is copied, no device is known to be left behind.
+        if (_predecessor == address(0) || fleets.grantCount() == 0) return (0, 0);
         end = _hasOffice() ? _uncopiedEnd : IRevocationList(_predecessor).fleets().nextIndex();
         next = uint64(Math.min((copied + _uncopiedWords) * WORD_BITS, end));
     }

@@ -195,7 +195,7 @@ contract ShardMap is IShardMap, Adoption {
     /// @inheritdoc IShardMap
     function adoptLate(LateMap[] calldata changes) external {
         _requireSuccessor();
-        Confirmations.Voter memory voter = Confirmations.voterOf(groupKeys);
+        Confirmations.Voter memory voter = Confirmations.voterOf(anchor, groupKeys);
 
         for (uint256 i = 0; i < changes.length; i++) {
             if (_tally.confirm(voter, keccak256(abi.encode(changes[i])))) _adoptRestriction(changes[i]);

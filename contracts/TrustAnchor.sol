@@ -6,7 +6,7 @@ import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 
 import {MeshContract} from "./MeshContract.sol";
 import {SwarmStatements} from "./SwarmStatements.sol";
-import {IAdopter} from "./interfaces/IAdoption.sol";
+import {IAdopter, IAdoption} from "./interfaces/IAdoption.sol";
 import {IFleetRegistry} from "./interfaces/IFleetRegistry.sol";
 import {IGenerations} from "./interfaces/IGenerations.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
@@ -31,6 +31,8 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
         uint64 until;
         /// @dev Whether {renewNaming} has overridden the expiry stored at the predecessor.
         bool isRenewed;
+        /// @dev Expiry of the naming under which copying began, which identifies it; 0 until then.
+        uint64 copiedUnder;
     }
 
     /// @dev Maximum time between naming a successor and completing the move. Registrars have to wait during this time.
@@ -236,7 +238,15 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
         if (statementUsed[digest]) revert StatementUsed(digest);
 
         statementUsed[digest] = true;
-        _window = Window({generation: keys.generation(), until: _endOfNaming(expiry), isRenewed: true});
+        (_window.generation, _window.until, _window.isRenewed) = (keys.generation(), _endOfNaming(expiry), true);
+    }
+
+    /// @inheritdoc ITrustAnchor
+    function permitCopy() external {
+        if (!isSuccessor()) revert IAdoption.NotSuccessor();
+        if (_hasOffice()) revert IAdoption.MoveOver();
+
+        if (_window.copiedUnder == 0) _window.copiedUnder = ITrustAnchor(_predecessor).successor().expiry;
     }
 
     /// @inheritdoc IAdopter
@@ -388,12 +398,15 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
     }
 
     /// @inheritdoc ITrustAnchor
-    function isSuccessor() external view returns (bool) {
+    function isSuccessor() public view returns (bool) {
         if (_predecessor == address(0)) return false;
         if (_hasOffice()) return true;
         Successor memory next = ITrustAnchor(_predecessor).successor();
         if (!_isMove(next) || next.anchor != address(this)) return false;
         Window memory window = _window;
+        // Copies of an abandoned move are stale. A thief of the group keys must not complete it by naming this anchor
+        // again.
+        if (window.copiedUnder != 0 && window.copiedUnder != next.expiry) return false;
         bool isInTime = block.timestamp <= window.until && (window.isRenewed || block.timestamp <= next.expiry);
         return isInTime && window.generation == _formerKeys().generation();
     }

@@ -76,8 +76,7 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
 
     /// @inheritdoc IValidatorRegistry
     function adoptAgain(address[] calldata accounts) external {
-        _requireSuccessor();
-        if (_hasOffice()) return;
+        _requireAdopting();
 
         for (uint256 i = 0; i < accounts.length; i++) _adoptCandidate(accounts[i], false);
     }
@@ -154,7 +153,12 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
     ) external {
         // Use the mesh's original EIP-712 domain, because the device combines the signature and knows only that domain.
         // The statement is valid in every deployment, but only for the account that it names.
-        _consumeChange(_digest(Statements.deviceAdmission(msg.sender, index, expiry)), expiry, signature);
+        bytes32 digest = _digest(Statements.deviceAdmission(msg.sender, index, expiry));
+        // Only that account can use it at the predecessor, so nobody else can block it here.
+        if (_predecessor != address(0) && SwarmGoverned(_predecessor).statementUsed(digest)) {
+            revert StatementUsed(digest);
+        }
+        _consumeChange(digest, expiry, signature);
         IFleetRegistry(anchor.fleets()).takeCandidate(batch, index);
 
         _addCandidate(msg.sender, Operators.ofDevice(index)).isDevice = true;

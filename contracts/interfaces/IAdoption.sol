@@ -14,8 +14,8 @@ interface IAdopter {
 /// office ({IGroupKeys-takeOver}). Any account may copy, in parts that fit into a transaction. The first part fixes how
 /// much is copied, so that later writes at the predecessor cannot delay the move.
 interface IAdoption is IAdopter {
-    /// @notice The mesh does not move here: the predecessor's anchor names another successor or none, or there is no
-    /// predecessor.
+    /// @notice The mesh does not move here: the predecessor's anchor names another successor or none, the copies here
+    /// are of an earlier naming, or there is no predecessor.
     error NotSuccessor();
     /// @notice The mesh has already moved here: nothing more can be copied.
     error MoveOver();
@@ -36,6 +36,9 @@ interface IAdoption is IAdopter {
 interface ILateAdoption {
     /// @notice `account` has no seat in the committee in office, so it cannot confirm a change.
     error NotMember(address account);
+    /// @notice Changes from before the move are copied only until `until`, and not while the group keys are disabled:
+    /// repeat the change at these contracts.
+    error ConfirmationsClosed(uint256 until);
     /// @notice The caller has already confirmed all of these changes.
     error NothingToConfirm();
 

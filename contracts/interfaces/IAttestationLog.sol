@@ -117,6 +117,8 @@ interface IAttestationLog is ISwarmStatements {
     error NothingToEnforce();
     /// @notice Fleet `fleetId` has no appraisal policy: its registrar has to set one first.
     error NoAppraisalPolicy(uint64 fleetId);
+    /// @notice The fleet of attested validators was not chosen by group keys that were then declared stolen.
+    error NothingToUndo();
 
     /// @notice Appends a batch by the swarm's AttestationBatch statement (ordered). Anyone may submit it.
     /// @param previousHead {Head-digest} of the batch before.
@@ -145,6 +147,11 @@ interface IAttestationLog is ISwarmStatements {
     /// section 8).
     /// @param fleetId A fleet with an appraisal policy, or 0.
     function requireAttestedValidators(uint64 fleetId, uint64 expiry, BLS12381.G2Point calldata signature) external;
+
+    /// @notice Sets {validatorFleet} back to its value before {IRecovery-suspectFrom}, unless it was decided again
+    /// after the theft was declared. Anyone may call it. The recovery cannot, because the mesh's contracts do not know
+    /// this log if the thief has made them follow another one.
+    function undoStolenDecisions() external;
 
     /// @notice Confirms candidates whose devices are in {validatorFleet} and before their deadline. A candidate needs
     /// this once in a term of the policy; from then on, holds show whether it is attested. Anyone may call it.

@@ -40,7 +40,8 @@ interface IEquivocations {
     /// @notice The evidence is about `number` (a time or an epoch), but nothing after `latest` can have been signed
     /// yet.
     error EvidenceTooEarly(uint256 number, uint256 latest);
-    /// @notice The owner replaced this TLS key at `time`, and the evidence is about a later vote.
+    /// @notice The owner replaced this TLS key, or the mesh left these contracts, at `time`, and the evidence is about
+    /// a later vote.
     error KeyReplaced(uint256 time);
     /// @notice Heads and checkpoints from before the mesh moved here, at `moved` (0: it has not yet), are judged by the
     /// previous registry: report them to `registry`.

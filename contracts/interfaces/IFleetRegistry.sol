@@ -196,6 +196,7 @@ interface IFleetRegistry is IAdoption {
 
     /// @notice Copies the next `count` grants of the predecessor. Grants come before the batches of their fleets. The
     /// move itself repeats the cancellations and transfers that the swarm has decided there since the first call.
+    /// That call also fixes which batches and, at the latest, which candidates are copied.
     function adoptGrants(uint256 count) external;
 
     /// @notice Copies batches of the predecessor, and the fleets that begin with them.

@@ -158,6 +158,10 @@ interface IGroupKeys {
     function currentWitness() external view returns (Witness memory);
     /// @notice When and in which blocks the mesh moved here.
     function move() external view returns (Move memory);
+    /// @notice Unix times at which the mesh moved here, and on to a successor.
+    /// @return movedHere 0 if the mesh began here or has not moved here yet.
+    /// @return movedOn The largest uint64 if the mesh has not moved on.
+    function moveTimes() external view returns (uint64 movedHere, uint64 movedOn);
     /// @notice The committee in office and its keys; all zero before the first committee.
     function office() external view returns (Office memory);
     /// @notice Unix time at which the committee took office; 0 before the first committee.
@@ -189,6 +193,9 @@ interface IGroupKeys {
     function seats() external view returns (uint256);
     /// @notice The account at `seat`; zero if there is none.
     function memberAt(uint256 seat) external view returns (address);
+    /// @notice The account that may deal the share of `seat` in a handover. As {memberAt}, but zero for a member that
+    /// has kept its seat in a move and has no stake here, since a bad dealing would cost it nothing.
+    function dealerAt(uint256 seat) external view returns (address);
     /// @notice The seat of `account`, from 1; 0 if it has none.
     function seatOf(address account) external view returns (uint256);
 }

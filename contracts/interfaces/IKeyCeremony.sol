@@ -265,7 +265,7 @@ interface IKeyCeremony {
     /// @notice Not everyone has acted, and the phase lasts until `deadline`: call advance after that.
     error PhaseLasts(uint64 deadline);
 
-    /// @notice `account` does not have seat `seat`.
+    /// @notice `account` does not have seat `seat`, or has kept it in a move and has to stake here before it deals.
     error NotSeated(address account, uint8 seat);
 
     /// @notice Seat `seat` has already done this in this attempt.

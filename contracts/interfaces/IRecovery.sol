@@ -147,6 +147,11 @@ interface IRecovery is ISwarmGoverned {
     function activationDeadline() external view returns (uint64);
     /// @notice Whether enough members have declared the keys of the newest request compromised.
     function isDeclared() external view returns (bool);
+    /// @notice Unix time of the oldest change to the draw that the newest declared theft may have caused; 0 if no theft
+    /// was declared.
+    function suspectFrom() external view returns (uint48);
+    /// @notice Unix time at which the newest theft was declared; 0 if none was.
+    function suspectUntil() external view returns (uint48);
     /// @notice Whether a recovery of the current keys is declared, or at the stage Begun.
     function isUnderWay() external view returns (bool);
     /// @notice Seats of the committee of `epoch` that declared for request `number`, with the bit `1 << seat`.

@@ -171,6 +171,10 @@ interface ITrustAnchor is IAdopter, IRootSuccession {
     /// chain cannot name a different successor.
     function nameSuccessor(Successor calldata next, BLS12381.G2Point calldata signature) external;
 
+    /// @notice Reverts unless records may be copied from the predecessor, and binds this anchor to the present naming.
+    /// Every function that copies calls it. Anyone may call it, as anyone may copy.
+    function permitCopy() external;
+
     /// @notice Extends the time in which the mesh can move here from a release 1 predecessor, which can name a
     /// successor only once.
     /// @param signature The current group key's signature over the predecessor's Successor statement with this
@@ -199,7 +203,7 @@ interface ITrustAnchor is IAdopter, IRootSuccession {
     function predecessor() external view returns (ITrustAnchor);
     /// @notice Whether the predecessor names this anchor on this chain as the mesh's successor. Unless the move is
     /// complete, this becomes false when the Successor statement expires, 30 days after this anchor's deployment, or
-    /// when the group keys of that time are replaced.
+    /// when the group keys of that time are replaced. Once copying has begun, no other naming counts.
     function isSuccessor() external view returns (bool);
     /// @notice Whether the mesh has moved to a successor whose genesis the root CA signed. Seats in this deployment
     /// then no longer lock any stake.

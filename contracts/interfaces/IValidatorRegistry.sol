@@ -149,7 +149,7 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
 
     /// @notice Copies later changes to these accounts from the predecessor: jail terms, removals, and committee members
     /// that are unknown here. Anyone may call it. The move itself does this for the committee and the first 64
-    /// candidates; afterwards the call has no effect.
+    /// candidates; afterwards the call reverts.
     function adoptAgain(address[] calldata accounts) external;
 
     /// @notice Admits the members of a recovery that are not known yet. If the keys are disabled, it also reinstates
@@ -174,7 +174,7 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
 
     /// @notice Admits the caller as the candidate of a device, by the swarm's DeviceAdmission statement (order-free).
     /// Members sign it for a gateway-class device that shows its certificate. The device's grant limits the number of
-    /// candidates.
+    /// candidates. A statement that was used at the predecessor is refused.
     /// @param batch The batch that contains the device, as in its {IFleetRegistry.BatchAppended} event.
     function admitDevice(
         IFleetRegistry.Batch calldata batch,

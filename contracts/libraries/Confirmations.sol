@@ -3,6 +3,7 @@ pragma solidity ^0.8.37;
 
 import {ILateAdoption} from "../interfaces/IAdoption.sol";
 import {IGroupKeys} from "../interfaces/IGroupKeys.sol";
+import {ITrustAnchor} from "../interfaces/ITrustAnchor.sol";
 import {Quorum} from "./Quorum.sol";
 import {Seats} from "./Seats.sol";
 
@@ -23,10 +24,13 @@ library Confirmations {
         bool hasVoted;
     }
 
-    /// @notice Reverts unless the sender is a member in office.
-    function voterOf(IGroupKeys groupKeys) internal view returns (Voter memory voter) {
+    /// @notice Reverts unless the sender is a member in office, and confirmations are open. Stolen or retired keys can
+    /// still write at the predecessor, so seats of their thief must not carry its writes over.
+    function voterOf(ITrustAnchor anchor, IGroupKeys groupKeys) internal view returns (Voter memory voter) {
         voter.seat = groupKeys.seatOf(msg.sender);
         if (voter.seat == 0) revert ILateAdoption.NotMember(msg.sender);
+        uint256 until = groupKeys.move().time + 2 * uint256(anchor.predecessor().parameters().unbondingSeconds);
+        if (block.timestamp > until || groupKeys.areKeysDisabled()) revert ILateAdoption.ConfirmationsClosed(until);
         (voter.epoch, voter.needed) = (groupKeys.epoch(), Quorum.faults(groupKeys.seats()) + 1);
     }
 

@@ -334,6 +334,7 @@ const CALLS: Readonly<Record<string, Tell>> = {
   replaceRoot: () => say`submitted the signatures that replace the root`,
   completeRootReplacement: () => say`put the spare key of the root in force`,
   cancelRootReplacement: () => say`submitted the committee's statement that cancels the replacement of the root`,
+  permitCopy: () => say`bound the new contracts to the present naming of the successor`,
   renewNaming: () => say`submitted the committee's statement that renews the naming of the successor`,
   nameSuccessor: () => say`submitted the committee's statement with the successor of the mesh`,
   dissolve: () => say`submitted the signatures that dissolve the mesh`,
@@ -402,6 +403,7 @@ const CALLS: Readonly<Record<string, Tell>> = {
   enforce: () => say`enforced the deadlines by which devices have to attest`,
   confirmCandidates: () => say`confirmed attested candidates for the draw`,
   requireAttestedValidators: () => say`submitted the committee's decision whether validators have to be attested`,
+  undoStolenDecisions: () => say`restored the fleet of attested validators from before a theft of the group keys`,
   removeHolder: (args) => say`removed ${deviceIn(args)} as a holder of shards of ${fleetIn(args)}`,
 };
 

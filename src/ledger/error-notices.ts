@@ -51,6 +51,9 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   CommitmentsLengthMismatch: [
     "There are `commitments` bytes of commitments and `hints` hints: give 32 bytes and one hint for each commitment, and at least one.",
   ],
+  ConfirmationsClosed: [
+    "Changes from before the move are copied only until `until`, and not while the group keys are disabled: repeat the change at these contracts.",
+  ],
   ConstantMismatch: [
     "The first commitment of a dealing for new keys does not match C_0 of the proof: x, y or flags differ.",
   ],
@@ -157,7 +160,9 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   JudgedBefore: [
     "Heads and checkpoints from before the mesh moved here, at `moved` (0: it has not yet), are judged by the previous registry: report them to `registry`.",
   ],
-  KeyReplaced: ["The owner replaced this TLS key at `time`, and the evidence is about a later vote."],
+  KeyReplaced: [
+    "The owner replaced this TLS key, or the mesh left these contracts, at `time`, and the evidence is about a later vote.",
+  ],
   KeysAreDeclaredStolen: [
     "The group keys are already declared stolen: request the recovery of compromised keys, which then needs no further declarations.",
   ],
@@ -215,13 +220,13 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
     "Only the registrar, `registrar`, may call this, not `caller`.",
   ],
   NotReleased: ["The caller can leave the jail from `until` on (0: it is not jailed); it is `time`."],
-  NotSeated: ["`account` does not have seat `seat`."],
+  NotSeated: ["`account` does not have seat `seat`, or has kept it in a move and has to stake here before it deals."],
   NotShorter: [
     "The end and the grace period of a version can only be shortened: it ends at `validUntil`, with a grace period of `graceSeconds` seconds.",
   ],
   NotSooner: ["A limit can only be moved to an earlier time than `until`."],
   NotSuccessor: [
-    "The mesh does not move here: the predecessor's anchor names another successor or none, or there is no predecessor.",
+    "The mesh does not move here: the predecessor's anchor names another successor or none, the copies here are of an earlier naming, or there is no predecessor.",
   ],
   NotTheDealersShare: ["The two C_0 are not the verification keys of `dealer` under `verificationRoot`."],
   NotTheNext: ["Epochs are processed in ascending order: `epoch` is not after the last one, `lastEpoch`."],
@@ -232,6 +237,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   NothingStale: ["The weights of these candidates have not changed."],
   NothingToConfirm: ["The caller has already confirmed all of these changes."],
   NothingToEnforce: ["The ledger already agrees with the deadlines of these devices."],
+  NothingToUndo: ["The fleet of attested validators was not chosen by group keys that were then declared stolen."],
   OfficeStays: [
     "The previous committee can be restored only after `until`, and only if head `head` has not been posted (0: the committee is not in probation).",
   ],

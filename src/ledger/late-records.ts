@@ -9,7 +9,7 @@ import type { Provider } from "ethers";
 import { RELEASES, type ReleaseRules, releaseOf } from "./compat/release.js";
 import { type MeshAddresses, type MeshContracts, contractsAt } from "./contracts.js";
 import { LedgerError } from "./errors.js";
-import { candidateCalls } from "./late/candidates.js";
+import { candidateCalls, reportLostRemovals } from "./late/candidates.js";
 import { Changes } from "./late/changes.js";
 import type { Comparison, LateCall, ShardRecords } from "./late/comparison.js";
 import { type LateItem, LateItems } from "./late/confirmations.js";
@@ -77,6 +77,7 @@ export class LateRecords {
     if (this.#from <= newest.number) await changes.read(comparison, this.#from, newest.number);
     this.#from = Math.max(this.#from, Math.min(finalised, newest.number) + 1);
     if (!isClosed || !projection) return { isMoved, calls: await this.#copies(comparison), unconfirmed: [], lost };
+    await reportLostRemovals(comparison, changes);
     const calls = [...(await statementCalls(comparison, changes, provider)), ...(await uncopiedCalls(comparison))];
     const unconfirmed = await this.#items.missing(comparison, projection, projection.stateOf(Shards));
     return { isMoved, calls, unconfirmed, lost };

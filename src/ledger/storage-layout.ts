@@ -38,7 +38,7 @@ export const ANCHOR_SLOTS = {
    * From release 4 on, in a successor: contractsHash, parametersHash, r and s. Every later release keeps these slots.
    */
   signedGenesis: [15n, 16n, 17n, 18n],
-  /** From release 4 on, in a successor: uint64 generation from bit 0, uint64 until, bool isRenewed. */
+  /** From release 4 on, in a successor: uint64 generation from bit 0, uint64 until, bool isRenewed, uint64 copiedUnder. */
   window: 19n,
   /** From release 4 on: the array of root keys installed here, each with x, y, certificateHash, isSpare, r and s. */
   rootLinks: 21n,

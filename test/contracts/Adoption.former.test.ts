@@ -6,7 +6,9 @@ import {
   FAR,
   GROUP_SECRET,
   type Mesh,
+  PARAMETERS,
   ROOT_SECRET,
+  SCOPES,
   type Signer,
   blsSign,
   connection,
@@ -14,10 +16,24 @@ import {
   openMesh,
   rootSign,
   secretOf,
+  word,
 } from "./mesh.js";
-import { FIRST_BATCH, install, move, removeValidator, reportTwoHeads, revoke, use } from "./move-fixture.js";
+import {
+  FIRST_BATCH,
+  begin,
+  deploySuccessor,
+  install,
+  move,
+  nameSuccessor,
+  prepare,
+  register,
+  removeValidator,
+  reportTwoHeads,
+  revoke,
+  use,
+} from "./move-fixture.js";
 import { newest, release4 } from "./releases.js";
-import { HOLDERS, mapOf } from "./shard-map-fixture.js";
+import { HOLDERS, POLICY, mapOf } from "./shard-map-fixture.js";
 
 const { ethers, networkHelpers } = connection;
 const RANKS = [0, 1, 2];
@@ -32,6 +48,20 @@ async function certify(mesh: Mesh, certificate: string): Promise<void> {
   const values = { generation: 1, certificateHash: getBytes(keccak256(certificate)) };
   const digest = await mesh.digest(mesh.anchor, "KeyCertification", values);
   await mesh.anchor.certifyKeys(1, certificate, ...rootSign(ROOT_SECRET, digest));
+}
+
+/** Has the stranger admitted as the gateway with index 3. @param first the contracts in whose domain that is signed */
+async function admitGateway(mesh: Mesh, first = mesh, expiry = FAR) {
+  const values = { account: getBytes(mesh.stranger.address), index: 3, expiry };
+  const signature = await first.swarmSign(first.registry, "DeviceAdmission", values);
+  return mesh.registry.connect(mesh.stranger).admitDevice(FIRST_BATCH, 3, expiry, signature);
+}
+
+/** Disables the group keys in the name of the recovery. */
+async function declareStolen({ groupKeys }: Mesh): Promise<void> {
+  const recovery = await groupKeys.recovery();
+  await networkHelpers.setBalance(recovery, 10n ** 20n);
+  await groupKeys.connect(await ethers.getImpersonatedSigner(recovery)).disableKeys();
 }
 
 /** Reads every view whose counterpart the test changes at the former contracts. */
@@ -76,10 +106,70 @@ for (const [release, deployer] of [
       await shards.limitDevice(FIRST_BATCH, 3, validFrom + 100n);
       await shards.invalidate(1, 0, 3);
       await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << 10n]);
-      await next.registry.adoptAgain(next.members);
+      await expect(next.registry.adoptAgain(next.members)).to.be.revertedWithCustomError(next.registry, "MoveOver");
 
       expect(await answersOf(next)).to.deep.equal(before);
       await expect(next.rotation.refresh(RANKS)).to.emit(next.rotation, "WeightChanged");
+    });
+
+    for (const [when, close] of [
+      ["once the keys are declared stolen", declareStolen],
+      ["twice the unbonding time after the move", () => networkHelpers.time.increase(2 * PARAMETERS.unbondingSeconds)],
+    ] as const) {
+      it(`pass nothing on through the seats of a thief of the keys ${when}`, async () => {
+        const from = await networkHelpers.loadFixture(used);
+        const next = await move(from);
+        await close(next);
+        await revoke(from, [0], [1n << 9n]);
+        const member = next.members[0] as Signer;
+        const map = { fleetId: 1, subject: 0, version: 3, validUntil: 0, graceSeconds: 0, invalidated: true };
+        for (const call of [
+          () => next.revocations.connect(member).adoptLate([{ word: 0, revoked: 1n << 9n, held: 0n }]),
+          () => next.shards.connect(member).adoptLate([map]),
+        ]) {
+          await expect(call()).to.be.revertedWithCustomError(next.revocations, "ConfirmationsClosed");
+        }
+      });
+    }
+
+    it("leave a gateway no second use of its admission", async () => {
+      const from = await networkHelpers.loadFixture(used);
+      const next = await prepare(from);
+      await admitGateway(from);
+      await next.groupKeys.takeOver();
+      await expect(admitGateway(next, from)).to.be.revertedWithCustomError(next.registry, "StatementUsed");
+      await expect(admitGateway(next, from, FAR - 1n)).to.emit(next.registry, "ValidatorAdmitted");
+    });
+
+    it("pass on no device and no gateway for which the copied grant has not paid", async () => {
+      const from = await openMesh(connection, 1n, { deploy: deployer(connection) });
+      const next = await deploySuccessor(from);
+      await begin(next);
+      await nameSuccessor(from, next);
+      await next.fleets.adoptGrants(1);
+      await from.fleets.connect(from.registrar).registerFleet(1, SCOPES, POLICY, word(9), 0, 300);
+      await admitGateway(from);
+      await next.fleets.adoptGrants(1);
+      await expect(next.fleets.adoptBatches([FIRST_BATCH])).to.be.revertedWithCustomError(
+        next.fleets,
+        "BeyondAdoption",
+      );
+      await next.registry.adopt(1_000);
+      for (const i of [0, 1, 2]) await register(next, i);
+      await next.groupKeys.takeOver();
+      expect([...(await next.registry.candidates())]).not.to.include(from.stranger.address);
+      expect([...(await next.revocations.effectiveRange(0, 2))]).to.deep.equal([2n ** 256n - 1n, 2n ** 44n - 1n]);
+
+      // The gap in the indexes does not prevent the next move.
+      const last = await deploySuccessor(next);
+      await begin(last);
+      await nameSuccessor(next, last);
+      await last.fleets.adoptGrants(1);
+      await last.fleets.adoptBatches([]);
+      await last.registry.adopt(1_000);
+      await last.revocations.adopt(0, 2);
+      for (const i of [0, 1, 2]) await register(last, i);
+      await last.groupKeys.takeOver();
     });
 
     it("pass on the attestation log that they had at the move", async () => {

@@ -233,8 +233,9 @@ for (const [release, deployer] of ALL_RELEASES) {
       await expect(reportTwoHeads(next, 1, tick)).to.emit(next.registry, "Slashed");
       await expect(reportTwoHeads(next, 1, tick - 1n)).to.be.revertedWithCustomError(next.registry, "AlreadyJailed");
 
-      await reportTwoHeads(from, 2, tick);
-      await expect(next.registry.adoptAgain([next.members[2] as Signer])).not.to.emit(next.registry, "Jailed");
+      await reportTwoHeads(from, 2, 2n);
+      const copy = next.registry.adoptAgain([next.members[2] as Signer]);
+      await expect(copy).to.be.revertedWithCustomError(next.registry, "MoveOver");
     });
 
     if (release >= 3) {

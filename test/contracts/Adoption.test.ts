@@ -287,13 +287,14 @@ describe("a mesh that moves to other contracts", () => {
       const from = await loadFixture(oldMesh);
       const { fleets } = await (async () => {
         const next = await deploySuccessor(from);
+        await begin(next);
         await nameSuccessor(from, next);
         return next;
       })();
       const [first, second, third] = await batchesOf(from);
       if (first === undefined || second === undefined || third === undefined)
         throw new Error("there are three batches");
-      await expect(fleets.adoptBatches([first])).to.be.revertedWithCustomError(fleets, "UnknownGrant");
+      await expect(fleets.adoptBatches([first])).to.be.revertedWithCustomError(fleets, "BeyondAdoption");
       await fleets.adoptGrants(1);
       await expect(fleets.adoptBatches([second]))
         .to.be.revertedWithCustomError(fleets, "BaseMoved")
@@ -331,12 +332,11 @@ describe("a mesh that moves to other contracts", () => {
       const other = await deploySuccessor(from);
       await nameSuccessor(from, other);
       await expect(next.groupKeys.takeOver()).to.be.revertedWithCustomError(next.registry, "NotSuccessor");
-      await nameSuccessor(from, next, FAR - 1n);
-      await next.groupKeys.takeOver();
+      const last = await move(from);
       expect(await from.anchor.hasMovedOn()).to.equal(true);
       await expect(nameSuccessor(from, other, FAR - 2n))
         .to.be.revertedWithCustomError(from.anchor, "SuccessorAlreadyNamed")
-        .withArgs(next.anchor.target);
+        .withArgs(last.anchor.target);
     });
 
     it("lets no account copy revocations, holds, shard maps or limits after the move", async () => {

@@ -12,7 +12,7 @@ import { withLog } from "./attestation-log-fixture.js";
 import { type CeremonyMesh, STAKE, deployMesh, present, register } from "./ceremony-fixture.js";
 import { FAR, SCOPES, connection, openMesh, word } from "./mesh.js";
 import { move, use } from "./move-fixture.js";
-import { contractsOf, signed } from "./recovery-fixture.js";
+import { WINDOW, contractsOf, named, signed, takeOfficeByRecovery } from "./recovery-fixture.js";
 import { release1 } from "./releases.js";
 import {
   refreshAll,
@@ -197,6 +197,29 @@ describe("the requirement of attested validators", () => {
     expect(await hasWeight(second)).to.equal(false);
     const third = await move(second);
     expect([await third.rotation.attestations(), await hasWeight(third)]).to.deep.equal([log.target, false]);
+  });
+});
+
+describe("a thief of the group keys that changes the fleet of attested validators", () => {
+  it("has that undone once the theft is declared, but not the decisions before and after it", async () => {
+    const { mesh, log, decide, projected } = await requiring();
+    const refused = () => expect(log.undoStolenDecisions()).to.be.revertedWithCustomError(log, "NothingToUndo");
+    await mesh.chain.networkHelpers.time.increase(2n * WINDOW);
+    for (const fleetId of [0, 1, 0, 1, 0]) await decide(fleetId);
+    await refused();
+    const { recovery } = await contractsOf(mesh);
+    const members = named(mesh, mesh.seated);
+    await recovery.requestRecovery(...(await signed(mesh, { isCompromised: true, members })));
+    for (const { wallet } of mesh.seated) await recovery.connect(wallet).declareCompromise(1);
+
+    await log.undoStolenDecisions();
+    expect([await log.validatorFleet(), (await projected()).attestation.validatorFleet]).to.deep.equal([1n, 1n]);
+    await refused();
+    await recovery.beginRecovery(1);
+    await recovery.startRecovery(1);
+    await takeOfficeByRecovery(mesh);
+    await decide(0);
+    await refused();
   });
 });
 

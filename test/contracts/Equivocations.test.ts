@@ -19,7 +19,7 @@ import {
   type Mesh,
   type Signer,
 } from "./mesh.js";
-import { prepare, reportTwoHeads, use } from "./move-fixture.js";
+import { move, prepare, reportTwoHeads, use } from "./move-fixture.js";
 import { tlsPinOf } from "./tls-key.js";
 
 const { ethers, networkHelpers } = connection;
@@ -398,6 +398,31 @@ describe("equivocation", () => {
     expect((await next.registry.validator(next.members[1] as Signer)).stake).to.equal(STAKE - LOST);
     await reportTwoHeads(from, 1, before);
     expect((await from.registry.validator(from.members[1] as Signer)).stake).to.equal(STAKE - LOST);
+  });
+
+  it("lets no TLS key cost the stake at contracts that the mesh has left, except for the time before the move", async () => {
+    const from = await loadFixture(inUse);
+    const offender = from.members[0] as Signer;
+    const own = await registrationOf(from, offender.address, secretOf(500n), TLS_KEY);
+    await from.registry.connect(offender).update(own.tlsKey, own.endpoint, own.scope);
+    const next = await move(from);
+    await time.increase(2n * BigInt(PARAMETERS.tickSeconds));
+    await expect(reportTwoHeads(from, 1, await currentTick(from)))
+      .to.be.revertedWithCustomError(from.registry, "KeyReplaced")
+      .withArgs((await next.groupKeys.move()).time);
+
+    // The epoch of these contracts never ends.
+    const [first, second] = [
+      await vote(from, KIND.beacon, beacon(1n, 1n)),
+      await vote(from, KIND.beacon, beacon(1n, 2n)),
+    ];
+    const evidence = { kind: KIND.beacon, ...keyOf(TLS_SECRET), first, second };
+    expect(await from.registry.reportEquivocation.staticCall(evidence)).to.be.greaterThan(0n);
+    await time.increase(PARAMETERS.unbondingSeconds);
+    await expect(from.registry.reportEquivocation(evidence)).to.be.revertedWithCustomError(
+      from.registry,
+      "EvidenceExpired",
+    );
   });
 
   it("excludes a jailed member from draws until it has served its term and asked for release", async () => {

@@ -2,13 +2,14 @@
 import { expect } from "chai";
 import { getBytes } from "ethers";
 
-import { Phase, deployMesh, register, type CeremonyMesh } from "./ceremony-fixture.js";
+import { Phase, deployMesh, register, type CeremonyMesh, type Member } from "./ceremony-fixture.js";
 import { type Deployer, release1, release2, release3 } from "./releases.js";
 import {
   handOver,
   passProbation,
   postHead,
   refreshAll,
+  reshareToDealing,
   startResharing,
   swarmSign,
   takeOffice,
@@ -24,14 +25,16 @@ async function founded(deploy: Deployer): Promise<CeremonyMesh> {
   return mesh;
 }
 
-/** The contracts to which it will move, with all records copied and all candidates registered. */
-async function prepare(from: CeremonyMesh): Promise<CeremonyMesh> {
+/** The contracts to which it will move, with all records copied and all candidates but `absent` registered. */
+async function prepare(from: CeremonyMesh, absent?: Member): Promise<CeremonyMesh> {
   const next = await deployMesh(4, 5, 5, { from });
   const named = { chainId: 31337n, anchor: next.anchor.target as string, meshId: from.meshId, expiry: FAR };
   const signature = swarmSign(from, from.anchor, "Successor", { ...named, anchor: getBytes(named.anchor) });
   await from.anchor.nameSuccessor(named, signature);
   await next.registry.adopt(10);
-  for (const member of next.members) await register(next, member);
+  for (const member of next.members) {
+    if (member.wallet.address !== absent?.wallet.address) await register(next, member);
+  }
   return next;
 }
 
@@ -55,6 +58,20 @@ describe("a committee of a mesh that moves", () => {
       await passProbation(next);
     });
   }
+
+  it("has no dealing of a member accepted until that member has a stake to lose at the new contracts", async () => {
+    const from = await founded(release3);
+    const unstaked = from.memberAt(1);
+    const next = await prepare(from, unstaked);
+    await next.groupKeys.takeOver();
+    next.incumbents = from.incumbents;
+    await reshareToDealing(next);
+    const wallet = unstaked.wallet.address;
+    await expect(next.deal(1)).to.be.revertedWithCustomError(next.ceremony, "NotSeated").withArgs(wallet, 1);
+    await next.dealAll([1]);
+    await register(next, unstaked);
+    await next.deal(1);
+  });
 
   it("creates no other keys before the move, and leaves no ceremony in which its members would be slashed", async () => {
     const from = await founded(release1);

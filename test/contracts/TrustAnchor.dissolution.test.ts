@@ -2,6 +2,8 @@
 import { expect } from "chai";
 import { ZeroAddress, getBytes } from "ethers";
 
+import { Dealer } from "../attestation/anonymous/dealer.js";
+import { withCredentials } from "./credentials-fixture.js";
 import {
   DAY,
   FAR,
@@ -42,6 +44,14 @@ async function dissolve(mesh: Mesh, { root = ROOT_SECRET, group = GROUP_SECRET, 
 }
 
 describe("the dissolution of a mesh", () => {
+  it("ends the last key for anonymous credentials, which no later epoch would", async () => {
+    const { mesh, credentials, setKey } = await withCredentials(connection);
+    await setKey(new Dealer());
+    expect(await credentials.isInForce(1)).to.equal(true);
+    await dissolve(mesh);
+    expect(await credentials.isInForce(1)).to.equal(false);
+  });
+
   it("is refused to a thief of the root key, and to a thief of the group keys", async () => {
     const mesh = await loadFixture(used);
     const other = secretOf(99n);

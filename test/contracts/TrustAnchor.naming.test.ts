@@ -64,6 +64,17 @@ describe("the naming of a successor", () => {
     expect([await from.anchor.hasMovedOn(), await next.anchor.isSuccessor()]).to.deep.equal([true, true]);
   });
 
+  it("cannot be repeated by a thief of the group keys once the move is abandoned or has lapsed", async () => {
+    for (const fixture of [fromRelease3, fromNewest]) {
+      const { from, next } = await loadFixture(fixture);
+      await nameSuccessor(from, { anchor: from.stranger });
+      await time.increase(8n * DAY);
+      await nameSuccessor(from, next, FAR - 1n);
+      await expectEnded(next);
+      await expect(next.registry.adoptAgain([])).to.be.revertedWithCustomError(next.registry, "NotSuccessor");
+    }
+  });
+
   describe("by contracts of release 3", () => {
     it("ends with its generation, at its expiry, and 30 days after the deployment", async () => {
       const expire = async (from: Mesh, next: Mesh) => {

@@ -71,9 +71,11 @@ const PROVEN: Partial<Record<keyof SavedProjection, Record<string, Forgery>>> = 
     blsKey: (state) => set(office(state)?.blsKey, { xLo: 1n }),
     verificationRoot: (state) => set(office(state), { verificationRoot: word(1) }),
     "a seat": (state) => set(office(state), { committee: office(state)?.committee.with(3, OTHER) }),
-    "its keys are disabled": (state) => set(state, { disabledKeys: 1n }),
-    "the mesh is dissolved": (state) => set(state, { dissolution: { beneficiary: OTHER, blockNumber: 1 } }),
     "a seat is hidden": (state) => set(office(state), { committee: office(state)?.committee.slice(0, 3) }),
+  },
+  disabledKeys: { "the keys are disabled": (state) => set(state, { disabledKeys: 1n }) },
+  dissolution: {
+    "the mesh is dissolved": (state) => set(state, { dissolution: { beneficiary: OTHER, blockNumber: 1 } }),
   },
   generations: {
     "the keys in office": ({ generations }) => generations.set(1n, { ...generations.get(1n)!, edKey: word(1) }),
@@ -122,11 +124,27 @@ const UNPROVEN: Partial<Record<keyof SavedProjection, string>> = {
   registries: "a validator chooses its endpoint and scope itself; earlier states are not stored",
   offices: "earlier committees are not stored",
   bitmap: "times and reasons of revocations are not stored",
-  measurement: "the contracts compute quality and reputation themselves",
+  missingWords: "no contract stores when a bit was set, and retired keys and registrars can change the former list",
+  measurement: "the contracts compute quality and reputation themselves, also from the scores that a move has copied",
   rewards: "the contract computes and pays rewards itself",
   rotation: "the contract makes the draw itself, and the committee that results is proven",
   attestation: "earlier requirements are not stored; the contract itself excludes unattested validators from the draw",
   parts: "a shard map is proven before each signature, and appraisal policies are compared with their proven digests",
+};
+
+type Optional = { [K in keyof SavedProjection]-?: undefined extends SavedProjection[K] ? K : never };
+
+/** Fields that a snapshot may lack. The compiler checks that the list is complete. */
+const OPTIONAL: Record<Optional[keyof SavedProjection], true> = {
+  genesis: true,
+  successor: true,
+  successorNamedIn: true,
+  latestHead: true,
+  latestCheckpoint: true,
+  rootChanges: true,
+  disabledKeys: true,
+  dissolution: true,
+  missingWords: true,
 };
 
 describe("the check of the ledger's state at a start", function () {
@@ -201,7 +219,7 @@ describe("the check of the ledger's state at a start", function () {
     projection.recoveries.add(7n);
 
     const declared = new Set([...Object.keys(PROVEN), ...PROVEN_WITH_LOG, ...Object.keys(UNPROVEN)]);
-    expect([...declared]).to.have.members(Object.keys(projection.save()));
+    expect([...declared]).to.have.members(Object.keys({ ...projection.save(), ...OPTIONAL }));
     expect(await differenceAfter(() => undefined)).to.equal(undefined);
     const accepted: string[] = [];
     for (const [field, forgeries] of Object.entries(PROVEN)) {

@@ -1,7 +1,7 @@
 /** The state that a validator reports, with the remedy for its cause. */
 import { type Cause, type Condition, describeCondition, isWell } from "../../committee/core/condition.js";
 import { meshDissolved } from "../../committee/core/disabled-keys.js";
-import { type Finding, ok, problem } from "./finding.js";
+import { type Finding, failure, ok, problem } from "./finding.js";
 import { SYNCHRONISE } from "./swarm-checks.js";
 
 const OTHERS = "`swarmkeep mesh status` shows the other members, whose operators may have to act.";
@@ -14,13 +14,13 @@ const REMEDIES: ReadonlyMap<string | null, string> = new Map<Cause, string>([
   ["copy", "If another process runs for this validator, stop this one. After a restore, see docs/operate/recover.md."],
   ["network", "Open or forward the port of its registered address for the other validators."],
   ["share", "Read its log. The other members repair a share within minutes, if a quorum of them runs."],
-  ["dissolved", meshDissolved().advice],
   ["quorum", OTHERS],
   ["lease", OTHERS],
   ["records", OTHERS],
 ]);
 
 export function conditionFinding(condition: Condition): Finding {
+  if (condition.cause === "dissolved") return failure("signing", meshDissolved());
   const text = `it ${describeCondition(condition)}`;
   if (isWell(condition)) return ok("signing", text);
   return problem("signing", text, REMEDIES.get(condition.cause) ?? "If this persists, its log has the details.");

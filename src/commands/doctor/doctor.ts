@@ -113,8 +113,13 @@ async function examine(
     return ofMesh;
   };
   add("", await attempt("node", ofLedger));
-  // Remove duplicates: both the file check and the role check report a damaged file.
-  return { role, findings: [...new Map(findings.map((one) => [`${one.folder} ${one.message}`, one])).values()] };
+  return { role, findings: withoutDuplicates(findings) };
+}
+
+/** Both the file check and the role check report a damaged file. The ledger and every validator report a dissolution. */
+export function withoutDuplicates(findings: readonly Placed[]): readonly Placed[] {
+  const keyOf = ({ code, folder, message }: Placed) => (code === "mesh-dissolved" ? code : `${folder} ${message}`);
+  return [...new Map(findings.map((one) => [keyOf(one), one])).values()];
 }
 
 /** Returns a passphrase source if one is configured. `doctor` never prompts for a passphrase. */

@@ -26,6 +26,7 @@ import { HistoryMark } from "../../committee/node/chain/history-mark.js";
 import { readSettings } from "../../daemon/settings.js";
 import { nowSeconds } from "../shared/trust.js";
 import { type Finding, attempt, failure, ok, problem, warning, expiry } from "./finding.js";
+import { checkCandidates } from "./candidate-check.js";
 import { conditionFinding } from "./condition-finding.js";
 import type { Examined } from "./folder-checks.js";
 import { checkBudgets } from "./grant-budgets.js";
@@ -65,8 +66,10 @@ export async function checkLedger(mesh: MeshFile, folders: readonly Examined[]):
         ofMesh.push(...(await attempt("certificate", () => checkAuthorship(ledger, path))));
       ofMesh.push(...(await attempt("deadline", () => checkDeadlines(ledger, folders))));
       // Only the founder can act on these warnings, which would fail `--strict` for all other roles.
-      if (folders.some(({ role }) => role === "operator"))
+      if (folders.some(({ role }) => role === "operator")) {
         ofMesh.push(...(await attempt("upgrade", () => checkUpgrades(ledger))));
+        ofMesh.push(...(await attempt("registration", () => checkCandidates(ledger, status))));
+      }
       for (const folder of folders) byFolder.set(folder, await checkMember(folder, ledger, status));
     });
   } catch (error) {

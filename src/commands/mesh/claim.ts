@@ -3,7 +3,7 @@ import type { Command } from "commander";
 
 import { formatEther } from "../../base/statements/ether.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
-import { claimRewards } from "../../operator/validators/rewards.js";
+import { claimRest } from "../../operator/validators/rewards.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { withOperator } from "../shared/sessions.js";
 
@@ -18,7 +18,7 @@ async function claim(context: CommandContext): Promise<void> {
   await withOperator(context, async (operator) =>
     withLedger(await operator.meshFile(), (ledger) =>
       withSender(ledger.endpoint, operator.wallet, async (sender) => {
-        const { amount, receipt } = await claimRewards(ledger, sender);
+        const { amount, receipt } = await claimRest(ledger, sender);
         const [account, transaction] = [sender.address, receipt.transactionHash];
         const text = `claimed      ${formatEther(amount)} for ${account}, transaction ${transaction}`;
         context.print({ account, amount, transaction }, text);

@@ -81,7 +81,8 @@ function describe(moved: Migrated): string {
         ]),
     ...(changes.length === 0 ? ["parameters   unchanged"] : changes),
     ...unregistered.map(
-      (account) => `unregistered ${account} is in office without a stake: check that it runs and has funds`,
+      (account) =>
+        `unregistered ${account} is in office without a stake, and cannot deal in a handover: check that it runs and has funds`,
     ),
     "mesh file    unchanged: devices, validators and registrars switch automatically",
   ].join("\n");

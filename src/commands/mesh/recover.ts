@@ -43,6 +43,16 @@ function describeSuspects({ removed = [], recent }: RecoveryStep): readonly stri
   ];
 }
 
+function describeAttestedFleet({ attestedFleet }: RecoveryStep): readonly string[] {
+  if (attestedFleet === undefined) return [];
+  const { fleetId, isRestored } = attestedFleet;
+  const rule = fleetId === 0n ? "need no attestation" : `have to be attested devices of fleet ${fleetId}`;
+  const remark = isRestored
+    ? "as before the theft"
+    : "which the thief may have decided: if that is wrong, propose swarmkeep mesh attested-validators before the next handover";
+  return [`attestation  validators ${rule}, ${remark}`];
+}
+
 async function recover(context: CommandContext, { member: paths, compromised }: RecoverOptions): Promise<void> {
   const read = async (path: string): Promise<string> => text(await readInput(path, 65_536));
   const members = await Promise.all((paths ?? []).map(async (path) => parseMember(await read(path), path)));
@@ -56,7 +66,12 @@ async function recover(context: CommandContext, { member: paths, compromised }: 
             step.step === "begun"
               ? "next         the members register; then swarmkeep mesh recover again, which starts the ceremony"
               : "next         wait until `swarmkeep mesh status` shows the next generation, then swarmkeep mesh certify";
-          const lines = [`request      ${step.number}: ${step.step}`, ...describeSuspects(step), next];
+          const lines = [
+            `request      ${step.number}: ${step.step}`,
+            ...describeSuspects(step),
+            ...describeAttestedFleet(step),
+            next,
+          ];
           return context.print({ ...step }, lines.join("\n"));
         }
         const isCompromised = compromised === true;

@@ -1,4 +1,4 @@
-/** Calls that copy new members, jail terms and removals to the next contracts. */
+/** Calls that copy new members, jail terms and removals to the next contracts, and the removals that they missed. */
 import { ZeroAddress, ZeroHash } from "ethers";
 
 import { INTERFACES } from "../contracts.js";
@@ -36,4 +36,17 @@ export async function candidateCalls(look: Comparison, changes: Changes): Promis
     data: INTERFACES.registry.encodeFunctionData("adoptAgain", [part]),
     action: "copy changes of candidates",
   }));
+}
+
+/** Reports the removals that the move has missed: it compares only the committee and the first 64 candidates. */
+export async function reportLostRemovals({ next: { registry }, lost }: Comparison, changes: Changes): Promise<void> {
+  const remaining = await keepStale(changes.removed, async (account) => {
+    const { operator } = await registry.validator(account);
+    return (await registry.candidateOf(operator)) === account;
+  });
+  for (const account of remaining) {
+    lost.push(
+      `the removal of ${account} was not copied: the founder proposes \`mesh remove --account ${account}\` again`,
+    );
+  }
 }

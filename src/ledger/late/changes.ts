@@ -21,6 +21,8 @@ export interface SeenStatement {
 
 export class Changes {
   readonly accounts = new Set<string>();
+  /** Candidates that were removed at the former contracts up to the block of the move. */
+  readonly removed = new Set<string>();
   readonly words = new Set<number>();
   /** Subjects by fleet. */
   readonly maps = new Map<bigint, Set<bigint>>();
@@ -60,7 +62,7 @@ export class Changes {
       // Copies from even earlier contracts have no digest.
       if (BigInt(args[0]) !== 0n) this.statements.set(args[0], { transactionHash, blockNumber, entries: args[2] });
     }
-    if (isMoved && rules.ignoresPredecessor) return;
+    if (isMoved && rules.ignoresPredecessor) return this.#readRemovals(comparison, from, to);
     for (const { args } of [...revoked, ...(await revocations.queryFilter(revocations.filters.Held, from, to))]) {
       for (const { word } of entriesOf(args[2])) this.words.add(word);
     }
@@ -69,12 +71,21 @@ export class Changes {
     if (!rules.copiesLateRecords) await this.#readNext(comparison, from, to);
   }
 
-  async #readCandidates({ former: { registry }, rules }: Comparison, from: number, to: number): Promise<void> {
-    for (const { args } of [
-      ...(await registry.queryFilter(registry.filters.Jailed, from, to)),
-      ...(rules.ignoresPredecessor ? await registry.queryFilter(registry.filters.ValidatorRemoved, from, to) : []),
-    ]) {
+  async #readCandidates(comparison: Comparison, from: number, to: number): Promise<void> {
+    const { registry } = comparison.former;
+    for (const { args } of await registry.queryFilter(registry.filters.Jailed, from, to)) {
       this.accounts.add(args.account);
+    }
+    if (comparison.rules.ignoresPredecessor) await this.#readRemovals(comparison, from, to);
+  }
+
+  async #readRemovals({ former: { registry }, next, isMoved }: Comparison, from: number, to: number): Promise<void> {
+    // Later removals may be the work of retired keys.
+    const last = isMoved ? Math.min(to, Number((await next.groupKeys.move()).blockNumber)) : to;
+    if (from > last) return;
+    for (const { args } of await registry.queryFilter(registry.filters.ValidatorRemoved, from, last)) {
+      this.accounts.add(args.account);
+      this.removed.add(args.account);
     }
   }
 

@@ -37,6 +37,7 @@ export interface Reading {
  */
 const DEPLOYMENT_SECONDS = 30 * 86_400;
 const EXPIRED = { kind: "ended", reason: "the time for the move is over" } as const;
+const GIVEN_UP = { kind: "ended", reason: "it has the copies of a move that was given up" } as const;
 const IMPOSSIBLE = { kind: "false", reason: "it claims a move in a block that did not exist yet" } as const;
 const REPLACED = { kind: "ended", reason: "it is bound to group keys that are not in office" } as const;
 
@@ -193,10 +194,11 @@ async function pending(
     return { anchor, addresses: undefined, isUnderWay: kind === "newer" && now <= expiry, obstacle: { kind, reason } };
   }
   if (RELEASES[verdict.release].guardsMoves) {
-    const { generation, isOfKeysInOffice, until, isRenewed } = await moveWindow(state, former, anchor);
+    const { generation, isOfKeysInOffice, until, isRenewed, copiedUnder } = await moveWindow(state, former, anchor);
     if (!isOfKeysInOffice || (namedBy !== 0n && namedBy !== generation)) {
       return { anchor, addresses: undefined, obstacle: REPLACED };
     }
+    if (copiedUnder !== 0n && copiedUnder !== expiry) return { anchor, addresses: undefined, obstacle: GIVEN_UP };
     const isInTime = now <= until && (isRenewed || now <= expiry);
     return isInTime
       ? { anchor, addresses, isUnderWay: true, ...(isRenewed && { isRenewed }) }

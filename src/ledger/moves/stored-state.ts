@@ -60,6 +60,8 @@ export interface MoveWindow {
   readonly until: number;
   /** Whether the deadline was extended, so that `until` overrides the expiry set when the successor was named. */
   readonly isRenewed: boolean;
+  /** From release 5 on: the expiry of the naming under which copying began, or 0. No other naming counts. */
+  readonly copiedUnder: bigint;
 }
 
 export async function moveWindow(state: StoredState, former: MeshAddresses, next: string): Promise<MoveWindow> {
@@ -73,5 +75,6 @@ export async function moveWindow(state: StoredState, former: MeshAddresses, next
     isOfKeysInOffice: generation === bitsOf(office, 72n, 64n),
     until: Number(bitsOf(window, 64n, 64n)),
     isRenewed: bitsOf(window, 128n, 8n) === 1n,
+    copiedUnder: bitsOf(window, 136n, 64n),
   };
 }

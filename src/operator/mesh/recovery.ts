@@ -15,6 +15,7 @@ import { when } from "../../base/statements/time.js";
 import { keyStanding } from "../../committee/client/key-standing.js";
 import { meshDissolved } from "../../committee/core/disabled-keys.js";
 import { RELEASES } from "../../ledger/compat/release.js";
+import { type AttestedFleet, restoreAttestedFleet } from "./attested-fleet.js";
 import { type RecentGrants, recentGrants } from "./recent-grants.js";
 import type { GenesisMember } from "./genesis.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
@@ -95,6 +96,8 @@ export interface RecoveryStep {
   readonly removed?: readonly string[];
   /** Grants that the stolen keys may have given. */
   readonly recent?: RecentGrants;
+  /** Set if the stolen keys may have chosen the fleet of attested validators. */
+  readonly attestedFleet?: AttestedFleet;
 }
 
 /**
@@ -103,10 +106,16 @@ export interface RecoveryStep {
  * @throws SwarmkeepError `no-recovery`, `window-lasts`, `mesh-dissolved`; ledger errors, with the missing requirement
  */
 export async function continueRecovery(ledger: MeshLedger, sender: TransactionSender): Promise<RecoveryStep> {
+  await expectUndissolved(ledger);
+  // This comes first, and at every stage, because any account may have taken the other steps.
+  const attestedFleet = await restoreAttestedFleet(ledger, sender);
+  return { ...(await takeStep(ledger, sender)), ...(attestedFleet && { attestedFleet }) };
+}
+
+async function takeStep(ledger: MeshLedger, sender: TransactionSender): Promise<RecoveryStep> {
   const { contracts, addresses, endpoint } = ledger;
   const { number, generation, until, isCompromised, stage } = await contracts.recovery.standing();
   const current = await contracts.groupKeys.generation();
-  await expectUndissolved(ledger);
   if (stage === RECOVERY_STAGE.expired) {
     throw new SwarmkeepError(`request ${number} expired at ${when(Number(await contracts.recovery.expiry()))}`, {
       kind: "usage",

@@ -6,6 +6,7 @@ import { paysRewards } from "../../ledger/reward-projection.js";
 import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { formatEther } from "../../base/statements/ether.js";
+import { keyStanding } from "../../committee/client/key-standing.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { grantOf } from "../../fleet/grants.js";
 
@@ -53,6 +54,28 @@ export async function claimRewards(
   const data = contracts.rewards.interface.encodeFunctionData("claim");
   const receipt = await sender.send({ to: addresses.rewards, data, action: "claim rewards" });
   return { amount, receipt };
+}
+
+/** Pays the rest of a dissolved mesh's pool to its beneficiary. @throws SwarmkeepError `nothing-owed`, and ledger errors */
+export async function claimRest(ledger: MeshLedger, sender: TransactionSender): ReturnType<typeof claimRewards> {
+  const account = sender.address;
+  if ((await ledger.contracts.rewards.owed(account)) !== 0n) return claimRewards(ledger, sender);
+  const { beneficiary } = await keyStanding(ledger);
+  const [why, advice] =
+    beneficiary === undefined
+      ? ["the mesh is not dissolved", "The rest of the pool is paid only after `swarmkeep mesh dissolve`."]
+      : beneficiary === account
+        ? ["the rest of the pool was claimed already, or was zero", "Nothing is left to do."]
+        : [
+            `the beneficiary is ${beneficiary}`,
+            `That account calls claim() of the contract ${ledger.addresses.rewards}.`,
+          ];
+  throw new SwarmkeepError(`the account ${account} has nothing to claim: ${why}`, {
+    kind: "usage",
+    code: "nothing-owed",
+    advice,
+    details: { account, unallotted: formatEther(await ledger.contracts.rewards.unallotted()) },
+  });
 }
 
 /** Refuses payments to a mesh without rewards, like its contract, since they could never leave the pool. */

@@ -2,10 +2,14 @@ import { chmod, mkdir, readFile, readdir, rm, writeFile } from "node:fs/promises
 import { join } from "node:path";
 
 import { expect } from "chai";
+import { network } from "hardhat";
 
 import { SqliteStore } from "../../../src/base/runtime/sqlite-store.js";
 import { deadlineOf } from "../../../src/base/statements/deadlines.js";
-import { type Finding, expiry } from "../../../src/commands/doctor/finding.js";
+import { checkCandidates } from "../../../src/commands/doctor/candidate-check.js";
+import { conditionFinding } from "../../../src/commands/doctor/condition-finding.js";
+import { withoutDuplicates } from "../../../src/commands/doctor/doctor.js";
+import { type Finding, expiry, failure } from "../../../src/commands/doctor/finding.js";
 import { diskFinding } from "../../../src/commands/doctor/folder-checks.js";
 import { budgetFinding } from "../../../src/commands/doctor/grant-budgets.js";
 import { freePorts } from "../../../src/base/net/free-ports.js";
@@ -13,7 +17,10 @@ import { ageFinding, standingOf } from "../../../src/commands/doctor/ledger-chec
 import { healthFindings } from "../../../src/commands/doctor/role-checks.js";
 import { clockFinding } from "../../../src/commands/doctor/swarm-checks.js";
 import { contractsFinding, profileFinding } from "../../../src/commands/doctor/upgrade-checks.js";
+import { meshDissolved } from "../../../src/committee/core/disabled-keys.js";
 import { createKey } from "../../../src/custody/client/custody-keys.js";
+import { openMesh } from "../../contracts/mesh.js";
+import { use } from "../../contracts/move-fixture.js";
 import { type TestChain, startChain } from "../../ledger/support/chain.js";
 import { closedLater, removeScratchFolders, scratchFolder, scratchJournal } from "../../base/runtime/scratch.js";
 import { keysClient, newKey, startCustodians } from "../../custody/client/custodian-servers.js";
@@ -51,6 +58,25 @@ describe("the upgrades that swarmkeep doctor advises", () => {
   it("warns only of an old X.509 profile", () => {
     expect(told([profileFinding(false)], "upgrade")).to.match(/^warning: .*swarmkeep mesh update-profile/);
     expect(profileFinding(true).level).to.equal("ok");
+  });
+});
+
+describe("the findings of swarmkeep doctor about a whole mesh", () => {
+  it("report a dissolution once", () => {
+    const ofValidator = conditionFinding({ state: "silent", cause: "dissolved" } as never);
+    const ofLedger = failure("signing", meshDissolved());
+    const all = [...[1, 2, 3, 4].map((n) => ({ ...ofValidator, folder: `validators/${n}` })), ofLedger];
+    expect(withoutDuplicates(all)).to.deep.equal([ofLedger]);
+  });
+
+  it("warn that no handover begins while a seat has no eligible candidate", async () => {
+    const mesh = await use(await openMesh(await network.create()));
+    const members = mesh.members.map(({ address }) => ({ account: address, state: "active" }));
+    const check = () => checkCandidates({ contracts: mesh } as never, { members, office: {}, parameters: {} } as never);
+    for (const i of [0, 1]) await mesh.registry.connect(mesh.members[i]).exit();
+    expect(await check()).to.deep.equal([]);
+    await mesh.registry.connect(mesh.members[2]).exit();
+    expect(told(await check(), "registration")).to.match(/^warning: only 3 candidates are eligible for 4 seats/);
   });
 });
 

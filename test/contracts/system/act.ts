@@ -1,4 +1,7 @@
 /** Sends one move, updates what the model knows, and checks that the ledger was right to accept it. */
+import { ZeroHash } from "ethers";
+
+import { PARAMETERS } from "../mesh.js";
 import { Actor, type Move, type Wish } from "./actor.js";
 import { Reverted } from "./chain.js";
 import { MOVES, type MoveName } from "./moves/all.js";
@@ -38,6 +41,7 @@ export async function submit(world: World, party: Party, sent: Sent, remark: str
   world.note(`  ${step}`);
   world.accepted.push(sent);
   if (isAtHome) checkAuthority(world, sent, inForce, step);
+  await checkStake(world, sent, step);
   await learn(world, sent, step);
   return true;
 }
@@ -59,6 +63,18 @@ function checkAuthority(world: World, { move, keys }: Sent, inForce: readonly (K
     world.violate("recovery of lost keys ends a theft", step);
   }
   if (move in INTERNAL_MOVES) world.violate("key without authority is obeyed", step);
+}
+
+/** A member's stake answers for it at the contracts in use, and at former ones only for the time before the move. */
+async function checkStake(world: World, { move, place, from }: Sent, step: string): Promise<void> {
+  if (!world.isJudged(place) || !world.homes.includes(place)) return;
+  const next = world.homes[world.homes.indexOf(place) + 1];
+  if (move === "ceremony.deal" && next === undefined) {
+    if ((await place.registry.validator(from)).tlsPin === ZeroHash) world.violate("dealer has no stake", step);
+  } else if (move === "registry.reportEquivocation" && next !== undefined) {
+    const until = Number((await next.groupKeys.move()).time) + PARAMETERS.unbondingSeconds;
+    if (world.chain.now > until) world.violate("former stake is slashed", step);
+  }
 }
 
 async function learn(world: World, { move, place }: Sent, step: string): Promise<void> {

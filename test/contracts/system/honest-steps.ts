@@ -6,6 +6,7 @@ import { Actor } from "./actor.js";
 import { wait, waitUntil } from "./duties.js";
 import { DEVICES, entriesOf, registrarAt } from "./moves/registrar.js";
 import { nameRoot } from "./moves/root.js";
+import { addressOf } from "./place.js";
 import { Procedures, State } from "./procedures.js";
 import { type Spare, type World, YEAR } from "./world.js";
 
@@ -72,6 +73,8 @@ function withOutage(procedure: Step): Step {
 /** Steps that take no time. They also happen in the middle of a move. */
 export const QUICK_STEPS: Steps = {
   "a validator joins": (own) => own.enlist(),
+  "a gateway applies": async (own, world) =>
+    own.act("registry.admitDevice", { from: await world.newAccount(world.honest, "validators") }),
   "a validator adds stake": (own) => withSpareValidator(own, (from) => own.act("registry.addStake", { from })),
   "a validator exits": (own) => withSpareValidator(own, (from) => own.act("registry.exit", { from })),
   "a validator is removed": (own) => withSpareValidator(own, (account) => removeValidator(own, account)),
@@ -106,6 +109,11 @@ export const move: Step = async (own, world) => {
   if (!isMoved || world.stolen === "the group key") return;
   for (const { name, holdsAt } of world.decisions) {
     if ((await holdsAt(own.place)) && !(await holdsAt(world.home))) world.violate("decision is lost in a move", name);
+  }
+  // Only this statement is signed in a domain that all places share, and may be used once.
+  for (const sent of world.accepted.filter((one) => one.move === "registry.admitDevice" && one.place === own.place)) {
+    const again = () => world.chain.send({ ...sent, to: addressOf(world.home.registry) });
+    if (await world.chain.suppose(again)) world.violate("statement is used twice", sent.move);
   }
 };
 
@@ -152,6 +160,13 @@ export const SLOW_STEPS: Steps = {
 export const ALL_STEPS: Steps = {
   ...SLOW_STEPS,
   "the keys are lost and recovered": loseKeys,
+  "a validator is jailed and released": (own, world) =>
+    withSpareValidator(own, async (from) => {
+      world.atFault.add(from);
+      await own.act("registry.reportEquivocation", { from });
+      await wait(world, PARAMETERS.unbondingSeconds);
+      await own.act("registry.unjail", { from });
+    }),
   async "a theft is declared during a recovery of lost keys"(own, world) {
     if (!(await own.requestRecovery(false))) return;
     await wait(world, PARAMETERS.recoverySeconds + 1);

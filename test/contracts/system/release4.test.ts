@@ -15,14 +15,16 @@ const FAULTS: readonly Fault[] = [
   ["a thief of the group key who prevents the recovery", 1, "theft cannot be ended"],
   [
     "retired group keys that steer the draw through former contracts",
-    2,
+    92,
     "former contracts change an answer",
     "rotation",
   ],
-  ["a stake that never comes back", 2, "stake is locked"],
-  ["a request that never expires", 2, "old request takes effect"],
-  ["a reward pool that a move leaves behind", 2, "money is stranded", "a former place"],
-  ["a removal that a move loses", 2, "decision is lost in a move", "removal"],
+  ["a stake that never comes back", 92, "stake is locked"],
+  ["a request that never expires", 92, "old request takes effect"],
+  ["a reward pool that a move leaves behind", 92, "money is stranded", "a former place"],
+  ["a removal that a move loses", 92, "decision is lost in a move", "removal"],
+  ["an admission of a gateway that is used again after a move", 92, "statement is used twice"],
+  ["a stake that is slashed long after the mesh has left its contracts", 92, "former stake is slashed"],
 ];
 
 /** Each of these needs a run of its own. */

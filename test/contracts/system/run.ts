@@ -40,6 +40,7 @@ async function found(world: World, release: Release): Promise<void> {
   await own.act("ceremony.startKeyGeneration");
   const isFounded = (await own.finishCeremony()) && (await own.act("fleets.registerFleet"));
   if (!isFounded || !(await own.act("shards.rotate"))) throw new Error("the mesh could not be founded");
+  await own.act("attestations.changePolicy");
 }
 
 async function take(world: World, name: string, step: Step, conducts = CONDUCTS): Promise<void> {

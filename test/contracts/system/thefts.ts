@@ -1,6 +1,7 @@
 /** What the adversary can get, and how the honest parties answer the theft of a key in force. */
 import { removeValidator, replaceRegistrar, spareOf } from "./honest-steps.js";
 import { registrarAt } from "./moves/registrar.js";
+import type { Place } from "./place.js";
 import { MOST_SEATS, Procedures } from "./procedures.js";
 import { type GroupKey, STAKE, type World } from "./world.js";
 
@@ -35,9 +36,14 @@ export const THEFTS = {
     takeGroupKey(world, (await world.groupKeyAt(world.home)) as GroupKey);
     return async (own) => {
       if (!(await own.recover(true))) return false;
-      const { rotation } = own.place;
+      await own.act("attestations.undoStolenDecisions");
+      const { rotation, attestations } = own.place;
+      // The log is as old as the first place. The honest parties never require attestation.
+      const hasThiefsFleet = world.isJudged(world.homes[0] as Place) && (await attestations.validatorFleet()) !== 0n;
       const isSteered =
-        (await rotation.seats()) > MOST_SEATS || (await rotation.attestations()) === world.adversary.sender;
+        hasThiefsFleet ||
+        (await rotation.seats()) > MOST_SEATS ||
+        (await rotation.attestations()) === world.adversary.sender;
       if (isSteered) world.violate("thief's settings outlast the recovery", own.place.name);
       return true;
     };

@@ -1,6 +1,6 @@
 /** Copies the records of a mesh to the contracts to which it moves, like `mesh migrate`. */
 import { expect } from "chai";
-import { id } from "ethers";
+import { getAddress, getBytes, id } from "ethers";
 
 import { TransactionSender } from "../../../src/ledger/sender.js";
 import { type MeshLedger, assertNotMoving, openMeshLedger, withLedger } from "../../../src/committee/client/ledger.js";
@@ -148,6 +148,35 @@ describe("the records of a mesh that moves from contracts of release 4", () => {
     await adoptAll(adoption);
     expect((await next.registry.validator(walletOf(5))).operator).to.equal(word(0));
     expect((await adoption.late.differences()).calls).to.deep.equal([]);
+  });
+
+  it("are reported as lost if the move missed the removal of a candidate, until that is repeated", async () => {
+    const accounts = Array.from({ length: 60 }, (_, i) => getAddress(id(`candidate ${i}`).slice(0, 42)));
+    for (const account of accounts) {
+      const values = { account: getBytes(account), operator: getBytes(id(account)), expiry: FAR };
+      await from.registry.admit(account, id(account), FAR, await from.swarmSign(from.registry, "Admission", values));
+    }
+    const [compared, missed, later] = [0, 58, 59].map((i) => accounts[i]) as [string, string, string];
+    await adoptAll(adoption);
+    for (const account of [compared, missed]) await removeValidator(from, account);
+    await takeOver();
+    await removeValidator(from, later);
+    expect((await adoptLate(adoption)).lost).to.deep.equal([
+      `the removal of ${missed} was not copied: the founder proposes \`mesh remove --account ${missed}\` again`,
+    ]);
+    await removeValidator(next, missed);
+    expect((await adoptLate(adoption)).lost).to.deep.equal([]);
+  });
+
+  it("are not used by a program if the successor is named again after the move was given up", async () => {
+    await adoptAll(adoption);
+    await nameSuccessor(from, { anchor: from.stranger });
+    await nameSuccessor(from, next, FAR - 1n);
+    const named = await withLedger(moving.file, async ({ places }) => places.next);
+    expect([named?.addresses, named?.obstacle?.reason]).to.deep.equal([
+      undefined,
+      "it has the copies of a move that was given up",
+    ]);
   });
 
   it("are reported as missing if they changed just before the move, and ignored if they changed after it", async () => {

@@ -16,6 +16,7 @@ import { REKEY } from "../../../src/operator/proposals/kinds/rekey.js";
 import { REGISTRAR, walletOf } from "../../committee/client/mesh-ledger.js";
 import { FAR, PARAMETERS, officeOf, secretOf, word } from "../../contracts/mesh.js";
 import { giveGrant, install, removeValidator } from "../../contracts/move-fixture.js";
+import { newest, release4 } from "../../contracts/releases.js";
 import { codeOf } from "../../errors.js";
 import { RootedWorld } from "../proposals/rooted-world.js";
 
@@ -64,6 +65,31 @@ describe("a recovery by the founder's commands", () => {
     expect((await proceed()).step).to.equal("started");
     expect((await keyStanding(ledger)).areStolen).to.equal(true);
   });
+
+  for (const [log, deployer, expected] of [
+    ["restores the fleet of attested validators", newest, { fleetId: 0n, isRestored: true }],
+    ["names the thief's fleet of attested validators if the log is old", release4, { fleetId: 1n, isRestored: false }],
+  ] as const) {
+    it(log, async () => {
+      const { mesh, current } = world;
+      const attestations = await deployer(mesh.on)("AttestationLog", [mesh.anchor]);
+      await attestations.connect(mesh.registrar).changePolicy(1, "0x01");
+      const values = { fleetId: 1, decision: 1, expiry: FAR };
+      await attestations.requireAttestedValidators(
+        1,
+        FAR,
+        await current.swarmSign(attestations, "AttestedValidators", values),
+      );
+      await request(true);
+      for (const i of [0, 1]) await declare(i);
+      const ledger = {
+        ...world.ledger,
+        mesh: { ...world.ledger.mesh, attestationLog: await attestations.getAddress() },
+      };
+      const step = await world.as(10, (sender) => continueRecovery(ledger, sender));
+      expect(step).to.deep.include({ step: "begun", attestedFleet: expected });
+    });
+  }
 
   it("refuses decisions as `keys-disabled` from the last declaration until the next keys, but not holds", async () => {
     const { current, ledger } = world;

@@ -1,6 +1,6 @@
 /** `mesh dissolve` on the real contracts, and what validators and the beneficiary do afterwards. */
 import { expect } from "chai";
-import { ZeroAddress, parseEther } from "ethers";
+import { ZeroAddress, getAddress, parseEther } from "ethers";
 
 import { keyStanding } from "../../../src/committee/client/key-standing.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
@@ -10,7 +10,7 @@ import type { RootAuthority } from "../../../src/operator/mesh/root-ca.js";
 import { DISSOLUTION } from "../../../src/operator/proposals/kinds/dissolution.js";
 import { REKEY } from "../../../src/operator/proposals/kinds/rekey.js";
 import type { AnyProposalKind } from "../../../src/operator/proposals/proposal-kind.js";
-import { claimRewards, payIntoPool } from "../../../src/operator/validators/rewards.js";
+import { claimRest, payIntoPool } from "../../../src/operator/validators/rewards.js";
 import { exitInWords, startExit, withdrawStake } from "../../../src/operator/validators/stake.js";
 import { walletOf } from "../../committee/client/mesh-ledger.js";
 import { PARAMETERS, secretOf } from "../../contracts/mesh.js";
@@ -38,6 +38,8 @@ describe("the dissolution of a mesh", () => {
     const { ledger } = world;
     const amount = parseEther("3");
     await world.as(8, (sender) => payIntoPool(ledger, sender, { amount, grantId: 1n }));
+    const refusalOf = (i: number) => world.as(i, (sender) => claimRest(ledger, sender)).catch(String);
+    expect(await refusalOf(HEIR)).to.contain("the mesh is not dissolved");
     await dissolve();
     expect(await keyStanding(ledger)).to.deep.equal({ areStolen: false, beneficiary });
     const { rewards } = await world.projection();
@@ -46,7 +48,9 @@ describe("the dissolution of a mesh", () => {
       amount,
       amount,
     ]);
-    expect(await world.as(HEIR, (sender) => claimRewards(ledger, sender))).to.include({ amount });
+    expect(await refusalOf(9)).to.contain(`the beneficiary is ${beneficiary}`);
+    expect(await world.as(HEIR, (sender) => claimRest(ledger, sender))).to.include({ amount });
+    expect(await refusalOf(HEIR)).to.contain("was claimed already");
 
     expect(String(await world.as(0, (sender) => exitInWords(ledger, sender)))).to.contain("The mesh was dissolved");
     const members = [0, 1, 2, 3];
@@ -81,6 +85,16 @@ describe("the dissolution of a mesh", () => {
     world.answers = 0;
     expect(await codeOf(dissolve().finally(() => (world.answers = Infinity)))).to.equal("too-few-parts");
     expect(await world.current.anchor.beneficiary()).to.equal(ZeroAddress);
+  });
+
+  it("refuses a beneficiary that has no checksum and was never used, and warns of one that has a checksum", async () => {
+    const mistyped = `0xab${beneficiary.slice(4).toLowerCase()}`;
+    expect(await codeOf(world.propose(DISSOLUTION, { beneficiary: mistyped }))).to.equal("bad-address");
+    const kind: AnyProposalKind = DISSOLUTION;
+    const notesOf = async (given: string) =>
+      String(await kind.notes(world.ledger, await world.propose(kind, { beneficiary: given })));
+    expect(await notesOf(getAddress(mistyped))).to.contain("was never used");
+    expect(await notesOf(beneficiary.toLowerCase())).not.to.contain("was never used");
   });
 
   it("is refused for contracts of release 4, with the advice to move", async () => {

@@ -72,7 +72,9 @@ export class LateCopying {
     for (const text of lost) this.#warnOnce(`lost by the move: ${text}`);
     await this.#sendInTurn(calls, isMoved, this.#turns, turn, finalised);
     const contracts = contractsAt(next, provider);
-    const seat = unconfirmed.length === 0 ? 0n : await contracts.groupKeys.seatOf(sender.address);
+    // The contracts take no confirmation while the group keys are disabled.
+    const isDue = unconfirmed.length > 0 && projection.disabledKeys === undefined;
+    const seat = isDue ? await contracts.groupKeys.seatOf(sender.address) : 0n;
     const confirmations = seat === 0n ? [] : await confirmationCalls(contracts, next, unconfirmed, seat);
     // The first f + 1 members confirm at once.
     const confirmingTurn = Math.max(0, turn - quorumOf(office.committee.length).f);

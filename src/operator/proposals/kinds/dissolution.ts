@@ -2,9 +2,11 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { ZeroAddress } from "ethers";
 
+import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { formatEther } from "../../../base/statements/ether.js";
 import { when } from "../../../base/statements/time.js";
 import { expectRemedies } from "../../../committee/client/compat/older-contracts.js";
+import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { parseAddress } from "../../../ledger/address.js";
 import { expectInForce, halvesOf, readRoots } from "../../mesh/root-state.js";
 import { badStatement } from "../proposal-fields.js";
@@ -28,6 +30,11 @@ interface DissolveOptions {
 
 export type DissolutionProposal = Proposal<"Dissolution", DissolutionFields>;
 
+/** Whether an account has a balance or a transaction. The creation of a contract counts as its first transaction. */
+async function isUsed({ endpoint: { provider } }: MeshLedger, account: string): Promise<boolean> {
+  return (await provider.getTransactionCount(account)) > 0 || (await provider.getBalance(account)) > 0n;
+}
+
 export const DISSOLUTION = new ProposalKind<"Dissolution", DissolutionFields, DissolveOptions>({
   name: "dissolution",
   statements: ["Dissolution"],
@@ -39,9 +46,21 @@ export const DISSOLUTION = new ProposalKind<"Dissolution", DissolutionFields, Di
       "propose to end the mesh permanently; with --statement, add the root CA's and the committee's signatures and submit it",
     options: [["--beneficiary <address>", "the account that gets the rest of the reward pool"], LIFETIME],
   },
-  propose(_, options) {
+  async propose(ledger, options) {
     const beneficiary = options.beneficiary && parseAddress(options.beneficiary, "--beneficiary");
     if (!beneficiary || beneficiary === ZeroAddress) throw optionMissing("dissolve", "a --beneficiary other than zero");
+    // Without its checksum, only the chain can show that the address has no typing error.
+    if (options.beneficiary !== beneficiary && !(await isUsed(ledger, beneficiary))) {
+      throw new SwarmkeepError(
+        `--beneficiary ${options.beneficiary} has no checksum, and was never used on this chain`,
+        {
+          kind: "usage",
+          code: "bad-address",
+          advice:
+            "Check it for typing errors, or copy it from its wallet with its capital letters, which are a checksum.",
+        },
+      );
+    }
     return { beneficiary, expiry: expiryOf(options) };
   },
   read(file) {
@@ -57,9 +76,12 @@ export const DISSOLUTION = new ProposalKind<"Dissolution", DissolutionFields, Di
     `  leaves    the rest of its reward pool to ${beneficiary}`,
     `  submitted until ${when(Number(expiry))}`,
   ],
-  async notes({ contracts }, { beneficiary }) {
+  async notes(ledger, { beneficiary }) {
+    const { contracts } = ledger;
     if ((await contracts.anchor.beneficiary()) === ZeroAddress) {
-      return [`The reward pool has ${formatEther(await contracts.rewards.unallotted())}.`];
+      const unused = `The beneficiary ${beneficiary} was never used on this chain: check that somebody has its key.`;
+      const pool = `The reward pool has ${formatEther(await contracts.rewards.unallotted())}.`;
+      return (await isUsed(ledger, beneficiary)) ? [pool] : [pool, unused];
     }
     const owed = formatEther(await contracts.rewards.owed(beneficiary));
     return [

@@ -23,6 +23,7 @@ async function batchesOf({ world }: Actor, place: Place): Promise<IFleetRegistry
 
 /** Calls that copy from the predecessor. */
 export const COPYING_MOVES = {
+  "anchor.permitCopy": (a) => a.place.anchor.permitCopy.populateTransaction(),
   "registry.adopt": (a) => a.place.registry.adopt.populateTransaction(a.mostly(1_000, 1)),
   "registry.adoptAgain": (a) => a.place.registry.adoptAgain.populateTransaction(a.world.accounts),
   "fleets.adoptGrants": (a) => a.place.fleets.adoptGrants.populateTransaction(a.mostly(1_000, 1)),
@@ -46,6 +47,7 @@ export const COPYING_MOVES = {
 export const OPEN_MOVES = {
   ...COPYING_MOVES,
   "anchor.completeRootReplacement": (a) => a.place.anchor.completeRootReplacement.populateTransaction(CERTIFICATE),
+  "attestations.undoStolenDecisions": (a) => a.place.attestations.undoStolenDecisions.populateTransaction(),
   "groupKeys.revertOffice": (a) => a.place.groupKeys.revertOffice.populateTransaction(),
   "ceremony.startKeyGeneration": (a) => a.place.ceremony.startKeyGeneration.populateTransaction(),
   "ceremony.startResharing": (a) => a.place.ceremony.startResharing.populateTransaction(),

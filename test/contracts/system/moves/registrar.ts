@@ -100,6 +100,6 @@ export const REGISTRAR_MOVES = {
   ),
   "shards.removeHolder": asRegistrar((a) => a.place.shards.removeHolder.populateTransaction(BATCH, anyDevice(a))),
   "attestations.changePolicy": asRegistrar((a) =>
-    a.place.attestations.changePolicy.populateTransaction(1, a.dice.pick(["0x", "0xa0"])),
+    a.place.attestations.changePolicy.populateTransaction(1, a.mostly("0xa0", "0x")),
   ),
 } satisfies Moves;
