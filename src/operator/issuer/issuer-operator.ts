@@ -36,7 +36,7 @@ import type { Published } from "./document-holders.js";
 import { signWithFirstKey } from "../compat/first-key.js";
 import { generatedKey } from "./issuer-key.js";
 import type { CertifiedKeys, OperatedMesh } from "./operated-mesh.js";
-import { listedAt, missingEntries, stillListed } from "./revocations.js";
+import { listedAt, missingEntries, newestRevision, stillListed } from "./revocations.js";
 import { lifetimeOf, rootList } from "./root-lists.js";
 import {
   type NewRoot,
@@ -369,7 +369,9 @@ export class IssuerOperator {
       const entries = [...stillListed(chain), ...missingEntries(chain, versions, time)];
       const fields = { number, time, entries, lifetime: lifetimeOf(chain.rootCrl) };
       const rootCrl = isListKept ? chain.rootCrl : await rootList(second, chain.root, fields);
-      const issuers = chain.issuers.filter(({ certificate }) => !isListed(rootCrl, certificate));
+      const issuers = chain.issuers
+        .map((issuer) => newestRevision(chain, issuer, versions))
+        .filter(({ certificate }) => !isListed(rootCrl, certificate));
       const wanted = isComplete && lastNumber === chain.lastNumber ? chain.wanted : undefined;
       return { ...chain, rootCrl, lastNumber, wanted, issuers };
     });

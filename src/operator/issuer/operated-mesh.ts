@@ -93,8 +93,8 @@ export async function readOperatedMesh(ledger: MeshLedger): Promise<OperatedMesh
     currentHolders: () => documentHolders(ledger, "all"),
     crossCertificates,
     async keys(signer) {
-      if (signer !== undefined) await expectOwnNames(ledger, signer.folder);
       const cross = await crossCertificateInOffice(ledger, generation);
+      if (signer !== undefined) await expectOwnNames(ledger, signer.folder, cross);
       const { encoded } = cross;
       // The keys come from the root's own certificate, so that a ledger endpoint cannot substitute others.
       const facts = verifyCrossCertificate(encoded, roots.current, nativeSignatures);

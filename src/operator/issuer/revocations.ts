@@ -3,7 +3,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { derInteger } from "../../base/encoding/der.js";
 import { type CertifiedIssuer, type IssuerChain, haveSameRootKey } from "../../ca/core/issuer/chain.js";
 import { ISSUER_LIFETIME } from "../../ca/core/issuer/issuer-certificate.js";
-import { serialsOf } from "../../ca/core/issuer/issuer-serials.js";
+import { isRevisionOf, serialsOf } from "../../ca/core/issuer/issuer-serials.js";
 import type { IssuerRevocationReason, RevokedIssuer } from "../../ca/core/issuer/root-crl.js";
 
 /**
@@ -43,4 +43,23 @@ export function missingEntries(chain: IssuerChain, versions: readonly IssuerChai
   const idOf = ({ serial }: RevokedIssuer): string => derInteger(serial).join();
   const seen = new Set(chain.rootCrl.entries.map(idOf));
   return entries.filter((entry) => !seen.has(idOf(entry)) && seen.add(idOf(entry)));
+}
+
+/**
+ * Returns an issuer with its latest certificate in any version under the same P-256 root. A folder from an older backup
+ * has an earlier one, whose revocation would miss the later ones.
+ */
+export function newestRevision(
+  chain: IssuerChain,
+  issuer: CertifiedIssuer,
+  versions: readonly IssuerChain[],
+): CertifiedIssuer {
+  const certificates = versions
+    .filter((other) => haveSameRootKey(other, chain))
+    .flatMap(({ issuers }) => issuers.map(({ certificate }) => certificate));
+  const certificate = certificates.reduce(
+    (newest, other) => (isRevisionOf(chain.meshId, other, newest) ? other : newest),
+    issuer.certificate,
+  );
+  return { ...issuer, certificate };
 }

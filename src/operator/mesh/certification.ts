@@ -200,10 +200,9 @@ export async function certifyGroupKeys(
   const known = crossCertificateOf((await readCertifiedState(ledger)).projection, facts.generation);
   if (known !== undefined && !again) return { facts, certificate: known.encoded, receipt: undefined };
 
-  await expectOwnNames(ledger, root.folder);
+  const newest = await expectOwnNames(ledger, root.folder);
   // Read the hosts only once, because a member could change its endpoint while the root's owner is confirming them.
   const registered = await memberHosts(ledger, facts.generation, known === undefined);
-  const newest = await newestCrossCertificate(ledger);
   const isFounding = known === undefined && facts.generation === 1;
   const content =
     newest === undefined

@@ -74,14 +74,20 @@ export async function authorshipOf(ledger: MeshLedger, folder: string): Promise<
 
 /**
  * Keeps the founder from signing names that a thief has published, which would make them the founder's own.
+ * @param read the certificate to check; by default the newest in service
+ * @returns the checked certificate. Copy names only from this one, since a thief can publish another at any moment
  * @throws SwarmkeepError `certificate-foreign`, `own-certificates-damaged`
  */
-export async function expectOwnNames(ledger: MeshLedger, folder: string): Promise<void> {
+export async function expectOwnNames(
+  ledger: MeshLedger,
+  folder: string,
+  read?: X509Certificate,
+): Promise<X509Certificate | undefined> {
   const { inService, own } = await authorshipOf(ledger, folder);
-  const newest = inService.at(-1);
-  if (own === undefined || newest === undefined) return;
+  const newest = read ?? inService.at(-1);
+  if (own === undefined || newest === undefined) return newest;
   const [found, expected] = [newest, own].map((cross) => describeNames(namesOf(cross)));
-  if (found === expected) return;
+  if (found === expected) return newest;
   throw new SwarmkeepError(
     `this folder did not sign the newest certificate of the group keys, which has ${found}; its own last one has ${expected}`,
     { kind: "refused", code: "certificate-foreign", advice: IF_FOREIGN, details: { folder } },

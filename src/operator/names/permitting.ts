@@ -59,7 +59,7 @@ export async function changeOwnNames(
 ): Promise<ChangedNames> {
   const mesh = await operatedMesh(ledger);
   const cross = await crossCertificateInOffice(ledger, mesh.generation);
-  await expectOwnNames(ledger, keeper.root.folder);
+  await expectOwnNames(ledger, keeper.root.folder, cross);
   const { names: before, shared: sharedBefore } = namesOf(cross);
   const shared = change.shared === undefined ? sharedBefore : checkedSharedNames(change.shared);
   const newlyShared = shared.filter((name) => !sharedBefore.includes(name));

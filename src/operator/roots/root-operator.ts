@@ -19,7 +19,7 @@ import { statementDigest } from "../../base/statements/eip712.js";
 import { decodeText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
-import { certifyUnderRoot, groupFacts, newestCrossCertificate } from "../mesh/certification.js";
+import { certifyUnderRoot, groupFacts } from "../mesh/certification.js";
 import { type CertifiedNames, namesOf } from "../mesh/certified-names.js";
 import type { OperatorFolder } from "../mesh/operator-folder.js";
 import { expectOwnNames, inheritedCertificates, recordAsOwn } from "../mesh/own-certificates.js";
@@ -235,9 +235,10 @@ export async function proposeReplacement(
   const [roots, next] = [await readRoots(ledger), decodeX509Certificate(certificate, "root")];
   if (!isSpare) expectInForce(operator.root, roots);
   await expectUnused(operator, roots, next);
-  if (overlap !== 0) await expectOwnNames(ledger, operator.folder.path);
   const theft = overlap === 0 ? await namesAfterTheft(ledger, operator.folder.path, stated) : undefined;
-  const model = await (theft === undefined ? newestCrossCertificate(ledger) : modelOf(ledger, next, theft.names));
+  const model = await (theft === undefined
+    ? expectOwnNames(ledger, operator.folder.path)
+    : modelOf(ledger, next, theft.names));
   if (model !== undefined) await writeAtomically(modelPath(operator, next), model.encoded);
   const waiting = isSpare ? Number((await ledger.contracts.anchor.parameters()).recoverySeconds) : 0;
   const fields = {
@@ -270,8 +271,7 @@ export async function replaceRoot(
   const isDone = (await readRoots(ledger)).certificates.some(({ encoded }) => equalBytes(encoded, next.encoded));
   if (!isDone && (await waitingRoot(ledger))?.request !== request) {
     const isStolen = proposal.overlapUntil === 0n;
-    if (!isStolen) await expectOwnNames(ledger, operator.folder.path);
-    const source = isStolen ? model : await newestCrossCertificate(ledger);
+    const source = isStolen ? model : await expectOwnNames(ledger, operator.folder.path);
     await submit(work, proposal, root, () => confirm(source && namesOf(source)));
   }
   const waiting = await waitingRoot(ledger);

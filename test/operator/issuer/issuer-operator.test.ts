@@ -280,6 +280,21 @@ describe("the operator of the P-256 issuer", () => {
     expect(numbers()).to.deep.equal([3]);
   });
 
+  it("continues an issuer's certificates from after its folder's backup when it replaces a stolen root key", async () => {
+    await world.operator().add();
+    await cp(world.path, join(folder, "backup"), { recursive: true });
+    let last = world.served();
+    for (const name of ["one.test", "two.test"]) {
+      world.state.names = [name];
+      last = (await world.operator().constrain()).chain;
+    }
+    await rm(world.path, { recursive: true });
+    await rename(join(folder, "backup"), world.path);
+    Object.assign(world.trust, { wasRootStolen: true });
+    const { chain } = await world.operator(await replaceFirstRoot()).constrain();
+    expect(() => expectContinues(chain, last), "validators need no approval").not.to.throw();
+  });
+
   it("keeps a revocation that a thief of the root key and one member leave out of a later chain", async () => {
     const { chain: before } = await world.operator().add();
     await world.operator().revoke(1, "compromised");

@@ -15,6 +15,7 @@ import { checkAuthorship, checkLeftOut } from "../../../src/commands/doctor/root
 import { leftOutStatus } from "../../../src/commands/mesh/left-out.js";
 import { readOperatedMesh } from "../../../src/operator/issuer/operated-mesh.js";
 import { certifyGroupKeys, groupFacts, postCertificate } from "../../../src/operator/mesh/certification.js";
+import { namesOf } from "../../../src/operator/mesh/certified-names.js";
 import { addLaterRoot, createRoot, openRootOf, selectRoot } from "../../../src/operator/mesh/root-ca.js";
 import { ROOT_REPLACEMENT } from "../../../src/operator/proposals/kinds/root-replacement.js";
 import {
@@ -56,7 +57,9 @@ describe("the founder of a mesh whose root key is stolen", function () {
     const holder = p256HolderOf(ROOT_SECRET);
     const certificate = await makeRoot(holder, { notBefore: now - 100, notAfter: now + YEAR });
     const sealer = await openSealer(join(await scratchFolder(), "seal.json"), "passphrase", LIGHT_KDF);
-    const served = await serve(mesh.on.provider);
+    const hooks = { beforeRequest: async (): Promise<unknown> => undefined };
+    const { provider } = mesh.on;
+    const served = await serve({ request: (asked) => hooks.beforeRequest().then(() => provider.request(asked)) });
     const ledger = await openLedger(mesh, [served.url]);
     Object.assign(ledger.mesh, { rootCertificate: certificate });
     const send = ({ to, data }: { to: string; data: string }) => mesh.stranger.sendTransaction({ to, data });
@@ -64,6 +67,7 @@ describe("the founder of a mesh whose root key is stolen", function () {
     return {
       mesh,
       ledger,
+      hooks,
       reset: restore,
       /** Returns a new folder with the root key. */
       async folder(): Promise<RootWork> {
@@ -134,6 +138,26 @@ describe("the founder of a mesh whose root key is stolen", function () {
     };
     for (const [name, attempt] of Object.entries(attempts))
       expect(await codeOf(attempt()), name).to.equal("certificate-foreign");
+  });
+
+  it("does not sign names that the thief publishes at any moment of a certification", async () => {
+    const [outcomes, idle] = [new Set<string>(), world.hooks.beforeRequest];
+    for (let moment = 0, isOver = false; !isOver; moment += 8) {
+      await world.reset();
+      const [founder, thief] = [await world.folder(), await world.folder()];
+      await certify(founder, OWN);
+      let [requests, publish] = [0, idle];
+      const send = async (call: never) => void (publish = () => thief.sender.send(call));
+      await certify({ ...thief, sender: { send } } as never, THIEF);
+      world.hooks.beforeRequest = async () => requests++ === moment && publish();
+      const { ledger, operator, sender } = founder;
+      const signed = certifyGroupKeys(ledger, operator.root, sender, { again: true }).then(({ certificate }) =>
+        expect(namesOf(decodeX509Certificate(certificate, "cross")).names).to.deep.equal(OWN.names),
+      );
+      outcomes.add(await codeOf(signed.finally(() => (world.hooks.beforeRequest = idle))));
+      isOver = requests <= moment;
+    }
+    expect([...outcomes]).to.have.members(["certificate-foreign", "done"]);
   });
 
   it("is told by doctor of a certificate that it did not sign, and of one that validators leave out", async () => {

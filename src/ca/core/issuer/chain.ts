@@ -24,7 +24,7 @@ import { verifyRootCertificate } from "../../../base/encoding/x509/x509-root.js"
 import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { TAG } from "../../../base/statements/tags.js";
-import { serialsOf } from "./issuer-serials.js";
+import { isRevisionOf } from "./issuer-serials.js";
 import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, isListed, verifyRootCrl } from "./root-crl.js";
 
 export const CHAIN_PATH = {
@@ -171,8 +171,7 @@ export function expectContinues(next: IssuerChain, known: IssuerChain): void {
   for (const { number, generation, certificate } of known.issuers) {
     if (isListed(list, certificate) || time + CLOCK_SKEW_SECONDS > certificate.notAfter) continue;
     const kept = next.issuers.find((one) => one.number === number && one.generation === generation);
-    if (kept && serialsOf(next.meshId, kept.certificate).some((serial) => equalBytes(serial, certificate.serial)))
-      continue;
+    if (kept && isRevisionOf(next.meshId, kept.certificate, certificate)) continue;
     const change = kept
       ? `has an earlier certificate of issuer ${number}`
       : `withdraws issuer ${number}, which is not revoked`;

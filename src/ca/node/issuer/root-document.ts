@@ -14,6 +14,7 @@ import { documentFor } from "../compat/first-root.js";
 import { singleFile } from "../replication/record-files.js";
 import { type RecordKind, RecordStore, isDamaged } from "../replication/record-store.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
+import { ifValid } from "../../client/roots/ledger-roots.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { SINCE, contentTag } from "../../core/x509/list-changes.js";
 
@@ -53,6 +54,9 @@ export class RootDocument<T extends Signed> {
     this.#kind = kind;
     this.#checkOffer = checkOffer;
     const rankOf = (document: T): Rank => [orderOf(kind, document), kind.timeOf(document)];
+    const expectContinues = (document: T, known: T): void => {
+      if (signerOf(known) === signerOf(document)) kind.expectContinues?.(document, known);
+    };
     const records: RecordKind<T> = {
       beginsAt: kind.beginsAt ?? kind.timeOf,
       name: parse(kind.file).name,
@@ -64,9 +68,9 @@ export class RootDocument<T extends Signed> {
           throw new Refusal("root-old", `the ${kind.name} is signed by a replaced root key`);
         // Checked for replicated versions too, since the other validator may be dishonest.
         const known = this.current();
-        if (known !== undefined && signerOf(known) === signerOf(document) && outranks(rankOf(document), rankOf(known)))
-          kind.expectContinues?.(document, known);
+        if (known !== undefined && outranks(rankOf(document), rankOf(known))) expectContinues(document, known);
       },
+      mayReplace: (document, known) => ifValid(() => (expectContinues(document, known), true)) === true,
       // A document signed by the previous root key stays valid during the overlap. A stolen key has no overlap.
       isInForce: (document) => signerOf(document) >= inForce().number - Number(inForce().isOverlap),
       keyOf: () => ONLY_KEY,

@@ -40,6 +40,8 @@ export interface RecordKind<T> {
   admit?(record: T): Promise<void>;
   /** Whether a record's signer still has authority. If not, the record is ignored, and any valid record replaces it. */
   isInForce?(record: T): boolean;
+  /** Repeats the part of `check` that compares with the stored record, which may have changed before the write. */
+  mayReplace?(record: T, stored: T): boolean;
   /** Whether a record has permanently expired at this time, in seconds since 1970. It is then deleted. */
   hasEnded?(record: T, time: number): boolean;
   /**
@@ -281,7 +283,11 @@ export class RecordStore<T> {
     for (const entry of entries) {
       const rival = best.get(entry.key) ?? this.find(entry.key);
       // The ledger may have changed since the record was checked.
-      if (this.#ifInForce(entry) && (rival === undefined || outranks(entry.rank, rival.rank)))
+      if (this.#ifInForce(entry) === undefined) continue;
+      if (
+        rival === undefined ||
+        (outranks(entry.rank, rival.rank) && this.kind.mayReplace?.(entry.record, rival.record) !== false)
+      )
         best.set(entry.key, entry);
     }
     const added = [...best.values()].filter(({ key }) => !this.#byKey.has(key)).map(({ record }) => record);

@@ -53,6 +53,15 @@ describe("validators without an issuer chain of the root key in force", () => {
     expect(outcomes).to.deep.equal(["done", "done", "root-forged", "done", "done", "root-forged"]);
   });
 
+  it("keep a chain although an outdated one with a higher number was checked before it was stored", async () => {
+    await offer(1, await made(1));
+    const chainOf = async (sequence: number, revision: number) =>
+      (await madeChain({ meshId, now: NOW, sequence, revision, sign: root.sign })).chain.encoded;
+    const store = mesh.at(1).chainRecords;
+    await Promise.allSettled([await chainOf(2, 1), await chainOf(3, 0)].map((encoded) => store.put([encoded])));
+    expect(sequences(1)).to.deep.equal([2]);
+  });
+
   it("take the mesh's first chain although f members are silent or serve another", async () => {
     await corrupt(await made(9, 66));
     expect(await offer(1, await made(1))).to.equal("done");
