@@ -347,7 +347,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       // Ignore a stored CRL that is dated after the newest one seen. It may be damaged, and members would reject the
       // request.
       const known = stored && splitList(stored).issued <= newestCrl.value ? stored : undefined;
-      const newest = await fetched(() => lists.newest(known, readers.crl, signal));
+      const newest = readers.firstOfHead(known, await fetched(() => lists.newest(known, readers.crl, signal)));
       const { issued } = splitList(newest);
       // A concurrent call has meanwhile stored a newer CRL or accepted a recovery, so start again.
       if (issued < newestCrl.value || heads !== marks.heads) return agent.crl(signal);

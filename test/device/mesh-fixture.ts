@@ -760,6 +760,11 @@ export class TestMesh {
     return list;
   }
 
+  /** Makes the validators serve another list for the same head, with the devices that are revoked now. */
+  signCrlAgain(): void {
+    this.#crls.delete(this.headNumber);
+  }
+
   signedHead(): Uint8Array {
     const { head, signature } = this.#head();
     return encodeSignedDrlHead({ head, bls: signature, ed25519: null });

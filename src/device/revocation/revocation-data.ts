@@ -11,6 +11,7 @@ import {
 } from "../../ca/core/drl.js";
 import { wasListed } from "../../ca/core/head-mark.js";
 import { Refusal } from "../../base/encoding/refusal.js";
+import { splitList } from "../../ca/core/x509/list-changes.js";
 import { meshAuthority } from "../../ca/core/x509/x509-authority.js";
 import { MAXIMUM_CRL_LENGTH, verifyCrl } from "../../ca/core/x509/x509-crl.js";
 import { CA_PATH } from "../../ca/core/paths.js";
@@ -61,6 +62,11 @@ export interface RevocationReaders {
   /** Whether the device has seen a revocation or hold that a proof, verified earlier, does not show. */
   hidesListing(body: Uint8Array, index: number): boolean;
   crl(body: Uint8Array): void;
+  /**
+   * Returns the stored CRL if it is valid and of the same head as the verified one that was served, or else that one.
+   * A head can have several CRLs, and another one may lack the revocation of a single certificate.
+   */
+  firstOfHead(stored: Uint8Array | undefined, served: Uint8Array): Uint8Array;
 }
 
 export function revocationReaders(
@@ -68,6 +74,11 @@ export function revocationReaders(
   marks: Pick<RollbackMarks, "heads" | "newestCrl">,
 ): RevocationReaders {
   const { newestCrl } = marks;
+  const verified = (list: Uint8Array): ReturnType<typeof verifyCrl> => {
+    const { meshId, keys } = mesh.trust;
+    const group = { authority: meshAuthority({ meshId, keys, crlUrl: undefined }), groupKey: keys.ed25519 };
+    return verifyCrl(list, group, seconds(clock), checks.device);
+  };
   return {
     head(body) {
       const signed = decodeSignedDrlHead(body);
@@ -95,9 +106,7 @@ export function revocationReaders(
     },
 
     crl(body) {
-      const { meshId, keys } = mesh.trust;
-      const group = { authority: meshAuthority({ meshId, keys, crlUrl: undefined }), groupKey: keys.ed25519 };
-      const { thisUpdate: time, base } = verifyCrl(body, group, seconds(clock), checks.device);
+      const { thisUpdate: time, base } = verified(body);
       if (base !== undefined) throw new Refusal("wrong-kind", `the list contains only the changes since list ${base}`);
       // Compared by time: an attacker with replaced keys could have signed a list with an arbitrarily high number.
       if (time < newestCrl.value) {
@@ -105,6 +114,17 @@ export function revocationReaders(
           "head-rollback",
           `the revocation list of ${when(time)} is older than that of ${when(newestCrl.value)}, which was seen before`,
         );
+      }
+    },
+
+    firstOfHead(stored, served) {
+      if (stored === undefined || splitList(stored).issued !== splitList(served).issued) return served;
+      if (Buffer.compare(stored, served) === 0) return served;
+      try {
+        return verified(stored).number === verified(served).number ? stored : served;
+      } catch (error) {
+        if (error instanceof Refusal) return served;
+        throw error;
       }
     },
   };
