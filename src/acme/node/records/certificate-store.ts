@@ -8,6 +8,7 @@ import { addressText } from "../../../base/encoding/ip-address.js";
 import { SUBJECT_ALT_NAME, readAlternativeNames } from "../../../base/encoding/x509/x509-extensions.js";
 import { type ErasingOptions, erasureTime } from "../../../base/runtime/witnessed-time.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
+import { agreedByMoreThan } from "../../../base/statements/quorum.js";
 import { decodeAcmeAccount } from "../../core/acme.js";
 import { RECORD_KIND, decodeCertificateRecord, encodeCertificateRecord } from "../../core/records.js";
 import { type ServerCertificate, decodeServerCertificate } from "../../../ca/core/x509/server-certificate.js";
@@ -97,7 +98,7 @@ export class AcmeCertificateStore extends AcmeRecordStore<Issued> {
    * order only from more than f reports, and never loses it.
    */
   protected mergeReports(own: Issued | undefined, reports: readonly Issued[], { f }: Votes): void {
-    const confirmed = reports.filter((one) => reports.filter(({ replaces }) => replaces === one.replaces).length > f);
+    const confirmed = agreedByMoreThan(f, reports, ({ replaces }) => replaces);
     const candidates = own === undefined && confirmed.length === 0 ? reports : confirmed;
     const best = candidates.find(({ replaces }) => replaces !== undefined) ?? candidates[0];
     if (best !== undefined && (own === undefined || (own.replaces === undefined && best.replaces !== undefined)))

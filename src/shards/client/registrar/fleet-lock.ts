@@ -5,7 +5,7 @@
 import { join } from "node:path";
 
 import { makeFolder, sweepTemporaries } from "../../../base/runtime/atomic-file.js";
-import { waitForLock } from "../../../base/runtime/lock.js";
+import { lockHolder, waitForLock } from "../../../base/runtime/lock.js";
 import { fleetOfFile } from "../../../fleet/registrar-folder.js";
 
 /**
@@ -13,6 +13,17 @@ import { fleetOfFile } from "../../../fleet/registrar-folder.js";
  * a large fleet, which can take hours.
  */
 const PATIENCE_MILLISECONDS = 60_000;
+
+async function lockFolder(folder: string, fleetId: number): Promise<string> {
+  const path = join(folder, "locks", String(fleetId));
+  await makeFolder(path);
+  return path;
+}
+
+/** Returns whether a process is changing the fleet's files. @param folder the registrar's folder `shards` */
+export async function isFleetLocked(folder: string, fleetId: number): Promise<boolean> {
+  return (await lockHolder(await lockFolder(folder, fleetId))) !== undefined;
+}
 
 /**
  * Runs `work` while no other process changes the fleet's files.
@@ -25,8 +36,7 @@ export async function withFleetLock<T>(
   work: () => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> {
-  const path = join(folder, "locks", String(fleetId));
-  await makeFolder(path);
+  const path = await lockFolder(folder, fleetId);
   const lock = await waitForLock(path, PATIENCE_MILLISECONDS, signal);
   try {
     await sweepTemporaries(folder, ([name = ""]) => fleetOfFile(name) === fleetId);

@@ -11,7 +11,7 @@ import type { KeySource } from "../../keys/derivation.js";
 import { type RegistrarFolder, batchesFolder } from "../../../fleet/registrar-folder.js";
 import { withLedger, withSender } from "../../../committee/client/ledger.js";
 import { eraseDue } from "./erasure.js";
-import { withFleetLock } from "./fleet-lock.js";
+import { isFleetLocked, withFleetLock } from "./fleet-lock.js";
 import { type Run, keptRuns } from "./shard-folder.js";
 import { openMaster } from "./shard-master.js";
 import { checkHolders, replaceHolders } from "./shard-keeping.js";
@@ -65,14 +65,19 @@ export function generatorTurns(
     );
 }
 
-/** Opens the master and runs `eraseDue`, if the folder has versions of the fleet. @param signal ends the wait for the lock */
+/**
+ * Opens the master and runs `eraseDue`, if the folder has versions of the fleet. It does not wait for a process that is
+ * working on the fleet, which erases at the end of its step.
+ * @param signal ends the wait for the lock
+ */
 export async function eraseDueKeys(
   registrar: RegistrarFolder,
   fleetId: number,
   warn: (ending: RetentionEnding) => void,
   signal?: AbortSignal,
 ): Promise<void> {
-  if ((await keptRuns(registrar.folder.file("shards"), fleetId)).length === 0) return;
+  const folder = registrar.folder.file("shards");
+  if ((await keptRuns(folder, fleetId)).length === 0 || (await isFleetLocked(folder, fleetId))) return;
   const source = await openMaster(registrar);
   try {
     await generatorTurns(registrar, source, fleetId)((generator) => eraseDue(generator, fleetId, warn), signal);
