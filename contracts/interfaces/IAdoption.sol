@@ -31,7 +31,7 @@ interface IAdoption is IAdopter {
 
 /// @title Functions of contracts that copy, after a move, changes that the predecessor accepted before it
 /// @notice The predecessor does not store when a change was made; only its events show that. So a change is copied
-/// only when f + 1 members in office have each sent it. A change that cannot be undone is also compared with the
+/// only when t members in office have each sent it. A change that cannot be undone is also compared with the
 /// predecessor.
 interface ILateAdoption {
     /// @notice `account` has no seat in the committee in office, so it cannot confirm a change.

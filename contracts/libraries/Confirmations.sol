@@ -31,11 +31,11 @@ library Confirmations {
         if (voter.seat == 0) revert ILateAdoption.NotMember(msg.sender);
         uint256 until = groupKeys.move().time + 2 * uint256(anchor.predecessor().parameters().unbondingSeconds);
         if (block.timestamp > until || groupKeys.areKeysDisabled()) revert ILateAdoption.ConfirmationsClosed(until);
-        (voter.epoch, voter.needed) = (groupKeys.epoch(), Quorum.faults(groupKeys.seats()) + 1);
+        (voter.epoch, voter.needed) = (groupKeys.epoch(), Quorum.threshold(groupKeys.seats()));
     }
 
     /// @notice Adds the voter's confirmation.
-    /// @return isComplete True for the confirmation with which the item has f + 1, so that one is honest.
+    /// @return isComplete True for the confirmation with which the item has t, as many as could sign for the swarm.
     function confirm(Tally storage tally, Voter memory voter, bytes32 item) internal returns (bool isComplete) {
         uint40 seats = tally.seats[voter.epoch][item];
         if (seats.has(voter.seat)) return false;

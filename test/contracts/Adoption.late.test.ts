@@ -102,7 +102,7 @@ for (const [release, deployer] of ALL_RELEASES) {
       await expect(copy(1n << 5n)).not.to.emit(list, "Held");
     });
 
-    it("are copied after the move only if f + 1 members confirm them, and revoke no more than the former list", async () => {
+    it("are copied after the move only if t members confirm them, and revoke no more than the former list", async () => {
       const { from, next } = await loadFixture(prepared);
       await revoke(from, [0], [1n << 4n]);
       await next.groupKeys.takeOver();
@@ -119,7 +119,10 @@ for (const [release, deployer] of ALL_RELEASES) {
       );
       expect(await list.confirmations(item)).to.equal(1n << 1n);
 
-      await by(2);
+      // Fewer than t members, here f + 1, put no device on hold.
+      for (const i of [0, 1]) await expect(by(i, { ...change, held: MaxUint256 })).not.to.emit(list, "Held");
+      await expect(by(2)).not.to.emit(list, "Revoked");
+      await by(3);
       expect([await list.revoked(0), await list.held(0)]).to.deep.equal([2n | (1n << 4n), 1n << 2n]);
     });
 

@@ -190,10 +190,11 @@ export async function adoptAll(from: Mesh, next: Mesh): Promise<void> {
   await next.shards.connect(by).adoptLimits(1, [id("grp:city")], []);
 }
 
-/** Lets f + 1 members of the committee of four send the same call. @returns the last transaction */
+/** Lets t members of the committee of four send the same call. @returns the last transaction */
 export async function confirm<T>(mesh: Mesh, send: (member: Signer) => Promise<T>): Promise<T> {
   await send(mesh.members[0] as Signer);
-  return send(mesh.members[1] as Signer);
+  await send(mesh.members[1] as Signer);
+  return send(mesh.members[2] as Signer);
 }
 
 /** Completes all steps before the move itself. @param deployed by default new contracts of this source */

@@ -41,7 +41,7 @@ export interface ReleaseRules {
   readonly changesRoot: boolean;
   /**
    * Whether the contracts read nothing from their predecessor after the move. Until then they also copy removals and
-   * limits of shards. Changes from just before the move need the confirmations of f + 1 members.
+   * limits of shards. Changes from just before the move need the confirmations of t members.
    */
   readonly ignoresPredecessor: boolean;
   /** Whether keys that are declared stolen decide nothing more, and a recovery removes the candidates they admitted. */

@@ -1,6 +1,6 @@
 /**
  * Changes at the former contracts between the last copy and the move. Contracts that ignore their predecessor apply such
- * an item once f + 1 members have confirmed it, because they cannot tell it from a change after the move.
+ * an item once t members have confirmed it, because they cannot tell it from a change after the move.
  */
 import { AbiCoder, keccak256 } from "ethers";
 

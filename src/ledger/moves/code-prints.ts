@@ -772,49 +772,49 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
     creation: {
       anchor: {
         bytes: 25120,
-        hash: "0x0c966e28164d4a34cbe6a9734191749c7e58a97391a26e5de340e0372f59c3b5",
+        hash: "0xf17a4abeebf93579ec669314c76500687afc1f5d85523bfc2f5c80d91ad42e0e",
         immutables: [],
         links: [],
       },
       groupKeys: {
         bytes: 21121,
-        hash: "0x2c1fc12fc7025ad53e8cb7c1aef0b1656af497705e984d6d5b407e93ceed52a7",
+        hash: "0xde05697d6f1c2b4ddbfd6005381b740f1fbd9ccb258c035811718bea93bf8cd2",
         immutables: [],
         links: [],
       },
       registry: {
         bytes: 25966,
-        hash: "0x164c57a6e1802ea1c44b8088bef331a3b1a55d6a011699da8e4fc5725e750c4a",
+        hash: "0x4dd084d3a2b66ad149a0c3284adfd9cf81d7ac8794e145112993b6603df04c94",
         immutables: [],
         links: [],
       },
       fleets: {
-        bytes: 39525,
-        hash: "0x0d3789eea24f2ec4804973e6aa2f4084e98ef2420f8e7eadcdeb69107552506b",
+        bytes: 39538,
+        hash: "0x7d93c6a8664fe27f568c9e1a5080efe42aa114159c7b29b9dce0ccb988bea3fb",
         immutables: [],
         links: [],
       },
       revocations: {
-        bytes: 15617,
-        hash: "0xf2829c3da4a29acd5824e16611c2a5f2bba1bdf4b9d99fba4b7e781a1537c226",
+        bytes: 15630,
+        hash: "0x3210d4d96a59cf5842dcfd37061542e113c05d022e4f02d0622d312cb4987fee",
         immutables: [],
         links: [],
       },
       rotation: {
         bytes: 34528,
-        hash: "0x603fd762643d103dd3d439875cacd145ad3c1ab8ecbe62b73e9615deb066b561",
+        hash: "0xf62a7a7d27a1f6fb945715ee0bf2c7f5c08b5712f8a6230a1a92f14a87e0047d",
         immutables: [],
         links: [],
       },
       ceremony: {
         bytes: 47522,
-        hash: "0x2993890e1bcb0fd4007ba03eee9faeeeb194c1c4c78fd8007f9ef15e0037cbe3",
+        hash: "0xe41b8f34c923d8e03f485f0d7f69b0584e13a7f9ad765483c0f101d69a4362ee",
         immutables: [],
         links: [3142, 6668, 8354],
       },
       judge: {
         bytes: 8980,
-        hash: "0xee6737434ddb04368081a5daf747acc8c493a687e1f013031c22699096f63b13",
+        hash: "0x0cd192bbf984f98ebb32d9e9b2beef33b3b3d1b896110204971e131f7793899b",
         immutables: [],
         links: [712, 2644],
       },
@@ -826,13 +826,13 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       directory: {
         bytes: 5412,
-        hash: "0x084a49215507ad53d2fd1b875cb316668fdd811cdabcfcc090858fe168002430",
+        hash: "0x1e7b0a50a61646efb44cb57aa92c0b3ef24132b864fec41f02cb0b299363c42e",
         immutables: [],
         links: [],
       },
       attestations: {
         bytes: 11789,
-        hash: "0x73d46765982f1bee2b41df89b534aaa2f09d6e4e6caad1a1f38d06f4777dd534",
+        hash: "0x556a9aacb141767efa2fb12e1811ed8f436a2129f20b9823ecf9c498227ac123",
         immutables: [],
         links: [],
       },
@@ -840,7 +840,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
     deployed: {
       anchor: {
         bytes: 22383,
-        hash: "0xd0c91d880d9c6d621b1035a19f2ab0c84579c9c76f856363b23044a60cf3980e",
+        hash: "0x9ff7eea063581c4247d2541883cc49b326812bf8121b241093166217aecf65e6",
         immutables: [
           880, 1520, 1771, 1830, 2070, 2152, 3359, 3406, 4327, 4362, 4956, 6129, 7022, 7104, 8326, 8360, 8407, 8455,
           9360, 9655, 10161, 10779, 12972, 14296, 14424, 15328, 15529, 15730, 15776, 16296, 16334, 16381, 16415, 16517,
@@ -850,7 +850,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       groupKeys: {
         bytes: 20079,
-        hash: "0x2f30630af0331145d90f9c6503b9d1d29e0b65ef483536ca541a8cfcd9980f8a",
+        hash: "0xc807396fc11340ed42bfb0249a2e7b0f10262b003e9045f1232df3377826ad2d",
         immutables: [
           386, 427, 694, 759, 1001, 1160, 1225, 2128, 4874, 5034, 6126, 7230, 7372, 7550, 9213, 10671, 11572, 12226,
           12969, 13042, 13582, 13642, 14379, 15080, 15560, 17185, 17660,
@@ -859,7 +859,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       registry: {
         bytes: 24357,
-        hash: "0x10971d27d025f05eed105893e61f34ad8528b6587baac19bb47d37d6763c2831",
+        hash: "0x74bea58923851a1133d00dc6cf50e395b98387be87c271206b2d29ec6ecb20f9",
         immutables: [
           955, 1669, 2299, 2649, 2745, 2907, 3309, 3421, 4379, 4485, 5034, 5393, 5619, 6084, 6156, 6416, 7286, 8003,
           8050, 8429, 10062, 10332, 10800, 11304, 12624, 12912, 14303, 14341, 14380, 14413, 14558, 14943, 15268, 15489,
@@ -869,7 +869,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       fleets: {
         bytes: 17167,
-        hash: "0x11a90df97a6884bacf26b8fa43abfdc4161a7791d9ba14f265d2214401ac3ca5",
+        hash: "0x561f60834f6ee0beafe7807792e5d93dca37c717112bd2855fc00e15933ceb42",
         immutables: [
           470, 1494, 1667, 1940, 3448, 3595, 4291, 4360, 4420, 5590, 6576, 7964, 8216, 11125, 11333, 14204, 14378,
           14512, 14870, 15248, 15501, 16063, 16101, 16362,
@@ -877,26 +877,26 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
         links: [],
       },
       shards: {
-        bytes: 20072,
-        hash: "0xd639731e0b05a1ef273da37284305f1caea5f98ff9035c29927bc465ecc3bc4e",
+        bytes: 20085,
+        hash: "0x007ab44ab75d1ae4e6d7c7160b9a4e19491084690fd7e5cc5602e986937ae929",
         immutables: [
-          371, 456, 2619, 2689, 3069, 3626, 3775, 6266, 8335, 8405, 8808, 11354, 11424, 11693, 12184, 14874, 15015,
-          15153, 15296, 15588, 16089, 16249, 16685, 18596, 18634, 18895, 19128,
+          371, 456, 2619, 2689, 3069, 3626, 3775, 6279, 8348, 8418, 8821, 11367, 11437, 11706, 12197, 14887, 15028,
+          15166, 15309, 15601, 16102, 16262, 16698, 18609, 18647, 18908, 19141,
         ],
         links: [],
       },
       revocations: {
-        bytes: 14107,
-        hash: "0xaeaed2a1e98ba29c9bdb3ec2170b47ebc0b07bdc362e10b817744d91372fa9a1",
+        bytes: 14120,
+        hash: "0xb5c78d37fbc00095f4ae40c7be5bc6906f7ddec40052078694802f7ed7b8adc0",
         immutables: [
-          493, 647, 2734, 3091, 3980, 4612, 4697, 5234, 5833, 5880, 6198, 6587, 6674, 7896, 9262, 9623, 9808, 9939,
-          10664, 10702, 10957, 10995, 11057, 11242, 11751, 12586, 12794, 12925, 13144,
+          493, 647, 2747, 3104, 3993, 4625, 4710, 5247, 5846, 5893, 6211, 6600, 6687, 7909, 9275, 9636, 9821, 9952,
+          10677, 10715, 10970, 11008, 11070, 11255, 11764, 12599, 12807, 12938, 13157,
         ],
         links: [],
       },
       rotation: {
         bytes: 13145,
-        hash: "0x8b8320d8bd0273e84e4089391154ba05c5f0ecdb2fcb30c5d55fec17ce79eb44",
+        hash: "0xab189dfe81c21bd5ba13da709beb3cec8b8706e5758a314c41dce924c0b3a7ac",
         immutables: [
           373, 608, 1102, 1429, 1997, 2112, 2229, 2510, 3023, 3092, 3279, 3535, 4158, 4511, 4652, 4753, 5030, 5307,
           5928, 6019, 7200, 7287, 7365, 7511, 7719, 9067, 9634, 10422, 10702, 10960, 11412, 11518, 11619, 12420, 12458,
@@ -906,25 +906,25 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       measurement: {
         bytes: 7608,
-        hash: "0x0924d29cb76238e7ea67bbf833180473a13a913ba00b093dd1a08526e7543075",
+        hash: "0xdfb5e0fdffcbb6785c8e629715e4bce7ccb95c42c8dd3a6cfc617a6781094c4f",
         immutables: [198, 238, 548, 615, 1157, 1850, 1984, 2352, 2423, 4314, 5407, 6015, 6477, 6584, 6888],
         links: [],
       },
       reputation: {
         bytes: 3443,
-        hash: "0xf6a6f44a30501db2b01d6941761cecc326e24dc458a96a5914ce65b505146d06",
+        hash: "0xee73252f4dd91c093b742ed11b2c435b6f8a7a90109cba074aee655988dcc0c4",
         immutables: [148, 189, 500, 653, 919, 1184, 1331, 2477, 3063],
         links: [],
       },
       rewards: {
         bytes: 5887,
-        hash: "0xdffb4030547401c202af07826cff09c9d0f5fee648572811d01f10439aca9512",
+        hash: "0x0fede2f2efd6d9a420ecf19a8f3830245f06a51638fdfb36304d48f9111270d6",
         immutables: [31, 310, 350, 616, 772, 840, 1014, 1582, 1645, 1834, 2509, 3678, 4480, 4663, 5249],
         links: [],
       },
       ceremony: {
         bytes: 24139,
-        hash: "0x66e6e9a77f7ead46be29cbc5a7ba478754bfabc9b890e77fc88bc687da4b0aa2",
+        hash: "0x335931d1fd38f4c3f1e352142deb1a27df59d8170bef3f49af003480b5302702",
         immutables: [
           331, 400, 785, 1911, 2221, 2430, 2749, 2932, 3033, 4812, 6266, 6380, 9250, 9651, 11420, 13507, 13545, 13806,
           14073, 14821, 15079, 15829, 17535, 17810, 17962, 18247, 18965, 19179, 21881, 22420, 23347, 23571, 23879,
@@ -933,7 +933,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       generations: {
         bytes: 7430,
-        hash: "0xe2a76092787351a19fc3a0370a2927b6a66bd50ca6a509dc145d3109313b07ed",
+        hash: "0x5ee7c0ce9e4b12064af4af1143da794daa904d2cc930ac71435ab2bc932efc84",
         immutables: [
           222, 291, 360, 717, 843, 1042, 1597, 1673, 1822, 3866, 4051, 4129, 4528, 4684, 4959, 5590, 6757, 6961, 6999,
           7304,
@@ -942,7 +942,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       recovery: {
         bytes: 12479,
-        hash: "0x6817be5b5e605b1d3c14ca0c4e9eb51033419ee1c419235457fd812e29c4a88a",
+        hash: "0xa38c11c252be7261d2a8d05ee5d93ab84400160ea9148c5442d681e1822fc72d",
         immutables: [
           363, 449, 1242, 2378, 2845, 3178, 3444, 4241, 4379, 4709, 4847, 5024, 5530, 6073, 7678, 8887, 9182, 9553,
           9698, 10102, 10140, 10445, 10526, 10741, 10999, 11142, 11447,
@@ -951,7 +951,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       judge: {
         bytes: 8950,
-        hash: "0x803c1e2e9eabcdcf157a062541a7cb4b3c1f0ad142b6e1624e69fa31ef2bc89c",
+        hash: "0x491637fd0d637087db763fef2c28f1385ac275d8ac16b5f83cc04fe88a891025",
         immutables: [],
         links: [682, 2614],
       },
@@ -963,13 +963,13 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       directory: {
         bytes: 4235,
-        hash: "0xc384b1e0c028cb1e658b0c596d7767e4cdf210a8b8563d30f28b9502e3dab6bf",
+        hash: "0x63a7f5ba5c955bc3d28072b3880ade1e7afa1c3da27fac911a4698765ff82b03",
         immutables: [153, 527, 1097, 1867, 1909, 2412, 2450, 2497],
         links: [],
       },
       attestations: {
         bytes: 10611,
-        hash: "0xbd20b403337a4b3c93d4d08d77163184b9f18d5818934170cad4cdb2a3841b05",
+        hash: "0xc85e38f67a086bad17730ec0978446fa255155ea5befeaaf77571ae3ed953e19",
         immutables: [2415, 4349, 7883, 8110, 8152, 8829, 8867, 8914],
         links: [],
       },

@@ -81,7 +81,8 @@ export async function whyOutdated(
   if (Number((await anchor.currentRoot()).number) !== (await rootNumber(ledger)))
     return "it is bound to a replaced root key";
   const state = newestState(provider);
-  const { isOfKeysInOffice, until } = await moveWindow(state, ledger.addresses, next.anchor);
+  const { isOfKeysInOffice, until, copiedUnder } = await moveWindow(state, ledger.addresses, next.anchor);
+  if (copiedUnder !== 0n) return "it is bound to the naming of a move that was given up";
   if (!isOfKeysInOffice) return "it is bound to group keys that are not in office";
   return (await state.time()) > until ? "it was deployed more than 30 days ago" : undefined;
 }

@@ -7,6 +7,7 @@ import { type MeshLedger, assertNotMoving, openMeshLedger, withLedger } from "..
 import { type Adoption, adoptAll, adoptLate, adoptionOf } from "../../../src/operator/mesh/adoption.js";
 import { expectEnoughMembers, migrateMesh } from "../../../src/operator/mesh/migration.js";
 import type { OperatorFolder } from "../../../src/operator/mesh/operator-folder.js";
+import { whyOutdated } from "../../../src/operator/mesh/successor-review.js";
 import { CANCELLATION } from "../../../src/operator/proposals/kinds/cancellation.js";
 import { REKEY } from "../../../src/operator/proposals/kinds/rekey.js";
 import { DAY, FAR, ROOT_SECRET, SCOPES, type Mesh, officeOf, passProbation, word } from "../../contracts/mesh.js";
@@ -177,6 +178,13 @@ describe("the records of a mesh that moves from contracts of release 4", () => {
       undefined,
       "it has the copies of a move that was given up",
     ]);
+  });
+
+  it("go to no contracts that an account has bound to an earlier naming, even without a copy", async () => {
+    const addresses = ledger.places.next?.addresses ?? expect.fail("no successor");
+    await next.anchor.permitCopy();
+    await nameSuccessor(from, { anchor: from.stranger });
+    expect(await withLedger(moving.file, (now) => whyOutdated(now, addresses, 5))).to.contain("was given up");
   });
 
   it("are reported as missing if they changed just before the move, and ignored if they changed after it", async () => {

@@ -1,7 +1,7 @@
 /**
  * A move copies the ledger's data to the successor, but the former contracts can still change afterwards, for example
  * by a revocation. This file copies those late changes, during the move and for some time after it
- * (docs/protocol/ledger.md, section 1.9). Members take turns, so that one pays, or f + 1 where a change needs as
+ * (docs/protocol/ledger.md, section 1.9). Members take turns, so that one pays, or t where a change needs as
  * many confirmations.
  */
 import type { Provider } from "ethers";
@@ -76,8 +76,8 @@ export class LateCopying {
     const isDue = unconfirmed.length > 0 && projection.disabledKeys === undefined;
     const seat = isDue ? await contracts.groupKeys.seatOf(sender.address) : 0n;
     const confirmations = seat === 0n ? [] : await confirmationCalls(contracts, next, unconfirmed, seat);
-    // The first f + 1 members confirm at once.
-    const confirmingTurn = Math.max(0, turn - quorumOf(office.committee.length).f);
+    // The first t members confirm at once.
+    const confirmingTurn = Math.max(0, turn + 1 - quorumOf(office.committee.length).t);
     await this.#sendInTurn(confirmations, isMoved, this.#confirmingTurns, confirmingTurn, finalised);
   }
 

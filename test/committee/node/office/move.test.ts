@@ -176,6 +176,7 @@ describe("a validator of a mesh that moves to contracts that ignore their predec
     const sent = await endpoint.provider.getTransactionCount(walletOf(TURNS[0]));
     await step(TURNS[0]);
     await step(TURNS[2]);
+    await step(TURNS[3]);
     expect(await barred(5, 6)).to.deep.equal([false, false]);
     expect(await endpoint.provider.getTransactionCount(walletOf(TURNS[0]))).to.equal(sent);
     await step(TURNS[1]);
@@ -199,13 +200,13 @@ describe("a validator of a mesh that moves to contracts that ignore their predec
     const { addresses: former } = context.places.first;
     // The events with the revocation's statement are out of reach.
     const options = { former, next: context.addresses, from: read + 1 };
-    const [first, third] = await Promise.all(
-      [TURNS[0], TURNS[2]].map(async (i) => new LateCopying({ ...(await optionsOf(i)), ...options })),
+    const [first, third, last] = await Promise.all(
+      [TURNS[0], TURNS[2], TURNS[3]].map(async (i) => new LateCopying({ ...(await optionsOf(i)), ...options })),
     );
     const block = await follow();
-    for (const copying of [first, third]) await copying?.step(block);
+    for (const copying of [first, third, last]) await copying?.step(block);
     expect(await barred(4)).to.deep.equal([false]);
-    await third?.step({ ...block, timestamp: block.timestamp + COPY_TURN_SECONDS });
+    await last?.step({ ...block, timestamp: block.timestamp + COPY_TURN_SECONDS });
     expect(await barred(4)).to.deep.equal([true]);
   });
 
@@ -220,7 +221,7 @@ describe("a validator of a mesh that moves to contracts that ignore their predec
     await hold(5n);
     await takeOver();
     await next.revocations.connect(next.registrar).release(FIRST_BATCH, [0], [1n << 5n]);
-    for (const i of TURNS.slice(0, 2)) await step(i);
+    for (const i of TURNS.slice(0, 3)) await step(i);
     expect(await barred(5)).to.deep.equal([false]);
   });
 });
