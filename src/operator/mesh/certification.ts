@@ -276,7 +276,8 @@ async function publishedRoot(
 
 /**
  * Certifies the current group keys under a renewed or new root, unless already done. Hosts and names are unchanged.
- * @param model the cross-certificate from which they are copied after the replacement of a stolen key
+ * @param model the cross-certificate with the names that the founder has confirmed for a new key. It is used after a
+ * theft, and if the folder has no record, since a thief of the old key may have published others since
  */
 export async function certifyUnderRoot(
   ledger: MeshLedger,
@@ -293,7 +294,7 @@ export async function certifyUnderRoot(
     generationOf(newest) === facts.generation &&
     isIssuedBy(newest, certificate, nativeSignatures);
   if (isDone) return;
-  const source = newest === undefined ? model : (own ?? newest);
+  const source = newest === undefined ? model : (own ?? model ?? newest);
   if (source === undefined) return void (await certifyGroupKeys(ledger, root, sender, { again: true }));
   const { crlUrl, ...names } = namesOf(source);
   await postCertificate(ledger, root, sender, { facts: { ...facts, crlUrl }, ...names });

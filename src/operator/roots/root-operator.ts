@@ -265,14 +265,17 @@ export async function replaceRoot(
   const { operator, ledger, sender, now } = work;
   const next = proposedRoot(proposal);
   const saved = await readIfPresent(modelPath(operator, next), MAXIMUM_X509_LENGTH);
-  const model = saved && decodeX509Certificate(saved, "crossCertificate");
+  let model = saved && decodeX509Certificate(saved, "crossCertificate");
   const root = await openRootOf(next.encoded, operator.folder.path, operator.sealer, operator.custody);
   const request = toHex0x(ROOT_REPLACEMENT.digest(proposal));
   const isDone = (await readRoots(ledger)).certificates.some(({ encoded }) => equalBytes(encoded, next.encoded));
   if (!isDone && (await waitingRoot(ledger))?.request !== request) {
     const isStolen = proposal.overlapUntil === 0n;
-    const source = isStolen ? model : await expectOwnNames(ledger, operator.folder.path);
-    await submit(work, proposal, root, () => confirm(source && namesOf(source)));
+    if (!isStolen) model = await expectOwnNames(ledger, operator.folder.path);
+    await submit(work, proposal, root, async () => {
+      await confirm(model && namesOf(model));
+      if (model !== undefined) await writeAtomically(modelPath(operator, next), model.encoded);
+    });
   }
   const waiting = await waitingRoot(ledger);
   if (waiting?.request === request) {

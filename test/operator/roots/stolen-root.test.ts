@@ -140,6 +140,14 @@ describe("the founder of a mesh whose root key is stolen", function () {
       expect(await codeOf(attempt()), name).to.equal("certificate-foreign");
   });
 
+  it("gives the new root the proposed names in a planned replacement from a folder without a record", async () => {
+    await certify(await world.folder(), OWN);
+    const founder = await world.folder();
+    const proposed = await proposeReplacement(founder, await newKey(founder), false, YEAR / 2);
+    await certify(await world.folder(), THIEF);
+    expect(await complete(founder, proposed)).to.deep.equal(OWN);
+  });
+
   it("does not sign names that the thief publishes at any moment of a certification", async () => {
     const [outcomes, idle] = [new Set<string>(), world.hooks.beforeRequest];
     for (let moment = 0, isOver = false; !isOver; moment += 8) {
