@@ -22,6 +22,7 @@ import { MESSAGE_ID_LENGTH, signMessage } from "../ca/core/signed-message.js";
 import { keysOf } from "../committee/core/succession.js";
 import { equalBytes } from "../base/crypto/bytes.js";
 import { Refusal } from "../base/encoding/refusal.js";
+import { WorkQueue } from "../base/runtime/work-queue.js";
 import { CA_PATH } from "../ca/core/paths.js";
 import { meshDissolved } from "../committee/core/disabled-keys.js";
 import { GatherError } from "../committee/core/gather.js";
@@ -137,6 +138,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   const context = { store, mesh, checks, clock, random, announced: { issuer: defaultIssuer, names: offeredNames } };
   const readers = revocationReaders(context, marks);
   const lists = new ListSource(context, CA_PATH.crl, CRL_LIMITS);
+  const keepingCrl = new WorkQueue();
 
   const certificate = async (): Promise<Certificate | undefined> => {
     const stored = await store.certificate();
@@ -342,20 +344,26 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
 
     async crl(signal) {
       await mesh.ensureCurrent([], signal);
-      const { heads } = marks;
-      const stored = await storedCrl(store).catch(() => undefined);
+      const [{ heads }, mark] = [marks, newestCrl.value];
+      const readStored = (): Promise<Uint8Array | undefined> => storedCrl(store).catch(() => undefined);
+      const stored = await readStored();
       // Ignore a stored CRL that is dated after the newest one seen. It may be damaged, and members would reject the
       // request.
       const known = stored && splitList(stored).issued <= newestCrl.value ? stored : undefined;
-      const newest = readers.firstOfHead(known, await fetched(() => lists.newest(known, readers.crl, signal)));
-      const { issued } = splitList(newest);
+      const served = await fetched(() => lists.newest(known, readers.crl, signal));
+      const { issued } = splitList(served);
+      const newest = await keepingCrl.run(async () => {
+        if (issued < newestCrl.value || heads !== marks.heads) return undefined;
+        const first = readers.firstOfHead(newestCrl.value === mark ? known : await readStored(), served);
+        // Store the CRL before raising the rollback mark. Otherwise a crash in between would make the stored CRL
+        // unusable.
+        await keepCrl(store, first);
+        if (heads !== marks.heads) return undefined;
+        await newestCrl.raise(issued);
+        return first;
+      });
       // A concurrent call has meanwhile stored a newer CRL or accepted a recovery, so start again.
-      if (issued < newestCrl.value || heads !== marks.heads) return agent.crl(signal);
-      // Store the CRL before raising the rollback mark. Otherwise a crash in between would make the stored CRL
-      // unusable.
-      await keepCrl(store, newest);
-      if (heads !== marks.heads) return agent.crl(signal);
-      await newestCrl.raise(issued);
+      if (newest === undefined) return agent.crl(signal);
       // Ignore a failure to update the roots, so that the new CRL still takes effect. The next call tries again.
       await followRoots(signal).catch(() => signal?.throwIfAborted());
       return newest;

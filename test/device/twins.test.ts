@@ -262,6 +262,21 @@ describe("a device with the P-256 issuer", () => {
     expect(warnings).to.deep.equal(["no-crl-twin"]);
   });
 
+  it("keeps its list when another one of the same head is served, which may lack an entry", async () => {
+    mesh.revoked.add(3);
+    mesh.nextHead();
+    await write();
+    const time = mesh.clock.milliseconds;
+    const first = await text("crl.pem");
+    mesh.revoked.clear();
+    mesh.signCrlAgain();
+    mesh.crl();
+    await restart();
+    mesh.clock.milliseconds = time - 30_000;
+    await write();
+    expect(await text("crl.pem")).to.equal(first);
+  });
+
   it("is told once which stacks refuse an Ed25519 key", async () => {
     await device.agent.renew({ newKey: KEY_TYPE.ed25519 });
     const told: string[] = [];

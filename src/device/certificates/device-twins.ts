@@ -249,11 +249,17 @@ export class DeviceTwins {
     );
     const encoded = await source.newest(known?.encoded, verify, signal);
     const found = decodeCrlTwin(encoded);
-    // Keep the stored CRL if only the signature differs, as it can between members. Each changed file makes servers
-    // reload.
-    return known !== undefined && equalBytes(decodeCrlTwin(known.encoded).tbs, found.tbs)
-      ? known
-      : { ...found, encoded };
+    // Keep the first CRL of a head. Another one may lack the revocation of a single certificate, or differ only in its
+    // signature, and each changed file makes servers reload.
+    const isSameHead = known?.thisUpdate === found.thisUpdate && decodeCrlTwin(known.encoded).number === found.number;
+    if (!isSameHead) return { ...found, encoded };
+    try {
+      if (!equalBytes(known.encoded, encoded)) verify(known.encoded);
+      return known;
+    } catch (error) {
+      if (error instanceof Refusal) return { ...found, encoded };
+      throw error;
+    }
   }
 
   /** Reads the objects of a stored PEM file. A damaged file is replaced like a missing one. */
