@@ -4,6 +4,7 @@ pragma solidity ^0.8.37;
 import {MeshCompanion} from "./MeshCompanion.sol";
 import {IAnonymousCredentials} from "./interfaces/IAnonymousCredentials.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
+import {IRecovery} from "./interfaces/IRecovery.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
 import {CredentialProof} from "./libraries/CredentialProof.sol";
@@ -20,6 +21,8 @@ contract AnonymousCredentials is IAnonymousCredentials, MeshCompanion {
     mapping(uint64 number => CredentialProof.Key) private _keys;
     /// @dev The last period of each replaced key.
     mapping(uint64 number => uint64 period) private _lastPeriods;
+    /// @dev The Unix time at which each key was set.
+    mapping(uint64 number => uint64 time) private _times;
 
     constructor(ITrustAnchor anchor_, uint32 periodSeconds) MeshCompanion(anchor_) {
         if (periodSeconds < MINIMUM_PERIOD || periodSeconds > MAXIMUM_PERIOD) revert InvalidPeriod(periodSeconds);
@@ -37,15 +40,17 @@ contract AnonymousCredentials is IAnonymousCredentials, MeshCompanion {
         if (number != previous + 1) revert WrongCredentialKey(number, previous + 1);
         if (!(BLS12381.isValidPublicKey(key.x) && BLS12381.isValidPublicKey(key.y) && BLS12381.isValidPublicKey(key.z)))
             revert InvalidCredentialKey();
-        uint64 epoch = _groupKeys().epoch();
+        IGroupKeys groupKeys = _groupKeys();
+        uint64 epoch = groupKeys.epoch();
         _requireSwarmSignature(
             CredentialStatements.credentialKey(number, epoch, keccak256(abi.encode(key)), dealingsHash),
             signature
         );
 
-        if (previous != 0) _lastPeriods[previous] = _lastPeriodOfNewest();
+        if (previous != 0) _lastPeriods[previous] = _lastPeriodOfNewest(groupKeys);
         _newest = Newest(number, epoch, _newest.periodSeconds, dealingsHash);
         _keys[number] = key;
+        _times[number] = uint64(block.timestamp);
         emit CredentialKeySet(number, epoch, key, dealingsHash);
     }
 
@@ -78,16 +83,19 @@ contract AnonymousCredentials is IAnonymousCredentials, MeshCompanion {
 
     /// @inheritdoc IAnonymousCredentials
     function isInForce(uint64 number) public view returns (bool) {
-        if (number == 0) return false;
-        return _periodAt(block.timestamp) <= (number == _newest.number ? _lastPeriodOfNewest() : _lastPeriods[number]);
+        IGroupKeys groupKeys = _groupKeys();
+        // A thief may have set any key before its theft was declared. A missing key has the time 0, as has the
+        // declaration at contracts before release 5, which lack these getters.
+        address recovery = address(uint160(Successors.word(address(groupKeys), IGroupKeys.recovery.selector)));
+        if (_times[number] <= Successors.word(recovery, IRecovery.suspectUntil.selector)) return false;
+        uint64 lastPeriod = number == _newest.number ? _lastPeriodOfNewest(groupKeys) : _lastPeriods[number];
+        return _periodAt(block.timestamp) <= lastPeriod;
     }
 
     /// @dev Returns the last period for which credentials may have been issued under the newest key. Returns 0 if the
     /// committee has changed twice since that key was set, because the end of the key's epoch is then no longer stored.
-    /// Also returns 0 while the group keys are disabled: after a dissolution no epoch would ever end the key, and a
-    /// thief of the group keys may have set it.
-    function _lastPeriodOfNewest() private view returns (uint64) {
-        IGroupKeys groupKeys = _groupKeys();
+    /// Also returns 0 while the group keys are disabled: after a dissolution no epoch would ever end the key.
+    function _lastPeriodOfNewest(IGroupKeys groupKeys) private view returns (uint64) {
         // Contracts before release 5 lack this getter.
         if (Successors.word(address(groupKeys), IGroupKeys.areKeysDisabled.selector) != 0) return 0;
         uint64 epoch = groupKeys.epoch();

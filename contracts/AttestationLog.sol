@@ -149,7 +149,7 @@ contract AttestationLog is IAttestationLog, MeshCompanion {
             address account = registry.candidateOf(Operators.ofDevice(index));
             if (account == address(0) || (fresh >> bits[i]) & 1 == 0) continue;
             Confirmation memory known = _confirmations[account];
-            if (known.index == index && known.term == term) continue;
+            if (known.index == index && known.fleetId == fleetId && known.term == term) continue;
 
             isChanged = true;
             _confirmations[account] = Confirmation(index, fleetId, term);

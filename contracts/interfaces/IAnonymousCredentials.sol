@@ -61,7 +61,7 @@ interface IAnonymousCredentials {
     /// @notice Key `number`; all zero if there is none.
     function keyOf(uint64 number) external view returns (CredentialProof.Key memory);
     /// @notice Whether key `number` is valid now. After a key is replaced or its committee leaves office, it stays
-    /// valid until its credentials expire. Members issue credentials up to a quarter of a period in advance. The newest
-    /// key is not valid while the group keys are declared stolen, or after a dissolution.
+    /// valid until its credentials expire. Members issue credentials up to a quarter of a period in advance. A key
+    /// is void once a later theft of the group keys is declared, and the newest one also after a dissolution.
     function isInForce(uint64 number) external view returns (bool);
 }

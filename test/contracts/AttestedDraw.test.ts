@@ -201,6 +201,20 @@ describe("the requirement of attested validators", () => {
 });
 
 describe("a thief of the group keys that changes the fleet of attested validators", () => {
+  it("cannot keep honest gateways from being confirmed again, by confirming them for another fleet", async () => {
+    const { mesh, log, gateways, send, append, decide } = await requiring();
+    const fleets = await mesh.chain.ethers.getContractAt("FleetRegistry", await mesh.anchor.fleets());
+    await fleets.registerFleet(1, SCOPES, POLICY, word(10), 256, 1);
+    await log.changePolicy(2, APPRAISAL);
+    for (const fleetId of [2, 1]) {
+      const table = new DeadlineTable().after([{ ...beat(0, 1, 2 ** 32 - 1), fleetId }]);
+      await append(table);
+      await decide(fleetId);
+      await send(confirmCall(table, table.words[0] as DeadlineWord, [0]));
+    }
+    expect(await log.attestedOperatorOf(gateways[0] as string)).not.to.equal(word(0));
+  });
+
   it("has that undone once the theft is declared, but not the decisions before and after it", async () => {
     const { mesh, log, decide, projected } = await requiring();
     const refused = () => expect(log.undoStolenDecisions()).to.be.revertedWithCustomError(log, "NothingToUndo");

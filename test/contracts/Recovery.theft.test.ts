@@ -2,6 +2,10 @@
 import { expect } from "chai";
 import { ZeroAddress, getBytes, id, toBeHex } from "ethers";
 
+import { credentialKeyHash } from "../../src/attestation/core/anonymous/credential.js";
+import { setKeyData } from "../../src/attestation/ledger/anonymous-credentials.js";
+import { signatureBytes } from "../../src/ledger/points.js";
+import { Dealer } from "../attestation/anonymous/dealer.js";
 import { type CeremonyMesh, type Member, STAKE, deployMesh, register } from "./ceremony-fixture.js";
 import { FAR, signaturesOf, startRekey } from "./generations-fixture.js";
 import { Stage, WINDOW, contractsOf, named, passWindow, signed, takeOfficeByRecovery } from "./recovery-fixture.js";
@@ -109,6 +113,34 @@ describe("a thief of the group keys", () => {
     await recovery.startRecovery(1);
     await takeOfficeByRecovery(mesh);
     await resize(mesh, 6n);
+  });
+
+  it("has none of its keys for anonymous credentials in force after the declaration or the recovery", async () => {
+    const mesh = await deployInOffice(4, 8);
+    const credentials = await mesh.chain.ethers.deployContract("AnonymousCredentials", [mesh.anchor, 86_400]);
+    const [dealer, dealingsHash] = [new Dealer(), getBytes(id("dealings"))];
+    const setKey = async (number: number): Promise<void> => {
+      const values = {
+        number,
+        epoch: await mesh.groupKeys.epoch(),
+        keyHash: credentialKeyHash(dealer.key),
+        dealingsHash,
+      };
+      const signature = signatureBytes(swarmSign(mesh, credentials, "CredentialKey", values) as never);
+      const data = setKeyData({ number, dealingsHash, key: dealer.encodedKey, signature });
+      await mesh.memberAt(1).wallet.sendTransaction({ to: credentials, data });
+    };
+    const inForce = () => Promise.all([0, 1, 2, 3].map((number) => credentials.isInForce(number)));
+    const recovery = await request(mesh, mesh.members.slice(-4));
+    for (const number of [1, 2]) await setKey(number);
+    expect(await inForce()).to.deep.equal([false, true, true, false]);
+    await declare(mesh, mesh.seated.slice(0, 2));
+    expect(await inForce()).to.deep.equal([false, false, false, false]);
+    await recovery.beginRecovery(1);
+    await recovery.startRecovery(1);
+    await takeOfficeByRecovery(mesh);
+    await setKey(3);
+    expect(await inForce()).to.deep.equal([false, false, false, true]);
   });
 
   it("cannot stop a recovery by removing its members between the request and the declarations", async () => {

@@ -831,8 +831,8 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
         links: [],
       },
       attestations: {
-        bytes: 11789,
-        hash: "0x556a9aacb141767efa2fb12e1811ed8f436a2129f20b9823ecf9c498227ac123",
+        bytes: 11818,
+        hash: "0x0125f95d5fc5ffb586c7ef6d7166ba39bf363cbcfff8e3f8bbb099918a19c0ae",
         immutables: [],
         links: [],
       },
@@ -968,9 +968,9 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
         links: [],
       },
       attestations: {
-        bytes: 10611,
-        hash: "0xc85e38f67a086bad17730ec0978446fa255155ea5befeaaf77571ae3ed953e19",
-        immutables: [2415, 4349, 7883, 8110, 8152, 8829, 8867, 8914],
+        bytes: 10640,
+        hash: "0x082b22e509e1363187313bc4ed907373daaa435e87c2d733027d6c5e730832e1",
+        immutables: [2415, 4349, 7912, 8139, 8181, 8858, 8896, 8943],
         links: [],
       },
     },
