@@ -80,7 +80,7 @@ export function registerApproveP256Root(group: Command): void {
           });
         }
         await approveP256Root(await approvalsFolder(await validatorPath(context)), code);
-        context.print({ code, approved: true }, "Approved.");
+        context.print({ code, approved: true }, "Approved: this validator accepts the P-256 root with that code.");
       }),
     );
 }

@@ -332,6 +332,21 @@ describe("the operator of the P-256 issuer", () => {
     expect(advice).to.include(`validator approve-p256-root ${approvalCode(signed)}`);
   });
 
+  it("does not report that it keeps the root while it repeats a replacement that waits for approvals", async () => {
+    await world.operator().add();
+    await rm(join(world.path, "p256"), { recursive: true });
+    const keeper = await replaceFirstRoot();
+    const refusal = new SwarmkeepError("not approved", { kind: "refused", code: "not-approved", advice: "" });
+    for (const holder of world.mesh().holders) {
+      const { request } = holder;
+      const refusing: typeof request = (path, body) => (body ? Promise.reject(refusal) : request(path));
+      Object.assign(holder, { request: refusing });
+    }
+    let kept = 0;
+    const add = () => codeOf(world.operator(keeper).add({ replaceRoot: true, onRootKept: () => void kept++ }));
+    expect([await add(), await add(), kept]).to.deep.equal(["not-published", "not-published", 0]);
+  });
+
   it("reports a first chain by a thief of the root key, and replaces it whatever its numbers", async () => {
     const sign = (message: Uint8Array) => world.keeper.root.sign("thief", message);
     const made = await madeChain({ meshId: MESH_ID, now: world.state.now });
