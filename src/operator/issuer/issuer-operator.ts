@@ -105,7 +105,7 @@ export class IssuerOperator {
       // A chain that this folder has never signed may be a thief's.
       if ((await this.#publisher.stored()) === undefined) await this.#secondRoot(known);
       // Not an error: an earlier run with the same options may have created this root.
-      const isReplacing = all.some((other) => !haveSameRootKey(other, known));
+      const isReplacing = all.length > 1 && all.every((other) => other === known || !haveSameRootKey(other, known));
       if ((replaceRoot || isPlaced) && !isReplacing) onRootKept?.();
       return this.#renew(await this.#reconciled(known, all), false);
     }

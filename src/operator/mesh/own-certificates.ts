@@ -94,6 +94,32 @@ export async function expectOwnNames(
   );
 }
 
+/**
+ * Returns the certificate whose names the key of a planned replacement is to certify.
+ * @param proposed the one whose names the founder saw in the proposal. A folder without a record knows no others
+ * @throws SwarmkeepError `certificate-foreign`, `own-certificates-damaged`
+ */
+export async function expectProposedNames(
+  ledger: MeshLedger,
+  folder: string,
+  proposed: X509Certificate | undefined,
+): Promise<X509Certificate | undefined> {
+  const newest = await expectOwnNames(ledger, folder);
+  if (proposed === undefined || newest === undefined || (await authorshipOf(ledger, folder)).own !== undefined)
+    return newest;
+  const [found, expected] = [newest, proposed].map((cross) => describeNames(namesOf(cross)));
+  if (found === expected) return newest;
+  throw new SwarmkeepError(
+    `the newest certificate of the group keys has ${found}, but the proposal showed ${expected}`,
+    {
+      kind: "refused",
+      code: "certificate-foreign",
+      advice: IF_FOREIGN,
+      details: { folder },
+    },
+  );
+}
+
 /** Appends certificates to a folder's record. @throws SwarmkeepError `own-certificates-damaged` */
 export async function recordAsOwn(folder: string, certificates: readonly Uint8Array[]): Promise<void> {
   const all = [...(await readRecord(folder)).map(({ encoded }) => encoded), ...certificates].slice(-KEPT);

@@ -22,7 +22,7 @@ import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import { certifyUnderRoot, groupFacts } from "../mesh/certification.js";
 import { type CertifiedNames, namesOf } from "../mesh/certified-names.js";
 import type { OperatorFolder } from "../mesh/operator-folder.js";
-import { expectOwnNames, inheritedCertificates, recordAsOwn } from "../mesh/own-certificates.js";
+import { expectOwnNames, expectProposedNames, inheritedCertificates, recordAsOwn } from "../mesh/own-certificates.js";
 import { type StatedNames, modelOf, namesAfterTheft } from "./proposed-names.js";
 import {
   ROOT_LIFETIMES,
@@ -271,7 +271,7 @@ export async function replaceRoot(
   const isDone = (await readRoots(ledger)).certificates.some(({ encoded }) => equalBytes(encoded, next.encoded));
   if (!isDone && (await waitingRoot(ledger))?.request !== request) {
     const isStolen = proposal.overlapUntil === 0n;
-    if (!isStolen) model = await expectOwnNames(ledger, operator.folder.path);
+    if (!isStolen) model = await expectProposedNames(ledger, operator.folder.path, model);
     await submit(work, proposal, root, async () => {
       await confirm(model && namesOf(model));
       if (model !== undefined) await writeAtomically(modelPath(operator, next), model.encoded);

@@ -145,6 +145,9 @@ describe("the founder of a mesh whose root key is stolen", function () {
     const founder = await world.folder();
     const proposed = await proposeReplacement(founder, await newKey(founder), false, YEAR / 2);
     await certify(await world.folder(), THIEF);
+    expect(await codeOf(replaceRoot(founder, proposed.proposal, async () => undefined))).to.equal(
+      "certificate-foreign",
+    );
     expect(await complete(founder, proposed)).to.deep.equal(OWN);
   });
 
