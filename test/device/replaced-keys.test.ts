@@ -92,6 +92,14 @@ describe("a device after a change of the group keys", () => {
     expect(await codeOf(device.agent.head())).not.to.equal("done");
   });
 
+  it("fails to recover if no server has the confirmed keys, but not if it has recovered before", async () => {
+    const [, withheld] = await mesh.recoveredBundle();
+    expect(await codeOf(device.agent.refreshBundle([], undefined, withheld))).to.equal("wrong-mesh");
+    const fingerprint = await mesh.recover();
+    const recover = () => device.agent.refreshBundle([], undefined, fingerprint);
+    expect([await recover(), await recover()]).to.deep.equal([true, false]);
+  });
+
   for (const crl of [true, false])
     it(`exports the new authority without a renewal, with the check of its ${crl ? "list" : "standing"}`, async () => {
       const requests = () => mesh.validators.flatMap(({ calls }) => calls.filter((one) => one === CA_PATH.authority));

@@ -237,18 +237,37 @@ export class Mesh {
     recovered?: Uint8Array,
     messages = 0,
   ): Promise<boolean> {
+    if (recovered !== undefined) return this.#recover(recovered, endpoints, signal, messages);
     let isDisputed = false;
     const take = (offered: Uint8Array): Promise<boolean> =>
       this.#adopting.run(() => {
         const last = this.#last;
         const isValid = last !== undefined && seconds(this.#options.clock) <= last.trust.validity.notAfter;
-        if (!isValid || recovered || !hasRivalCertificate(offered, last)) return this.#adopt(offered, recovered);
+        if (!isValid || !hasRivalCertificate(offered, last)) return this.#adopt(offered);
         isDisputed = true;
         return this.#adopt(withCertificateOf(last.bundle, offered));
       });
     const isTaken = await this.#fetchBundle(take, endpoints, signal, messages);
     const agreed = isDisputed && this.#trust?.committee ? await bundleOfMembers(this, signal) : undefined;
     return (agreed !== undefined && (await this.#adopting.run(() => this.#takeCertificateOf(agreed)))) || isTaken;
+  }
+
+  /** @throws Refusal `wrong-mesh` if neither a server nor the stored bundle has the confirmed keys */
+  async #recover(
+    recovered: Uint8Array,
+    endpoints: readonly string[],
+    signal: AbortSignal | undefined,
+    messages: number,
+  ): Promise<boolean> {
+    let isFound = false;
+    const take = async (offered: Uint8Array): Promise<boolean> => {
+      const isTaken = await this.adopt(offered, recovered);
+      isFound = true;
+      return isTaken;
+    };
+    const isTaken = await this.#fetchBundle(take, endpoints, signal, messages);
+    // Refusals of single servers are ignored, so a thief's servers could otherwise make a failure look like a repetition.
+    return isFound || this.#last === undefined ? isTaken : take(this.#last.bundle);
   }
 
   async #takeCertificateOf(agreed: Uint8Array): Promise<boolean> {
