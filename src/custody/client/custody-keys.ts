@@ -277,6 +277,10 @@ export function isCustomerOf({ folder }: KeyAccess, { plan }: KeyRecord): boolea
   return equalBytes(plan.customer, folder.identity.pin);
 }
 
+export function hasCustomerOf(record: KeyRecord, other: KeyRecord): boolean {
+  return equalBytes(record.plan.customer, other.plan.customer);
+}
+
 /** Fetches a key's newest record from its custodians, without saving it in the folder. */
 export async function newestRecord({ folder, custodians }: KeyAccess, name: string): Promise<KeyRecord> {
   const known = await storedRecord(folder, name);

@@ -3,18 +3,18 @@
  * names, which API key names cannot contain.
  */
 import { BoundedMap } from "../../base/collections/bounded-map.js";
-import { equalBytes } from "../../base/crypto/bytes.js";
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { KeyKind } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
 import { roleOf } from "../core/subkeys.js";
-import { type KeyAccess, isCustomerOf, usableRecord } from "../client/custody-keys.js";
+import { type KeyAccess, hasCustomerOf, isCustomerOf, usableRecord } from "../client/custody-keys.js";
 import { expectKept, presentKeys, releaseName } from "../client/deleted-keys.js";
 import { MAXIMUM_NAME_LENGTH } from "../client/key-folder.js";
 import { addCodes, addVersion } from "../client/whole-key/adding.js";
 import { findSubkeys } from "../client/whole-key/finding.js";
 import { isInferred } from "../client/whole-key/inferred.js";
+import { lastCounted } from "../client/whole-key/latest.js";
 import { isSubkeyOf, namedSlots, slotName, subkeysIn } from "../client/whole-key/names.js";
 import { timeInSettings } from "./compat/timed-version.js";
 import { DEFAULT_SETTINGS, type KeySettings, readSettings, removeSettings, writeSettings } from "./settings.js";
@@ -116,10 +116,14 @@ export class TransitKeys {
     if (main === undefined) return undefined;
     const names = await folder.names();
     let latest = { version: 1, name };
+    let last: number | undefined;
     for (const slot of namedSlots(names, name).toReversed()) {
       const isFirst = slot.name === slotName(name, { ...slot, isMac: false });
       const record = isFirst ? (await folder.find(slot.name))?.record : undefined;
       if (record === undefined || !isSubkeyOf({ name, record: main }, { ...slot, record }, names)) continue;
+      // Only an inferred subkey can follow a gap. In the usual case, this saves reading all the others.
+      if (await isInferred(folder, record)) last ??= await lastCounted(folder, await subkeysIn(folder, name));
+      if (slot.version > (last ?? Infinity)) continue;
       latest = slot;
       break;
     }
@@ -189,10 +193,12 @@ export class TransitKeys {
   }
 
   /** The numbers of the versions in the folder that may be used. */
-  async versions({ name, settings }: TransitKey): Promise<number[]> {
+  async versions({ name, latest, settings }: TransitKey): Promise<number[]> {
     const subkeys = await subkeysIn(this.access.folder, name);
     const first = subkeys.filter((one) => one.name === slotName(name, { ...one, isMac: false }));
-    return [1, ...first.map(({ version }) => version)].filter((version) => version >= settings.minDecryption);
+    return [1, ...first.map(({ version }) => version)].filter(
+      (version) => version >= settings.minDecryption && version <= latest,
+    );
   }
 
   /**
@@ -255,29 +261,29 @@ export class TransitKeys {
 
   /**
    * Returns a version's record after checking that it is safe to encrypt new data to it.
-   * @throws SwarmkeepError `key-deleted`; TransitError from `expectChecked`, or if a previous customer still owns the
-   *   version
+   * @throws SwarmkeepError `key-deleted`; TransitError from `expectChecked`
    */
   async recipient(key: TransitKey, version: number): Promise<KeyRecord> {
     const record = await this.version(key, version);
     await expectKept(this.access, key.name, key.main);
     if (version === 1) return record;
     await expectKept(this.access, slotName(key.name, { version, isMac: false }), record);
-    if (equalBytes(record.plan.customer, key.main.plan.customer)) return this.expectChecked(key, version, record);
-    const customerOf = async (known: KeyRecord): Promise<Uint8Array> =>
-      ((await this.access.folder.successorOf?.(known)) ?? known).plan.customer;
-    if (equalBytes(await customerOf(record), await customerOf(key.main)))
-      return this.expectChecked(key, version, record);
-    throw new TransitError(
-      `version ${version} has another customer than the key: complete \`swarmkeep keys rotate ${key.name} --customer\``,
-    );
+    return this.expectChecked(key, version, record);
   }
 
   /**
-   * Returns `record` if it is safe for new data. @throws TransitError if it was inherited from a client that may have
-   * been stolen
+   * Returns `record` if it is safe for new data.
+   * @throws TransitError if a previous customer still owns it, or if it was inherited from a client that may have been
+   *   stolen
    */
-  async expectChecked({ name }: TransitKey, version: number, record: KeyRecord): Promise<KeyRecord> {
+  async expectChecked({ name, main }: TransitKey, version: number, record: KeyRecord): Promise<KeyRecord> {
+    const newest = async (known: KeyRecord): Promise<KeyRecord> =>
+      (await this.access.folder.successorOf?.(known)) ?? known;
+    if (version > 1 && !hasCustomerOf(record, main) && !hasCustomerOf(await newest(record), await newest(main))) {
+      throw new TransitError(
+        `version ${version} has another customer than the key: complete \`swarmkeep keys rotate ${name} --customer\``,
+      );
+    }
     if (!(await isInferred(this.access.folder, record))) return record;
     throw new TransitError(
       `version ${version} is from a previous client: use a later one, which \`keys/${name}/rotate\` adds`,

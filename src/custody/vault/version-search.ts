@@ -6,7 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { type Clock, untilAborted } from "../../base/runtime/clock.js";
-import { type KeyAccess, isCustomerOf, newestRecord, storedRecord } from "../client/custody-keys.js";
+import { type KeyAccess, hasCustomerOf, isCustomerOf, newestRecord, storedRecord } from "../client/custody-keys.js";
 import { deletionState, releasedIds } from "../client/deleted-keys.js";
 import { outOfReach } from "../client/restoring/learning.js";
 import { idOf, isGone } from "../client/restoring/survey.js";
@@ -98,8 +98,14 @@ export class VersionSearches {
   /** Fetches the main key's newest record. @throws on failure or timeout, and the caller then uses the stored record */
   async #mainRecord(name: string): Promise<KeyRecord> {
     const access = this.#access;
-    if ((await deletionState(access, await storedRecord(access.folder, name))) === "kept") {
-      return untilAborted(newestRecord(access, name), AbortSignal.timeout(GRACE_MILLISECONDS));
+    const known = await storedRecord(access.folder, name);
+    if ((await deletionState(access, known)) === "kept") {
+      const newest = access.custodians.successor(known).then((next) => {
+        // Store a handover even after the timeout: versions are compared with the customer in the stored record.
+        if (next !== undefined && !hasCustomerOf(next.record, known)) access.custodians.onSuccessor?.(known, next);
+        return next?.record ?? known;
+      });
+      return untilAborted(newest, AbortSignal.timeout(GRACE_MILLISECONDS));
     }
     await this.#learn(name);
     return newestRecord(access, name);

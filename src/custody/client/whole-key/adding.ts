@@ -10,7 +10,8 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { notCustomer } from "../changes.js";
 import { type KeyAccess, createKey, isCustomerOf, newestRecord } from "../custody-keys.js";
 import { hasInferredKey } from "./inferred.js";
-import { slotName, subkeysIn } from "./names.js";
+import { latestSubkey } from "./latest.js";
+import { slotName } from "./names.js";
 
 /**
  * Creates the next version of a transit key. Can be repeated after an interruption.
@@ -19,7 +20,8 @@ import { slotName, subkeysIn } from "./names.js";
 export async function addVersion(access: KeyAccess, name: string): Promise<void> {
   const main = await newestRecord(access, name);
   if (!isCustomerOf(access, main)) throw notCustomer("add a version");
-  let version = ((await subkeysIn(access.folder, name)).findLast(({ isMac }) => !isMac)?.version ?? 1) + 1;
+  const latest = async (): Promise<number> => (await latestSubkey(access.folder, name))?.version ?? 1;
+  let version = (await latest()) + 1;
   while (await hasInferredKey(access.folder, name, version)) version++;
   if (version > MAXIMUM_TRANSIT_VERSION) {
     throw new SwarmkeepError(`the key ${name} has ${MAXIMUM_TRANSIT_VERSION} versions, and can have no more`, {
@@ -32,6 +34,8 @@ export async function addVersion(access: KeyAccess, name: string): Promise<void>
   // Create the MAC key first, so that no version ever exists without it.
   await addCodes(access, name, main, version);
   await addSubkey(access, name, main, { version, isMac: false });
+  // The new version may have narrowed the gap before an inherited one, which all users would now take as the latest.
+  if ((await latest()) > version) await addVersion(access, name);
 }
 
 /** Creates a version's MAC key, unless it exists or the version is a `prf` key, which computes MACs itself. */

@@ -11,17 +11,12 @@ import { type KeyPlan, positionOf } from "../../core/plan.js";
 import { type KeyRecord, recordDigest } from "../../core/record.js";
 import { type HeldSubkey, type Slot, roleOf, slotOf } from "../../core/subkeys.js";
 import { legacySubkeys, numberedSubkeys } from "../compat/unmarked-subkeys.js";
-import type { KeyAccess } from "../custody-keys.js";
+import { type KeyAccess, hasCustomerOf } from "../custody-keys.js";
 import type { RecoveryFiles } from "../recovery-files.js";
 import type { Turn } from "../key-folder.js";
 import { labelOf, storeFound } from "../restoring/labels.js";
+import { lastCounted } from "./latest.js";
 import { freeSlotName, subkeysIn } from "./names.js";
-
-/**
- * Largest accepted gap between version numbers. Without a limit, a thief with a copy of the client could create the
- * highest possible version and so prevent all further rotations.
- */
-const MAXIMUM_GAP = 8;
 
 interface Found extends Slot {
   readonly record: KeyRecord;
@@ -38,6 +33,11 @@ interface SearchOptions {
   readonly files?: RecoveryFiles | undefined;
   readonly inTurn?: Turn;
   /**
+   * Also add the subkeys that follow a gap or have another customer than the main key. A change or deletion has to
+   * cover them, or they would stay with a thief.
+   */
+  readonly isExhaustive?: boolean;
+  /**
    * How long to wait for the remaining custodians, in milliseconds, once those with a threshold of shares agree. By
    * default all are awaited.
    */
@@ -49,7 +49,7 @@ export async function findSubkeys(
   access: KeyAccess,
   name: string,
   main: KeyRecord,
-  { files, inTurn = (work) => access.folder.alone(work), grace }: SearchOptions = {},
+  { files, isExhaustive = false, inTurn = (work) => access.folder.alone(work), grace }: SearchOptions = {},
 ): Promise<Search> {
   const { folder } = access;
   const unnamed: Slot[] = [];
@@ -59,7 +59,14 @@ export async function findSubkeys(
 
   const reportOf = ({ plan }: KeyRecord): HeldSubkey | undefined =>
     held.find(({ record }) => equalBytes(record.plan.keyId, plan.keyId));
-  const missing = async (): Promise<Found[]> => {
+  let successor: ReturnType<KeyAccess["custodians"]["successor"]> | undefined;
+  /** Drops the subkeys that a handover has left with the previous customer. `main` may precede that handover. */
+  const ofCustomer = async (found: Found[], known: readonly Found[]): Promise<Found[]> => {
+    if (found.length === 0 || [...known, ...found].every((one) => hasCustomerOf(one.record, main))) return found;
+    const newest = (await (successor ??= access.custodians.successor(main)))?.record ?? main;
+    return found.filter((one) => hasCustomerOf(one.record, newest));
+  };
+  const missing = async (): Promise<(Found & { readonly isAfterGap: boolean })[]> => {
     // Treat a pending key as missing if custodians report it complete: the folder may be a backup taken mid-creation.
     const all = (await folder.all()).flatMap(
       ({ record, pending }) => record ?? (pending && !reportOf(pending.record)?.isComplete ? pending.record : []),
@@ -76,13 +83,18 @@ export async function findSubkeys(
     });
     const unmarked = known.filter(({ record, isMac }) => !isMac && roleOf(record.plan.keyId) === "unmarked");
     const earlier = numberedSubkeys(legacySubkeys(unknown, main.plan, access, files?.own), main.plan, unmarked.at(-1));
-    return withoutGaps([...first, ...marked, ...earlier], known.at(-1)?.version ?? 1);
+    const found = [...first, ...(isExhaustive ? marked : await ofCustomer(marked, known)), ...earlier];
+    const last = await lastCounted(folder, known, found);
+    return found
+      .map((one) => ({ ...one, isAfterGap: one.version > last }))
+      .filter(({ isAfterGap }) => isExhaustive || !isAfterGap)
+      .toSorted((a, b) => a.version - b.version);
   };
   if ((await missing()).length === 0) return { isSure, unnamed };
   await inTurn(async () => {
     const taken = new Set(await folder.names());
     const finished = new Set((await folder.all()).flatMap((one) => ((one.record ?? one.damaged) ? one.name : [])));
-    for (const { record, ...slot } of await missing()) {
+    for (const { record, isAfterGap, ...slot } of await missing()) {
       const report = reportOf(record);
       const free = freeSlotName(name, slot, report?.isComplete ? finished : taken);
       if (free === undefined) {
@@ -90,7 +102,8 @@ export async function findSubkeys(
         continue;
       }
       const label = await labelOf(access, record);
-      const isInherited = label?.isInherited ?? (record !== codes && roleOf(record.plan.keyId) === "unmarked");
+      const isInherited =
+        isAfterGap || (label?.isInherited ?? (record !== codes && roleOf(record.plan.keyId) === "unmarked"));
       const created = label?.created ?? Math.min(report?.stored || Infinity, seconds(folder.clock));
       await storeFound(folder, { name: free, record, created, isInherited });
       for (const names of [taken, finished]) names.add(free);
@@ -140,12 +153,4 @@ async function confirmedSubkeys(
     if (record.plan.version < other) byId.set(id, { record, stored, isComplete });
   }
   return { held: [...byId.values()], isSure: isThreshold(answers) };
-}
-
-function withoutGaps(found: readonly Found[], latest: number): Found[] {
-  const reached: Found[] = [];
-  for (const one of found.toSorted((a, b) => a.version - b.version)) {
-    if (one.version <= Math.max(latest, reached.at(-1)?.version ?? 0) + 1 + MAXIMUM_GAP) reached.push(one);
-  }
-  return reached;
 }

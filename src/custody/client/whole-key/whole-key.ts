@@ -21,6 +21,7 @@ import type { RecoveryFiles } from "../recovery-files.js";
 import { addVersion } from "./adding.js";
 import { type Search, findSubkeys } from "./finding.js";
 import { hasInferredKey, noteInferred } from "./inferred.js";
+import { latestSubkey } from "./latest.js";
 import { type Subkey, slotName, subkeysIn } from "./names.js";
 import { rotationTowards } from "./terms.js";
 
@@ -234,9 +235,8 @@ export class WholeKey {
    */
   async #leaveInherited(): Promise<void> {
     const { folder } = this.#access;
-    const subkeys = await subkeysIn(folder, this.name);
-    const latest = subkeys.findLast(({ isMac }) => !isMac);
-    if (subkeys.length === 0) return;
+    if ((await subkeysIn(folder, this.name)).length === 0) return;
+    const latest = await latestSubkey(folder, this.name);
     const isUnmarked = latest !== undefined && roleOf(latest.record.plan.keyId) === "unmarked";
     if (!isUnmarked && !(await hasInferredKey(folder, this.name, latest?.version ?? 1))) return;
     await addVersion(this.#access, this.name).catch((error: unknown) => {
@@ -275,7 +275,7 @@ export class WholeKey {
    */
   async #forSubkeys<T>(work: (subkey: Subkey, access: KeyAccess) => Promise<T>): Promise<T[]> {
     const main = await newestRecord(this.#access, this.name);
-    const search = await findSubkeys(this.#access, this.name, main, { files: this.#files });
+    const search = await findSubkeys(this.#access, this.name, main, { files: this.#files, isExhaustive: true });
     const subkeys = await subkeysIn(this.#access.folder, this.name);
     this.warnings = warningsAbout(this.name, main, subkeys, search);
     const [results, covered, failed]: [T[], string[], { name: string; error: unknown }[]] = [[], [], []];

@@ -14,6 +14,7 @@ import {
   rotateKey,
   storedRecord,
 } from "../../../../src/custody/client/custody-keys.js";
+import { connected } from "../../../../src/custody/client/access.js";
 import { CustodyKeys } from "../../../../src/custody/client/library.js";
 import { WholeKey } from "../../../../src/custody/client/whole-key/whole-key.js";
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
@@ -131,6 +132,68 @@ describe("a transit key as one key", () => {
     const keyId = subkeyId(plan.keyId, { version: 3, isMac: false }, randomBytes);
     const late = createKey(thief, "late", { ...terms(), policy: plan.policy, keyId });
     expect(String(await late.catch(String))).to.contain("different custodians or policy from the main key");
+  });
+
+  describe("with versions that a thief has numbered far ahead", () => {
+    /** Creates a key with versions 1 and 2, a second user, and the thief's versions. */
+    const planted = async (name: string, versions: readonly number[]) => {
+      const user = connected(await keysClient(join(path, `user-of-${name}`)));
+      closing.push(user.close);
+      const policy = { ...terms().policy, users: [owner, user].map(({ folder }) => folder.identity.pin) };
+      const record = await createKey(owner, name, { ...terms(), kind: "prf", policy });
+      await user.folder.write(name, { record, pending: undefined, unfinished: undefined });
+      await app.post(`keys/${name}/rotate`);
+      const thief = await copyOfOwner(`thief-of-${name}`);
+      const plant = (version: number) => {
+        const keyId = subkeyId(record.plan.keyId, { version, isMac: false }, randomBytes);
+        return createKey(thief, `${name}@${version}`, { ...terms(), kind: "prf", policy: record.plan.policy, keyId });
+      };
+      for (const version of versions) await plant(version);
+      return { user, thief };
+    };
+    const codeBy = async (one: Application, name: string, fields = {}): Promise<string> => {
+      const { hmac, error } = await one.post(`hmac/${name}`, { input: PLAINTEXT, ...fields });
+      return String(hmac ?? error);
+    };
+
+    it("takes them from the thief in a handover, and goes on with a fresh version for all users", async () => {
+      const { user, thief } = await planted("ahead", [12, 32_767]);
+      for (const number of [1, 2]) await approveHandover("ahead", number);
+      await clock.advance(DELAY);
+      await whole(next, "ahead").rotate(handover());
+
+      const thiefApp = await application(thief);
+      for (const version of [12, 32_767]) {
+        expect(await codeBy(thiefApp, "ahead", { key_version: version })).to.contain("(custody-version)");
+      }
+      for (const one of [nextApp, await application(user)]) expect(await codeBy(one, "ahead")).to.contain(":v13:");
+      expect(await nextApp.post("keys/ahead/rotate")).to.include({ latest_version: 14 });
+    });
+
+    it("protects nothing new with one that a handover has left with the thief", async () => {
+      const { user, thief } = await planted("left", [12]);
+      // Like Swarmkeep 0.4.0, the approvers do not see version 12.
+      const names = ["left", "left@2"];
+      for (const number of [1, 2]) {
+        for (const name of names) {
+          const record = await storedRecord(owner.folder, name);
+          await next.folder.write(name, { record, pending: undefined, unfinished: undefined });
+          await asRecovery(next, "left", recoveryFile(owner, "left", number), (access) =>
+            approveRotation(access, record, handover()),
+          );
+        }
+      }
+      await clock.advance(DELAY);
+      for (const name of names) await rotateKey(next, name, handover());
+      await nextApp.post("keys/left/rotate");
+      const userApp = await application(user);
+      expect(await codeBy(userApp, "left")).to.contain(":v3:");
+
+      // An earlier agent of the user has stored that version.
+      const record = await storedRecord(thief.folder, "left@12");
+      await user.folder.write("left@12", { record, pending: undefined, unfinished: undefined });
+      expect(await codeBy(userApp, "left")).to.contain("version 12 has another customer than the key");
+    });
   });
 
   it("gets no version that is dealt at other custodians, or that has other approvers", async () => {
