@@ -27,7 +27,7 @@ export async function restoreAttestedFleet(
     return { fleetId: await log.validatorFleet(), isRestored: true };
   } catch (error) {
     if (!(error instanceof LedgerError) || error.code !== "reverted") throw error;
-    // A log of 0.4.0 or earlier lacks the function, and reverts without an error's name.
+    // A log that lacks the function reverts without an error's name.
     if (error.details["error"] === "NothingToUndo") return undefined;
     return { fleetId: await log.validatorFleet(), isRestored: false };
   }
