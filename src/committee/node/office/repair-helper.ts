@@ -120,9 +120,13 @@ export class RepairHelper {
         seat === signer.seat ? (own.parts[position] as SharePair) : await partOf(peers, seat, asked, signal),
       ),
     );
-    const sum = sumParts(order, signer.seat, parts, commitments);
-    for (const part of parts) if (!own.parts.includes(part)) wipePair(part);
-    return encodeSharePair(sum);
+    try {
+      // Another order may have erased the parts meanwhile. A sum without this helper's own part would reveal that part.
+      if (this.#contribution(order) !== own) throw sessionUnknown();
+      return encodeSharePair(sumParts(order, signer.seat, parts, commitments));
+    } finally {
+      for (const part of parts) if (!own.parts.includes(part)) wipePair(part);
+    }
   }
 
   /** Erases the state of expired repairs, or of all. */
@@ -140,11 +144,7 @@ export class RepairHelper {
     const isOfNow =
       kept?.signer === this.#signingStatus.signer && kept !== undefined && kept.until >= this.#clock.now();
     if (isOfNow && kept.id === repairId(order)) return kept.contribution;
-    throw new SwarmkeepError("this member has no contributions for this share repair", {
-      kind: "refused",
-      code: "session-unknown",
-      advice: "Start the repair again.",
-    });
+    throw sessionUnknown();
   }
 
   /**
@@ -179,6 +179,14 @@ export class RepairHelper {
       },
     );
   }
+}
+
+function sessionUnknown(): SwarmkeepError {
+  return new SwarmkeepError("this member has no contributions for this share repair", {
+    kind: "refused",
+    code: "session-unknown",
+    advice: "Start the repair again.",
+  });
 }
 
 /**

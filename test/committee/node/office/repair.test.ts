@@ -6,7 +6,8 @@ import { expect } from "chai";
 
 import type { VerificationKey } from "../../../../src/base/crypto/outcome.js";
 import { equalBytes } from "../../../../src/base/crypto/bytes.js";
-import { commit, decodeScalar, ed, g1 } from "../../../../src/base/crypto/group.js";
+import { type Group, type GroupPoint, commit, decodeScalar, ed, g1 } from "../../../../src/base/crypto/group.js";
+import type { PartCommitments } from "../../../../src/base/crypto/repair.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { CryptoError } from "../../../../src/base/crypto/errors.js";
 import { Projection } from "../../../../src/ledger/projection.js";
@@ -15,6 +16,7 @@ import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identi
 import { PATH } from "../../../../src/committee/core/api.js";
 import {
   type RepairRequest,
+  decodePartCommitments,
   decodeSharePair,
   encodeRepairRequest,
   encodeSharePair,
@@ -159,6 +161,34 @@ describe("share repair", () => {
       expect(isShare(await repair())).to.equal(true);
     });
   }
+
+  it("gives no sum without the helper's own part, if the late member has that erased meanwhile", async () => {
+    const { helpers, callerOf, peersOf } = world(4);
+    const order: RepairRequest = { ceremony: CEREMONY, late: LATE, helpers: [1, 2, 4], nonce: new Uint8Array(16) };
+    const { helper } = helpers.get(1) as { helper: RepairHelper };
+    const commitments = [];
+    for (const seat of order.helpers)
+      commitments.push(
+        decodePartCommitments(
+          await peersOf(LATE).post(seat, PATH.repairCommit, encodeRepairRequest(order), AbortSignal.timeout(60_000)),
+        ),
+      );
+    // The same total, with zero as the part that helper 1 keeps.
+    const moved = <P extends GroupPoint<P>>(group: Group<P>, points: readonly Uint8Array[]): Uint8Array[] => {
+      const [own, second, third] = points.map((point) => group.decode(point)) as [P, P, P];
+      return [group.zero, own.add(second), third].map((point) => group.encode(point));
+    };
+    const [first, ...others] = commitments as [PartCommitments, ...PartCommitments[]];
+    const altered = [{ g1: moved(g1, first.g1), ed25519: moved(ed, first.ed25519) }, ...others];
+    const sum = helper.sum(
+      encodeSumRequest({ order, commitments: altered }),
+      callerOf(LATE),
+      peersOf(1),
+      AbortSignal.timeout(60_000),
+    );
+    helper.commit(encodeRepairRequest({ ...order, nonce: new Uint8Array(16).fill(1) }), callerOf(LATE));
+    expect(await codeOf(sum)).to.equal("session-unknown");
+  });
 
   it("succeeds without an unavailable member", async () => {
     const { repair, isShare } = world(7, (seat, _path, answer) => {
