@@ -1,6 +1,8 @@
 /** Key derivation with node:crypto: HKDF, HMAC and hashes, and the fixed-width integers of their inputs. */
 import { type Hmac, createHash, createHmac, hkdfSync } from "node:crypto";
 
+import { SwarmkeepError } from "./errors.js";
+
 const HASH = 32;
 
 /** Big-endian, 8 bytes. @throws RangeError */
@@ -64,4 +66,14 @@ export function plainView({ buffer, byteOffset, length }: Uint8Array): Uint8Arra
 
 export function wipe(...secrets: readonly (Uint8Array | undefined)[]): void {
   for (const secret of secrets) secret?.fill(0);
+}
+
+/** Returns a key unless `wipe` has zeroed it: anyone could open what it protects. @throws SwarmkeepError `key-erased` */
+export function unerased(key: Uint8Array): Uint8Array {
+  if (key.reduce((bits, byte) => bits | byte, 0) !== 0) return key;
+  throw new SwarmkeepError("a key was used after it was erased", {
+    kind: "usage",
+    code: "key-erased",
+    advice: "Wait for all work with a key before closing it, and read a sealed stream to its end inside the callback.",
+  });
 }

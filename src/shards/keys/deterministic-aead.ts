@@ -17,7 +17,7 @@
 import { createCipheriv, createDecipheriv, createHmac } from "node:crypto";
 
 import { TAG } from "../../base/statements/tags.js";
-import { hkdf, hmac, sha256, u64, wipe } from "../../base/runtime/kdf.js";
+import { hkdf, hmac, sha256, u64, unerased, wipe } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH } from "./derivation.js";
 import { ShardError } from "../core/errors.js";
 import { takeBytes } from "./pieces.js";
@@ -182,7 +182,7 @@ function messageKey(
   iv: Uint8Array,
 ): { key: Uint8Array; commitment: Uint8Array } {
   const info = Buffer.concat([Buffer.from(TAG.sealedMessage), iv, sha256(prefix(context))]);
-  const both = hkdf(keys.encryption, undefined, info, KEY_LENGTH + COMMITMENT_LENGTH);
+  const both = hkdf(unerased(keys.encryption), undefined, info, KEY_LENGTH + COMMITMENT_LENGTH);
   return { key: both.subarray(0, KEY_LENGTH), commitment: both.subarray(KEY_LENGTH) };
 }
 

@@ -19,6 +19,7 @@ import {
 } from "../../../src/shards/keys/deterministic-aead.js";
 import { ShardError } from "../../../src/shards/core/errors.js";
 import { TAG } from "../../../src/base/statements/tags.js";
+import { codeOf } from "../../errors.js";
 import { readVectorBytes, withVectors } from "../../vectors.js";
 
 const keys = messageKeys(new Uint8Array(32).fill(5));
@@ -87,6 +88,13 @@ describe("the synthetic IV", () => {
 });
 
 describe("seal and open", () => {
+  it("refuse keys that were erased before a stream was read", async () => {
+    const erased = messageKeys(new Uint8Array(32).fill(6));
+    const stream = sealStream(erased, context, inMemory(bytes("secret")), budget);
+    for (const key of [erased.encryption, erased.iv]) key.fill(0);
+    expect(await codeOf(collect(stream))).to.equal("key-erased");
+  });
+
   it("return every message, in memory and in chunks, with the same bytes each time", async () => {
     await fc.assert(
       fc.asyncProperty(

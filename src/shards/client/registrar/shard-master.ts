@@ -16,7 +16,7 @@ import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-fil
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { readPin } from "../../../base/runtime/passphrase.js";
 import { type TokenKeyLocation, createTokenKey, openTokenKey } from "../../../base/runtime/pkcs11.js";
-import { hmac, wipe } from "../../../base/runtime/kdf.js";
+import { hmac, unerased, wipe } from "../../../base/runtime/kdf.js";
 import { KEY_LENGTH, type KeySource, masterName } from "../../keys/derivation.js";
 import type { RegistrarFolder } from "../../../fleet/registrar-folder.js";
 import { formatTokenFile, parseTokenFile } from "../../../committee/client/token-file.js";
@@ -92,7 +92,7 @@ export async function findMaster(
   pin: () => Promise<string> = readPin,
 ): Promise<KeySource | undefined> {
   const master = await registrar.sealer.readIfPresent(pathOf(registrar), PURPOSE);
-  if (master !== undefined) return { mac: (message) => hmac(master, message), close: () => wipe(master) };
+  if (master !== undefined) return { mac: (message) => hmac(unerased(master), message), close: () => wipe(master) };
   const content = await readIfPresent(tokenPathOf(registrar), 16_384);
   if (content === undefined) return undefined;
   const { name, place } = parseTokenFile(content, tokenPathOf(registrar));
