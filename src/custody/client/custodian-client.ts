@@ -75,10 +75,10 @@ import { FairQueue } from "../../base/runtime/work-queue.js";
  */
 const RUN_MILLISECONDS = 60_000;
 const RUN_ANSWER_BYTES = 100_000;
-/** Pages of subkeys that are read from one custodian, which has at most 10,000 keys. */
-const MAXIMUM_PAGES = 512;
-/** Timeout for reading all pages, so that a slow custodian cannot stall the transfer of a key to a new client. */
-const LIST_MILLISECONDS = 30_000;
+/** Limit on a custodian's pages of subkeys. A customer's 10,000 keys, with 12 records each, fill 3,750 pages. */
+const MAXIMUM_PAGES = 4_096;
+/** Timeout for one page of subkeys, and by default for all pages together. */
+export const LIST_MILLISECONDS = 30_000;
 /** Error codes that suggest that custodians have moved on to a newer version of the key. */
 const OUTDATED = new Set(["custody-version", "custody-too-few"]);
 /** Timeout for requests that make a custodian verify several signatures and write files. */
@@ -285,18 +285,27 @@ export class CustodianClient {
     );
   }
 
-  /** The subkeys that one custodian reports for a main key, unverified. */
-  async subkeys(target: Target, keyId: Uint8Array): Promise<HeldSubkey[]> {
+  /**
+   * All subkeys that one custodian reports for a main key, unverified.
+   * @param signal replaces the timeout for the whole list
+   * @throws SwarmkeepError `custody-silent` if the list does not end
+   */
+  async subkeys(target: Target, keyId: Uint8Array, signal?: AbortSignal): Promise<HeldSubkey[]> {
     const held: HeldSubkey[] = [];
-    const signal = uplink.timeout(LIST_MILLISECONDS);
+    const end = signal ?? uplink.timeout(LIST_MILLISECONDS);
     for (let page = 0; page < MAXIMUM_PAGES; page++) {
+      const endOfPage = AbortSignal.any([end, uplink.timeout(LIST_MILLISECONDS)]);
       const body = encodeSubkeysRequest({ keyId, after: held.at(-1)?.record.plan.keyId ?? null });
-      const request = { body, signal, maximumAnswerBytes: SUBKEYS_ANSWER_BYTES };
+      const request = { body, signal: endOfPage, maximumAnswerBytes: SUBKEYS_ANSWER_BYTES };
       const more = decodeSubkeys(await this.#connections.postPatiently(target, CUSTODY_PATH.subkeys, request));
       held.push(...more);
-      if (more.length < SUBKEYS_PAGE) break;
+      if (more.length < SUBKEYS_PAGE) return held;
     }
-    return held;
+    throw new SwarmkeepError(`${target.endpoint} lists more than ${MAXIMUM_PAGES} pages of a key's versions`, {
+      kind: "network",
+      code: "custody-silent",
+      advice: "Replace that custodian.",
+    });
   }
 
   /** The keys that one custodian reports for this customer, unverified. */

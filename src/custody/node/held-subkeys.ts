@@ -91,13 +91,20 @@ export class HeldSubkeys {
     return page;
   }
 
+  /**
+   * Only 40 bits bind a subkey's id to its main key. A thief can therefore find an id for a key of its own that matches
+   * too, and would pass the checks with that key's terms.
+   * @throws SwarmkeepError `custody-subkey` if several keys match
+   */
   async #mainOf(keyId: Uint8Array): Promise<{ readonly kept: KeptKey; readonly slot: Slot } | undefined> {
+    const found: { readonly id: string; readonly kept: KeptKey; readonly slot: Slot }[] = [];
     for (const id of await this.#vault.keys()) {
       const slot = slotOf(keyId, hexToBytes(id));
       const kept = slot && (await readKey(this.#vault, id));
-      if (slot !== undefined && kept !== undefined) return { kept, slot };
+      if (slot !== undefined && kept !== undefined) found.push({ id, kept, slot });
     }
-    return undefined;
+    if (found.length > 1) throw notAdmitted(`its id matches several keys: ${found.map(({ id }) => id).join(", ")}`);
+    return found[0];
   }
 }
 

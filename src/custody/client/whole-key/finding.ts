@@ -6,11 +6,14 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
+import { uplink } from "../../../base/net/link-speed.js";
 import { pause, seconds } from "../../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type KeyPlan, positionOf } from "../../core/plan.js";
 import { type KeyRecord, recordDigest } from "../../core/record.js";
 import { type HeldSubkey, type Slot, roleOf, slotOf } from "../../core/subkeys.js";
 import { legacySubkeys, numberedSubkeys } from "../compat/unmarked-subkeys.js";
+import { LIST_MILLISECONDS } from "../custodian-client.js";
 import { type KeyAccess, hasCustomerOf } from "../custody-keys.js";
 import type { RecoveryFiles } from "../recovery-files.js";
 import type { Turn } from "../key-folder.js";
@@ -25,6 +28,8 @@ interface Found extends Slot {
 export interface Search {
   /** False if custodians with fewer shares than the threshold answered, so that subkeys may be missing. */
   readonly isSure: boolean;
+  /** Whether too few custodians answered, even if those that are too old to list subkeys count as having answered. */
+  readonly isInterrupted: boolean;
   /** Subkeys that are not in the folder because their names would be too long. */
   readonly unnamed: readonly Slot[];
 }
@@ -53,9 +58,9 @@ export async function findSubkeys(
 ): Promise<Search> {
   const { folder } = access;
   const unnamed: Slot[] = [];
-  const { held, isSure } = await confirmedSubkeys(access, main.plan, grace);
+  const { held, ...certainty } = await confirmedSubkeys(access, main.plan, isExhaustive, grace);
   const codes = files?.ofCodes?.record;
-  if (held.length === 0 && codes === undefined) return { isSure, unnamed };
+  if (held.length === 0 && codes === undefined) return { ...certainty, unnamed };
 
   const reportOf = ({ plan }: KeyRecord): HeldSubkey | undefined =>
     held.find(({ record }) => equalBytes(record.plan.keyId, plan.keyId));
@@ -90,7 +95,7 @@ export async function findSubkeys(
       .filter(({ isAfterGap }) => isExhaustive || !isAfterGap)
       .toSorted((a, b) => a.version - b.version);
   };
-  if ((await missing()).length === 0) return { isSure, unnamed };
+  if ((await missing()).length === 0) return { ...certainty, unnamed };
   await inTurn(async () => {
     const taken = new Set(await folder.names());
     const finished = new Set((await folder.all()).flatMap((one) => ((one.record ?? one.damaged) ? one.name : [])));
@@ -109,26 +114,40 @@ export async function findSubkeys(
       for (const names of [taken, finished]) names.add(free);
     }
   });
-  return { isSure, unnamed };
+  return { ...certainty, unnamed };
 }
 
 /**
  * Returns one record for each subkey that custodians with a threshold of the main key's shares report. Fewer custodians
  * could have invented it.
+ * @param isExhaustive reads lists of any length, since a thief of the client can make them long. Once a threshold has
+ *   answered, the others get as long again and one more timeout, so that a slow custodian cannot stall a handover.
  */
 async function confirmedSubkeys(
   { custodians }: KeyAccess,
   main: KeyPlan,
+  isExhaustive: boolean,
   grace: number | undefined,
-): Promise<{ readonly held: readonly HeldSubkey[]; readonly isSure: boolean }> {
+): Promise<Omit<Search, "unnamed"> & { readonly held: readonly HeldSubkey[] }> {
   const answers: { pin: Uint8Array; shares: number; held: Map<string, HeldSubkey> }[] = [];
-  const isThreshold = (some: typeof answers): boolean =>
+  const tooOld: { shares: number }[] = [];
+  const [start, end] = [performance.now(), new AbortController()];
+  const isThreshold = (some: readonly { shares: number }[]): boolean =>
     some.reduce((sum, { shares }) => sum + shares, 0) >= main.threshold;
   await new Promise<unknown>((done) => {
     const requests = main.custodians.map(async (custodian) => {
-      const reported = await custodians.subkeys(custodian, main.keyId);
+      const reported = await custodians
+        .subkeys(custodian, main.keyId, isExhaustive ? end.signal : undefined)
+        .catch((error: unknown) => {
+          if (error instanceof SwarmkeepError && error.code === "not-custodian") tooOld.push(custodian);
+          throw error;
+        });
       const held = new Map(reported.map((one) => [bytesToHex(recordDigest(one.record)), one]));
       answers.push({ ...custodian, held });
+      if (isExhaustive && isThreshold(answers)) {
+        const rest = uplink.timeout(LIST_MILLISECONDS + performance.now() - start);
+        rest.addEventListener("abort", () => end.abort(rest.reason));
+      }
       const same = answers.filter(
         (one) => one.held.size === held.size && [...held.keys()].every((digest) => one.held.has(digest)),
       );
@@ -152,5 +171,9 @@ async function confirmedSubkeys(
     const other = byId.get(id)?.record.plan.version ?? Infinity;
     if (record.plan.version < other) byId.set(id, { record, stored, isComplete });
   }
-  return { held: [...byId.values()], isSure: isThreshold(answers) };
+  return {
+    held: [...byId.values()],
+    isSure: isThreshold(answers),
+    isInterrupted: !isThreshold([...answers, ...tooOld]),
+  };
 }

@@ -1,7 +1,7 @@
 /**
- * Chooses the latest version of a transit key. Subkeys that follow a large gap in the version numbers do not count.
- * Otherwise a thief with a copy of the client could create the highest possible version, and so prevent all further
- * rotations.
+ * Chooses the latest version of a transit key. In the upper half of the version numbers, subkeys that follow a large
+ * gap do not count. Otherwise a thief with a copy of the client could create the highest possible version, and so
+ * prevent all further rotations.
  */
 import type { Slot } from "../../core/subkeys.js";
 import type { KeyFolder } from "../key-folder.js";
@@ -10,6 +10,8 @@ import { type Subkey, subkeysIn } from "./names.js";
 
 /** Largest accepted number of missing versions in a row. */
 const MAXIMUM_GAP = 8;
+/** Versions up to this number count after any gap, since deleting old versions leaves gaps too. */
+const ALWAYS_COUNTED = 16_384;
 
 /**
  * Returns the highest version number that counts, of a version or a MAC key. A subkey in the folder counts after any
@@ -28,7 +30,7 @@ export async function lastCounted(
     break;
   }
   for (const { version } of [...known, ...found].toSorted((a, b) => a.version - b.version)) {
-    if (version > last && version <= last + 1 + MAXIMUM_GAP) last = version;
+    if (version > last && version <= Math.max(ALWAYS_COUNTED, last + 1 + MAXIMUM_GAP)) last = version;
   }
   return last;
 }

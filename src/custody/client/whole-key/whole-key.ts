@@ -31,6 +31,8 @@ export class WholeKey {
   covered: readonly string[] = [];
   /** Messages for the user about work that the last call left unfinished. */
   warnings: readonly string[] = [];
+  /** The last search for subkeys. */
+  #search: Search | undefined;
   readonly #access: KeyAccess;
   readonly #files: RecoveryFiles | undefined;
 
@@ -43,7 +45,8 @@ export class WholeKey {
 
   /**
    * Rotates the main key as its customer, then applies the resulting settings to the subkeys.
-   * @throws SwarmkeepError from `rotateKey` and `addVersion`
+   * @throws SwarmkeepError `custody-silent` if a handover may have missed subkeys, and errors from `rotateKey` and
+   *   `addVersion`
    */
   async rotate(given: Rotation): Promise<KeyRecord> {
     const access = this.#access;
@@ -76,6 +79,7 @@ export class WholeKey {
       });
     });
     this.warnings = [...this.warnings, ...behind];
+    if (isHandover && this.#search?.isInterrupted) throw unlisted(this.name);
     if (isHandover) await folder.alone(() => this.#leaveInherited());
     return main;
   }
@@ -277,6 +281,7 @@ export class WholeKey {
     const main = await newestRecord(this.#access, this.name);
     const search = await findSubkeys(this.#access, this.name, main, { files: this.#files, isExhaustive: true });
     const subkeys = await subkeysIn(this.#access.folder, this.name);
+    this.#search = search;
     this.warnings = warningsAbout(this.name, main, subkeys, search);
     const [results, covered, failed]: [T[], string[], { name: string; error: unknown }[]] = [[], [], []];
     for (const subkey of subkeys) {
@@ -335,6 +340,15 @@ function warningsAbout(
       ? [`if there is a key ${name}@mac, it is left out: put its recovery file beside that of ${name}, and repeat this`]
       : []),
   ];
+}
+
+function unlisted(name: string): SwarmkeepError {
+  return new SwarmkeepError(`too few custodians listed the versions of ${name}, so the previous client may keep some`, {
+    kind: "network",
+    code: "custody-silent",
+    advice: "Run the handover again when more of them can be reached.",
+    details: { name },
+  });
 }
 
 function isRefresh({ without, custodians = [], shares, threshold, customer, policy = {}, mandate }: Rotation): boolean {

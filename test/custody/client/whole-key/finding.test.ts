@@ -2,17 +2,29 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import type { Target } from "../../../../src/custody/core/mandate.js";
 import type { KeyRecord } from "../../../../src/custody/core/record.js";
-import { SUBKEYS_PAGE, mainKeyId, roleOf, slotOf, subkeyId } from "../../../../src/custody/core/subkeys.js";
+import {
+  SUBKEYS_PAGE,
+  encodeSubkeys,
+  mainKeyId,
+  roleOf,
+  slotOf,
+  subkeyId,
+} from "../../../../src/custody/core/subkeys.js";
+import type { Client } from "../../../../src/base/net/client.js";
+import { CustodianClient } from "../../../../src/custody/client/custodian-client.js";
+import { HeldSubkeys } from "../../../../src/custody/node/held-subkeys.js";
+import type { ShareVault } from "../../../../src/custody/node/share-vault.js";
 import { createKey } from "../../../../src/custody/client/custody-keys.js";
 import { findSubkeys } from "../../../../src/custody/client/whole-key/finding.js";
 import { subkeysIn } from "../../../../src/custody/client/whole-key/names.js";
 import { WholeKey } from "../../../../src/custody/client/whole-key/whole-key.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
-import { type CustodianServer, keysClient, newKey, startCustodians } from "../custodian-servers.js";
+import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "../custodian-servers.js";
 
 describe("the subkeys of a key", () => {
   let client: Awaited<ReturnType<typeof keysClient>>;
@@ -56,9 +68,40 @@ describe("the subkeys of a key", () => {
     const main = await create("many");
     const versions = Array.from({ length: SUBKEYS_PAGE + 2 }, (_, i) => i + 2);
     for (const version of versions) await plant(main, version, servers);
-    expect(await findSubkeys(client, "many", main)).to.deep.equal({ isSure: true, unnamed: [] });
+    expect(await findSubkeys(client, "many", main)).to.deep.include({ isSure: true, unnamed: [] });
     expect(await versionsOf("many")).to.deep.equal(versions);
     expect(await stranger.custodians.subkeys(main.plan.custodians[0] as Target, main.plan.keyId)).to.deep.equal([]);
+  });
+
+  it("are read to the end of a list that a thief has filled with unfinished refreshes", async () => {
+    const record = await create("filled");
+    const held = { record, stored: 1, isComplete: false };
+    const [full, last] = [encodeSubkeys(Array.from({ length: SUBKEYS_PAGE }, () => held)), encodeSubkeys([held])];
+    let pages = 0;
+    const connection = { request: async () => ({ body: ++pages > 512 ? last : full }) } as unknown as Client;
+    const reader = new CustodianClient(client.folder.identity, undefined, () => connection);
+    const all = await reader.subkeys(record.plan.custodians[0] as Target, record.plan.keyId);
+    expect(all.length).to.equal(512 * SUBKEYS_PAGE + 1);
+  });
+
+  it("cannot get the terms of a thief's key that their id matches too", async () => {
+    const [main, ofThief] = [await create("matched"), await create("of-thief")];
+    const vault = servers[0]?.vault as ShareVault;
+    const id = bytesToHex(main.plan.keyId);
+    // Finding a second id that matches takes 2^40 hashes, so the thief's key gets another spelling of the same id.
+    const admits = (ids: string[], { plan }: KeyRecord) =>
+      new HeldSubkeys({
+        keys: async () => ids,
+        key: (one) => vault.key(one === id ? id : bytesToHex(ofThief.plan.keyId)),
+        inTurn: (_, work) => work(),
+      }).expectAdmitted(
+        { ...plan, keyId: subkeyId(main.plan.keyId, { version: 2, isMac: false }, randomBytes) },
+        undefined,
+      );
+    const ids = [id.toUpperCase(), id];
+    expect(await codeOf(admits([id], main))).to.equal("it worked");
+    for (const order of [ids, ids.toReversed()])
+      expect(await codeOf(admits(order, ofThief))).to.equal("custody-subkey");
   });
 
   it("are all found although a thief has crowded one slot", async () => {

@@ -17,6 +17,7 @@ import {
 import { connected } from "../../../../src/custody/client/access.js";
 import { CustodyKeys } from "../../../../src/custody/client/library.js";
 import { WholeKey } from "../../../../src/custody/client/whole-key/whole-key.js";
+import { SwarmkeepError } from "../../../../src/base/runtime/errors.js";
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { asRecovery, deleteApproved, recoveryFile } from "../approving.js";
@@ -134,6 +135,42 @@ describe("a transit key as one key", () => {
     expect(String(await late.catch(String))).to.contain("different custodians or policy from the main key");
   });
 
+  it("goes on after its highest version when many earlier ones are gone, for a new user and a new client", async () => {
+    const user = await keysClient(join(path, "late-user"));
+    closing.push(user.close);
+    const policy = { ...terms().policy, users: [owner, user].map(({ folder }) => folder.identity.pin) };
+    const record = await createKey(owner, "trimmed", { ...terms(), policy });
+    const keyId = subkeyId(record.plan.keyId, { version: 20, isMac: false }, randomBytes);
+    await createKey(owner, "trimmed@20", { ...terms(), policy: record.plan.policy, keyId });
+    const encrypted = await app.encrypt("trimmed");
+    expect(encrypted).to.include({ key_version: 20 });
+    await user.folder.write("trimmed", { record, pending: undefined, unfinished: undefined });
+    expect(await (await application(user)).decrypt("trimmed", encrypted)).to.equal(PLAINTEXT);
+
+    for (const number of [1, 2]) await approveHandover("trimmed", number);
+    await clock.advance(DELAY);
+    await whole(next, "trimmed").rotate(handover());
+    expect(await nextApp.decrypt("trimmed", encrypted)).to.equal(PLAINTEXT);
+    expect(await nextApp.encrypt("trimmed")).to.include({ key_version: 21 });
+  });
+
+  it("reports no handover as done without the list of versions, unless custodians are too old to have one", async () => {
+    await createKey(owner, "unlisted", terms());
+    for (const number of [1, 2]) await approveHandover("unlisted", number);
+    await clock.advance(DELAY);
+    const { custodians } = next;
+    const subkeys = custodians.subkeys.bind(custodians);
+    for (const [code, result] of [
+      ["timeout", "custody-silent"],
+      ["not-custodian", "it worked"],
+    ] as const) {
+      custodians.subkeys = () => Promise.reject(new SwarmkeepError("no list", { kind: "network", code, advice: "" }));
+      const outcome = await codeOf(whole(next, "unlisted").rotate(handover()));
+      custodians.subkeys = subkeys;
+      expect(outcome, code).to.equal(result);
+    }
+  });
+
   describe("with versions that a thief has numbered far ahead", () => {
     /** Creates a key with versions 1 and 2, a second user, and the thief's versions. */
     const planted = async (name: string, versions: readonly number[]) => {
@@ -157,17 +194,17 @@ describe("a transit key as one key", () => {
     };
 
     it("takes them from the thief in a handover, and goes on with a fresh version for all users", async () => {
-      const { user, thief } = await planted("ahead", [12, 32_767]);
+      const { user, thief } = await planted("ahead", [16_384, 16_394, 32_767]);
       for (const number of [1, 2]) await approveHandover("ahead", number);
       await clock.advance(DELAY);
       await whole(next, "ahead").rotate(handover());
 
       const thiefApp = await application(thief);
-      for (const version of [12, 32_767]) {
+      for (const version of [16_384, 16_394, 32_767]) {
         expect(await codeBy(thiefApp, "ahead", { key_version: version })).to.contain("(custody-version)");
       }
-      for (const one of [nextApp, await application(user)]) expect(await codeBy(one, "ahead")).to.contain(":v13:");
-      expect(await nextApp.post("keys/ahead/rotate")).to.include({ latest_version: 14 });
+      for (const one of [nextApp, await application(user)]) expect(await codeBy(one, "ahead")).to.contain(":v16395:");
+      expect(await nextApp.post("keys/ahead/rotate")).to.include({ latest_version: 16_396 });
     });
 
     it("protects nothing new with one that a handover has left with the thief", async () => {
