@@ -48,15 +48,7 @@ export function quorumRule(count: number, { ownNode, rpcQuorum }: Trust): Pick<P
  * `too-few-endpoints`
  */
 export function openEndpoints(list: EndpointList, options: GroupOptions = {}): EndpointGroup {
-  const distinct = withoutRepeats(list);
-  return open(distinct, { ...options, ...quorumRule(distinct.rpc.length, list) });
-}
-
-/** An endpoint that is listed twice must not outvote another one. A list without another one stays as it is. */
-function withoutRepeats(list: EndpointList): EndpointList {
-  const urls = list.rpc.map((url) => (URL.canParse(url) ? new URL(url).href : url));
-  const rpc = list.rpc.filter((_, i) => urls.indexOf(urls[i] as string) === i);
-  return rpc.length > 1 ? { ...list, rpc } : list;
+  return open(list, { ...options, ...quorumRule(list.rpc.length, list) });
 }
 
 const WARNINGS: EndpointLog = { warn: (_state, message) => process.emitWarning(message) };
@@ -65,8 +57,7 @@ const WARNINGS: EndpointLog = { warn: (_state, message) => process.emitWarning(m
  * Opens the endpoints for a command or the explorer. With fewer than three endpoints and no configured quorum, one
  * reachable endpoint is enough, so that a registrar can still revoke during an outage.
  */
-export function openCommandEndpoints(given: EndpointList, options: GroupOptions = {}): EndpointGroup {
-  const list = withoutRepeats(given);
+export function openCommandEndpoints(list: EndpointList, options: GroupOptions = {}): EndpointGroup {
   const count = list.rpc.length;
   // With one endpoint, log nothing: the command reports the failure as its own error.
   if (count === 1) return open(list, { ...options, quorum: 1, log: undefined });

@@ -172,16 +172,6 @@ describe("a group of endpoints", () => {
     await use();
   });
 
-  it("counts an endpoint that is listed twice as one", async () => {
-    kill(proxies[1]);
-    const [first, second] = proxies.map(({ url }) => url) as [string, string];
-    for (const opener of [openEndpoints, openCommandEndpoints]) {
-      group = opener({ rpc: [first, first.replace("http", "HTTP"), second], chainId: CHAIN_ID, rpcQuorum: 2 });
-      expect(await failure(group.send("eth_getCode", [recorder.address, "latest"]))).to.satisfy(isTransientLedgerError);
-      group.close();
-    }
-  });
-
   it("lets neither of two endpoints choose an old state, or end a process", async () => {
     open(2, {}, openCommandEndpoints);
     answer(proxies[0], { eth_blockNumber: "0x1" });
