@@ -126,8 +126,8 @@ async function attempt(
           first ??= error;
           const accused = accusedBy(error, helper, helpers);
           if (accused !== undefined) quarrels.push([helper, accused]);
-          // A rate limit is not a failure of the helper.
-          else if (!(error instanceof RemoteError && error.code === "too-many-requests")) failed.push(helper);
+          // A rate limit counts too, or a dishonest helper could claim it in every attempt.
+          else failed.push(helper);
           return undefined;
         }
       }),

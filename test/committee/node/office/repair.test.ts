@@ -198,6 +198,17 @@ describe("share repair", () => {
     expect(isShare(await repair())).to.equal(true);
   });
 
+  it("asks helpers only once that claim a rate limit, while there are others", async () => {
+    const asked: number[] = [];
+    const { repair, isShare } = world(10, (seat, _path, answer) => {
+      if (seat < 9) return answer;
+      asked.push(seat);
+      throw new SwarmkeepError("too many requests", { kind: "network", code: "too-many-requests", advice: "-" });
+    });
+    expect(isShare(await repair())).to.equal(true);
+    expect(asked).to.have.members([...new Set(asked)]);
+  });
+
   it("succeeds without a dishonest one: about its commitments, its part for another helper, or its sum", async () => {
     for (const path of [PATH.repairCommit, PATH.repairPart, PATH.repairSum]) {
       const { repair, isShare } = world(7, (seat, asked, answer) => {
