@@ -51,6 +51,7 @@ export class WholeKey {
   async rotate(given: Rotation): Promise<KeyRecord> {
     const access = this.#access;
     const { folder } = access;
+    await this.#findBeforeResize(given);
     const rotation = await this.#remaining(given);
     const main = await folder
       .alone(() => rotateKey(access, this.name, rotation))
@@ -212,6 +213,16 @@ export class WholeKey {
     const hasLeft = (pin: Uint8Array): boolean =>
       positionOf(plan, pin) === undefined && subkeys.some(({ record }) => positionOf(record.plan, pin) !== undefined);
     return { ...rotation, without: rotation.without.filter((pin) => !hasLeft(pin)) };
+  }
+
+  /**
+   * Stores the subkeys before a handover changes the main key's threshold or shares. Afterwards the custodians that hold
+   * them may be too few to confirm them, and they would silently stay with the previous client.
+   */
+  async #findBeforeResize({ customer, shares, threshold }: Rotation): Promise<void> {
+    if (customer === undefined || (shares ?? threshold) === undefined) return;
+    const main = await newestRecord(this.#access, this.name);
+    await findSubkeys(this.#access, this.name, main, { files: this.#files, isExhaustive: true });
   }
 
   /** Repeats this client's pending request on the main key for every subkey, so that all delays run concurrently. */
