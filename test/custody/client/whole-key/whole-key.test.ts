@@ -155,21 +155,21 @@ describe("a transit key as one key", () => {
   });
 
   it("takes all versions along in a handover that raises the threshold, although the new client knows only the main key", async () => {
-    const record = await createKey(owner, "moved", terms());
-    await app.post("keys/moved/rotate");
-    const encrypted = await app.encrypt("moved");
+    const record = await createKey(owner, "resized", terms());
+    await app.post("keys/resized/rotate");
+    const encrypted = await app.encrypt("resized");
     const further = await startCustodians(join(path, "further"), 1, [owner.pin, next.pin], clock);
     closing.push(...further.map((one) => () => one.stop()));
     const { custodians } = newKey([...servers, ...further], 2, owner.folder.identity.pin);
     const change = { ...handover(), custodians: custodians.slice(3), threshold: 4 };
-    const approver = await copyOfOwner("approver-of-moved");
+    const approver = await copyOfOwner("approver-of-resized");
     for (const number of [1, 2])
-      await byFile(approver, "moved", recoveryFile(owner, "moved", number), (key) => key.request(change));
+      await byFile(approver, "resized", recoveryFile(owner, "resized", number), (key) => key.request(change));
     await clock.advance(DELAY);
-    await next.folder.write("moved", { record, pending: undefined, unfinished: undefined });
-    await whole(next, "moved").rotate(change);
-    expect(await nextApp.decrypt("moved", encrypted)).to.equal(PLAINTEXT);
-    expect(await (await application(approver)).decrypt("moved", encrypted)).not.to.equal(PLAINTEXT);
+    await next.folder.write("resized", { record, pending: undefined, unfinished: undefined });
+    await whole(next, "resized").rotate(change);
+    expect(await nextApp.decrypt("resized", encrypted)).to.equal(PLAINTEXT);
+    expect(await (await application(approver)).decrypt("resized", encrypted)).not.to.equal(PLAINTEXT);
   });
 
   it("reports no handover as done without the list of versions, unless custodians are too old to have one", async () => {
