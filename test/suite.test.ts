@@ -61,12 +61,6 @@ describe("the suite of npm test", () => {
     expect(files).to.deep.equal([...new Set(files)]);
   });
 
-  it("has none of the slow files, which all exist and which no promise cites", () => {
-    const promises = readFileSync("docs/design/promise-tests.md", "utf8");
-    const isWrong = (path: string): boolean => !existsSync(path) || files.includes(path) || promises.includes(path);
-    expect(suiteFiles("test/slow.txt").filter(isWrong)).to.deep.equal([]);
-  });
-
   it("stays within its budget of recorded processor time", () => {
     const durations = JSON.parse(readFileSync("test/durations.json", "utf8"));
     expect(durations, "run `npm test -- --record` after `npm test`").to.include.all.keys(files);

@@ -26,9 +26,8 @@ const COMMENT = /^\s*(\/\/|\/?\*)/;
 /** Variables that the suite inherits: those that Node itself may need, and the seed of the properties. */
 const INHERITED = /^(TMPDIR|TEMP|TMP|SYSTEMROOT|LD_LIBRARY_PATH|NODE_COMPILE_CACHE|SWARMKEEP_SEED)$/i;
 
-/** Returns the files that a list names, by default those of the suite. */
-export function suiteFiles(list = SUITE) {
-  const lines = readFileSync(list, "utf8").split(/\r?\n/);
+export function suiteFiles() {
+  const lines = readFileSync(SUITE, "utf8").split(/\r?\n/);
   return lines.filter((line) => line !== "" && !line.startsWith("#"));
 }
 

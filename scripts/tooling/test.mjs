@@ -47,7 +47,6 @@ const MOCHA = "scripts/tooling/mocha.mjs";
 const HOOKS = ["test/property-seed.ts", "test/run-report.ts", "test/exit-check.ts"];
 const ONLY_NODE = "test/only-node.ts";
 const DURATIONS = "test/durations.json";
-const SLOW = "test/slow.txt";
 const ALLOWED_SKIPS = "test/allowed-skips.json";
 /** Files and results of the last run. */
 const RECORD = "cache/tests.json";
@@ -56,7 +55,6 @@ const COMPILE_CACHE = "cache/node";
 const OPTIONS = {
   all: { type: "boolean" },
   rest: { type: "boolean" },
-  short: { type: "boolean" },
   shard: { type: "string" },
   record: { type: "boolean" },
   grep: { type: "string" },
@@ -122,8 +120,6 @@ function refuse(problem) {
 
 /** Returns the files to run, whether the tests in Solidity are among them, and the results that the totals include. */
 function plan() {
-  if (options.short && !(options.all && options.rest))
-    refuse("--short needs --rest: `npm run test:all -- --rest --short`");
   const durations = readJson(DURATIONS);
   const earlier = { files: [], totals: { passing: 0, pending: 0, failing: 0 }, failures: [], durations: {} };
   if (positionals.length > 0) {
@@ -143,9 +139,7 @@ function plan() {
   if (!options.all) return { files: checkedSuite(), hasSolidity: false, isSuite: true, earlier };
   if (!options.rest) return { files: FILES, hasSolidity: true, earlier };
   const last = lastRun("--rest");
-  const slow = options.short ? suiteFiles(SLOW) : [];
-  const files = FILES.filter((path) => !last.files.includes(path) && !slow.includes(path));
-  return { files, hasSolidity: true, earlier: last };
+  return { files: FILES.filter((path) => !last.files.includes(path)), hasSolidity: true, earlier: last };
 }
 
 function checkedSuite() {
@@ -274,7 +268,6 @@ async function runAll({ files, hasSolidity, isSuite = false, earlier }) {
   }
   const durations = Object.assign(earlier.durations, ...runs.map((run) => run.durations));
   writeFileSync(RECORD, JSON.stringify({ files: [...earlier.files, ...files], totals, failures, durations }));
-  if (options.short) console.log(`${suiteFiles(SLOW).length} files were left out: see ${SLOW}`);
   if (totals.pending > 0) console.log(`${totals.pending} skipped`);
   console.log(`${totals.passing} passed, ${totals.failing} failed`);
   return failures.length === 0;
