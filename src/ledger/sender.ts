@@ -16,7 +16,7 @@ import { HeadSignal } from "./heads.js";
 import { revertError } from "./reverts.js";
 import { hexNumber } from "./source.js";
 import type { Allowance, Ration } from "./spending/allowance.js";
-import { ALREADY_KNOWN, NO_FUNDS, WRONG_NONCE } from "./refusal-words.js";
+import { ALREADY_KNOWN, MINED_AND_FAILED, NO_FUNDS, WRONG_NONCE } from "./refusal-words.js";
 
 /** The gas limit of one transaction (EIP-7825). Chains with the Amsterdam fork allow more: see `#mostGas`. */
 const MAXIMUM_GAS = 1n << 24n;
@@ -287,7 +287,7 @@ export class TransactionSender {
       if (said === undefined) throw error;
       if (NO_FUNDS.test(said)) throw this.#noFunds(action, error);
       // Development nodes execute at once and answer with the revert, although the transaction is mined.
-      if (data === undefined && !ALREADY_KNOWN.test(said)) throw error;
+      if (data === undefined && !ALREADY_KNOWN.test(said) && !MINED_AND_FAILED.test(said)) throw error;
     }
     if (!sent.hashes.includes(hash)) sent.hashes.push(hash);
   }
@@ -313,8 +313,11 @@ export class TransactionSender {
   /** Repeats a failed transaction as a call, which returns the reason unless the state has changed too much. */
   async #whyReverted(sent: Sent, receipt: Receipt, action: string): Promise<LedgerError> {
     const { to, data, value, gasLimit } = sent.request;
-    if (receipt.gasUsed === gasLimit) {
-      return new LedgerError("reverted", `the ledger refused to ${action}: it ran out of ${gasLimit} gas`, { receipt });
+    // A contract keeps 1/64 of its gas when it calls another (EIP-150), so a little is left if that one runs out.
+    if (receipt.gasUsed * 16n > BigInt(gasLimit ?? 0) * 15n) {
+      const message = `the ledger refused to ${action}: it ran out of ${gasLimit} gas`;
+      const advice = "Repeat the command: another transaction has probably raised its cost since the estimate.";
+      return new LedgerError("reverted", message, { receipt, isOutOfGas: true }, undefined, advice);
     }
     const call = { from: this.address, to, data, value: hexBig(BigInt(value ?? 0)) };
     try {

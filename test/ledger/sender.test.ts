@@ -46,6 +46,25 @@ describe("the sender of transactions", () => {
     expect(Transaction.from(String(sent?.params[0])).gasLimit).to.equal(BigInt(estimate * 1.2));
   });
 
+  for (const [where, isNested] of [
+    ["its contract", false],
+    ["a contract that its contract calls", true],
+  ] as const) {
+    it(`reports that a transaction has run out of gas in ${where}`, async () => {
+      const costly = `0x${"33".repeat(20)}`;
+      // The first code writes to a distant word of memory. The second one calls it, and reverts without data if it fails.
+      await chain.rpc("hardhat_setCode", costly, "0x5f620f000052");
+      await chain.rpc("hardhat_setCode", call.to, `0x5f5f5f5f5f73${costly.slice(2)}5af16022575f5ffd5b`);
+      proxy.lie = ({ method }, result) => (method === "eth_estimateGas" ? "0x186a0" : result);
+      const { code, message, details } = await failure(sender.send(isNested ? call : { ...call, to: costly }));
+      expect([code, message, details["isOutOfGas"]]).to.deep.equal([
+        "reverted",
+        "the ledger refused to do something: it ran out of 120000 gas",
+        true,
+      ]);
+    });
+  }
+
   it("cancels a pending transaction of an earlier process without raising the fee of the next one", async () => {
     await chain.rpc("evm_setAutomine", false);
     const wallet = new Wallet(`0x${"42".repeat(32)}`);

@@ -21,6 +21,8 @@ import type { GenesisMember } from "./genesis.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import type { RootAuthority } from "./root-ca.js";
 
+const DECLARATION_ATTEMPTS = 3;
+
 export interface RecoveryRequest {
   /** Counts from 1 in a mesh. */
   readonly number: bigint;
@@ -183,9 +185,20 @@ async function expectUndissolved(ledger: MeshLedger): Promise<void> {
   if ((await keyStanding(ledger)).beneficiary !== undefined) throw meshDissolved();
 }
 
-/** Declares, as a member in office or a witness, that the keys are compromised, as the newest request states. */
+/**
+ * Declares, as a member in office or a witness, that the keys are compromised, as the newest request states. Members do
+ * so at about the same time, and the declaration that disables the keys costs more than one that was estimated before
+ * the others were mined. So a declaration that runs out of gas is sent again.
+ */
 export async function declareCompromise(ledger: MeshLedger, sender: TransactionSender): Promise<Receipt> {
   const { number } = await ledger.contracts.recovery.standing();
   const data = ledger.contracts.recovery.interface.encodeFunctionData("declareCompromise", [number]);
-  return sender.send({ to: ledger.addresses.recovery, data, action: "declare the group keys compromised" });
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await sender.send({ to: ledger.addresses.recovery, data, action: "declare the group keys compromised" });
+    } catch (error) {
+      const isOutOfGas = error instanceof LedgerError && error.details["isOutOfGas"] === true;
+      if (!isOutOfGas || attempt === DECLARATION_ATTEMPTS) throw error;
+    }
+  }
 }

@@ -17,6 +17,7 @@ import { REGISTRAR, walletOf } from "../../committee/client/mesh-ledger.js";
 import { FAR, PARAMETERS, officeOf, secretOf, word } from "../../contracts/mesh.js";
 import { giveGrant, install, removeValidator } from "../../contracts/move-fixture.js";
 import { newest, release4 } from "../../contracts/releases.js";
+import { eventually } from "../../e2e/waiting.js";
 import { codeOf } from "../../errors.js";
 import { RootedWorld } from "../proposals/rooted-world.js";
 
@@ -64,6 +65,23 @@ describe("a recovery by the founder's commands", () => {
     }
     expect((await proceed()).step).to.equal("started");
     expect((await keyStanding(ledger)).areStolen).to.equal(true);
+  });
+
+  it("counts two declarations that are sent at the same time, although the second one costs more than was estimated", async () => {
+    const rpc = (method: string, ...params: unknown[]) => world.ledger.endpoint.send(method, params);
+    await request(true);
+    await rpc("evm_setAutomine", false);
+    const declarations = Promise.all([0, 1].map(declare));
+    try {
+      await eventually("both declarations are pending", async () =>
+        Number(await rpc("eth_getBlockTransactionCountByNumber", "pending")) === 2 ? true : undefined,
+      );
+    } finally {
+      await rpc("evm_setAutomine", true);
+      await rpc("evm_mine");
+    }
+    await declarations;
+    expect((await keyStanding(world.ledger)).areStolen).to.equal(true);
   });
 
   for (const [log, deployer, expected] of [
