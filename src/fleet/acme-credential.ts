@@ -24,8 +24,8 @@ export interface AcmeCredential {
 }
 
 /**
- * Creates an ACME credential. Its accounts can order server certificates below the scope's domain, charged to one
- * device's quota. Validators verify the credential against the ledger, so it need not be sent to them.
+ * Creates an ACME credential. Its accounts can order server certificates below one device's name or the scope's domain,
+ * charged to that device's quota. Validators verify the credential against the ledger, so it need not be sent to them.
  * @throws SwarmkeepError `no-group-keys`, and the errors of `expectX509Device`
  */
 export async function makeAcmeCredential(

@@ -88,7 +88,7 @@ export class Proofs {
     const { context, signingStatus, nowSeconds } = this.#options;
     const { committee, projection } = signingStatus.inOffice();
     const rights = () => nameRightsOf(projection, committee.generation, index, nowSeconds());
-    return expectServerNames(names, { label: meshLabel(context.meshId), scope, rights });
+    return expectServerNames(names, { label: meshLabel(context.meshId), index, scope, rights });
   }
 
   #remember(key: string, until: number): void {

@@ -1,7 +1,7 @@
 /** `swarmkeep fleet acme`: lets an ACME client get certificates for servers of a fleet. */
 import type { Command } from "commander";
 
-import { meshLabel, scopeDomain } from "../../base/encoding/x509/x509-names.js";
+import { deviceName, meshLabel, scopeDomain } from "../../base/encoding/x509/x509-names.js";
 import { makeAcmeCredential } from "../../fleet/acme-credential.js";
 import { openBatchFolder } from "../../fleet/batch-folder.js";
 import { withLedger } from "../../committee/client/ledger.js";
@@ -26,7 +26,7 @@ export function registerAcme(group: Command): void {
     .description("create the credential with which an ACME client, such as certbot, gets certificates for servers")
     .argument("<name>", "name of the batch")
     .requiredOption("--device <device>", `device whose quota and revocation apply to the certificates: ${DEVICE}`)
-    .option("--scope <scope>", "scope whose domain contains the certified names; by default that of the batch")
+    .option("--scope <scope>", "scope whose domain contains the shared names; by default that of the batch")
     .option(
       "--lifetime <time>",
       "how long the credential can create ACME accounts; accounts last until the device is revoked",
@@ -46,14 +46,16 @@ async function acme(context: CommandContext, options: AcmeOptions, name = ""): P
       const order = { index, lifetimeSeconds, ...(wanted !== undefined && { scope: wanted }) };
       const made = await makeAcmeCredential(ledger, registrar.wallet, batch, order);
       const { keyId, hmacKey, scope, expiry } = made;
-      const domain = scopeDomain(meshLabel(registrar.mesh.meshId), scope);
+      const label = meshLabel(registrar.mesh.meshId);
+      const [deviceDomain, domain] = [deviceName(label, index), scopeDomain(label, scope)];
       const ownNames = serverNameSpaces(await rightsOf(ledger, registrar.address));
       context.print(
-        { device: index, keyId, hmacKey, domain, ownNames, expires: expiry },
+        { device: index, keyId, hmacKey, deviceDomain, domain, ownNames, expires: expiry },
         [
           `key id       ${keyId}`,
           `HMAC key     ${hmacKey}`,
-          `names        below ${domain}`,
+          `names        below ${deviceDomain}`,
+          `shared names below ${domain}, which every device in that scope can get too`,
           ...(ownNames.length === 0 ? [] : [`own names    in ${ownNames.join(", ")}`]),
           `valid until  ${when(expiry)} for new accounts; keep the HMAC key secret`,
         ].join("\n"),

@@ -8,7 +8,7 @@ import { getBytes } from "ethers";
 
 import { derivedSecret } from "../../../src/acme/core/compat/derived-credential.js";
 import { makeCertificateRequest } from "../../../src/ca/core/x509/csr-proofs.js";
-import { meshLabel, scopeDomain } from "../../../src/base/encoding/x509/x509-names.js";
+import { deviceName, meshLabel, scopeDomain } from "../../../src/base/encoding/x509/x509-names.js";
 import type { RunningServer } from "../../../src/base/net/server.js";
 import { generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import {
@@ -380,6 +380,12 @@ describe("ACME", () => {
     expect((await ask(location, "new-order", { identifiers, replaces: "x" })).type).to.equal("malformed");
     const { title } = await send("renewal-info/aYhba4dGQEHhs3uEe6CuLN4ByNQ.AIdlQyE");
     expect(title).to.equal(undefined);
+  });
+
+  it("takes orders for names below the device of the account's credential, and below no other device", async () => {
+    const { location } = await account(credential());
+    const below = (index: number) => order(location, `broker.${deviceName(meshLabel(meshId), index)}`);
+    expect([(await below(BASE)).status, (await below(BASE + 1)).type]).to.deep.equal([201, "rejectedIdentifier"]);
   });
 
   it("refuses names outside the scope, those of devices, and a stranger's order", async () => {

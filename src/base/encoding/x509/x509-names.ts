@@ -1,6 +1,6 @@
 /**
- * Names in X.509 certificates (docs/protocol/certificates.md, section 2.3). Names are unique, so that TLS software
- * which only compares names cannot confuse devices or members.
+ * Names in X.509 certificates (docs/protocol/certificates.md, section 2.3). The names of devices and members are
+ * unique, so that TLS software which only compares names cannot confuse them.
  *
  * Each mesh has a domain, each device a name in it, and each scope a domain. A scope that contains another has a domain
  * that contains the other's: a geohash is reversed with one character per label, and a group's path is reversed.
@@ -138,7 +138,7 @@ export function standardNames(label: string, index: number, scope: string): stri
 
 /**
  * Whether a device may have a DNS name: a standard one, one below its own name, or one below its index in its scope's
- * domain. Except for the scope's name, no two devices can have the same name.
+ * domain. Only the names at or below its own are exclusive: the others are also the names of narrower scopes.
  * @example
  * ```ts
  * isOwnName("m1", 260, "geo:u33", deviceName("m1", 261)); // => false

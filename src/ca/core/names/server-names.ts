@@ -6,7 +6,7 @@ import { addressBytes, addressText } from "../../../base/encoding/ip-address.js"
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { isHostName, isWildcard, withoutWildcard } from "../../../base/encoding/x509/name-spaces.js";
 import type { AlternativeNames } from "../../../base/encoding/x509/x509-extensions.js";
-import { isWithin, scopeDomain } from "../../../base/encoding/x509/x509-names.js";
+import { deviceName, isWithin, scopeDomain } from "../../../base/encoding/x509/x509-names.js";
 import { NAME_SUFFIX } from "../../../base/statements/x509.js";
 import { type RightsBesideHosts, grantedUntil, nameRefused } from "./name-grants.js";
 import { expectNoValidator } from "./validator-hosts.js";
@@ -41,6 +41,8 @@ export function expectDnsName(name: string): void {
 export interface NamedServer {
   /** The mesh's DNS label (`meshLabel`). */
   readonly label: string;
+  /** The device behind the account. */
+  readonly index: number;
   readonly scope: string;
   /** Called only for names outside `swarm.internal`. */
   readonly rights: () => RightsBesideHosts;
@@ -71,7 +73,7 @@ export function expectServerNames(names: readonly string[], server: NamedServer)
       expectNoValidator(name, rights.hosts);
       return until;
     }
-    expectInScope(name, scopeDomain(server.label, server.scope));
+    expectInMesh(name, server);
     return Infinity;
   });
   return Math.min(...ends);
@@ -84,12 +86,18 @@ function beyondLimit(problem: string): Refusal {
   });
 }
 
-function expectInScope(name: string, domain: string): void {
+/**
+ * Only the names below the device's own are exclusive. A name below the scope's domain is also the name of a narrower
+ * scope, which any device in that scope can request.
+ */
+function expectInMesh(name: string, { label, index, scope }: NamedServer): void {
+  const [own, domain] = [deviceName(label, index), scopeDomain(label, scope)];
+  if (name.endsWith(`.${own}`)) return;
   if (!name.endsWith(`.${domain}`)) {
     throw nameRefused(
       name,
-      `in ${NAME_SUFFIX} this account has only the names below ${domain}`,
-      "The fleet's registrar can create a credential for another scope with `swarmkeep fleet acme --scope`.",
+      `in ${NAME_SUFFIX} this account has only the names below ${own} and ${domain}`,
+      `Use a name such as www.${own}.`,
     );
   }
   const labels = name.slice(0, -domain.length).split(".");
@@ -97,6 +105,6 @@ function expectInScope(name: string, domain: string): void {
   throw nameRefused(
     name,
     `below ${domain}, labels of digits are the names of devices, and a wildcard would match them`,
-    "Use another name, or a domain that the validators' operators grant with `swarmkeep mesh grant --domain`.",
+    `Use a name below ${own}, or a domain that the validators' operators grant with \`swarmkeep mesh grant --domain\`.`,
   );
 }

@@ -19,6 +19,7 @@ import {
   nameSpaceOfScope,
   scopeOfNameSpace,
 } from "../../../../src/ca/core/names/name-grants.js";
+import { deviceName, isOwnName, standardNames } from "../../../../src/base/encoding/x509/x509-names.js";
 import { expectServerNames } from "../../../../src/ca/core/names/server-names.js";
 import { hostTexts, hostsToName } from "../../../../src/ca/core/names/validator-hosts.js";
 import { namesOf } from "../../../../src/acme/node/identifiers.js";
@@ -191,7 +192,9 @@ describe("names of a server", () => {
     ["A", "fd00::/8", 100],
   ];
   const endOf = (...names: string[]) =>
-    outcome(() => expectServerNames(names, { label: "m1", scope: "grp:shop", rights: () => rightsOf("A", given) }));
+    outcome(() =>
+      expectServerNames(names, { label: "m1", index: 257, scope: "grp:shop", rights: () => rightsOf("A", given) }),
+    );
   const many = (count: number, length: number) =>
     Array.from({ length: count }, (_, i) => `${String(i).padEnd(length, "x")}.${"y".repeat(10)}.example.test`);
 
@@ -206,6 +209,24 @@ describe("names of a server", () => {
     }
   });
 
+  it("gives a server names below its device's, which no other device or server gets by any choice of scope", () => {
+    const own = deviceName("m1", 257);
+    const names = [`broker.${own}`, `*.${own}`];
+    expect(endOf(...names)).to.equal(Infinity);
+    for (const name of [own, `broker.${deviceName("m1", 25)}`, `broker.${deviceName("m1", 1257)}`]) {
+      expect(endOf(name), name).to.include(`only the names below ${own} and`);
+    }
+    const scopes = ["grp:257", "grp:257/broker", "grp:shop/257", "grp:shop/broker", "geo:752"];
+    for (const scope of [...scopes, "grp:internal/swarm/m1/257/broker"]) {
+      const other = { label: "m1", index: 300, scope, rights: () => rightsOf("A", given) };
+      for (const name of [own, ...names]) {
+        expect(standardNames("m1", 300, scope), scope).not.to.include(name);
+        expect(isOwnName("m1", 300, scope, name), `${scope} ${name}`).to.equal(false);
+        expect(outcome(() => expectServerNames([name], other))).to.include("is not certified");
+      }
+    }
+  });
+
   it("refuses a server name that matches a validator's host, except for loopback", () => {
     const permitted = ["example.test", "fd00::/8", "localhost", "127.0.0.0/8"];
     const { grants } = rightsOf(
@@ -213,7 +234,12 @@ describe("names of a server", () => {
       permitted.map((space) => ["A", space, 200]),
     );
     const hosts = ["ca.example.test", "fd00::1", "localhost", "127.0.0.1"];
-    const server = { label: "m1", scope: "grp:shop", rights: () => ({ registrar: "A", permitted, grants, hosts }) };
+    const server = {
+      label: "m1",
+      index: 257,
+      scope: "grp:shop",
+      rights: () => ({ registrar: "A", permitted, grants, hosts }),
+    };
     const verdict = (name: string) => outcome(() => expectServerNames([name], server));
     for (const name of ["ca.example.test", "*.example.test", "fd00::1"]) {
       expect(verdict(name), name).to.match(/host of a validator.*founder/);
