@@ -26,6 +26,7 @@ import {
   readChainData,
 } from "../roster.js";
 import type { CometStatus } from "./comet.js";
+import { withinWindow } from "./light-window.js";
 
 /** The methods of CometBFT's RPC that its light client needs. */
 const LIGHT_CLIENT = ["commit", "validators", "consensus_params"];
@@ -149,11 +150,9 @@ export class LinkClient {
   }
 
   /** Opens a loopback port that leads to the link of `node`, for CometBFT's light client. */
-  forward(node: ChainNode): Promise<HttpListener> {
-    return plainServer(
-      LIMITS,
-      answering((body) => this.ask(node, body)),
-    ).listen("127.0.0.1", 0);
+  forward(node: ChainNode, trustedHeight: number): Promise<HttpListener> {
+    const ask = withinWindow(trustedHeight, (body) => this.ask(node, body));
+    return plainServer(LIMITS, answering(ask)).listen("127.0.0.1", 0);
   }
 
   close(): void {

@@ -169,7 +169,7 @@ export class Session {
     if (hash === undefined) throw new Error(`fewer than ${witnesses} other nodes agree on block ${height}`);
     const servers: string[] = [];
     for (const { node } of peers.filter((_, i) => hashes[i] === hash)) {
-      const listener = await link.forward(node);
+      const listener = await link.forward(node, height);
       this.#cleanups.push(() => listener.close());
       servers.push(`http://127.0.0.1:${listener.port}`);
     }
