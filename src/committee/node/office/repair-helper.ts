@@ -40,7 +40,7 @@ const KEPT = 60_000;
 /** Timeout for fetching another helper's part, in milliseconds. Shorter than the late member's timeout for the sum. */
 const PART_TIMEOUT = 2_000;
 /** Rate limit of repairs for each member. */
-const RATE = { perSecond: 0.5, burst: 8 } as const;
+export const REPAIR_RATE = { perSecond: 0.5, burst: 8 } as const;
 
 /** The state kept between the requests of a share repair, for each member whose share is being repaired. */
 interface Kept {
@@ -54,9 +54,9 @@ interface Kept {
 export class RepairHelper {
   readonly #signingStatus: SigningStatus;
   readonly #clock: Clock;
-  readonly #begun = new TokenBuckets(RATE);
+  readonly #begun = new TokenBuckets(REPAIR_RATE);
   /** Rate limit for sums, each of which verifies t^2 commitments and sends t - 1 requests. */
-  readonly #summed = new TokenBuckets(RATE);
+  readonly #summed = new TokenBuckets(REPAIR_RATE);
   /** Repairs in progress, by the late member's seat. */
   readonly #kept = new Map<number, Kept>();
 

@@ -21,7 +21,7 @@ import type { Clock } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import type { Committee } from "./committee.js";
 import { type MemberChannel, type Peers, registeredPeers } from "../network/peers.js";
-import { checkAll, wipePair } from "./repair-helper.js";
+import { REPAIR_RATE, checkAll, wipePair } from "./repair-helper.js";
 
 /** Milliseconds until the next attempt. */
 const RETRY = 5_000;
@@ -84,6 +84,7 @@ export async function repairOwnShare(options: LateOptions): Promise<SharePair> {
   const { committee, seat, peers, clock, log, signal } = options;
   /** Helpers that failed, and pairs in which one helper accused the other, so that one of the two is faulty. */
   let [failed, quarrels]: [Set<number>, Quarrel[]] = [new Set(), []];
+  let attempts = 0;
   for (;;) {
     signal.throwIfAborted();
     const left = peers.seats.filter((one) => !failed.has(one));
@@ -100,6 +101,8 @@ export async function repairOwnShare(options: LateOptions): Promise<SharePair> {
     for (const one of attempted.failed) failed.add(one);
     quarrels.push(...attempted.quarrels);
     if (attempted.failed.length + attempted.quarrels.length === 0) await clock.sleep(RETRY, signal);
+    // Honest helpers would refuse faster attempts, and so count as failed.
+    else if (++attempts >= REPAIR_RATE.burst) await clock.sleep(1_000 / REPAIR_RATE.perSecond, signal);
   }
 }
 

@@ -17,11 +17,13 @@ import { PATH } from "../../../../src/committee/core/api.js";
 import {
   type RepairRequest,
   decodePartCommitments,
+  decodeRepairRequest,
   decodeSharePair,
   encodeRepairRequest,
   encodeSharePair,
   encodeSumRequest,
 } from "../../../../src/committee/core/repair.js";
+import { TokenBuckets } from "../../../../src/base/net/token-buckets.js";
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
@@ -29,7 +31,7 @@ import { quorumOf } from "../../../../src/base/statements/quorum.js";
 import type { Caller } from "../../../../src/committee/node/network/caller.js";
 import type { Committee } from "../../../../src/committee/node/office/committee.js";
 import type { Peers } from "../../../../src/committee/node/network/peers.js";
-import { RepairHelper } from "../../../../src/committee/node/office/repair-helper.js";
+import { REPAIR_RATE, RepairHelper } from "../../../../src/committee/node/office/repair-helper.js";
 import { repairOwnShare } from "../../../../src/committee/node/office/repair.js";
 import { Signer } from "../../../../src/committee/node/signing/signer.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
@@ -207,6 +209,36 @@ describe("share repair", () => {
     });
     expect(isShare(await repair())).to.equal(true);
     expect(asked).to.have.members([...new Set(asked)]);
+  });
+
+  it("stays within the honest helpers' rate limit while nine of 31 fail, one in each attempt", async () => {
+    const { committee, peersOf } = world(4);
+    const order = { ceremony: CEREMONY, late: LATE, helpers: [1, 2, 4], nonce: new Uint8Array(16) };
+    const answer = await peersOf(LATE).post(
+      1,
+      PATH.repairCommit,
+      encodeRepairRequest(order),
+      new AbortController().signal,
+    );
+    const [stop, waits] = [new AbortController(), [] as number[]];
+    let now = 0;
+    const tokens = new TokenBuckets({ ...REPAIR_RATE, now: () => now });
+    const post: Peers["post"] = async (seat, _path, body) => {
+      if (seat !== decodeRepairRequest(body).helpers[0]) return answer;
+      if (waits.push(tokens.take("the late member")) === 10) stop.abort();
+      throw new Error("no commitments");
+    };
+    const seats = Array.from({ length: 31 }, (_, i) => i + 1).filter((seat) => seat !== LATE);
+    await repairOwnShare({
+      committee: { ...committee, quorum: quorumOf(31) },
+      ceremony: CEREMONY,
+      seat: LATE,
+      peers: { ...peersOf(LATE), seats, post },
+      clock: { now: () => now, sleep: async (milliseconds) => void (now += milliseconds) },
+      log: silentLogger,
+      signal: stop.signal,
+    }).catch(() => undefined);
+    expect(waits).to.deep.equal(Array(10).fill(0));
   });
 
   it("succeeds without a dishonest one: about its commitments, its part for another helper, or its sum", async () => {
