@@ -14,7 +14,7 @@
  *
  *     0x01 | iv (16) | commitment (32) | for each chunk of 1 MiB: ciphertext | tag (16)
  */
-import { createCipheriv, createDecipheriv, createHmac } from "node:crypto";
+import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:crypto";
 
 import { TAG } from "../../base/statements/tags.js";
 import { hkdf, hmac, sha256, u64, unerased, wipe } from "../../base/runtime/kdf.js";
@@ -283,25 +283,35 @@ export async function* sealStream(
   budget: MessageBudget,
 ): AsyncGenerator<Uint8Array> {
   await budget.take(context.epoch);
-  const iv = await syntheticIv(keys, context, source);
+  const [checkKey, checksums] = [randomBytes(KEY_LENGTH), [] as Uint8Array[]];
+  async function* firstReading(): AsyncGenerator<Uint8Array> {
+    for await (const { bytes, isLast } of regroup(source.chunks(), CHUNK_LENGTH)) {
+      checksums.push(checksum(checkKey, checksums.length, isLast, bytes));
+      yield bytes;
+    }
+  }
+  const iv = await syntheticIv(keys, context, { length: source.length, chunks: firstReading });
   const { key, commitment } = messageKey(keys, context, iv);
   try {
     yield Buffer.concat([Uint8Array.of(VERSION), iv, commitment]);
-    const again = createHmac("sha256", keys.iv).update(prefix(context)).update(u64(source.length));
-    let [number, read] = [0, 0];
+    let number = 0;
     for await (const { bytes, isLast } of regroup(source.chunks(), CHUNK_LENGTH)) {
-      again.update(bytes);
-      read += bytes.length;
-      // The last piece is returned only if the data still matches the IV; otherwise two messages would share a key.
-      if (isLast) {
-        expectLength(source, read);
-        if (!again.digest().subarray(0, IV_LENGTH).equals(iv)) expectLength(source, -1);
+      // A changed chunk would share its key and nonce with the chunk from which the IV was computed.
+      if (!checksum(checkKey, number, isLast, bytes).equals(checksums[number] ?? new Uint8Array())) {
+        throw new ShardError("not-sealed", `the message changed while it was read, in chunk ${number}`, { number });
       }
       yield sealChunk(key, number++, isLast, bytes);
     }
   } finally {
-    wipe(key);
+    wipe(key, checkKey);
   }
+}
+
+/** GMAC (NIST SP 800-38D), which is several times faster than a hash. The checksums never leave `sealStream`. */
+function checksum(key: Uint8Array, number: number, isLast: boolean, bytes: Uint8Array): Buffer {
+  const cipher = createCipheriv("aes-256-gcm", key, chunkNonce(number, isLast)).setAAD(bytes);
+  cipher.final();
+  return cipher.getAuthTag();
 }
 
 /**

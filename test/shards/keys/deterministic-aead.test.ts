@@ -191,6 +191,14 @@ describe("seal and open", () => {
     await rejects(collect(sealStream(keys, context, shorter, budget)), "not-sealed");
   });
 
+  it("yield no chunk that has changed since the first reading, which would reuse a key and nonce", async () => {
+    const readings = [Buffer.alloc(3 * CHUNK_LENGTH), Buffer.alloc(3 * CHUNK_LENGTH).fill(1, CHUNK_LENGTH)];
+    const source = { length: 3 * CHUNK_LENGTH, chunks: () => readings.splice(0, 1) };
+    const pieces = sealStream(keys, context, source, budget);
+    for (const length of [HEADER_LENGTH, CHUNK_LENGTH + 16]) expect((await pieces.next()).value).to.have.length(length);
+    await rejects(pieces.next(), "not-sealed");
+  });
+
   it("stop at the limit of messages in an epoch, and continue in the next", async () => {
     const two = memoryBudget(2);
     await seal(keys, context, bytes("1"), two);
