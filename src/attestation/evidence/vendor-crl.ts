@@ -1,4 +1,6 @@
 /** Revocation lists of hardware vendors (RFC 5280, section 5), for which Node has no reader. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { DER, DerReader, derInteger, readSequence } from "../../base/encoding/der.js";
 import { malformed } from "../../base/encoding/refusal.js";
@@ -34,6 +36,11 @@ function readerAtIssuer(encoded: Uint8Array, field: string): DerReader {
 /** Returns the name of the issuer, DER. @throws Refusal `malformed` */
 export function listIssuer(encoded: Uint8Array, field: string): Uint8Array {
   return readerAtIssuer(encoded, field).whole(DER.sequence);
+}
+
+/** Returns how many different authorities have issued these lists. @throws Refusal `malformed` */
+export function issuerCount(lists: readonly Uint8Array[]): number {
+  return new Set(lists.map((list) => bytesToHex(listIssuer(list, "list")))).size;
 }
 
 /** Returns an issuer's newest list, since an older one may lack a revocation. @throws Refusal `malformed` */

@@ -112,6 +112,16 @@ describe("SEV-SNP reports", () => {
     expect(refusal({ kind, evidence: foreign })).to.equal("evidence-untrusted");
   });
 
+  it("counts a CRL of AMD once if it is enclosed twice, in place of the one that revokes the machine", () => {
+    const { kind, evidence } = snpMachine({ revokedByRoot: [8], revokedByAuthority: [7] });
+    const decoded = decodeSevSnp(evidence);
+    const [harmless] = (decoded.lists ?? []).filter((list) => {
+      return refusal({ kind, evidence: encodeSevSnp({ ...decoded, lists: [list] }) }) !== "evidence-revoked";
+    }) as [Uint8Array];
+    const twice = encodeSevSnp({ ...decoded, lists: [harmless, harmless] });
+    expect(claimsOf({ kind, evidence: twice }).versions.get("revocationLists")).to.equal(1);
+  });
+
   it("accepts an SEV-SNP report signed by a cloud provider's key", () => {
     expect(claimsOf(snpMachine({ isProviders: true })).nonce).to.deep.equal(NONCE);
   });

@@ -22,7 +22,7 @@ import {
 } from "../paravisor.js";
 import { REPORT_LENGTH, type SnpReport, TCB_LAYOUTS, parseSnpReport } from "../snp-report.js";
 import { MAXIMUM_CHAIN, verifyChain } from "../vendor-certificate.js";
-import { checkAgainst } from "../vendor-crl.js";
+import { checkAgainst, issuerCount } from "../vendor-crl.js";
 import { type VendorCertificate, keyOfCertificate } from "../vendor-x509.js";
 import { REVOCATION_LISTS } from "../versions.js";
 
@@ -138,7 +138,7 @@ export function sevSnp(roots: VendorRoots = AMD_ROOTS): EvidenceKind {
         throw new EvidenceError("evidence-forged", FIELD, `is from VMPL ${report.vmpl}, not from the paravisor`);
       }
       const versions = report.versions(root);
-      if (lists.length > 0) versions.set(REVOCATION_LISTS, lists.length);
+      if (lists.length > 0) versions.set(REVOCATION_LISTS, issuerCount(lists));
       const isMasked = report.signer === "VCEK" && report.chip === undefined;
       const claims: Claims = {
         nonce: nonceOf(report.reportData),
