@@ -1,4 +1,5 @@
 /** The content of a cross-certificate that the root chooses, and that the ledger therefore cannot confirm. */
+import { addressBytes } from "../../base/encoding/ip-address.js";
 import type { X509Certificate } from "../../base/encoding/x509/x509.js";
 import { meshDomain, meshLabel } from "../../base/encoding/x509/x509-names.js";
 import { readOwnNames, readSharedNames } from "../../base/encoding/x509/x509-own-names.js";
@@ -33,8 +34,9 @@ export function withSharedNames({ dns, ip, shared: before = [] }: MemberHosts, s
 /** Returns a text for a person. Each value is quoted, so that different names never give the same text. */
 export function describeNames({ hosts, shared, names, crlUrl }: CertifiedNames): string {
   const list = (all: readonly string[]): string => all.map((one) => JSON.stringify(one)).join(", ") || "none";
+  const dns = hosts.dns.map((name) => (addressBytes(name) === undefined ? name : `DNS name ${name}`));
   const parts = [
-    `hosts: ${list(hostTexts(hosts))}`,
+    `hosts: ${list(hostTexts({ ...hosts, dns }))}`,
     `shared names: ${list(shared)}`,
     `domains: ${list(names)}`,
     `CRL address: ${list(crlUrl === undefined ? [] : [crlUrl])}`,
