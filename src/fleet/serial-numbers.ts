@@ -4,6 +4,7 @@ import { quotedText } from "../base/statements/text.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import type { Validators } from "../ca/client/swarm-signature.js";
 import { labelOfSerial } from "../ca/core/names/device-names.js";
+import { imitatesAttribute } from "../ca/core/names/device-names.js";
 import { SERIALS, isSerialNumber } from "../ca/core/names/device-page.js";
 import { givePages } from "./device-pages.js";
 import type { Inventory } from "./inventory/inventory.js";
@@ -67,11 +68,15 @@ export async function serialsOfInventory(inventory: Inventory, fleetId: number):
   return serials;
 }
 
-/** Returns the serial numbers after a change. @throws SwarmkeepError `bad-serials` if two devices would get one name */
+/**
+ * Returns the serial numbers after a change.
+ * @throws SwarmkeepError `bad-serials` if two devices would get one name, or validators would not certify a number
+ */
 export function mergeSerials(known: SerialNumbers, changed: SerialNumbers): SerialNumbers {
   const merged = new Map([...new Map([...known, ...changed])].filter(([, serial]) => serial !== ""));
   const holders = new Map<string, number>();
   for (const [index, serial] of merged) {
+    if (imitatesAttribute(serial)) throw badTable(`${quotedText(serial)} of device ${index} contains OU= or CN=`);
     const other = holders.get(labelOfSerial(serial));
     if (other !== undefined) throw badTable(`devices ${other} and ${index} would both be ${labelOfSerial(serial)}`);
     holders.set(labelOfSerial(serial), index);

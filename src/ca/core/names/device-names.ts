@@ -86,14 +86,24 @@ export function expectOwnNames(names: readonly string[], expires: number, { gran
   }
 }
 
-/** Checks the serial numbers in a request's subject against the registered one. @throws Refusal `name-not-allowed` */
+/**
+ * Whether a serial number looks like a scope or a common name to software that searches the subject as one text. A
+ * registrar could so leave its grant.
+ */
+export const imitatesAttribute = (serial: string): boolean => /(OU|CN) *=[^=]/i.test(serial);
+
+/** Checks a device's registered serial number, and those in its request's subject. @throws Refusal `name-not-allowed` */
 export function expectSerialNumber(asked: readonly string[], index: number, registered: string): void {
+  const advice = "The fleet's registrar can correct it with `swarmkeep fleet serials`.";
+  if (imitatesAttribute(registered)) {
+    throw nameRefused(`serialNumber=${registered}`, "a serial number may not contain OU= or CN=", advice);
+  }
   const other = asked.find((one) => one !== registered);
   if (other === undefined) return;
   throw nameRefused(
     `serialNumber=${other}`,
     `device ${index} is registered with the serial number ${registered}`,
-    "The fleet's registrar can correct it with `swarmkeep fleet serials`.",
+    advice,
   );
 }
 

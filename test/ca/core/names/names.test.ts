@@ -11,7 +11,12 @@ import { isScope } from "../../../../src/base/statements/scope.js";
 import { expectRangesRead } from "../../../../src/operator/compat/name-support.js";
 import { changedNameSpaces } from "../../../../src/operator/names/permitting.js";
 import { mergeSerials, readSerialTable } from "../../../../src/fleet/serial-numbers.js";
-import { expectOwnNames, isDevicePattern, ownNamesOf } from "../../../../src/ca/core/names/device-names.js";
+import {
+  expectOwnNames,
+  expectSerialNumber,
+  isDevicePattern,
+  ownNamesOf,
+} from "../../../../src/ca/core/names/device-names.js";
 import {
   expectGrantable,
   grantedUntil,
@@ -286,6 +291,20 @@ describe("own names of a device", () => {
     expect(verdict("lamp-8.example.test")).to.match(/lamp-8.*patterns \(lamp-7.example.test\).*registrar/);
     expect(verdict("v1.example.test")).to.include("host of a validator");
     expect([...own(undefined, "{index}.other.test").refused.keys()]).to.deep.equal(["7.other.test"]);
+  });
+
+  it("certifies no serial number that imitates another tenant's scope or common name", () => {
+    for (const serial of ["x,OU=grp:city/lamps", "/ou =grp:city", "CN=lamp-7"]) {
+      expect(
+        codeOfCall(() => expectSerialNumber([], 7, serial)),
+        serial,
+      ).to.equal("name-not-allowed");
+      expect(
+        codeOfCall(() => mergeSerials(new Map(), new Map([[7, serial]]))),
+        serial,
+      ).to.equal("bad-serials");
+    }
+    for (const serial of ["PID=C9200,SN=17", "bm9OU=="]) expectSerialNumber([serial], 7, serial);
   });
 
   it("imports a table of serial numbers only if it is well-formed and yields distinct names", async () => {
