@@ -187,7 +187,7 @@ export class CeremonyMember {
   #deal(): CeremonyEffect[] {
     const { incumbents, random } = this.#setup;
     const seat = this.#dealerSeat();
-    if (seat === undefined || this.view.dealings.has(seat)) return [];
+    if (seat === undefined || this.view.dealings.has(seat) || this.view.hasRepeatedAccount()) return [];
     const resharing = this.view.kind === "resharing";
     if (resharing && incumbents?.shares === undefined) return [];
     if (this.#state.dealing === undefined) {
@@ -250,6 +250,7 @@ export class CeremonyMember {
   #acknowledgeOnce(outcome: Outcome | undefined): CeremonyEffect[] {
     const receiver = this.#receiverSeat();
     if (outcome === undefined || receiver === undefined || this.view.acknowledged.has(receiver)) return [];
+    if (this.view.hasRepeatedAccount()) return [];
     const dealings = this.view.goodDealers();
     return [{ name: "acknowledge", ...this.#attempt(), receiver, dealings, outcomeHash: outcome.hash }];
   }

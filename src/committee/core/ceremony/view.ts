@@ -115,6 +115,14 @@ export class CeremonyView {
     return index < 0 ? undefined : index + 1;
   }
 
+  /**
+   * Whether an account has several seats, which contracts of releases 2 to 4 can cause. It would get several shares,
+   * and the events do not tell which of its keys belongs to which seat.
+   */
+  hasRepeatedAccount(): boolean {
+    return new Set(this.seated).size < this.seated.length;
+  }
+
   keyOf(account: Account): G1Point | undefined {
     return this.keys.get(sameCase(account));
   }

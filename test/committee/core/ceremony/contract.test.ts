@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { getBytes, hexlify, type Interface, type LogDescription, type TransactionResponse } from "ethers";
 
+import { type Randomness, toBytes } from "../../../../src/base/crypto/bytes.js";
 import { encodeDealing, parseDealing } from "../../../../src/base/crypto/dealing.js";
 import type { GroupName } from "../../../../src/base/crypto/group.js";
 import { g1FromEip2537 } from "../../../../src/base/crypto/points.js";
@@ -22,6 +23,7 @@ import {
   type CeremonyMesh,
   type Member,
 } from "../../../contracts/ceremony-fixture.js";
+import { release4 } from "../../../contracts/releases.js";
 import { flip, seeded } from "../../../base/crypto/ceremony-fixture.js";
 
 const ZERO = `0x${"00".repeat(20)}`;
@@ -139,6 +141,19 @@ interface Troubles {
   readonly outage?: { readonly index: number; readonly lasts: (events: readonly CeremonyEvent[]) => boolean };
 }
 
+function engineOf(mesh: CeremonyMesh, member: Member, random: Randomness, stored?: CeremonyState): CeremonyMember {
+  const setup = {
+    account: member.wallet.address,
+    ceremony: mesh.id,
+    meshId: mesh.meshId,
+    chainId: 31337n,
+    contract: mesh.context.contract,
+    office: { generation: 0n, epoch: 0n },
+    random,
+  };
+  return new CeremonyMember(setup, stored && decodeState(encodeState(stored)));
+}
+
 /** Runs the engines of all members until the committee is in office. */
 async function run(mesh: CeremonyMesh, { cheat, outage }: Troubles = {}) {
   await mesh.ceremony.startKeyGeneration();
@@ -153,17 +168,7 @@ async function run(mesh: CeremonyMesh, { cheat, outage }: Troubles = {}) {
       const events = await readEvents(mesh);
       if (outage?.index === index && outage.lasts(events)) continue;
       // Every turn starts only with the stored state and the ledger.
-      const setup = {
-        account: member.wallet.address,
-        ceremony: mesh.id,
-        meshId: mesh.meshId,
-        chainId: 31337n,
-        contract: mesh.context.contract,
-        office: { generation: 0n, epoch: 0n },
-        random,
-      };
-      const before = stored.get(member);
-      const engine = new CeremonyMember(setup, before && decodeState(encodeState(before)));
+      const engine = engineOf(mesh, member, random, stored.get(member));
       for (const event of events) engine.apply(event);
       const now = await mesh.chain.networkHelpers.time.latest();
       const { state, effects } = engine.step(now);
@@ -224,6 +229,28 @@ describe("key ceremony engine against the KeyCeremony contract", () => {
     expect(await run(mesh, { outage: { index: 1, lasts } })).to.deep.equal({ held: 4, signed: 4 });
     const stakes = await Promise.all(mesh.members.map((member) => mesh.stakeOf(member)));
     expect(stakes).to.deep.equal([STAKE, (STAKE * 99n) / 100n, STAKE, STAKE]);
+  });
+
+  it("neither deals nor acknowledges if contracts of release 4 give one account two seats", async () => {
+    const mesh = await deployMesh(4, 4, 0, { deploy: release4 });
+    const [honest, leaving, , twice] = mesh.members as [Member, Member, Member, Member];
+    await mesh.ceremony.startKeyGeneration();
+    await mesh.acceptAll([leaving, twice]);
+    await mesh.registry.connect(leaving.wallet).exit();
+    await mesh.advanceLate();
+    await mesh.seatAll();
+    expect(mesh.seated.filter((member) => member === twice)).to.have.length(2);
+    const steps = async (): Promise<string[]> => {
+      const stored = { ceremony: mesh.id, attempt: 1, receivingSecret: toBytes(honest.secret, 32) };
+      const engine = engineOf(mesh, honest, seeded("engine"), stored);
+      for (const event of await readEvents(mesh)) engine.apply(event);
+      return engine.step(await mesh.chain.networkHelpers.time.latest()).effects.map(({ name }) => name);
+    };
+    expect(await steps()).not.to.include("deal");
+    // Members with earlier programs deal.
+    await mesh.dealAll();
+    await mesh.advance();
+    expect(await steps()).not.to.include("acknowledge");
   });
 
   const cheats: readonly [string, (dealing: Uint8Array) => Uint8Array][] = [
