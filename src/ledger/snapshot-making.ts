@@ -1,5 +1,6 @@
 /** Turns a projection into a snapshot, and back. */
 import { keepOnly, refill } from "../base/collections/maps.js";
+import { fromHex0x } from "../base/encoding/hex.js";
 import { Pace } from "../base/runtime/pace.js";
 import { blockTime } from "./block-time.js";
 import { dealingBytes, shapeOf } from "./dealing.js";
@@ -64,6 +65,7 @@ export async function beginSnapshot(
   );
   keepOnly(projection.times, blocks);
   keepOnly(projection.dealings, new Set(dealt.map(({ event }) => event.transactionHash)));
+  const mesh = { meshId: fromHex0x(scope.meshId), places };
   return async (signal) => {
     const [times, dealings] = [new Map<number, number>(), new Map<string, Uint8Array>()];
     for (const number of blocks) {
@@ -73,7 +75,7 @@ export async function beginSnapshot(
     }
     for (const { event, shape } of dealt) {
       signal?.throwIfAborted();
-      dealings.set(event.transactionHash, await dealingBytes(projection.dealings, source, places, event, shape));
+      dealings.set(event.transactionHash, await dealingBytes(projection.dealings, source, mesh, event, shape));
     }
     return encodeSnapshot({ scope, block, state, times, dealings });
   };

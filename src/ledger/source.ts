@@ -184,9 +184,14 @@ export class LedgerSource {
    * Returns a transaction by hash. The caller has to verify its content (for example a dealing against its hash on the
    * ledger).
    * @param block its block, which nodes keep longer than their index of transactions
+   * @param verify checks a copy on which no quorum has agreed. If it throws, the next endpoint is asked
    * @throws LedgerError `behind`, `history-missing`
    */
-  async transaction(hash: string, block?: number): Promise<LedgerTransaction> {
+  async transaction(
+    hash: string,
+    block?: number,
+    verify?: (copy: LedgerTransaction) => void,
+  ): Promise<LedgerTransaction> {
     const ask = async (endpoint: Endpoint): Promise<LedgerTransaction> => {
       const answer = await transactionOf(endpoint, hash, block);
       const { from, to, input } = v.fieldsOf(answer);
@@ -196,12 +201,19 @@ export class LedgerSource {
       }
       return { hash, from: from.toLowerCase(), to: typeof to === "string" ? to.toLowerCase() : undefined, input };
     };
+    const askVerified = async (endpoint: Endpoint): Promise<LedgerTransaction> => {
+      const copy = await ask(endpoint);
+      verify?.(copy);
+      return copy;
+    };
     const { pool } = this.endpoint;
     // Prefer a quorum, so that one false response cannot hide the real transaction. If too many nodes have pruned it,
     // accept any node's copy.
     return pool
       .agreed({ what: `transaction ${hash}`, ask, key: (found) => JSON.stringify(found) })
-      .catch((error: unknown) => (isHistoryMissing(error) && pool.quorum > 1 ? pool.any(ask) : Promise.reject(error)));
+      .catch((error: unknown) =>
+        isHistoryMissing(error) && pool.quorum > 1 ? pool.any(askVerified) : Promise.reject(error),
+      );
   }
 
   close(): void {

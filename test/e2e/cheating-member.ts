@@ -58,7 +58,7 @@ export async function startCheat(mesh: ScenarioMesh, { place }: ValidatorProcess
   const source = new LedgerSource({ endpoints: [endpoint], ownNode: true, finalityBlocks: 1 });
   const sender = new TransactionSender({ endpoint, wallet: keys.wallet, pollMs: 250 });
   const projection = new Projection();
-  const feed = new CeremonyFeed(source, Places.of(addresses));
+  const feed = new CeremonyFeed(source, { meshId, places: Places.of(addresses) });
   const stop = new AbortController();
   const refusals: string[] = [];
   const sent = new Set<string>();

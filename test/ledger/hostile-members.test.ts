@@ -63,7 +63,9 @@ describe("hostile members", () => {
       const logs = await source.logs([addresses.ceremony], 0, (await source.finalised()).number);
       const dealt = logs.map(eventDecoder(addresses)).find(({ name }) => name === "Dealt") as LedgerEventNamed<"Dealt">;
       const shape = { kind: mesh.kind, seats: mesh.quorum.n, threshold: mesh.quorum.t };
-      expect(hexlify((await readDealing(source, Places.of(addresses), dealt, shape)).bytes)).to.equal(hexlify(dealing));
+      expect(
+        hexlify((await readDealing(source, { meshId: mesh.meshId, places: Places.of(addresses) }, dealt, shape)).bytes),
+      ).to.equal(hexlify(dealing));
     } finally {
       source.close();
       await served.close();

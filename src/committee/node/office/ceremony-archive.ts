@@ -55,7 +55,7 @@ export class CeremonyArchive {
 
   constructor(options: ArchiveOptions) {
     this.#options = options;
-    this.#feed = new CeremonyFeed(options.source, options.context.places, options.signingStatus.projection.dealings);
+    this.#feed = new CeremonyFeed(options.source, options.context, options.signingStatus.projection.dealings);
   }
 
   /**

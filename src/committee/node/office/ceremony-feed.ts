@@ -7,9 +7,8 @@ import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import type { GroupName } from "../../../base/crypto/group.js";
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { seatsOf, type CeremonyEvent as EngineEvent } from "../../core/ceremony/events.js";
-import { type DealingShape, dealingBytes, shapeOf } from "../../../ledger/dealing.js";
+import { type DealingMesh, type DealingShape, dealingBytes, shapeOf } from "../../../ledger/dealing.js";
 import { LedgerError } from "../../../ledger/errors.js";
-import type { Places } from "../../../ledger/places.js";
 import { g1Bytes } from "../../../ledger/points.js";
 import type { CeremonyEvent } from "../../../ledger/projection.js";
 import type { LedgerSource } from "../../../ledger/source.js";
@@ -19,15 +18,15 @@ const OPEN_CEREMONIES = 16;
 
 export class CeremonyFeed {
   readonly #source: LedgerSource;
-  readonly #places: Pick<Places, "contractAt">;
+  readonly #mesh: DealingMesh;
   readonly #shapes = new BoundedMap<bigint, DealingShape>(OPEN_CEREMONIES);
   readonly #dealings: Map<string, Uint8Array>;
 
   /** @param dealings the dealings that the projection already holds, which need not be fetched */
-  constructor(source: LedgerSource, places: Pick<Places, "contractAt">, dealings = new Map<string, Uint8Array>()) {
+  constructor(source: LedgerSource, mesh: DealingMesh, dealings = new Map<string, Uint8Array>()) {
     this.#dealings = dealings;
     this.#source = source;
-    this.#places = places;
+    this.#mesh = mesh;
   }
 
   /**
@@ -54,7 +53,7 @@ export class CeremonyFeed {
       case "Seated":
         return { name: event.name, ...of, accounts: event.args.accounts, deadline: Number(event.args.deadline) };
       case "Dealt": {
-        const bytes = await dealingBytes(this.#dealings, this.#source, this.#places, event, this.#shapeOf(ceremony));
+        const bytes = await dealingBytes(this.#dealings, this.#source, this.#mesh, event, this.#shapeOf(ceremony));
         return {
           name: event.name,
           ...of,

@@ -4,15 +4,17 @@ import { hexlify } from "ethers";
 
 import { CeremonyFeed } from "../../../../src/committee/node/office/ceremony-feed.js";
 import type { MeshAddresses } from "../../../../src/ledger/contracts.js";
+import { openEndpoints } from "../../../../src/ledger/endpoints/group.js";
 import { Places, addressesOf } from "../../../../src/ledger/places.js";
 import { eventDecoder, type LedgerEvent } from "../../../../src/ledger/events.js";
 import { Projection, type CeremonyEvent } from "../../../../src/ledger/projection.js";
 import { LedgerSource } from "../../../../src/ledger/source.js";
 import type { CeremonyEvent as EngineEvent } from "../../../../src/committee/core/ceremony/events.js";
 import { deployMesh, type CeremonyMesh } from "../../../contracts/ceremony-fixture.js";
-import { endpointOf } from "../../../ledger/support/chain.js";
+import { CHAIN_ID, endpointOf } from "../../../ledger/support/chain.js";
 import { failure } from "../../../ledger/support/failure.js";
 import { Proxy } from "../../../ledger/support/proxy.js";
+import { PRUNED } from "../../../ledger/support/pruning.js";
 import { serve, type Served } from "../../../ledger/support/serve.js";
 
 describe("ceremony feed", () => {
@@ -48,8 +50,8 @@ describe("ceremony feed", () => {
     await served.close();
   });
 
-  async function translated(): Promise<EngineEvent[]> {
-    const feed = new CeremonyFeed(source, Places.of(addresses));
+  async function translated(from = source): Promise<EngineEvent[]> {
+    const feed = new CeremonyFeed(from, { places: Places.of(addresses), meshId: mesh.meshId });
     const list: EngineEvent[] = [];
     for (const event of events) list.push(await feed.translate(event));
     return list;
@@ -83,4 +85,28 @@ describe("ceremony feed", () => {
     expect((await failure(translated())).code).to.equal("bad-proof");
     proxy.lie = (_call, result) => result;
   });
+
+  for (const [part, offset, length] of [
+    ["one-time key", 0, 96],
+    ["proof", 128, 32],
+  ] as const) {
+    it(`takes no dealing with another ${part} from an endpoint that pretends to have pruned it`, async () => {
+      const [own, other] = [1, 2].map((seat) =>
+        hexlify(mesh.dealings.get(seat)?.subarray(offset, offset + length) ?? "0x").slice(2),
+      ) as [string, string];
+      const liar = await new Proxy(served.url).start();
+      // It refuses the transaction and its block, so that the reader gives up on a quorum.
+      liar.refuse = () => (liar.calls.length <= 2 ? PRUNED : undefined);
+      liar.lie = (_call, result) => JSON.parse(JSON.stringify(result).replace(own, other)) as unknown;
+      const group = openEndpoints({ rpc: [liar.url, proxy.url], chainId: CHAIN_ID });
+      const both = new LedgerSource({ endpoints: [group], ownNode: false, finalityBlocks: 0 });
+      try {
+        const first = (await translated(both)).find((event) => event.name === "Dealt");
+        expect(hexlify(first?.dealing ?? "0x")).to.equal(hexlify(mesh.dealings.get(1) ?? "0x"));
+      } finally {
+        both.close();
+        await liar.stop();
+      }
+    });
+  }
 });
