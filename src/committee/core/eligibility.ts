@@ -23,3 +23,19 @@ export function mayTakeStep(
   if (step !== "deal" && step !== "sign-activation") return true;
   return next.seated.filter((account) => !isEligible(account)).length <= quorumOf(next.n).f;
 }
+
+/** The parts of the projection that say who checks attestations. */
+interface AttestationChecks {
+  readonly attestation: { requirementAt(block: number): object | undefined };
+  readonly rotation: { readonly followsAttestationsFrom: number | undefined };
+}
+
+/**
+ * Returns whether members deal without applying `mayTakeStep` in an attempt that began in `block`. A missing dealing
+ * is slashed, so they refuse one only if attestation was required then, and the ledger did not check it when inviting.
+ * Candidates could otherwise have every member slashed, by accepting and then failing an attestation.
+ */
+export function dealsRegardless({ attestation, rotation }: AttestationChecks, block = Infinity): boolean {
+  const from = rotation.followsAttestationsFrom;
+  return attestation.requirementAt(block) === undefined || (from !== undefined && from < block);
+}

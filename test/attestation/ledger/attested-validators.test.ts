@@ -5,7 +5,7 @@ import { DeadlineTable } from "../../../src/attestation/core/attestation-deadlin
 import { deviceOperator } from "../../../src/base/statements/device-operator.js";
 import { expectValidatorFleet } from "../../../src/ca/node/candidacy.js";
 import { isAttestedValidator } from "../../../src/attestation/ledger/attested-validators.js";
-import { mayTakeStep } from "../../../src/committee/core/eligibility.js";
+import { dealsRegardless, mayTakeStep } from "../../../src/committee/core/eligibility.js";
 import { codeOf } from "../../errors.js";
 import { ledgerEvent } from "../../ledger/support/events.js";
 import { address } from "../../committee/node/addresses.js";
@@ -51,6 +51,16 @@ describe("validators that have to be attested", () => {
     apply("attestations", "ValidatorFleetChanged", { fleetId: 1n });
     expectValidatorFleet(projection, 1);
     expect(await codeOf((async () => expectValidatorFleet(projection, 256))())).to.equal("other-fleet");
+  });
+
+  it("deals to candidates that lose their attestation after the ledger has checked it for their invitation", () => {
+    const block = 1_000_000;
+    expect(dealsRegardless(projection, block), "without a requirement").to.equal(true);
+    apply("attestations", "ValidatorFleetChanged", { fleetId: 1n });
+    expect(dealsRegardless(projection, block), "at release 1").to.equal(false);
+    apply("rotation", "AttestationsFollowed", { log: `0x${"11".repeat(20)}` });
+    expect(dealsRegardless(projection, block)).to.equal(true);
+    expect(dealsRegardless(projection, projection.rotation.followsAttestationsFrom), "invited before").to.equal(false);
   });
 
   it("refuses ceremony steps that would seat itself, or over f others, without attestation", () => {

@@ -21,7 +21,7 @@ import type { Logger } from "../../../base/runtime/log.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { TlsIdentity } from "../../../base/net/tls-identity.js";
-import { type IsEligible, mayTakeStep } from "../../core/eligibility.js";
+import { type IsEligible, dealsRegardless, mayTakeStep } from "../../core/eligibility.js";
 import { Activating, type ActivationCall, type ActivationEffect, type SuccessionVote } from "./activation.js";
 import { CeremonyArchive, type Replayed } from "./ceremony-archive.js";
 import { callOf } from "./ceremony-calls.js";
@@ -121,14 +121,12 @@ export class CeremonyRunner {
     const isInvited = effects.some(({ name }) => name === "accept");
     const declines = isInvited && (await declinesSeat(this.#options, finalised, view.kind === "resharing"));
     const due = declines ? effects.filter(({ name }) => name !== "accept") : effects;
-    // Members refuse to deal to a committee with too many unattested members only if attestation was already required
-    // when the attempt began. In an earlier attempt they still deal, since a missing dealing costs stake.
     const began = projection.ceremonies
       .get(id)
       ?.find((event) => event.name === "Invited" && Number(event.args.attempt) === view.attempt);
-    const wasRequired = projection.attestation.requirementAt(began?.blockNumber) !== undefined;
+    const mustDeal = dealsRegardless(projection, began?.blockNumber);
     for (const effect of due) {
-      const isExempt = view.kind !== "resharing" || (effect.name === "deal" && !wasRequired);
+      const isExempt = view.kind !== "resharing" || (effect.name === "deal" && mustDeal);
       const isPermitted = isExempt || mayTakeStep(effect.name, this.calls.address, view, this.#options.isEligible);
       if (isPermitted) this.#carryOut(effect, running, finalised);
     }
