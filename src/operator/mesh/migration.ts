@@ -108,7 +108,7 @@ export async function abandonMove(operator: OperatorFolder, options: MigrationOp
       });
     }
     await expectReplaceable(ledger);
-    const proposal = await keptProposal(ledger, NO_SUCCESSOR, options.proposalPath, ledger.contracts.anchor);
+    const proposal = await keptProposal(ledger, NO_SUCCESSOR, options.proposalPath);
     await withSender(ledger.endpoint, operator.wallet, (sender) =>
       untilApproved(ledger, options, (validators) => SUCCESSOR.submit(ledger, validators, sender, proposal)),
     );
@@ -168,7 +168,7 @@ async function nameSuccessor(
   await expectUsable(ledger, next);
   await expectEnoughMembers(ledger);
   const terms = { nextAnchor: addresses.anchor, nextMeshId: toHex0x(ledger.mesh.meshId), parameters };
-  const proposal = await keptProposal(ledger, terms, proposalPath, isNamed ? next.anchor : ledger.contracts.anchor);
+  const proposal = await keptProposal(ledger, terms, proposalPath, isNamed ? next.anchor : undefined);
   const submit = async (validators: Validators): Promise<unknown> => {
     if (!isNamed) return SUCCESSOR.submit(ledger, validators, sender, proposal);
     // Release 1 contracts accept only one naming, so its renewal is submitted to the successor instead.
@@ -259,13 +259,13 @@ export async function expectEnoughMembers({ contracts }: Pick<MeshLedger, "contr
 
 /**
  * Returns the proposal of an earlier run, which operators may have approved, while it can be used; otherwise a new one.
- * @param accepting the anchor to which it is submitted
+ * @param renewing the successor to which it is submitted, if it renews a naming
  */
 async function keptProposal(
-  { mesh, addresses }: MeshLedger,
+  { mesh, addresses, contracts }: MeshLedger,
   terms: Pick<SuccessorProposal, "nextAnchor" | "nextMeshId" | "parameters">,
   path: string,
-  accepting: MeshContracts["anchor"],
+  renewing?: MeshContracts["anchor"],
 ): Promise<SuccessorProposal> {
   const now = BigInt(Math.floor(Date.now() / 1000));
   const meshId = toHex0x(mesh.meshId);
@@ -274,7 +274,9 @@ async function keptProposal(
     const known = SUCCESSOR.parse(decodeText(existing));
     const isSame =
       known.anchor === addresses.anchor && known.nextAnchor === terms.nextAnchor && known.meshId === meshId;
-    const isOpen = known.expiry > now + LEAST_SECONDS && !(await accepting.statementUsed(SUCCESSOR.digest(known)));
+    const digest = SUCCESSOR.digest(known);
+    const isUsed = (await contracts.anchor.statementUsed(digest)) || (await renewing?.statementUsed(digest)) === true;
+    const isOpen = known.expiry > now + LEAST_SECONDS && !isUsed;
     if (isSame && isOpen) return known;
   }
   const proposal: SuccessorProposal = {
