@@ -11,7 +11,10 @@ class HeadMemory:
 
     @property
     def time(self):
-        """A lower bound of the time, for a device without a clock."""
+        """A lower bound of the time, for a device without a clock.
+
+        The committee list's time does not count here, since this example cannot verify that list's signature.
+        """
         return self.newest[1] if self.newest else 0
 
     def check(self, head):

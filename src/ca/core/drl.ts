@@ -213,18 +213,24 @@ export interface HeadTrust extends HeadDomains {
    * after the re-key ends.
    */
   readonly former?: FormerKeys | undefined;
+  /** The verified committee list. Its time, in seconds since 1970, counts for a verifier without a clock. */
+  readonly committee?: { readonly issued: number } | undefined;
+}
+
+/**
+ * Returns the clock's time or, without a clock, the latest time that the group keys are known to have signed. Dates of
+ * the root's certificates do not count: a thief of the root key could stop the verifier with one that lies ahead.
+ */
+export function knownTime({ trust, now, memory }: Pick<ProofVerifier, "trust" | "now" | "memory">): number {
+  return now ?? Math.max(memory.lowerBound(undefined) ?? 0, trust.committee?.issued ?? 0);
 }
 
 /**
  * Whether a head may be signed by the previous group keys: it must predate the re-key, and the transition time in which
- * those keys are still accepted must not be over. Without a clock, the head must expire within that time.
+ * those keys are still accepted must not be over. Without a clock, the head must also expire within that time.
  */
-function countsUnder(
-  former: FormerKeys | undefined,
-  { issued, expires }: DrlHead,
-  clock: number | undefined,
-): former is FormerKeys {
-  return former !== undefined && issued <= former.since && isHandover(former, clock ?? expires);
+function countsUnder(former: FormerKeys, { issued, expires }: DrlHead, verifier: ProofVerifier): boolean {
+  return issued <= former.since && isHandover(former, verifier.now ?? Math.max(expires, knownTime(verifier)));
 }
 
 /**
@@ -293,11 +299,12 @@ export function verifyDrlProof(proof: DrlProof, index: number, verifier: ProofVe
   return grace;
 }
 
-function checkTimes(head: DrlHead, { now: clock, memory, graceSeconds = 0 }: ProofVerifier): GraceUsed | undefined {
-  const now = memory.lowerBound(clock);
+function checkTimes(head: DrlHead, verifier: ProofVerifier): GraceUsed | undefined {
+  const { now: clock, graceSeconds = 0 } = verifier;
+  const now = knownTime(verifier);
   const grace = graceUsed(head.expires, now, checkedGrace(graceSeconds));
   // This form of the comparison also refuses NaN.
-  if (now !== undefined && !(now < head.expires + graceSeconds)) {
+  if (!(now < head.expires + graceSeconds)) {
     throw new Refusal("head-stale", `the head expired at ${when(head.expires)}, and the current time is ${when(now)}`);
   }
   if (clock !== undefined && !(head.issued <= clock + CLOCK_SKEW_SECONDS)) {
@@ -312,10 +319,11 @@ function checkTimes(head: DrlHead, { now: clock, memory, graceSeconds = 0 }: Pro
 /** Returns the head's digest, signer and signature, by which the memory recognises it. @throws Refusal `bad-signature` */
 function verifiedStatement(
   { head, algorithm, signature }: Pick<DrlProof, "head" | "algorithm" | "signature">,
-  { trust, now, memory, checks }: ProofVerifier,
+  verifier: ProofVerifier,
 ): Uint8Array {
+  const { trust, memory, checks } = verifier;
   const { former } = trust;
-  const signers = countsUnder(former, head, now) ? [trust.keys, former.keys] : [trust.keys];
+  const signers = former && countsUnder(former, head, verifier) ? [trust.keys, former.keys] : [trust.keys];
   const digest = drlHeadDigest(head, trust.revocations);
   const statements = signers.map(({ bls, ed25519 }) =>
     concatBytes(digest, bls, ed25519, encodeCbor(algorithm), signature),

@@ -16,6 +16,7 @@ import {
   type ProofVerifier,
   checkNotRevoked,
   decodeDrlProof,
+  knownTime,
   showsListed,
   verifyDrlProof,
 } from "./drl.js";
@@ -36,7 +37,8 @@ export interface VerificationRequest extends ScopeRequirement {
   /** Expected audience of the answer. Default: the empty text. */
   readonly audience?: string;
   /**
-   * Seconds since 1970; undefined on a device without a clock, which then uses the time of the newest revocation head.
+   * Seconds since 1970; undefined on a device without a clock, which then uses the time of the newest revocation head
+   * or of the committee list, whichever is later.
    */
   readonly now: number | undefined;
   /**
@@ -89,7 +91,7 @@ function judge(request: VerificationRequest): Accepted {
   const answer = decodeAnswer(presentation.answer);
 
   checkAddressee(answer, request, presentation.certificate);
-  const time = now ?? Math.max(proof.head.issued, memory.mark?.issued ?? 0);
+  const time = now ?? Math.max(proof.head.issued, knownTime(request));
   const keys = keysOf(certificate.generation, trust, time);
   if (now !== undefined) checkValidity(certificate, now);
   checkScope(certificate.scope, request);

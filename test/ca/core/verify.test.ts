@@ -2,7 +2,7 @@ import { expect } from "chai";
 
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { encodeSignedObject, signObject } from "../../../src/base/encoding/cose.js";
-import { decodeDrlProof, encodeDrlProof } from "../../../src/ca/core/drl.js";
+import { decodeDrlProof, encodeDrlProof, verifyDrlProof } from "../../../src/ca/core/drl.js";
 import { HeadMemory } from "../../../src/ca/core/head-memory.js";
 import {
   type PresentationRequest,
@@ -12,7 +12,7 @@ import {
 } from "../../../src/ca/core/presentation.js";
 import type { RefusalCode } from "../../../src/base/encoding/refusal.js";
 import { type VerificationRequest, verifyPresentation } from "../../../src/ca/core/verify.js";
-import { COSE_ALG, COSE_TYP } from "../../../src/base/statements/cose.js";
+import { COSE_ALG, COSE_TYP, HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
 import { codeOf } from "../../errors.js";
 import {
   NOW,
@@ -20,6 +20,7 @@ import {
   checks,
   drlTree,
   ed25519Holder,
+  expectRefusal,
   externalAad,
   issue,
   listProof,
@@ -165,6 +166,37 @@ describe("presentation", () => {
     expect(verify(await present({ drlProof: newer }), { now: undefined, memory }).accepted).to.equal(true);
     expect(verify(await present(), { now: undefined, memory }).accepted).to.equal(true);
     expectRefused(await present({ certificate: issue({ expires: NOW }) }), "expired", { now: undefined, memory });
+  });
+
+  it("takes the time from the committee list if the verifier has no clock and no later head", async () => {
+    const { head } = decodeDrlProof(drlProof);
+    const at = (issued: number): Changes => ({ now: undefined, trust: { ...trust, committee: { issued } } });
+    expect(verify(await present(), at(head.expires - 1)).accepted).to.equal(true);
+    expectRefused(await present(), "head-stale", at(head.expires));
+    expectRefused(await present({ certificate: issue({ expires: NOW }) }), "expired", at(NOW));
+  });
+
+  it("refuses retired keys without a clock once a committee list is from after the handover period", async () => {
+    const [since, over] = [NOW, NOW + HANDOVER_SECONDS];
+    const former = { generation: trust.generation, keys: trust.keys, since };
+    const keys = { ...trust.keys, ed25519: seed("next key") };
+    const rekeyed = { ...trust, generation: trust.generation + 1, keys, former };
+    const at = (issued: number) => ({
+      now: undefined,
+      graceSeconds: 86_400,
+      trust: { ...rekeyed, committee: { issued } },
+    });
+    // The thief signs both, and chooses their times.
+    const algorithm = COSE_ALG.eddsa;
+    const stolen = {
+      certificate: issue({ expires: 2 * over }, algorithm),
+      drlProof: listProof({ algorithm, head: { issued: since, expires: over - 1 } }),
+    };
+    expect(verify(await present(stolen), at(over - 1)).accepted).to.equal(true);
+    expectRefused(await present(stolen), "generation-old", at(over));
+    const verifier = { ...at(over), memory: new HeadMemory(undefined, () => {}), checks };
+    const { index } = certificateFields();
+    expectRefusal(() => verifyDrlProof(decodeDrlProof(stolen.drlProof), index, verifier), "bad-signature");
   });
 
   it("refuses a presentation if the verifier's time is not a number", async () => {

@@ -45,7 +45,17 @@ import {
   stranger,
 } from "./keys.js";
 import { IDENTITY_SIGNER, SMALL_KEY_SIGNER, withHighS } from "./signatures.js";
-import { BUNDLE_1, BUNDLE_2, BUNDLE_3, PINS, RECOVERED, SINCE } from "./trust-objects.js";
+import {
+  BUNDLE_1,
+  BUNDLE_2,
+  BUNDLE_3,
+  PINS,
+  RECOVERED,
+  SINCE,
+  TO_SECOND,
+  bundle,
+  committeeAt,
+} from "./trust-objects.js";
 
 export const showing = (shown: Shown): Fields => ({ presentation: presentation(shown) });
 const certified = (changes: CertificateChanges): Fields => showing({ certificate: certificate(changes) });
@@ -267,6 +277,12 @@ const oldHead = (changes: ProofChanges, now: number | null = NOW): Fields =>
     now,
   );
 part("long-certificate-2", certificate({ generation: 2, signer: SECOND.ed25519, expires: NOW + 2 * DAY }));
+/** For a verifier without a clock whose committee list, of the new keys, has this time. */
+const listedAt = (issued: number): Fields => ({
+  bundle: bundle({ list: committeeAt(SECOND, issued), successions: [TO_SECOND] }),
+  now: null,
+});
+const NEW_KEYS = showing({ certificate: SECOND_CERTIFICATE, proof: SECOND_PROOF });
 
 const generations = [
   expecting("generation-unknown", "a later generation", showing({ certificate: SECOND_CERTIFICATE })),
@@ -310,6 +326,27 @@ const generations = [
         null,
       ),
     ),
+    expecting("accepted", "no clock, a previous certificate, and a committee list within the handover period", {
+      ...showing({ certificate: LONG_CERTIFICATE, proof: LATE_PROOF }),
+      ...listedAt(HANDOVER_ENDS - 1),
+    }),
+    expecting("generation-old", "no clock, a previous certificate, and a committee list from the end of that period", {
+      ...showing({ certificate: LONG_CERTIFICATE, proof: LATE_PROOF }),
+      ...listedAt(HANDOVER_ENDS),
+    }),
+    expecting("bad-signature", "no clock, a previous head within the grace, and a committee list from that time", {
+      ...oldHead({ expires: HANDOVER_ENDS - 1 }),
+      ...listedAt(HANDOVER_ENDS),
+      graceSeconds: 600,
+    }),
+    expecting("head-stale", "no clock, and a committee list from the time at which the head expired", {
+      ...NEW_KEYS,
+      ...listedAt(NOW + HEAD_LIFETIME),
+    }),
+    expecting("expired", "no clock, and a committee list from the time at which the certificate expired", {
+      ...showing({ certificate: SECOND_CERTIFICATE, proof: LATE_PROOF }),
+      ...listedAt(HANDOVER_ENDS - 1),
+    }),
     expecting("generation-old", "a certificate from two generations before", {
       ...proving({ signer: THIRD.ed25519 }),
       bundle: BUNDLE_3,

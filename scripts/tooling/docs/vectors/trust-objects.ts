@@ -122,6 +122,9 @@ export function committee(keys: Group, { tick = 1_000, members = MEMBERS, signer
   return sign1(COSE_TYP.committeeList, encodeCbor(payload), signer);
 }
 
+/** A committee list with the time `issued`. */
+export const committeeAt = (keys: Group, issued: number): Uint8Array => committee(keys, { tick: issued - NOW + 2_000 });
+
 export const renewal = (next: Root): CborValue[] => [next.certificate, false, null];
 
 /** The step to the root key with the given number; the first key has the number 0. */
