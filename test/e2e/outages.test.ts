@@ -243,10 +243,10 @@ describe("a swarm with outages", () => {
   it("a validator reads a revocation that one of its endpoints hides, and reports that endpoint", async () => {
     const { agent, keystore } = await device(4);
     const certificate = await agent.enrol();
-    const proxy = await new Proxy(mesh.node.url).start();
+    const [proxy, honest] = [await new Proxy(mesh.node.url).start(), await new Proxy(mesh.node.url).start()];
     const validator = mesh.validator(6);
     try {
-      await validator.restart({ meshFile: await mesh.meshFileWith([proxy.url, mesh.node.url, mesh.node.url]) });
+      await validator.restart({ meshFile: await mesh.meshFileWith([proxy.url, mesh.node.url, honest.url]) });
       proxy.lie = withoutRevocations;
       const { index } = agent.provisioning;
       const { blockNumber } = await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
@@ -264,6 +264,7 @@ describe("a swarm with outages", () => {
       expect(await readFile(validator.logFile, "utf8")).to.include(`the ledger endpoint ${proxy.url} is`);
     } finally {
       await proxy.stop();
+      await honest.stop();
       await validator.restart();
     }
   });

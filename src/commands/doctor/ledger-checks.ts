@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { expectAnchor } from "../../ledger/anchor-check.js";
 import { Endpoint } from "../../ledger/endpoint.js";
-import { quorumRule } from "../../ledger/endpoints/group.js";
+import { distinctEndpoints, quorumRule } from "../../ledger/endpoints/group.js";
 import { falseNaming } from "../../ledger/compat/false-naming.js";
 import { expectFitNodes } from "../../ledger/node-check.js";
 import { NEEDED_BLOCKS, historyOfNode } from "../../ledger/node-history.js";
@@ -42,6 +42,12 @@ export interface LedgerFindings {
   readonly byFolder: ReadonlyMap<Examined, readonly Finding[]>;
 }
 
+const REPEATED_ENDPOINT = warning(
+  "node",
+  "`rpc` of the mesh file repeats an endpoint, which has only one vote",
+  'Replace the repeat by an independent endpoint. If it is your own node, list it once and first, with `"ownNode": true`.',
+);
+
 export async function checkLedger(mesh: MeshFile, folders: readonly Examined[]): Promise<LedgerFindings> {
   const byFolder = new Map<Examined, readonly Finding[]>();
   const ofMesh: Finding[] = [];
@@ -49,9 +55,11 @@ export async function checkLedger(mesh: MeshFile, folders: readonly Examined[]):
   try {
     await withLedger(mesh, async (ledger) => {
       const finalityBlocks = Number((await ledger.contracts.anchor.parameters()).finalityBlocks);
-      const nodes = await Promise.all(mesh.rpc.map((url) => checkNode(mesh, url, finalityBlocks)));
+      const list = distinctEndpoints(mesh);
+      if (list.rpc.length < mesh.rpc.length) ofMesh.push(REPEATED_ENDPOINT);
+      const nodes = await Promise.all(list.rpc.map((url) => checkNode(mesh, url, finalityBlocks)));
       const usable = nodes.filter((findings) => findings.every(({ level }) => level !== "problem")).length;
-      const isEnough = !hasDaemon || usable >= quorumRule(mesh.rpc.length, mesh).quorum;
+      const isEnough = !hasDaemon || usable >= quorumRule(list.rpc.length, list).quorum;
       const softened = (one: Finding): Finding =>
         one.level === "problem" && isEnough ? { ...one, level: "warning" } : one;
       ofMesh.push(...nodes.flat().map(softened));

@@ -44,10 +44,23 @@ export function quorumRule(count: number, { ownNode, rpcQuorum }: Trust): Pick<P
 }
 
 /**
+ * Returns the list with each URL once, so that no endpoint is a quorum by itself. A list that is valid only with its
+ * repeats stays usable: all of its endpoints then have to agree, even if that is only one.
+ */
+export function distinctEndpoints(list: EndpointList): EndpointList {
+  const servers = list.rpc.map((url) => (URL.canParse(url) ? new URL(url).href.replace(/#.*/, "") : url));
+  const rpc = list.rpc.filter((_, i) => servers.indexOf(servers[i] as string) === i);
+  if (rpc.length === list.rpc.length) return list;
+  const stated = rpc.length === 1 ? 1 : list.rpcQuorum;
+  return { ...list, rpc, rpcQuorum: stated && Math.min(stated, rpc.length) };
+}
+
+/**
  * Opens the endpoints for a process that signs or uses keys, and so needs a quorum. @throws LedgerError
  * `too-few-endpoints`
  */
-export function openEndpoints(list: EndpointList, options: GroupOptions = {}): EndpointGroup {
+export function openEndpoints(given: EndpointList, options: GroupOptions = {}): EndpointGroup {
+  const list = distinctEndpoints(given);
   return open(list, { ...options, ...quorumRule(list.rpc.length, list) });
 }
 
@@ -57,7 +70,8 @@ const WARNINGS: EndpointLog = { warn: (_state, message) => process.emitWarning(m
  * Opens the endpoints for a command or the explorer. With fewer than three endpoints and no configured quorum, one
  * reachable endpoint is enough, so that a registrar can still revoke during an outage.
  */
-export function openCommandEndpoints(list: EndpointList, options: GroupOptions = {}): EndpointGroup {
+export function openCommandEndpoints(given: EndpointList, options: GroupOptions = {}): EndpointGroup {
+  const list = distinctEndpoints(given);
   const count = list.rpc.length;
   // With one endpoint, log nothing: the command reports the failure as its own error.
   if (count === 1) return open(list, { ...options, quorum: 1, log: undefined });

@@ -31,7 +31,7 @@ import type { DeployModule } from "../../committee/client/module-deployer.js";
 import { deployCompanions } from "./companions.js";
 import { gasPriceOf } from "../../committee/client/running-costs.js";
 import { type OperatorFolder, parametersPath } from "./operator-folder.js";
-import { openCommandEndpoints } from "../../ledger/endpoints/group.js";
+import { distinctEndpoints, openCommandEndpoints } from "../../ledger/endpoints/group.js";
 import { expectFitChain } from "../../ledger/chain-trial.js";
 import { deepestFinal } from "../../committee/client/chains.js";
 import { rootCoordinates } from "../../ca/core/roots/root-steps.js";
@@ -73,9 +73,8 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
   const parameters = await operator.parameters();
   expectMembers(options.members, parameters.committeeSize);
   // The endpoints have to meet the quorum that the validators will need.
-  const endpoint = openCommandEndpoints(
-    options.rpc.length === 2 && !options.ownNode ? { ...options, rpcQuorum: 2 } : options,
-  );
+  const list = distinctEndpoints(options);
+  const endpoint = openCommandEndpoints(list.rpc.length === 2 && !list.ownNode ? { ...list, rpcQuorum: 2 } : list);
   try {
     const statePath = operator.folder.file(ADDRESS_BOOK);
     const begun = await readDeploymentState(statePath, endpoint);

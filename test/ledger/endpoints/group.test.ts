@@ -172,6 +172,30 @@ describe("a group of endpoints", () => {
     await use();
   });
 
+  it("gives an endpoint that is listed twice one vote", async () => {
+    const [liar, honest] = proxies.map(({ url }) => url) as [string, string];
+    const rpc = [liar, liar.replace("http", "HTTP"), `${liar}/#2`, honest];
+    answer(proxies[0], { eth_getCode: "0x1234" });
+    for (const opener of [openEndpoints, openCommandEndpoints]) {
+      group = opener({ rpc, chainId: CHAIN_ID });
+      expect((await failure(group.send("eth_getCode", [recorder.address, "0x1"]))).code).to.equal("endpoints-disagree");
+      group.close();
+    }
+  });
+
+  it("reads and sends with a list that reaches its quorum only by repeating an endpoint", async () => {
+    const [first, second] = proxies.map(({ url }) => url) as [string, string];
+    for (const list of [
+      { rpc: [first, first] },
+      { rpc: [first, first], rpcQuorum: 2 },
+      { rpc: [first, first, second], rpcQuorum: 3 },
+    ]) {
+      group = openEndpoints({ ...list, chainId: CHAIN_ID });
+      source = new LedgerSource({ endpoints: [group], ownNode: false, finalityBlocks: 1 });
+      await use().finally(() => group.close());
+    }
+  });
+
   it("lets neither of two endpoints choose an old state, or end a process", async () => {
     open(2, {}, openCommandEndpoints);
     answer(proxies[0], { eth_blockNumber: "0x1" });
