@@ -34,7 +34,8 @@ export interface AgentOptions {
   readonly clock?: Clock;
   /**
    * Called with `device-clock-wrong` when the agent begins to use the validators' time, with `members-time-differs` when
-   * they do not agree on it, and with `mirror-failed`.
+   * they do not agree on it, with `mirror-failed`, and with a file's error, such as `disk-full`, when it uses a head or
+   * CRL that it cannot store.
    */
   readonly onWarning?: ((warning: SwarmkeepError) => void) | undefined;
   readonly random?: () => number;

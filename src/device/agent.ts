@@ -7,7 +7,6 @@ import { randomBytes } from "@noble/hashes/utils.js";
 import type { MeshTrust } from "../ca/core/bundle.js";
 import { enrolmentProof } from "../ca/client/provisioning/code-proof.js";
 import { MeshClock } from "./mesh/mesh-clock.js";
-import { keepCrl, storedCrl } from "./revocation/stored-crl.js";
 import { keyToEnrol, newKeyFor } from "./certified-key.js";
 import { dueTime, renewalSchedule } from "./schedule.js";
 import {
@@ -28,7 +27,7 @@ import { meshDissolved } from "../committee/core/disabled-keys.js";
 import { GatherError } from "../committee/core/gather.js";
 import { readIfPresent } from "../base/runtime/atomic-file.js";
 import { seconds, systemClock } from "../base/runtime/clock.js";
-import { SwarmkeepError } from "../base/runtime/errors.js";
+import { SwarmkeepError, fileError } from "../base/runtime/errors.js";
 import { CLOCK_SKEW_SECONDS, COSE_ALG, type GroupAlgorithm } from "../base/statements/cose.js";
 import { revocationReason } from "../base/statements/revocation-reason.js";
 import type { AnonymousCredentials } from "./attestation/anonymous.js";
@@ -98,6 +97,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     defaultIssuer.hear(seat, answer);
     offeredNames.hear(seat, answer);
   };
+  const onUnstored = (error: unknown): void => onWarning?.(fileError(store.folder.path, error));
   const mesh: Mesh = await Mesh.open({
     store,
     preSharedKey,
@@ -109,6 +109,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     clock,
     random,
     onAnswer,
+    onUnstored,
     checkClock: (trust, signal) => clock.check(trust, signal, true),
     isDatedAhead: () => Math.max(marks.newest, seconds(clock)) > seconds(machine) + CLOCK_SKEW_SECONDS,
     async onRecovery() {
@@ -134,7 +135,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   const jitter = random();
   const listingPath = store.folder.file(LISTING_FILE);
   const newestCrl = await store.newestCrl();
-  const marks: RollbackMarks = new RollbackMarks(store, newestCrl);
+  const marks: RollbackMarks = new RollbackMarks(store, newestCrl, onUnstored);
   const context = { store, mesh, checks, clock, random, announced: { issuer: defaultIssuer, names: offeredNames } };
   const readers = revocationReaders(context, marks);
   const lists = new ListSource(context, CA_PATH.crl, CRL_LIMITS);
@@ -216,7 +217,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
    */
   const noteListing = async (signal: AbortSignal | undefined): Promise<void> => {
     if (store.isShared === true) return;
-    await recordListing(listingPath, seconds(clock));
+    await recordListing(listingPath, seconds(clock)).catch(onUnstored);
     await (await usedShards())?.map(signal && { signal }).catch(() => undefined);
   };
   const fetchProof = async (given: Parameters<Agent["drlProof"]>[0], spare?: number): Promise<Uint8Array> => {
@@ -237,7 +238,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     if (index !== provisioning.index) return proof;
     if (store.isShared !== true) await clearListing(listingPath, decodeDrlProof(proof).head.issued);
     const newest = newerProof(proof, await store.proof().catch(() => undefined), read);
-    if (newest === proof) await store.saveProof(proof);
+    if (newest === proof) await store.saveProof(proof).catch(onUnstored);
     return newest;
   };
   const obtain = async (terms: IssuanceOptions): Promise<Uint8Array> => {
@@ -345,7 +346,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     async crl(signal) {
       await mesh.ensureCurrent([], signal);
       const [{ heads }, mark] = [marks, newestCrl.value];
-      const readStored = (): Promise<Uint8Array | undefined> => storedCrl(store).catch(() => undefined);
+      const readStored = (): Promise<Uint8Array | undefined> => marks.crl().catch(() => undefined);
       const stored = await readStored();
       // Ignore a stored CRL that is dated after the newest one seen. It may be damaged, and members would reject the
       // request.
@@ -355,12 +356,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const newest = await keepingCrl.run(async () => {
         if (issued < newestCrl.value || heads !== marks.heads) return undefined;
         const first = readers.firstOfHead(newestCrl.value === mark ? known : await readStored(), served);
-        // Store the CRL before raising the rollback mark. Otherwise a crash in between would make the stored CRL
-        // unusable.
-        await keepCrl(store, first);
-        if (heads !== marks.heads) return undefined;
-        await newestCrl.raise(issued);
-        return first;
+        return heads === marks.heads && (await marks.keepCrl(first, issued)) ? first : undefined;
       });
       // A concurrent call has meanwhile stored a newer CRL or accepted a recovery, so start again.
       if (newest === undefined) return agent.crl(signal);
@@ -379,7 +375,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       return { isListed };
     },
 
-    storedCrl: () => storedCrl(store, newestCrl.value),
+    storedCrl: () => marks.crl(newestCrl.value),
 
     tlsFiles() {
       hasReadTlsFiles = true;

@@ -29,6 +29,7 @@ import { madeChain } from "../ca/core/issuer/made-chain.js";
 import { crlTwinOf, twinOf } from "../ca/core/issuer/made-twins.js";
 import { run, withTool } from "../tools.js";
 import { type TestDevice, expectFailure, makeDevice, openTestDevice } from "./device-fixture.js";
+import { withFullDisk } from "./full-disk.js";
 import { LeapingClock, TestMesh } from "./mesh-fixture.js";
 import { TwinMesh } from "./twin-mesh.js";
 
@@ -244,6 +245,22 @@ describe("a device with the P-256 issuer", () => {
     twins.chain = chain;
     await write();
     expect(await text("root.pem"), "all members serve it").to.equal(forged);
+  });
+
+  it("uses a chain and a list that it cannot store, and accepts no older list afterwards", async () => {
+    await write();
+    const oldList = crlTwinOf(mesh.crl(), firstIssuer());
+    await twins.publish([1, 2], 9_000);
+    mesh.revoked.add(3);
+    mesh.nextHead();
+    await withFullDisk(device.path, async () => {
+      await write();
+      const newest = await text("crl.pem");
+      expect([await count("ca.crt"), [...new Set(warnings)]]).to.deep.equal([3, ["disk-full"]]);
+      twins.lie = (_, path, honest) => (path.endsWith("-1.crl") ? oldList : honest);
+      await write();
+      expect(parsePem(await text("crl.pem"))[0]).to.deep.equal(parsePem(newest)[0]);
+    });
   });
 
   it("lets no member hide a newer chain, and accepts no older chain or list", async () => {

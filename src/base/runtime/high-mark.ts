@@ -9,12 +9,13 @@ import { WorkQueue } from "./work-queue.js";
 export class HighMark {
   readonly #path: string;
   #value: number;
+  #stored: number;
   /** Writes are sequential: a lower number must not be written last. */
   readonly #writes = new WorkQueue();
 
   private constructor(path: string, value: number) {
     this.#path = path;
-    this.#value = value;
+    this.#value = this.#stored = value;
   }
 
   /** @param damaged creates the error for a file without a valid number. @throws that error, and file errors */
@@ -32,22 +33,29 @@ export class HighMark {
     return this.#value;
   }
 
-  /** Stores `to` on disk if it is higher than the current value. */
+  /**
+   * Stores `to` if it is higher than the current value. If the write fails, `value` rises all the same, and the next call
+   * writes again.
+   */
   raise(to: number): Promise<void> {
     return this.#writes.run(() => this.#raise(to));
   }
 
   /** Returns to 0, also on disk. */
   reset(): Promise<void> {
-    return this.#writes.run(() => this.#write(0));
+    return this.#writes.run(async () => {
+      await this.#write(0);
+      this.#value = 0;
+    });
   }
 
   async #raise(to: number): Promise<void> {
-    if (to > this.#value) await this.#write(to);
+    if (to > this.#value) this.#value = to;
+    if (this.#value > this.#stored) await this.#write(this.#value);
   }
 
   async #write(to: number): Promise<void> {
     await writeAtomically(this.#path, `${JSON.stringify({ highest: to })}\n`);
-    this.#value = to;
+    this.#stored = to;
   }
 }

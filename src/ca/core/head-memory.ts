@@ -48,10 +48,12 @@ export class HeadMemory {
   readonly #store: (mark: HeadMark) => void;
   readonly #load: () => HeadMark | undefined;
   #verified: readonly Uint8Array[] = [];
+  #isStored = true;
 
   /**
    * @param mark the stored value, or undefined initially
-   * @param store stores a newer value durably before it returns; if it throws, the verification throws too
+   * @param store stores a newer value durably before it returns; if it throws, the verification throws too, and the
+   * value still counts in this process
    * @param load returns what other processes have stored since the last call, if they share the memory
    */
   constructor(mark: HeadMark | undefined, store: (mark: HeadMark) => void, load?: () => HeadMark | undefined) {
@@ -120,8 +122,10 @@ export class HeadMemory {
   remember(head: SeenHead, statement: Uint8Array, proof?: DeviceProof, isMessage = false): void {
     const { mark } = this;
     const merged = mergeMarks(mark, markOfHead(head, proof, isMessage));
-    if (merged !== mark) this.#store(merged);
     this.#mark = merged;
+    if (merged !== mark) this.#isStored = false;
+    if (!this.#isStored) this.#store(merged);
+    this.#isStored = true;
     if (!this.isVerified(statement)) this.#verified = [...this.#verified.slice(1 - KEPT), statement];
   }
 }

@@ -4,7 +4,7 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import { timeSince } from "../mesh/mesh-clock.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { seconds } from "../../base/runtime/clock.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { GatherError } from "../../committee/core/gather.js";
 import {
   CHAIN_PATH,
@@ -34,6 +34,7 @@ const FRESH_SECONDS = { direct: 20, withMirrors: 900 } as const;
 export class DeviceChain {
   readonly #context: IssuanceContext;
   #chain: IssuerChain | undefined;
+  #isStored = true;
   #askedAt = -Infinity;
   /** The root history's sequence number when members were last asked. */
   #askedUnder: number | undefined;
@@ -92,7 +93,12 @@ export class DeviceChain {
       failure !== undefined || usableIssuers(newest as IssuerChain, mesh.trust.generation, now).length === 0;
     if (isOutdated && (await mesh.refresh([], signal))) failure = await ask();
     if (newest === undefined) throw noChain(failure as GatherError<unknown>);
-    if (newest !== stored) await writeAtomically(path, newest.encoded);
+    if (newest !== stored) this.#isStored = false;
+    if (!this.#isStored) {
+      // A full disk must not keep the revocation of an issuer from taking effect.
+      const unstored = (error: unknown): false => (onWarning(fileError(path, error)), false);
+      this.#isStored = await writeAtomically(path, newest.encoded).then(() => true, unstored);
+    }
     if (failure !== undefined) onWarning(tooFewAnswers(failure));
     [this.#chain, this.#askedAt, this.#askedUnder] = [newest, now, mesh.trust.roots?.sequence];
     return newest;
@@ -109,7 +115,7 @@ export class DeviceChain {
   async stored(): Promise<IssuerChain | undefined> {
     const { store, mesh, clock } = this.#context;
     const kind = await this.#kind();
-    const chain = await storedChain(store.folder.file("issuer-chain.cbor"), kind.verify);
+    const chain = this.#chain ?? (await storedChain(store.folder.file("issuer-chain.cbor"), kind.verify));
     const isOver = timeSince(mesh.trust, clock) >= (mesh.trust.roots?.overlapUntil ?? 0);
     return chain && kind.isReplaced(chain) && isOver ? undefined : chain;
   }

@@ -15,7 +15,7 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { seconds } from "../../base/runtime/clock.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { KEY_TYPE } from "../../base/statements/cose.js";
 import { decodeText } from "../../base/statements/text.js";
@@ -96,6 +96,8 @@ export class DeviceTwins {
    */
   #lacksList = false;
   #isWarnedOfKey = false;
+  /** The newest CRLs while they cannot be stored, so that a full disk cannot keep a revocation from taking effect. */
+  #unstoredCrls: StoredCrl[] | undefined;
 
   constructor(context: IssuanceContext) {
     this.#context = context;
@@ -139,7 +141,7 @@ export class DeviceTwins {
 
   async #storedCrls(): Promise<StoredCrl[]> {
     const read = (all: readonly Uint8Array[]) => all.map((encoded) => ({ ...decodeCrlTwin(encoded), encoded }));
-    return (await this.#stored(CRLS_FILE, read)) ?? [];
+    return this.#unstoredCrls ?? (await this.#stored(CRLS_FILE, read)) ?? [];
   }
 
   /** Keeps one twin for each certificate and issuer: NSS refuses two certificates with the same issuer and serial. */
@@ -225,7 +227,14 @@ export class DeviceTwins {
     if (crls.length === 0 && stored.length === 0 && failures.length > 0) throw failures[0] as SwarmkeepError;
     for (const failure of failures) asking.onWarning(failure);
     const isStored = (crl: StoredCrl): boolean => stored.some(({ encoded }) => equalBytes(encoded, crl.encoded));
-    if (!crls.every(isStored)) await this.#store(CRLS_FILE, crlsPem(crls));
+    if (this.#unstoredCrls === undefined && crls.every(isStored)) return crls;
+    try {
+      await this.#store(CRLS_FILE, crlsPem(crls));
+      this.#unstoredCrls = undefined;
+    } catch (error) {
+      this.#unstoredCrls = crls;
+      asking.onWarning(fileError(CRLS_FILE, error));
+    }
     return crls;
   }
 

@@ -31,6 +31,8 @@ export interface MeshOptions {
    * if it changes no keys, since the thief can have led the device to the recovered ones.
    */
   readonly isDatedAhead?: () => boolean;
+  /** Called with the error of a failed write, if the device goes on with what it has in memory. */
+  readonly onUnstored?: (error: unknown) => void;
   /** Numbers in [0, 1), to spread devices over validators. */
   readonly random: () => number;
   /** Called with each successful answer of a member. */

@@ -490,10 +490,15 @@ export class Mesh {
       if (isAboutTime(error)) await this.#options.checkClock?.(this.trust, signal);
       throw error;
     } finally {
-      await store.saveLatencies(this.#times.latencies);
-      if (!this.#certifiedStored) await store.saveCertifiedMembers(this.#certified);
-      this.#certifiedStored = true;
+      // A full disk must not discard the answer, which may be a revocation. Latencies only save time after a restart.
+      await store.saveLatencies(this.#times.latencies).catch(() => undefined);
+      if (!this.#certifiedStored) await this.#storeCertified().catch((error) => this.#options.onUnstored?.(error));
     }
+  }
+
+  async #storeCertified(): Promise<void> {
+    await this.#options.store.saveCertifiedMembers(this.#certified);
+    this.#certifiedStored = true;
   }
 
   /** The sources of public data other than members. */

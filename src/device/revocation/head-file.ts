@@ -60,9 +60,15 @@ export async function openHeadMemory(path: string): Promise<HeadMemory> {
  * @param paths memories that are kept up to date
  * @param former memories that are only read
  * @param isGuest for a signer beside the agent, which may be unable to write: it stores only revocations, if it can
+ * @param onUnstored gets the error of a failed write, which is otherwise thrown. The next write includes that mark
  * @throws as `openHeadMemory`
  */
-export function joinHeadMemories(paths: readonly string[], former: readonly string[], isGuest = false): HeadMemory {
+export function joinHeadMemories(
+  paths: readonly string[],
+  former: readonly string[],
+  isGuest = false,
+  onUnstored?: (error: unknown) => void,
+): HeadMemory {
   const files = paths.map((path) => new MarkFiles(path));
   const sources = [...files, ...former.map((path) => new MarkFiles(path))];
   const load = (): HeadMark | undefined => merged(sources.map((source) => source.news()));
@@ -71,7 +77,9 @@ export function joinHeadMemories(paths: readonly string[], former: readonly stri
     try {
       for (const file of files) file.store(mark);
     } catch (error) {
-      if (!isGuest) throw error;
+      if (isGuest) return;
+      if (onUnstored === undefined) throw error;
+      onUnstored(error);
     }
   };
   const mark = load();

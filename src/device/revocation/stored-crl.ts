@@ -21,13 +21,10 @@ export async function storedCrl(
   }
 }
 
-/**
- * Stores the CRL only if it has changed, to spare flash memory. Write errors are ignored, so that a full disk cannot
- * keep a revocation from taking effect.
- */
+/** Stores the CRL only if it has changed, to spare flash memory. */
 export async function keepCrl(store: DeviceStore, list: Uint8Array): Promise<void> {
   if (store.isShared === true) return;
   const known = await storedCrl(store).catch(() => undefined);
   if (known !== undefined && Buffer.compare(known, list) === 0) return;
-  await writeAtomically(store.folder.file(CRL_FILE), list).catch(() => undefined);
+  await writeAtomically(store.folder.file(CRL_FILE), list);
 }

@@ -12,6 +12,7 @@ import {
   encodeSignedDrlHead,
   isListed,
   verifyDrlHead,
+  verifyDrlProof,
 } from "../../../src/ca/core/drl.js";
 import { DrlTree, drlDepth, drlLeaf, drlNode } from "../../../src/ca/core/drl-tree.js";
 import { HeadMemory, type HeadMark } from "../../../src/ca/core/head-memory.js";
@@ -212,7 +213,22 @@ describe("head of the revocation list", () => {
       throw new Error("disk full");
     });
     expect(() => verify(listProof(small), NOW, full)).to.throw("disk full");
-    expect(full.mark).to.equal(undefined);
+    expect(() => verify(listProof(small), NOW, full)).to.throw("disk full");
+  });
+
+  it("does not go back to the stored head after it has failed to store one with a revocation", () => {
+    let isFull = false;
+    const seen = new HeadMemory(undefined, () => {
+      if (isFull) throw new Error("disk full");
+    });
+    const check = (encoded: Uint8Array): unknown =>
+      verifyDrlProof(decodeDrlProof(encoded), 5, { trust, now: NOW, memory: seen, checks });
+    const older = listProof({ index: 5, devices: 256, listed: [] });
+    check(older);
+    isFull = true;
+    const revoking = listProof({ index: 5, devices: 256, listed: [5], head: { issued: NOW } });
+    expect(() => check(revoking)).to.throw("disk full");
+    expectRefusal(() => check(older), "head-rollback");
   });
 
   it("uses the newest revocation head as a lower bound of the time on a device without a clock", () => {
