@@ -4,7 +4,7 @@
  * ```
  * gateway.json              its name, the mesh id, the root certificate, and the group keys at its delivery
  * bundle.cbor               the last trust bundle
- * p256-root-key             the public key of the P-256 root that validators have confirmed
+ * issuer-chain.cbor         the last accepted chain of the P-256 issuer
  * seal.json                 derivation of the sealing key
  * keys/<base>.sealed        channel keys of one batch: 6-byte index | 32-byte key, repeated
  * certificates/<index>.der  the newest certificate that a device got through this gateway

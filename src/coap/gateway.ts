@@ -12,7 +12,7 @@ import type { Logger } from "../base/runtime/log.js";
 import { EstCoaps, type GatewayIssuer } from "./est-coaps.js";
 import { EstServers } from "./est-servers.js";
 import type { GatewayFolder } from "./folder.js";
-import { GATEWAY_P256_ROOT, TwinServers } from "./twin-servers.js";
+import { GATEWAY_CHAIN, TwinServers } from "./twin-servers.js";
 import { GATEWAY_BUNDLE, GatewayRoots } from "./gateway-roots.js";
 
 /** Rate of log lines about failed handshakes, which anybody can cause. */
@@ -37,7 +37,7 @@ export async function startGateway(options: GatewayOptions): Promise<DtlsServer>
   const { meshId, rootCertificate, keys, certificates } = folder;
   const roots = await GatewayRoots.open(folder, folder.folder.file(GATEWAY_BUNDLE));
   const upstream = new EstServers({ meshId, rootCertificate, roots, endpoints: validators, log });
-  const twins = new TwinServers(upstream, roots, folder.folder.file(GATEWAY_P256_ROOT));
+  const twins = new TwinServers(upstream, roots, folder.folder.file(GATEWAY_CHAIN));
   const resources = new EstCoaps({ meshId, upstream, twins, issuer, certificates, log });
   const lines = new TokenBuckets(FAILURE_LINES);
   const keyOf = (identity: string): Uint8Array | undefined => keys.get(indexOfIdentity(meshId, identity) ?? -1);

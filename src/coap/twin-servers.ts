@@ -4,14 +4,18 @@
  */
 import { equalBytes } from "../base/crypto/bytes.js";
 import { decodeCbor } from "../base/encoding/cbor.js";
+import { Refusal } from "../base/encoding/refusal.js";
 import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
 import { seconds, systemClock } from "../base/runtime/clock.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
+import { WorkQueue } from "../base/runtime/work-queue.js";
 import {
   CHAIN_PATH,
   type ChainTrust,
   type IssuerChain,
-  haveSameRootKey,
+  MAXIMUM_CHAIN_LENGTH,
+  continues,
+  hasEarlierCrl,
   leafIssuer,
   underRootInForce,
   verifyIssuerChain,
@@ -20,11 +24,10 @@ import { type IssuerName, isIssuerName } from "../ca/core/issuer/issuer-name.js"
 import { TWIN_PATH, decodeTwinAnswer, encodeTwinRequest } from "../ca/core/issuer/twin-api.js";
 import { verifyTwin } from "../ca/core/issuer/twin.js";
 import type { EstServers } from "./est-servers.js";
-import { decodeX509Certificate } from "../base/encoding/x509/x509.js";
 
 const CHAIN_MILLISECONDS = 60_000;
-/** Name of the file with the confirmed key of the P-256 root, in a gateway's folder. */
-export const GATEWAY_P256_ROOT = "p256-root-key";
+/** Name of the file with the last accepted issuer chain, in a gateway's folder. */
+export const GATEWAY_CHAIN = "issuer-chain.cbor";
 
 type Servers = Pick<EstServers, "askAny" | "isConfirmed">;
 
@@ -34,19 +37,15 @@ export type TwinUpstream = Pick<TwinServers, "authorities" | "twinOf" | "choiceO
 export class TwinServers {
   readonly #servers: Servers;
   readonly #trust: ChainTrust;
-  readonly #rootPath: string;
+  readonly #path: string;
   #cached: { readonly until: number; readonly chain: Promise<IssuerChain> } | undefined;
-  /** The highest issuer chain number seen. Older chains are rejected, since they may list a revoked issuer. */
-  #sequence = 0;
-  /**
-   * The root key to which `#sequence` applies. The count starts again under a new root key, because a thief of the old
-   * key may have signed a huge number, which would block all later chains.
-   */
-  #signer = "";
+  /** The last accepted chain, also if it could not be stored. */
+  #last: Uint8Array | undefined;
+  readonly #adopting = new WorkQueue();
 
-  /** @param rootPath file of the confirmed key of the P-256 root */
-  constructor(servers: Servers, trust: ChainTrust, rootPath: string) {
-    this.#rootPath = rootPath;
+  /** @param path file of the last accepted chain */
+  constructor(servers: Servers, trust: ChainTrust, path: string) {
+    this.#path = path;
     this.#servers = servers;
     this.#trust = trust;
   }
@@ -81,27 +80,44 @@ export class TwinServers {
     });
   }
 
-  /** The root key alone can sign a chain, so a P-256 root that is new to the gateway needs other validators too. */
-  async #expectConfirmed(chain: IssuerChain): Promise<void> {
-    const [known, key] = [await readIfPresent(this.#rootPath), chain.root.key.bytes];
-    if (known !== undefined && equalBytes(known, key)) return;
-    const agrees = (body: Uint8Array): boolean =>
-      haveSameRootKey(chain, verifyIssuerChain(body, this.#trust, nativeSignatures));
-    if (!(await this.#servers.isConfirmed(underRootInForce(CHAIN_PATH.chain), agrees)))
-      throw new Error("too few of the gateway's validators confirm the P-256 root of its issuer chain");
-    await writeAtomically(this.#rootPath, key);
+  /**
+   * Accepts a chain that continues the last one, or that f + 1 validators serve. Sequence numbers decide nothing, since
+   * a thief of the root key can choose them.
+   */
+  async #adopt(chain: IssuerChain): Promise<void> {
+    const known = await this.#known();
+    if (known !== undefined && equalBytes(known.encoded, chain.encoded)) return;
+    if (known !== undefined && hasEarlierCrl(chain, known))
+      throw new Error("its issuer chain is older than one seen before");
+    const agrees = (body: Uint8Array): boolean => equalBytes(chain.encoded, this.#verify(body).encoded);
+    const isNext = known !== undefined && continues(chain, known);
+    if (!isNext && !(await this.#servers.isConfirmed(underRootInForce(CHAIN_PATH.chain), agrees)))
+      throw new Error("too few of the gateway's validators confirm its issuer chain");
+    this.#last = chain.encoded;
+    await writeAtomically(this.#path, chain.encoded);
+  }
+
+  /** Returns the last accepted chain, unless it is damaged or a replaced root key has signed it. */
+  async #known(): Promise<IssuerChain | undefined> {
+    const encoded = this.#last ?? (await readIfPresent(this.#path, MAXIMUM_CHAIN_LENGTH));
+    try {
+      return encoded && this.#verify(encoded);
+    } catch (error) {
+      if (error instanceof Refusal) return undefined;
+      throw error;
+    }
+  }
+
+  #verify(encoded: Uint8Array): IssuerChain {
+    return verifyIssuerChain(encoded, this.#trust, nativeSignatures);
   }
 
   #chain(): Promise<IssuerChain> {
     if (this.#cached !== undefined && performance.now() < this.#cached.until) return this.#cached.chain;
     const chain = this.#servers.askAny({ path: underRootInForce(CHAIN_PATH.chain) }, async (body) => {
-      const found = verifyIssuerChain(body, this.#trust, nativeSignatures);
-      await this.#expectConfirmed(found);
-      const signer = decodeX509Certificate(this.#trust.rootCertificate, "root").key.bytes.join();
-      if (signer !== this.#signer) [this.#signer, this.#sequence] = [signer, 0];
-      if (found.sequence < this.#sequence) throw new Error("its issuer chain is older than one seen before");
-      // Record the number even if the chain is empty, as it is after the only issuer was revoked.
-      this.#sequence = found.sequence;
+      const found = this.#verify(body);
+      // Adopt the chain even if it is empty, as it is after the only issuer was revoked.
+      await this.#adopting.run(() => this.#adopt(found));
       if (found.issuers.length === 0) throw new Error("its issuer chain has no certified issuer");
       return found;
     });

@@ -4,6 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import type { Transport } from "../../src/device/mesh/transport.js";
 import { CHAIN_PATH, type IssuerChain, createIssuerChain, leafIssuer } from "../../src/ca/core/issuer/chain.js";
 import { ISSUER_HEADER } from "../../src/ca/core/issuer/issuer-name.js";
+import { createRootCrl, isListed } from "../../src/ca/core/issuer/root-crl.js";
 import { TWIN_PATH, crlTwinPath, decodeTwinRequest, encodeTwinAnswer } from "../../src/ca/core/issuer/twin-api.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { decodeError, encodeError } from "../../src/base/net/error-body.js";
@@ -23,7 +24,7 @@ export class TwinMesh {
   readonly named = new Map<number, string>();
   /** Paths of the issuer that were requested. */
   readonly requests: string[] = [];
-  #made: IssuerChain | undefined;
+  #made: Awaited<ReturnType<typeof madeChain>> | undefined;
 
   constructor(mesh: TestMesh) {
     this.#mesh = mesh;
@@ -33,15 +34,36 @@ export class TwinMesh {
     return Math.floor(this.#mesh.clock.now() / 1000);
   }
 
-  /** Publishes the next chain with issuers 1, 2 or both. @param wait seconds until issuer 2 signs leaves */
+  /**
+   * Publishes the next chain with issuers 1, 2 or both, and revokes those that it withdraws.
+   * @param wait seconds until issuer 2 signs leaves
+   */
   async publish(numbers: readonly number[], wait = 0): Promise<IssuerChain> {
     const keys = [1, 2].map((number) => issuerKey(number).key.bytes);
-    this.#made ??= (await madeChain({ meshId, now: this.#now, keys })).chain;
-    const issuers = this.#made.issuers
+    this.#made ??= await madeChain({ meshId, now: this.#now, keys });
+    const { chain: made, second } = this.#made;
+    const issuers = made.issuers
       .filter(({ number }) => numbers.includes(number))
       .map((issuer) => (issuer.number === 2 ? { ...issuer, leavesFrom: this.#now + wait } : issuer));
     const sequence = (this.chain?.sequence ?? 0) + 1;
-    return (this.chain = await createIssuerChain({ ...this.#made, sequence, issuers }, rootHolder.sign));
+    const last = this.chain ?? { ...made, issuers };
+    const entries = made.issuers
+      .filter(({ number }) => !numbers.includes(number))
+      .filter(
+        ({ number, certificate }) =>
+          isListed(last.rootCrl, certificate) || last.issuers.some((one) => one.number === number),
+      )
+      .map(({ certificate }) => ({
+        serial: certificate.serial,
+        revoked: made.rootCrl.thisUpdate,
+        reason: "compromised" as const,
+      }));
+    const isSame =
+      entries.map(({ serial }) => serial).join() === last.rootCrl.entries.map(({ serial }) => serial).join();
+    const rootCrl = isSame
+      ? last.rootCrl
+      : await createRootCrl({ ...made.rootCrl, number: sequence, entries }, made.root, second.sign);
+    return (this.chain = await createIssuerChain({ ...made, sequence, issuers, rootCrl }, rootHolder.sign));
   }
 
   #answer(path: string, body: Uint8Array): Uint8Array {

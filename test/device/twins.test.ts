@@ -11,7 +11,12 @@ import { expect } from "chai";
 import { parsePem, pem } from "../../src/base/encoding/pem.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { generateDeviceKey } from "../../src/ca/client/provisioning/identity.js";
-import { CHAIN_PATH, type CertifiedIssuer, type IssuerChain } from "../../src/ca/core/issuer/chain.js";
+import {
+  CHAIN_PATH,
+  type CertifiedIssuer,
+  type IssuerChain,
+  createIssuerChain,
+} from "../../src/ca/core/issuer/chain.js";
 import { TWIN_PATH, encodeTwinAnswer } from "../../src/ca/core/issuer/twin-api.js";
 import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";
 import { DeviceTls, type IssuerName, peerDevice, tlsMaterial } from "../../src/device/tls/tls.js";
@@ -245,6 +250,42 @@ describe("a device with the P-256 issuer", () => {
     twins.chain = chain;
     await write();
     expect(await text("root.pem"), "all members serve it").to.equal(forged);
+  });
+
+  for (const [title, withIssuers] of [
+    ["an earlier CRL", true],
+    ["no issuers", false],
+  ] as const) {
+    it(`takes no later chain with ${title} from the root key and f members, with or without a stored chain`, async () => {
+      const before = twins.chain as IssuerChain;
+      const genuine = await twins.publish([2]);
+      const fields = withIssuers ? before : { ...genuine, issuers: [] };
+      const forged = await createIssuerChain({ ...fields, sequence: 99 }, rootHolder.sign);
+      const stored = async () => new Uint8Array(await readFile(join(device.path, "issuer-chain.cbor")));
+      // The last round has members that missed the revocation, and took the thief's chain.
+      for (const liars of [[1], [2], [3], [4], [1, 2, 3]]) {
+        twins.lie = (seat, path, honest) =>
+          path === CHAIN_PATH.chain && liars.includes(seat) ? forged.encoded : honest;
+        if (liars.length === 1) {
+          await device.agent.close();
+          device = await enrolled(256 * ((liars[0] as number) + 1));
+          await write();
+        }
+        await write();
+        expect(await stored(), `seats ${liars.join()} serve it`).to.deep.equal(genuine.encoded);
+      }
+    });
+  }
+
+  it("takes a revocation after the root key and f members have offered its chain with a far higher number", async () => {
+    const forged = await createIssuerChain({ ...(twins.chain as IssuerChain), sequence: 99 }, rootHolder.sign);
+    for (const liar of [1, 2, 3, 4]) {
+      twins.lie = (seat, path, honest) => (path === CHAIN_PATH.chain && seat === liar ? forged.encoded : honest);
+      await write();
+    }
+    const { rootCrl } = await twins.publish([2]);
+    await write();
+    expect(await text("crl.pem")).to.include(pem("X509 CRL", rootCrl.encoded));
   });
 
   it("uses a chain and a list that it cannot store, and accepts no older list afterwards", async () => {

@@ -1,5 +1,6 @@
 /** A device's issuer chain (docs/protocol/issuer.md, section 4): the newest that verifies under its pinned root. */
 import { rootsIn } from "../../ca/core/bundle.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { timeSince } from "../mesh/mesh-clock.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
@@ -10,6 +11,7 @@ import {
   CHAIN_PATH,
   type IssuerChain,
   MAXIMUM_CHAIN_LENGTH,
+  expectContinues,
   hasNoDocument,
   haveSameRootKey,
   underRootInForce,
@@ -44,8 +46,8 @@ export class DeviceChain {
   }
 
   /**
-   * Returns the newest chain of f + 1 members, so that dishonest ones cannot hide the revocation of an issuer; or the
-   * stored one, if it is newer or they do not answer.
+   * Asks f + 1 members, so that dishonest ones cannot hide the revocation of an issuer. Returns the newest of their
+   * chains that f + 1 members serve; or the stored one, if it is newer or they do not answer.
    * @param isUrgent whether to ask even if members were asked recently
    * @throws SwarmkeepError `no-p256-issuer`, `too-few-validators`, `device-folder-damaged`
    */
@@ -66,6 +68,8 @@ export class DeviceChain {
       const verify = (body: Uint8Array): IssuerChain => {
         const chain = kind.verify(body);
         if (kind.isReplaced(chain)) throw new Refusal("root-old", "the issuer chain is signed by a replaced root key");
+        const isSameRoot = stored !== undefined && !kind.isReplaced(stored) && haveSameRootKey(chain, stored);
+        if (isSameRoot && chain.sequence > stored.sequence) expectContinues(chain, stored);
         return chain;
       };
       const isNewer = (chain: IssuerChain): boolean =>
@@ -74,11 +78,9 @@ export class DeviceChain {
       let failure = await this.#ask(signal, (body) => offered.push(verify(body)));
       for (const chain of offered.toSorted((a, b) => orderOf(kind, b) - orderOf(kind, a))) {
         if (!isNewer(chain)) break;
-        // The root key alone can sign a chain, so a P-256 root that is new to the device needs f + 1 members too.
-        const isConfirmed =
-          (stored !== undefined && haveSameRootKey(chain, stored)) ||
-          offered.filter((other) => haveSameRootKey(chain, other)).length > mesh.quorum.f;
-        const doubt = isConfirmed ? undefined : await this.#ask(signal, (body) => expectRootOf(chain, verify(body)));
+        // The root key alone can sign a chain with any number and without a revocation, so an honest member has to serve it.
+        const isConfirmed = offered.filter((other) => equalBytes(chain.encoded, other.encoded)).length > mesh.quorum.f;
+        const doubt = isConfirmed ? undefined : await this.#ask(signal, (body) => expectSame(chain, verify(body)));
         if (doubt === undefined) newest = chain;
         else failure ??= doubt;
       }
@@ -143,8 +145,12 @@ export class DeviceChain {
   }
 }
 
-function expectRootOf(chain: IssuerChain, other: IssuerChain): void {
-  if (!haveSameRootKey(chain, other)) throw new Refusal("root-forged", "the members serve different P-256 roots");
+function expectSame(chain: IssuerChain, other: IssuerChain): void {
+  if (equalBytes(chain.encoded, other.encoded)) return;
+  throw new Refusal(
+    "root-forged",
+    `it serves issuer chain ${other.sequence}, and does not confirm chain ${chain.sequence}`,
+  );
 }
 
 async function storedChain(

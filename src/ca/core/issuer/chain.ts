@@ -146,6 +146,24 @@ export function haveSameRootKey(a: Pick<IssuerChain, "root">, b: Pick<IssuerChai
   return equalBytes(a.root.key.bytes, b.root.key.bytes);
 }
 
+/** Returns whether `next` has an earlier CRL of the same P-256 root, which may lack a revocation. */
+export function hasEarlierCrl(next: IssuerChain, known: IssuerChain): boolean {
+  // Either value alone can fall: numbers start again after a theft, and the founder's clock may have been fast.
+  const [list, knownList] = [next.rootCrl, known.rootCrl];
+  return haveSameRootKey(next, known) && list.number < knownList.number && list.thisUpdate <= knownList.thisUpdate;
+}
+
+/** Returns whether `expectContinues` passes. */
+export function continues(next: IssuerChain, known: IssuerChain): boolean {
+  try {
+    expectContinues(next, known);
+    return true;
+  } catch (error) {
+    if (error instanceof Refusal) return false;
+    throw error;
+  }
+}
+
 /**
  * Checks a chain against the one that it replaces. The first root's key alone can then neither exchange the P-256 root,
  * nor undo its revocations, nor withdraw an issuer or bring back its earlier names.
@@ -158,9 +176,8 @@ export function expectContinues(next: IssuerChain, known: IssuerChain): void {
       advice: "Run `swarmkeep mesh root replace` first. If the founder has not signed this chain, add `--stolen`.",
     });
   }
-  // Either value alone can fall: numbers start again after a theft, and the founder's clock may have been fast.
   const [list, knownList] = [next.rootCrl, known.rootCrl];
-  if (list.number < knownList.number && list.thisUpdate <= knownList.thisUpdate) {
+  if (hasEarlierCrl(next, known)) {
     throw new Refusal("root-old", `CRL ${list.number} of the P-256 root is older than CRL ${knownList.number}`, {
       field: `${FIELD}.rootCrl`,
       advice: "Sign a new one with `swarmkeep mesh issuer crl`.",

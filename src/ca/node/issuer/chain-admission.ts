@@ -7,8 +7,7 @@ import { join } from "node:path";
 import { makeFolder, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
-import { ifValid } from "../../client/roots/ledger-roots.js";
-import { type IssuerChain, expectContinues, hasNoDocument, underRootInForce } from "../../core/issuer/chain.js";
+import { type IssuerChain, continues, hasNoDocument, underRootInForce } from "../../core/issuer/chain.js";
 import { type DocumentKind, approvalCode, signerOf } from "../../core/issuer/document-kinds.js";
 import type { CommitteeAnswers, Replicating } from "../replication/replication.js";
 
@@ -33,9 +32,6 @@ export async function approveP256Root(folder: string, code: string): Promise<voi
   await makeFolder(folder);
   await writeAtomically(approvalPath(folder, code), "");
 }
-
-const continues = (next: IssuerChain, known: IssuerChain): boolean =>
-  ifValid(() => (expectContinues(next, known), true)) === true;
 
 /**
  * Admits a chain that continues the stored one or that of f + 1 members, that this validator's operator has approved,
