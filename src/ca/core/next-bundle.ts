@@ -274,7 +274,8 @@ function withSafeHandover(
 
 /**
  * Whether `offered` lacks something that the verifier needs from `last`. Without the committee list, it has no
- * validators to ask for another bundle. Without the succession to the current keys, it would stop accepting the
+ * validators to ask for another bundle. With an earlier list, it would ask former members and go back in time.
+ * Without the succession to the current keys, it would stop accepting the
  * previous keys, although they stay valid for some time after a re-key. Without the root's certificate of the current
  * keys, a device has no X.509 chain.
  */
@@ -282,6 +283,7 @@ function lacks(offered: Omit<TrustedBundle, "isNew">, last: TrustedBundle, now: 
   const [found, known] = [offered.trust, last.trust];
   if (known.committee !== undefined && found.committee === undefined) return true;
   if (found.generation !== known.generation) return false;
+  if ((found.committee?.tick ?? -1) < (known.committee?.tick ?? -1)) return true;
   const { former } = known;
   const isRunning = former !== undefined && (now === undefined || isHandover(former, now));
   if (isRunning && found.former === undefined) return true;

@@ -149,6 +149,18 @@ const successions = needing("bls", [
     taking("a bundle that expires", EXPIRING, 1),
     expecting("expired", "the same keys, without a list", { ...of({ list: null }), now: NOW + 1 }),
   ]),
+  sequence("an expired bundle, and one with an earlier committee list", [
+    taking(
+      "a re-key, under a certificate that expires",
+      bundle({ crosses: [cross(ROOT, FIRST, { notAfter: NOW })], list: LATER_LIST_2, successions: [TO_SECOND] }),
+      2,
+      HANDOVER,
+    ),
+    expecting("expired", "the same keys, an earlier list", {
+      ...of({ list: LIST_2, successions: [TO_SECOND] }),
+      now: NOW + 1,
+    }),
+  ]),
   sequence("re-keys, one at a time", [
     first,
     rekey,

@@ -93,6 +93,21 @@ describe("the next trust bundle", () => {
     expect(codeOfCall(() => next(last, bare, pins))).to.equal("expired");
   });
 
+  it("does not return to an earlier committee list after a certificate that ends early, or with a new root", async () => {
+    const [earlier, later] = [await mesh.bundle(), await mesh.bundle()];
+    const certified = { ...facts, keys: mesh.group.keys };
+    const root = await makeRoot();
+    const until = async (notAfter: number, { committeeList }: TrustBundle) => {
+      const cross = await makeCrossCertificate(root, certified, { notBefore: NOW, notAfter });
+      return encodeBundle({ root, crossCertificates: [cross], committeeList });
+    };
+    const [last, old] = [await until(NOW + 10, decodeBundle(later)), await until(NOW + 99, decodeBundle(earlier))];
+    expect(codeOfCall(() => next(last, old, { rootFingerprint: sha256(root), now: NOW + 11 }))).to.equal("expired");
+    await mesh.world.replace(await testRoot("second", 40));
+    const { committeeList } = decodeBundle(earlier);
+    expect(next(later, changed(await mesh.bundle(), { committeeList })).isNew).to.equal(false);
+  });
+
   it("follows a bundle that is pinned to a root which the last one does not have yet", async () => {
     const [last, second] = [await mesh.bundle(), await testRoot("second", 40)];
     await mesh.world.replace(second);
