@@ -170,7 +170,7 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
         `devices      ${base} to ${base + count - 1}`,
         `manifest     ${bytesToHex(manifestRoot)}`,
         `folder       ${batch.path}${firstBoot ? "" : "; the delivery of each device is in devices/<position>"}`,
-        `lasting name ${lastingNames?.join(", ") ?? "none: without --lasting-name, a shelved device needs one of today's validators"}`,
+        `first start  devices look for the mesh at today's validators${lastingNames ? ` and at ${lastingNames.join(", ")}` : "; for long storage, add a DNS name with --lasting-name"}`,
         firstBoot
           ? "shards       none: they need a key in the manifest"
           : master === undefined

@@ -16,6 +16,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { approvalName } from "../../committee/core/open-transfer.js";
 import { approve, isApproved } from "../../committee/node/signing/approvals.js";
+import { isApprovalCode } from "../../ca/core/issuer/document-kinds.js";
 import { approveP256Root } from "../../ca/node/issuer/chain-admission.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { text } from "../shared/sessions.js";
@@ -71,12 +72,13 @@ export function registerApproveP256Root(group: Command): void {
       "as printed by `mesh issuer add --replace-root`; confirm it with the founder over another channel",
     )
     .action(
-      action(async (context: CommandContext, _: object, code: string) => {
-        if (!/^[0-9a-f]{64}$/.test(code)) {
-          throw new SwarmkeepError(`${JSON.stringify(code)} is not an approval code of 64 hexadecimal digits`, {
+      action(async (context: CommandContext, _: object, given: string) => {
+        const code = given.toLowerCase();
+        if (!isApprovalCode(code)) {
+          throw new SwarmkeepError(`${JSON.stringify(given)} is mistyped, or is not an approval code`, {
             kind: "usage",
             code: "bad-approval-code",
-            advice: "Give the code that `swarmkeep mesh issuer add --replace-root` printed.",
+            advice: "Give the 64 hexadecimal digits that `swarmkeep mesh issuer add --replace-root` printed.",
           });
         }
         await approveP256Root(await approvalsFolder(await validatorPath(context)), code);

@@ -94,6 +94,8 @@ export interface Published {
   readonly members: number;
   /** The endpoint and error of each validator that did not store the document. */
   readonly failures: readonly string[];
+  /** The same in one text, in which each error appears once. */
+  readonly summary: string;
   /** Whether a validator needs its operator's approval to store the document. */
   readonly awaitsApproval: boolean;
 }
@@ -118,7 +120,12 @@ export async function publishDocument<T extends Signed>(
   const holders = await currentHolders();
   const problems = await Promise.all(holders.map(problemOf));
   const storing = new Set(holders.filter((_, i) => problems[i] === undefined).map(({ account }) => account));
+  const endpointsWith = (problem: string): string[] =>
+    holders.filter((_, i) => problems[i] === problem).map(({ endpoint }) => endpoint);
   return {
+    summary: [...new Set(problems)]
+      .flatMap((problem) => (problem ? `${endpointsWith(problem).join(", ")}: ${problem}` : []))
+      .join("; "),
     awaitsApproval,
     members: (await currentHolders()).filter(({ isInOffice, account }) => isInOffice && storing.has(account)).length,
     failures: problems.flatMap((problem, position) => (problem ? `${holders[position]?.endpoint}: ${problem}` : [])),

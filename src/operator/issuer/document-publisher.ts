@@ -114,17 +114,17 @@ export class DocumentPublisher<T extends Signed> {
     const needed = this.#mesh.quorum.t;
     const published = await publishDocument(this.#kind, document, () => this.#mesh.currentHolders());
     if (published.members >= needed) return published;
-    const { members, failures } = published;
+    const { members, summary } = published;
     const problem = `only ${members} members have stored the ${this.#kind.name}, but ${needed} are needed`;
     if (published.awaitsApproval && approval !== undefined) {
-      throw new SwarmkeepError(`${problem}: ${failures.join("; ")}`, {
+      throw new SwarmkeepError(`the P-256 root awaits approval: ${problem}: ${summary}`, {
         kind: "network",
         code: "not-published",
-        advice: `If the P-256 root is a new one, have the operators run \`swarmkeep validator approve-p256-root ${approval}\`. Then run this command again.`,
+        advice: `If the P-256 root is a new one, have the operators run \`swarmkeep validator approve-p256-root ${approval}\`. Then start any validator that is stopped, and run this command again.`,
         details: { members, needed, approval },
       });
     }
-    throw new SwarmkeepError(`${problem}: ${failures.join("; ")}`, {
+    throw new SwarmkeepError(`${problem}: ${summary}`, {
       kind: "network",
       code: "not-published",
       advice: "Start or update these validators, and run this command again.",

@@ -220,6 +220,24 @@ export class IssuerOperator {
     return this.#published(next, true);
   }
 
+  /**
+   * Signs the chain, if the mesh has one, with a key of the first root that has just taken over.
+   * @throws as `constrain`
+   */
+  async followFirstRoot(): Promise<void> {
+    if ((await this.root()) === undefined) return;
+    await this.constrain().catch((cause: unknown) => {
+      if (!(cause instanceof SwarmkeepError) || cause.code !== "p256-root-differs") throw cause;
+      throw new SwarmkeepError(`the root key was replaced, but the P-256 issuer needs another step: ${cause.message}`, {
+        kind: "usage",
+        code: "p256-root-differs",
+        advice:
+          "For a new P-256 root, run `swarmkeep mesh issuer add --replace-root` now. To keep the present one, restore that folder and repeat this command. `swarmkeep mesh root status` shows the new root.",
+        cause,
+      });
+    });
+  }
+
   /** Signs the root's CRL again. @param lifetime in seconds; by default that of the last list */
   async renewCrl(lifetime?: number): Promise<ChainChange> {
     return this.#renewCrl(await this.#chain(), lifetime);

@@ -60,6 +60,5 @@ export async function signDocumentsAgain(keeper: RootOwner, ledger: MeshLedger, 
   const mesh = await operatedMesh(ledger);
   const list = await new DocumentPublisher(firstRootCrlKind(mesh, nativeSignatures), keeper.folder.path, mesh).newest();
   if (list !== undefined) await renewFirstRootCrl({ keeper, mesh, now: now(), ifDue: true });
-  const issuer = new IssuerOperator({ keeper, mesh, now });
-  if ((await issuer.root()) !== undefined) await issuer.constrain();
+  await new IssuerOperator({ keeper, mesh, now }).followFirstRoot();
 }

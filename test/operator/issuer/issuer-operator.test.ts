@@ -318,6 +318,29 @@ describe("the operator of the P-256 issuer", () => {
     expect(world.served().root.key).not.to.deep.equal(chain.root.key);
   });
 
+  it("says that the first root's key was replaced if only the P-256 root is missing afterwards", async () => {
+    await world.operator().add();
+    await rm(join(world.path, "p256"), { recursive: true });
+    const { code, message, advice } = await errorOf(world.operator(await replaceFirstRoot()).followFirstRoot());
+    expect([code, message.split(",")[0]]).to.deep.equal(["p256-root-differs", "the root key was replaced"]);
+    expect(advice).to.include("mesh issuer add --replace-root");
+  });
+
+  it("names stopped validators beside those that wait for an approval", async () => {
+    for (const [i, holder] of world.mesh().holders.entries()) {
+      const { request } = holder;
+      const refusal = new SwarmkeepError("not approved", { kind: "refused", code: "not-approved", advice: "" });
+      const stopped = new Error("no connection");
+      const refusing: typeof request = (path, body) =>
+        i === 3 ? Promise.reject(stopped) : body ? Promise.reject(refusal) : request(path);
+      Object.assign(holder, { request: refusing });
+    }
+    const { message, advice } = await errorOf(world.operator().add());
+    const [a, b, c, d] = world.mesh().holders.map(({ endpoint }) => endpoint);
+    expect(message).to.include(`${a}, ${b}, ${c}: not approved; ${d}: no connection`);
+    expect(advice).to.include("start any validator that is stopped");
+  });
+
   it("gives the code for the operators if validators need an approval of the P-256 root", async () => {
     for (const holder of world.mesh().holders) {
       const { request } = holder;
@@ -325,7 +348,9 @@ describe("the operator of the P-256 issuer", () => {
       const refusing: typeof request = (path, body) => (body ? Promise.reject(refusal) : request(path));
       Object.assign(holder, { request: refusing });
     }
-    const { advice } = await errorOf(world.operator().add());
+    const { message, advice } = await errorOf(world.operator().add());
+    expect(message).to.match(/^the P-256 root awaits approval: only 0 members/);
+    expect(message.split("not approved"), message).to.have.length(2);
     const signed = chainKind(world.trust, nativeSignatures).verify(
       await readFile(join(world.path, "issuer-chain.cbor")),
     );

@@ -1,6 +1,6 @@
 /** A common interface to the two documents that roots sign: the issuer chain and the first root's CRL. */
 import { sha256 } from "@noble/hashes/sha2.js";
-import { bytesToHex } from "@noble/hashes/utils.js";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
@@ -83,7 +83,18 @@ export function orderOf<T extends Signed>(kind: DocumentKind<T>, document: T): n
  * number of the signing root key, so that a later key cannot return to that P-256 root.
  */
 export function approvalCode(chain: IssuerChain): string {
-  return bytesToHex(sha256(encodeCbor([chain.meshId, signerOf(chain), chain.root.key.bytes])));
+  return withCheckDigits(sha256(encodeCbor([chain.meshId, signerOf(chain), chain.root.key.bytes])));
+}
+
+/** Returns whether a text has the form and the check digits of an `approvalCode`. */
+export function isApprovalCode(text: string): boolean {
+  return /^[0-9a-f]{64}$/.test(text) && withCheckDigits(hexToBytes(text)) === text;
+}
+
+/** Replaces the last 4 of 32 bytes by a checksum of the others, which reveals a mistyped code without the chain. */
+function withCheckDigits(digest: Uint8Array): string {
+  const kept = digest.subarray(0, 28);
+  return bytesToHex(kept) + bytesToHex(sha256(kept).subarray(0, 4));
 }
 
 /** Returns the trust anchors for a history of root certificates, of which the last is in force. */
