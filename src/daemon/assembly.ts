@@ -107,7 +107,7 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
     ...core,
     peersOf: ({ accounts }, own) => registeredPeers(host.projection, accounts, own, core.channel),
   });
-  // This module runs first, so that a failure in another module cannot prevent a revocation from being recorded.
+  // This module runs first, so that the others sign nothing for a block in which revocations are missing.
   modules.unshift(lost);
   modules.push(core.committee, core.ca, core.measuring);
   for (const open of MODULES) modules.push(await open(host, settings));

@@ -42,6 +42,7 @@ import { isWell } from "../committee/core/condition.js";
 import { reportState } from "./state-metrics.js";
 import { expectIssuing, watchMember } from "./watching.js";
 import { Listening } from "./listening.js";
+import { stepModules } from "./module-steps.js";
 import type { ReachWatch } from "../committee/node/network/reach-watch.js";
 import type { HeadStore } from "../ca/node/revocation/head-store.js";
 import type { ValidatorSettings } from "./settings.js";
@@ -354,7 +355,7 @@ class Validator implements RunningValidator {
       move.advance(finalised);
       clockAhead.set(this.#watch.clockAhead ?? 0);
       await mark.move(finalised);
-      for (const module of modules) await module.onFinalised?.(finalised);
+      await stepModules(modules, finalised, this.#options.log);
       adaptHeapGrowth();
       // Startup and key ceremonies use the most memory, so collect garbage after each change of committee.
       memory.advance(this.#signingStatus.office, youngGeneration.advance());

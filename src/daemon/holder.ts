@@ -21,6 +21,7 @@ import type { Logger } from "../base/runtime/log.js";
 import type { MeshFile } from "../base/runtime/mesh-file.js";
 import { HistoryMark } from "../committee/node/chain/history-mark.js";
 import { openFollowedMesh } from "../committee/node/chain/mesh-source.js";
+import { stepModules } from "./module-steps.js";
 import { openCustody } from "../custody/node/index.js";
 import { knownAuthority } from "../ca/node/issuing/authority.js";
 import { meshContext } from "../committee/node/mesh-context.js";
@@ -156,7 +157,7 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
         try {
           await follow(batch.through);
           await mark.move(batch.through);
-          for (const module of modules) await module.onFinalised?.(batch.through);
+          await stepModules(modules, batch.through, log);
         } catch (error) {
           log.warn({ error }, "a step failed; trying again with the next block");
         }

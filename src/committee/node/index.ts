@@ -99,8 +99,11 @@ export async function openCommittee(
     votes,
     routes: memberRoutes(member, { instanceLease, repairs, approvals, activating }),
     async onFinalised(finalised) {
-      await ceremony.advance(finalised);
-      await rotation.advance(finalised);
+      try {
+        await ceremony.advance(finalised);
+      } finally {
+        await rotation.advance(finalised);
+      }
     },
   };
 }
@@ -143,9 +146,6 @@ export function openMeasuring(
         }),
       },
     ],
-    onFinalised: (finalised) =>
-      measuring.advance(finalised).catch((error: unknown) => {
-        log.warn({ error }, "a step of the measurements failed; trying again with the next block");
-      }),
+    onFinalised: (finalised) => measuring.advance(finalised),
   };
 }

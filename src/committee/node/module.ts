@@ -28,7 +28,7 @@ export interface DaemonModule {
   readonly routes: readonly CalledRoute[];
   /** Called once, directly before the daemon opens that port. */
   beforeListening?(): Promise<void>;
-  /** Called when the block's events are in the projection. After an error, later modules wait for the next block. */
+  /** Called when the block's events are in the projection, also if the step of an earlier module has failed. */
   onFinalised?(finalised: FinalisedBlock): Promise<void> | void;
 }
 

@@ -116,15 +116,23 @@ export class CeremonyMember {
 
   /**
    * Returns the state to store and the effects to execute at `now` (Unix time in seconds, the ledger's clock).
-   * @throws CeremonyError `keys-changed` if a resharing would change the group keys: then nothing is acknowledged
+   * @throws CeremonyError `keys-changed` if a resharing would change the group keys: then nothing is acknowledged. Once
+   *   it is this member's turn to advance the ceremony, that effect is returned instead of any error
    */
   step(now: number): CeremonyStep {
     // The stored state belongs to a later attempt, whose events have not been read yet.
     if (this.#state.attempt > this.view.attempt) return { state: this.#state, effects: [] };
     if (this.#state.attempt < this.view.attempt) this.#state = newState(this.#setup.ceremony, this.view.attempt);
 
-    const effects = this.#effects(now);
-    return { state: this.#state, effects: [...effects, ...this.#advance(now)] };
+    const advance = this.#advance(now);
+    try {
+      const effects = this.#effects(now);
+      return { state: this.#state, effects: [...effects, ...advance] };
+    } catch (error) {
+      // A failure that follows from the ledger's events hits all honest members, and only the next attempt ends it.
+      if (advance.length === 0) throw error;
+      return { state: this.#state, effects: advance };
+    }
   }
 
   /** Returns the keys derived from the selected dealings; undefined before the `Closed` event. */

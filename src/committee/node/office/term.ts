@@ -56,9 +56,13 @@ export class CommitteeTerm {
     return this.#office;
   }
 
-  /** The same services as `office`, but undefined while this process may not sign. */
+  /**
+   * The same services as `office`, but undefined while this process may not sign, or has not yet changed to the ledger's
+   * committee. Other modules get each block even if that change fails.
+   */
   get speaking(): InOfficeParts | undefined {
     const { signingStatus } = this.#options;
+    if (signingStatus.office !== signingStatus.projection.office) return undefined;
     return signingStatus.silence === undefined && signingStatus.doubts() === undefined ? this.#office : undefined;
   }
 

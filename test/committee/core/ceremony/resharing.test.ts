@@ -3,6 +3,7 @@ import fc from "fast-check";
 
 import type { GroupKeys } from "../../../../src/base/crypto/outcome.js";
 import { combinePartials } from "../../../../src/base/crypto/threshold-bls.js";
+import { CeremonyError } from "../../../../src/committee/core/ceremony/errors.js";
 import type { HeldShares } from "../../../../src/committee/core/ceremony/state.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
@@ -193,3 +194,26 @@ describe("resharing, simulated", () => {
 function allSilent(n: number): Record<number, Behaviour> {
   return Object.fromEntries(Array.from({ length: n }, (_, i) => [i, "silent"]));
 }
+
+describe("a member that cannot derive the outcome of a ceremony", () => {
+  it("reports the failure, and still advances the ceremony after the deadline", () => {
+    const { accounts, keys, held } = generate(4, "no outcome");
+    const world = new World({
+      n: 4,
+      behaviours: honest(4),
+      seed: "no outcome",
+      kind: "resharing",
+      ceremony: 2n,
+      incumbents: { accounts, keys: { ...keys, bls: keys.verificationKeys[0]?.g1 as Uint8Array } },
+      incumbentShares: new Map([...held].map(([seat, own]) => [accounts[seat - 1] as string, own.shares])),
+    });
+    expect(() => world.run()).to.throw(CeremonyError, "would change the group keys");
+    const [{ ledger }, [{ account, engine, read }]] = [world, world.players as [World["players"][number]]];
+    ledger.now += 3_600;
+    ledger.submit(account, { name: "advance", ceremony: 2n });
+    for (const event of ledger.events.slice(read)) engine.apply(event);
+    expect(engine.view.phase).to.equal("acknowledge");
+    expect(() => engine.step(engine.view.deadline)).to.throw(CeremonyError);
+    expect(engine.step(engine.view.deadline + 60).effects).to.deep.equal([{ name: "advance", ceremony: 2n }]);
+  });
+});

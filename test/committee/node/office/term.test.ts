@@ -73,6 +73,18 @@ describe("modules' hooks for a term of office", () => {
     expect(Object.keys(term.office?.signing.topics ?? {}).map(Number)).to.deep.equal([FROST_KIND.head, FROST_KIND.est]);
   });
 
+  it("does not speak for a replaced committee while the change to the next one fails", async () => {
+    let office = OFFICE;
+    Object.defineProperty(signingStatus.projection, "office", { get: () => office });
+    Object.assign(signingStatus, { silence: undefined, doubts: nothing });
+    await term.change(committeeOf(1), SIGNER, office);
+    expect(term.speaking).not.to.equal(undefined);
+    office = {} as Office;
+    parts.push({ prepare: () => Promise.reject(new Error("the disk is full")) });
+    await term.change(committeeOf(2), SIGNER, office).catch(nothing);
+    expect(term.speaking).to.equal(undefined);
+  });
+
   it("does not start signing if a module fails to prepare for the term", async () => {
     const failure = new Error("the disk is full");
     parts.push({ prepare: () => Promise.reject(failure) });
