@@ -94,7 +94,8 @@ export const nobleBls: Bls = {
 
   aggregate(signatures) {
     expectSome(signatures);
-    return scheme.aggregateSignatures(signatures.map(decodeG2)).toBytes();
+    const sum = signatures.map(decodeG2).reduce((total, point) => total.add(point));
+    return (sum.is0() ? bls12_381.G2.Point.ZERO : sum).toBytes();
   },
 
   weightedSum(signatures, weights) {

@@ -16,6 +16,9 @@ const [RHO, NONCE, MESSAGE, COMMITMENTS] = ["rho", "nonce", "msg", "com"].map((n
   new TextEncoder().encode(`${CONTEXT}${name}`),
 ) as [Uint8Array, Uint8Array, Uint8Array, Uint8Array];
 
+/** The encoded neutral element, whose y is 1. */
+const IDENTITY = littleEndian(1n);
+
 /** A member's round-one message: the commitments to its two nonces, 32 bytes each. */
 export interface NonceCommitment {
   readonly seat: number;
@@ -238,7 +241,10 @@ export class FrostNonces {
   }
 }
 
-/** Checks z * B = D + binding * E + share * V, for the seat's commitments D and E and its verification key V. */
+/**
+ * Checks z * B = D + binding * E + share * V, for the seat's commitments D and E and its verification key V. V is the
+ * identity if the member has made its share zero, which the last dealer of a ceremony can do.
+ */
 function isRight(
   key: SharedEdKey,
   session: SigningSession,
@@ -252,8 +258,12 @@ function isRight(
   if (own === undefined || factor === undefined || verificationKey === undefined || share.length !== 32) return false;
   const scalar = bytesToNumberLE(share);
   if (scalar === 0n || scalar >= ed.order) return false;
-  const { multiplyBase, combine } = edwards();
-  const owed = combine([own.hiding], [own.binding, verificationKey], [factor.binding, factor.share]);
+  const { multiplyBase, combine, isValid } = edwards();
+  const isZero = equalBytes(verificationKey, IDENTITY);
+  if (!isZero && !isValid(verificationKey)) return false;
+  const owed = isZero
+    ? combine([own.hiding], [own.binding], [factor.binding])
+    : combine([own.hiding], [own.binding, verificationKey], [factor.binding, factor.share]);
   return equalBytes(multiplyBase(scalar), owed);
 }
 

@@ -68,7 +68,8 @@ const HALF_PRIME = (bls12_381.fields.Fp.ORDER - 1n) / 2n;
  * Encodes to 48 bytes (ZCash). The library's own encoder repeats the subgroup check, which takes twenty times as long.
  */
 export function encodeG1(point: G1Point): Uint8Array {
-  if (point.is0()) return point.toBytes();
+  // The library encodes only its own constant for infinity, and throws for a sum that cancels.
+  if (point.is0()) return Point.ZERO.toBytes();
   const { x, y } = point.toAffine();
   const bytes = toBytes(x, 48);
   bytes[0] = (bytes[0] as number) | (y > HALF_PRIME ? 0xa0 : 0x80);

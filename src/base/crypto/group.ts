@@ -140,6 +140,13 @@ export function decodeScalar<P extends GroupPoint<P>>(group: Group<P>, bytes: Ui
   return scalar;
 }
 
+/** Decodes a share by which points are multiplied. @throws CryptoError as `decodeScalar` does, and `scalar` for zero */
+export function decodeNonzeroShare<P extends GroupPoint<P>>(group: Group<P>, bytes: Uint8Array): bigint {
+  const share = decodeScalar(group, bytes);
+  if (share === 0n) throw new CryptoError("scalar", "a share of zero cannot be used: import or create the key again");
+  return share;
+}
+
 export function encodeScalar(scalar: bigint): Uint8Array {
   return toBytes(scalar, 32);
 }

@@ -116,8 +116,11 @@ export const g2 = {
     return unpackG2(checked(() => native.convert(bytes, false)));
   },
 
-  encode: (point: G2Point): Uint8Array =>
-    nativeG2 === undefined || point.is0() ? point.toBytes() : nativeG2.convert(packG2(point), true),
+  encode(point: G2Point): Uint8Array {
+    // The library encodes only its own constant for infinity, and throws for a sum that cancels.
+    if (point.is0()) return G2.ZERO.toBytes();
+    return nativeG2 === undefined ? point.toBytes() : nativeG2.convert(packG2(point), true);
+  },
 
   /** The sum of weights[i] * points[i], for public weights from 0 to order - 1. */
   weightedSum(points: readonly G2Point[], weights: readonly bigint[]): G2Point {

@@ -13,7 +13,7 @@ import { TAG } from "../../base/statements/tags.js";
 import { type Randomness, bytesToNumberLE, equalBytes } from "../../base/crypto/bytes.js";
 import { edwards } from "../../base/crypto/edwards.js";
 import { CryptoError } from "../../base/crypto/errors.js";
-import { decodeScalar, ed, modulo } from "../../base/crypto/group.js";
+import { decodeNonzeroShare, ed, modulo } from "../../base/crypto/group.js";
 import { lagrangeAtZero } from "../../base/crypto/lagrange.js";
 import { combineElements, decodeElement, isProven, multiplyAndProve } from "./ristretto-proof.js";
 
@@ -59,7 +59,7 @@ export function expectElement(element: Uint8Array): void {
 /**
  * Evaluates a blinded input with one share.
  * @param share 32 bytes, big-endian. @param verificationKey share * B on edwards25519, 32 bytes
- * @throws CryptoError `point` if `element` is not valid, before the share is used
+ * @throws CryptoError `point` if `element` is not valid, before the share is used; `scalar` for a share of zero
  */
 export function evaluateByShare(
   share: Uint8Array,
@@ -70,7 +70,7 @@ export function evaluateByShare(
   const given = decodeElement(element);
   // Hash the share and the element into the nonce, so that a broken random source alone does not reveal the share.
   const nonce = modulo(bytesToNumberLE(edwards().hash(NONCE, random(32), share, element)), ed.order);
-  return multiplyAndProve(decodeScalar(ed, share), verificationKey, given, nonce);
+  return multiplyAndProve(decodeNonzeroShare(ed, share), verificationKey, given, nonce);
 }
 
 /** Whether a part is right. @param verificationKey share * B on edwards25519, 32 bytes */

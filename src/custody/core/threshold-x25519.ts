@@ -21,7 +21,7 @@ import {
 } from "../../base/crypto/bytes.js";
 import { edwards } from "../../base/crypto/edwards.js";
 import { CryptoError } from "../../base/crypto/errors.js";
-import { decodeScalar, ed, modulo, randomScalar } from "../../base/crypto/group.js";
+import { decodeNonzeroShare, ed, modulo, randomScalar } from "../../base/crypto/group.js";
 import { lagrangeAtZero } from "../../base/crypto/lagrange.js";
 
 const { Fp } = ed25519.Point;
@@ -64,12 +64,12 @@ export function montgomeryCoordinate(point: Uint8Array): Uint8Array {
 /**
  * Multiplies a peer's point by a share.
  * @param share 32 bytes, big-endian. @param peer from `edwardsPoint`
- * @throws CryptoError `point` if `peer` is not in the prime-order subgroup
+ * @throws CryptoError `point` if `peer` is not in the prime-order subgroup; `scalar` for a share of zero
  */
 export function multiplyByShare(share: Uint8Array, peer: Uint8Array, random: Randomness): PartialSecret {
   const { hash, isValid, multiply, multiplyBase } = edwards();
   if (!isValid(peer)) throw new CryptoError("point", "the peer's point is not in the prime-order subgroup");
-  const secret = decodeScalar(ed, share);
+  const secret = decodeNonzeroShare(ed, share);
   const point = multiply(peer, secret);
   // Hash the share and the point into the nonce, so that a broken random source alone does not reveal the share.
   const nonce = modulo(bytesToNumberLE(hash(NONCE, random(32), share, peer)), ed.order);
@@ -86,7 +86,8 @@ export function multiplyByShare(share: Uint8Array, peer: Uint8Array, random: Ran
 export function verifyPartialSecret(verificationKey: Uint8Array, peer: Uint8Array, partial: PartialSecret): boolean {
   const [challenge, response] = [bytesToNumberLE(partial.challenge), bytesToNumberLE(partial.response)];
   const { combine, isValid } = edwards();
-  if (challenge >= ed.order || response >= ed.order || !isValid(partial.point)) return false;
+  if (challenge >= ed.order || response >= ed.order || ![verificationKey, peer, partial.point].every(isValid))
+    return false;
   const scalars = [response, modulo(-challenge, ed.order)];
   const announced = [combine([], [BASE, verificationKey], scalars), combine([], [peer, partial.point], scalars)];
   return challengeOf([verificationKey, peer, partial.point, ...announced]) === challenge;

@@ -21,6 +21,7 @@ import {
   type Credential,
   claimOf,
   decodeCredentialKey,
+  decodeMemberKey,
   encodeCredential,
 } from "../../attestation/core/anonymous/credential.js";
 import { blind, unblind, verifyCredentialPart } from "../../attestation/core/anonymous/credential-issuance.js";
@@ -126,7 +127,7 @@ export async function requestCredential(
     credential = unblind(decodeCredentialKey(key), blinding, parts);
     if (credential !== undefined) return [];
     const invalid = answers.filter(({ member, part }) => {
-      const memberKey = decodeCredentialKey(memberKeys[member.seat - 1] ?? new Uint8Array());
+      const memberKey = decodeMemberKey(memberKeys[member.seat - 1] ?? new Uint8Array());
       return !verifyCredentialPart(memberKey, blinding, part);
     });
     // Valid parts fail together only if more than f members have lied about their keys.

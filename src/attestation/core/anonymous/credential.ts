@@ -78,6 +78,15 @@ export function decodeCredentialKey(bytes: Uint8Array): CredentialKey {
   return mapTriple(thirds(bytes), decodePublicKey);
 }
 
+/**
+ * Decodes the key of one member's shares. Its points may be infinity, since the last dealer can make its shares zero.
+ * @throws CryptoError `length` or `point`
+ */
+export function decodeMemberKey(bytes: Uint8Array): CredentialKey {
+  expectLength(bytes, CREDENTIAL_KEY_LENGTH, "a member's key for credentials");
+  return mapTriple(thirds(bytes), g1.decode);
+}
+
 /** keccak256 of the key in the ledger's encoding. */
 export function credentialKeyHash(key: CredentialKey): Uint8Array {
   return keccak_256(concatBytes(...key.map(g1ToEip2537)));

@@ -23,6 +23,7 @@ import { quorumOf } from "../../../../src/base/statements/quorum.js";
 import { EIGHT_TORSION, seeded } from "../../../base/crypto/ceremony-fixture.js";
 import { Ledger } from "./ledger.js";
 import { rogueDealing } from "./rogue-dealer.js";
+import { INFINITE_SIGNATURE, NONZERO_SHARES, zeroingDealing } from "./zero-dealer.js";
 
 /** A member's deviation from the protocol. */
 export type Behaviour =
@@ -42,6 +43,8 @@ export type Behaviour =
   | "other-constant"
   /** Deals last, for an Ed25519 key of its own, and never complains. */
   | "rogue-key"
+  /** Deals last, so that both of its combined shares are zero. Its partial signature is the point at infinity. */
+  | "zero-share"
   /** Never complains. */
   | "accomplice";
 
@@ -170,8 +173,8 @@ export class World {
       if (effect === undefined) continue;
       if (effect.name === "sign-activation") {
         const share = decodeState(player.stored).held?.shares.g1 as Uint8Array;
-        const partial = { seat: effect.receiver, signature: blstBls.sign(share, effect.digest) };
-        player.signature = { effect, partial };
+        const signature = player.behaviour === "zero-share" ? INFINITE_SIGNATURE : blstBls.sign(share, effect.digest);
+        player.signature = { effect, partial: { seat: effect.receiver, signature } };
       } else {
         this.ledger.submit(player.account, effect);
       }
@@ -186,7 +189,8 @@ export class World {
     });
     const { t } = quorumOf(this.#setup.n);
     const ready = signed.find(({ effect }) => effect.ready);
-    if (ready === undefined || signed.length < t) return;
+    if (ready === undefined || signed.filter(({ partial }) => partial.signature !== INFINITE_SIGNATURE).length < t)
+      return;
     const { outcome, digest } = ready.effect;
     const verificationKeys = new Map(outcome.verificationKeys.map((key) => [key.seat, key.g1]));
     const key = { groupKey: outcome.bls, t, verificationKeys };
@@ -196,7 +200,9 @@ export class World {
 
   #start(account: string, stored?: Uint8Array, sumsDealings = this.#setup.sumsDealings ?? false): CeremonyMember {
     const { incumbents, incumbentShares, ceremony = 1n } = this.#setup;
-    const shares = incumbentShares?.get(account);
+    const held = incumbentShares?.get(account);
+    // The engine refuses to deal zero, so it makes another dealing, which `#dealZero` replaces.
+    const shares = held?.g1.every((byte) => byte === 0) ? NONZERO_SHARES : held;
     return new CeremonyMember(
       {
         account,
@@ -219,6 +225,7 @@ export class World {
     if (effect.name === "complain" && (behaviour === "rogue-key" || behaviour === "accomplice")) return undefined;
     if (effect.name === "deal") {
       if (behaviour === "rogue-key") return this.#dealRogue(player, effect);
+      if (behaviour === "zero-share") return this.#dealZero(player, effect);
       if (behaviour === "never-deals") return undefined;
       const { kind, n, t } = player.engine.view;
       if (behaviour === "other-constant") return { ...effect, dealing: this.#dealOther(player, effect) };
@@ -248,6 +255,22 @@ export class World {
     );
     const own = parseDealing(effect.dealing, view.kind, view.n, view.t);
     return { ...effect, dealing: encodeDealing(rogueDealing(own, others, honest)) };
+  }
+
+  #dealZero(player: Player, effect: Extract<CeremonyEffect, { name: "deal" }>): CeremonyEffect | undefined {
+    const { account, engine, state } = player;
+    const { view } = engine;
+    if (view.dealings.size < view.seated.length - 1) return undefined;
+    const { ceremony, attempt, seat } = effect;
+    const dealing = zeroingDealing(view, {
+      context: { meshId: this.meshId, contract: this.contract, ceremony, attempt },
+      dealer: seat,
+      receiver: view.seatOf(account) as number,
+      secret: state?.receivingSecret as Uint8Array,
+      held: this.#setup.incumbentShares?.get(account),
+      random: this.#random,
+    });
+    return { ...effect, dealing };
   }
 
   /** Creates a valid dealing of another constant. */
