@@ -43,8 +43,11 @@ const BY_NAME: readonly Rule[] = [
 
 /** Secrets within text files that commands may rewrite, such as a mesh file. */
 const IN_TEXT: readonly Rule[] = [
-  // Providers put their tokens in the user name, the path or the query.
-  [/"rpc":\s*[[{]?\s*(?:"[^"]*"[\s,:]*)*?"\w+:\/\/[^"/?@]*(?:[@?]|\/[^"])/, "a URL that may have a token"],
+  // Providers put their tokens in the user name, the path or the query, or in the host as a UUID or a long word.
+  [
+    /"(?:rpc|webhook|alertmanager)":\s*[[{]?\s*(?:"[^"]*"[\s,:]*)*?"\w+:\/\/[^"/?@]*(?:[@?]|\/[^"]|\w{15}|-\w{4}-\w{4}-\w{12})/,
+    "a URL that may have a token",
+  ],
   [/\w:\/\/[^\s"/:@]*:[^\s"/@]+@/, "a URL with a password"],
   [/(?<![\w-])([0-9a-hjkmnp-tv-z]{5}-){5}[0-9a-hjkmnp-tv-z](?![\w-])/, "one-time codes"],
 ];
