@@ -43,7 +43,7 @@ import { type ShareVault, readKey } from "./share-vault.js";
 
 export interface DelegatedRequestsOptions {
   readonly operations: ShareOperations;
-  readonly vault: Pick<ShareVault, "key" | "inTurn">;
+  readonly vault: Pick<ShareVault, "key" | "inTurn" | "earlyOrders">;
   readonly identity: TlsIdentity;
   readonly signatures: DeviceSignatures;
   readonly nowMilliseconds: () => number;
@@ -99,7 +99,7 @@ export class DelegatedRequests {
     const record = await this.#record(order);
     // Check the user first, so that strangers cannot make this custodian open connections.
     expectUser(record.plan.policy, user);
-    this.#use(order, 0, 1);
+    await this.#use(order, 0, 1);
 
     const relay = (method: "post" | "postPatiently"): Connections["post"] => {
       return (target: Target, path, request) => {
@@ -134,7 +134,7 @@ export class DelegatedRequests {
     const { plan } = await this.#record(order);
     if (positionOf(plan, coordinator) === undefined)
       throw invalidRequest("names a coordinator that is not a custodian");
-    this.#use(order, seat, order.attempts);
+    await this.#use(order, seat, order.attempts);
     return handler.answer(body, caller, coordinator);
   }
 
@@ -162,19 +162,27 @@ export class DelegatedRequests {
   }
 
   /** Counts one use, and rejects replays. The cache key omits the signature, because signatures are malleable. */
-  #use(order: SignedDelegatedRequest, seat: number, most: number): void {
+  async #use(order: SignedDelegatedRequest, seat: number, most: number): Promise<void> {
+    const { earlyOrders } = this.#options.vault;
+    const owner = `${bytesToHex(order.keyId)} ${bytesToHex(order.coordinator)}`;
+    if (await earlyOrders.mayBeUsed(owner, order.time))
+      throw invalidRequest("may have been used before this custodian started");
+    this.#count(order, seat, most, owner);
+    await earlyOrders.record(owner, order.time, this.#now());
+  }
+
+  #count(order: SignedDelegatedRequest, seat: number, most: number, owner: string): void {
     const now = this.#now();
-    for (const [name, { until, owner }] of this.#uses) {
-      if (until >= now) break;
+    for (const [name, old] of this.#uses) {
+      if (old.until >= now) break;
       this.#uses.delete(name);
-      const others = (this.#remembered.get(owner) as number) - 1;
-      if (others === 0) this.#remembered.delete(owner);
-      else this.#remembered.set(owner, others);
+      const others = (this.#remembered.get(old.owner) as number) - 1;
+      if (others === 0) this.#remembered.delete(old.owner);
+      else this.#remembered.set(old.owner, others);
     }
     const name = `${bytesToHex(sha256(delegatedRequestToSign(order)))} ${seat}`;
     const { count = 0, until = now + 2 * ORDER_SECONDS } = this.#uses.get(name) ?? {};
     if (count >= most) throw invalidRequest("was used already");
-    const owner = `${bytesToHex(order.keyId)} ${bytesToHex(order.coordinator)}`;
     const remembered = (this.#remembered.get(owner) ?? 0) + (count === 0 ? 1 : 0);
     if (remembered > MAXIMUM_REMEMBERED) throw invalidRequest("exceeds this key's limit of recent requests");
     this.#remembered.set(owner, remembered);

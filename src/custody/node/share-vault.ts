@@ -9,6 +9,7 @@
  * approvals/<key>.sealed   operations that users have asked for and approved, where the policy requires it
  * directories/<pin>.cbor   a copy of a customer's directory (`held-directories.ts`)
  * labels/<key>.<pin>       the name and record of a key, encrypted by its customer (`label-files.ts`)
+ * early-orders.json        times of recent orders that were dated ahead (`early-orders.ts`)
  * ```
  *
  * Secrets are sealed, and files are overwritten when they are replaced or removed. A key version is complete once every
@@ -34,6 +35,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { AuditLogs } from "./audit-logs.js";
 import { withoutUnerased } from "./compat/withheld-versions.js";
+import { EarlyOrders } from "./early-orders.js";
 import { keptChangesValue, readKeptChanges } from "./kept-changes.js";
 import { type KeptKey, newestComplete, rivalsOf, versionOf } from "./kept-key.js";
 import { OperationApprovals } from "./operation-approvals.js";
@@ -111,6 +113,7 @@ export class ShareVault {
   readonly approvals: OperationApprovals;
   readonly directories: HeldDirectories;
   readonly labels: LabelFiles;
+  readonly earlyOrders: EarlyOrders;
   readonly #turns = new KeyedQueues();
 
   /** @param parent the folder that contains `FOLDERS` */
@@ -123,6 +126,7 @@ export class ShareVault {
     const customers = (): Set<string> => new Set([...this.#known.values()].map(({ customer }) => customer));
     this.directories = new HeldDirectories(inside("directories"), customers);
     this.labels = new LabelFiles(inside("labels"));
+    this.earlyOrders = new EarlyOrders(join(parent, "early-orders.json"));
     this.#sealer = sealer;
   }
 

@@ -254,11 +254,19 @@ describe("a custodian that coordinates for a client", () => {
     expect(await post(client.folder.identity, 0, CUSTODY_PATH.coordinate, request)).to.equal("answered");
     expect(await post(client.folder.identity, 0, CUSTODY_PATH.coordinate, request)).to.contain("used already");
 
+    const time = Math.floor(Date.now() / 1_000) + 30;
+    const early = signed({ time });
+    expect([await ask(early), await ask(early)]).to.deep.equal(["answered", "answered"]);
+    await server(1).stop();
+    await server(1).start();
+    expect(await ask(early), "an order that is dated ahead, after a restart").to.contain("may have been used");
+    expect(await ask(signed({ time: time + 1 }))).to.equal("answered");
+
     const last = signed();
     ahead = 2_000;
     await server(1).stop();
     await server(1).start();
-    expect(await ask(last)).to.contain("before this custodian started");
+    expect(await ask(last)).to.contain("given before this custodian started");
     ahead = 1_000 * (ORDER_SECONDS + 1);
     expect(await ask(last)).to.contain(`over ${ORDER_SECONDS} s away`);
   });
