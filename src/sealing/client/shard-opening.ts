@@ -1,8 +1,9 @@
 /**
  * Decrypts devices' sealed data with a registrar's master secret, and exports keys with which others can do so
- * (docs/devices/sealing.md). Works offline.
+ * (docs/devices/sealing.md). Works offline, except to replace a key in a restored folder.
  */
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
+import { restoredAt } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { wipe } from "../../base/runtime/kdf.js";
 import { deviceRoot } from "../../shards/keys/derivation.js";
@@ -39,7 +40,8 @@ export interface SealingMaster {
   /**
    * Returns a key for `decodeFleetKey`, which opens the fleet's retained and later versions.
    * @param options `replace`: keys that were delegated before do not open versions generated from now on
-   * @throws SwarmkeepError `no-shard-version`, `version-unfinished`, `folder-locked`
+   * @throws SwarmkeepError `no-shard-version`, `version-unfinished`, `folder-locked`; errors from the ledger, which
+   *   `replace` reads if the folder is a restored backup
    */
   delegate(fleetId: number, options?: { readonly replace?: boolean }): Promise<Delegation>;
   /**
@@ -81,8 +83,23 @@ export async function openSealingMaster(
   const folder = registrar.folder.file("shards");
   const access: RetentionAccess = { sealer: registrar.sealer, folder, source, meshId: registrar.mesh.meshId };
 
-  const withRetention = async <T>(fleetId: number, use: (retention: Retention) => Promise<T>): Promise<T> => {
-    const retention = await readRetention(access, fleetId, seconds(clock));
+  /**
+   * Returns the ledger's newest version if the folder may lack it, and otherwise 0. The secrets of versions since a
+   * backup follow only from the chain that a replacement overwrites.
+   */
+  const newestIfRestored = async (fleetId: number): Promise<number> => {
+    if ((await restoredAt(registrar.folder.path)) === undefined) return 0;
+    const { withLedger } = await import("../../committee/client/ledger.js");
+    const { newestVersion } = await import("../../shards/client/registrar/newest-version.js");
+    return withLedger(registrar.mesh, (ledger) => newestVersion(ledger, fleetId));
+  };
+
+  const withRetention = async <T>(
+    fleetId: number,
+    use: (retention: Retention) => Promise<T>,
+    newest: number = 0,
+  ): Promise<T> => {
+    const retention = await readRetention(access, fleetId, seconds(clock), newest);
     try {
       if (retention.runs.length === 0) throw noVersion(fleetId);
       return await use(retention);
@@ -113,15 +130,17 @@ export async function openSealingMaster(
   return {
     open: (sealed, options = {}) => openSealed(sealed, (data) => openData(data, options)),
     delegate: (fleetId, { replace = false } = {}) =>
-      withFleetLock(folder, fleetId, () =>
-        withRetention(fleetId, async (retention) => {
-          if (replace) expectFinished(retention);
+      withFleetLock(folder, fleetId, async () => {
+        const newest = replace ? await newestIfRestored(fleetId) : 0;
+        const write = async (retention: Retention): Promise<Delegation> => {
+          if (replace) expectFinished(retention, newest);
           const key = replace ? { ...retention.key, chain: newChain() } : retention.key;
           await saveRetention(access, { ...retention, key });
           if (replace) await noteReplacement(folder, fleetId);
           return { content: encodeFleetKey(await withRows(access, key, [])), versions: datesOf(key.versions) };
-        }),
-      ),
+        };
+        return withRetention(fleetId, write, newest);
+      }),
     keysOfDevice: (fleetId, device) =>
       withRetention(fleetId, async ({ key, runs }) => {
         const isMember = runs.some((run) =>
@@ -149,9 +168,9 @@ export async function openSealingMaster(
  * That version's secret comes from the old chain, so earlier delegated keys would open it. It cannot get a new secret,
  * because it may already be on the ledger.
  */
-function expectFinished({ key: { fleetId, next }, runs }: Retention): void {
+function expectFinished({ key: { fleetId, next }, runs }: Retention, newest: number): void {
   const version = next - 1;
-  if (runs.some((run) => run.version >= version)) return;
+  if (version <= newest || runs.some((run) => run.version >= version)) return;
   throw new SwarmkeepError(`version ${version} of fleet ${fleetId} is unfinished, and earlier keys would open it`, {
     kind: "usage",
     code: "version-unfinished",

@@ -271,6 +271,54 @@ describe("stolen secrets of shards and sealing", () => {
       return () => restore(createReadStream(file), world.registrar, { name: file, replace: true });
     }
 
+    /** Replaces the key under the chain's own mesh file, since a restored folder reads the ledger for that. */
+    async function replaced(): Promise<FleetKey> {
+      const meshFile = join(world.registrar, "mesh.json");
+      await writeMeshFile(meshFile, world.holders.file);
+      await delegate(true);
+      await writeMeshFile(meshFile, { ...world.holders.file, meshId });
+      // The fleet's part of the key depends on the mesh's id.
+      return delegate();
+    }
+
+    it("generates nothing from a restored chain while holders withhold the newest version", async () => {
+      await world.generate();
+      const [stolen, goBack] = [await delegate(), await backedUp()];
+      await delegate(true);
+      await world.generate();
+      await goBack();
+      for (const store of world.holders.stores) store.clear();
+      await expectFailure(world.generate(), "delegated-key-outdated");
+      await replaced();
+      await world.generate();
+      const { data, version } = await world.seal("later");
+      await expectFailure(openedBy(secretsIn(stolen, version), data), "not-sealed");
+    });
+
+    it("keeps the versions since the backup readable when the key is replaced, even one that was unfinished", async () => {
+      await world.generate();
+      world.holders.onDelivery = () => Promise.reject(new Error("interrupted"));
+      await world.generate().catch(() => undefined);
+      world.holders.onDelivery = () => undefined;
+      const goBack = await backedUp();
+      await world.generate();
+      await world.generate();
+      const { data } = await world.seal("between");
+      await goBack();
+      const key = await replaced();
+      expect([await byMaster(data), await textOf(openWithFleetKey(key, [data]))]).to.deep.equal(["between", "between"]);
+    });
+
+    it("keeps the versions since the backup readable when the key is replaced", async () => {
+      await world.generate();
+      const goBack = await backedUp();
+      await world.generate();
+      const { data } = await world.seal("between");
+      await goBack();
+      await replaced();
+      expect(await byMaster(data)).to.equal("between");
+    });
+
     it("opens no later version with a replaced delegated key, also after a restore of a backup that has it", async () => {
       await world.generate();
       const [stolen, goBack] = [await delegate(), await backedUp()];
@@ -280,7 +328,7 @@ describe("stolen secrets of shards and sealing", () => {
       await expectFailure(world.generate(), "delegated-key-outdated");
       await delegate();
       await expectFailure(world.generate(), "delegated-key-outdated");
-      const next = await delegate(true);
+      const next = await replaced();
       await world.generate();
       const { data, version } = await world.seal("later");
       await expectFailure(openedBy(secretsIn(stolen, version), data), "not-sealed");

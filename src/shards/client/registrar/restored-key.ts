@@ -32,13 +32,15 @@ export async function noteReplacement(folder: string, fleetId: number): Promise<
 }
 
 /**
- * Checks a restored folder before it generates a version. It passes if no holder has the newest version any more.
+ * Checks a restored folder before it generates a version. It refuses if the folder lacks the ledger's newest version,
+ * and passes if it has that version but no holder shows its opening key.
+ * @param next the version that is about to be generated
  * @param now seconds since 1970
  * @throws SwarmkeepError `delegated-key-outdated`
  */
 export async function expectCurrentKey(
   access: RetentionAccess & HolderAccess,
-  fleetId: number,
+  { fleetId, version: next }: Pick<Run, "fleetId" | "version">,
   now: number,
 ): Promise<void> {
   const restored = await restoredAt(dirname(access.folder));
@@ -47,13 +49,16 @@ export async function expectCurrentKey(
   const { key, runs } = await readRetention(access, fleetId, now);
   try {
     const run = runs.at(-1);
-    const retained = key.versions.find(({ version }) => version === run?.version);
     // An unfinished version has passed this check, and `--replace` would refuse until it is finished.
-    if (run?.retainSeconds === undefined || retained === undefined || key.next > run.version + 1) return;
+    if (run === undefined || key.next > next) return;
+    if (run.version < next - 1) throw outdated(fleetId, next - 1, "may have been");
+    const retained = key.versions.find(({ version }) => version === run.version);
+    if (run.retainSeconds === undefined || retained === undefined) return;
     for await (const encoded of readEntries(runFolder(access.folder, run), run)) {
       const entry = decodeEntry(encoded);
       const own = openingKey(key.key, retained, entry.device);
-      if (await holdsAnother(access, run, entry, own).finally(() => wipe(own))) throw outdated(run);
+      if (await holdsAnother(access, run, entry, own).finally(() => wipe(own)))
+        throw outdated(fleetId, run.version, "was");
       return;
     }
   } finally {
@@ -97,9 +102,9 @@ async function holdsAnother(
   }
 }
 
-function outdated({ fleetId, version }: Run): SwarmkeepError {
+function outdated(fleetId: number, version: number, verb: "was" | "may have been"): SwarmkeepError {
   return new SwarmkeepError(
-    `the delegated key of fleet ${fleetId} was replaced after this folder's backup, and the withdrawn key would open the versions after ${version}`,
+    `the delegated key of fleet ${fleetId} ${verb} replaced after this folder's backup, and the withdrawn key would open the versions after ${version}`,
     {
       kind: "refused",
       code: "delegated-key-outdated",

@@ -73,6 +73,7 @@ export async function fleetsIn(folder: string): Promise<readonly number[]> {
  * in memory: those without opening keys, and those newer than a file restored from a backup. The caller must erase the
  * key.
  * @param now seconds since 1970
+ * @param newest the ledger's newest version, if the folder may lack it
  * @returns also whether the key file has all versions
  * @throws SwarmkeepError `sealed-file-damaged`
  */
@@ -80,10 +81,11 @@ export async function readRetention(
   access: RetentionAccess,
   fleetId: number,
   now: number,
+  newest: number = 0,
 ): Promise<Retention & { readonly isStored: boolean }> {
   const { sealer, folder, source, meshId } = access;
   const runs = (await keptRuns(folder, fleetId)).filter((run) => run.subject === 0 && run.isOnLedger);
-  const next = (runs.at(-1)?.version ?? 0) + 1;
+  const next = Math.max(runs.at(-1)?.version ?? 0, newest) + 1;
   const stored = (await readStored(sealer, folder, fleetId)) ?? { next, chain: newChain(), versions: [] };
   // The settings of versions that a restored folder has missed are unknown: the longest known retention applies.
   const longest = Math.max(0, ...runs.map((run) => run.retainSeconds ?? DEFAULT_RETAIN_SECONDS));

@@ -112,7 +112,7 @@ export async function generateShards(
   run ??= await newRun(generator, order, version);
   const access = { sealer, folder, source, meshId: ledger.mesh.meshId };
   const now = await readChainMoment(ledger.endpoint);
-  await expectCurrentKey({ ...generator, ...access }, order.fleetId, now.time);
+  await expectCurrentKey({ ...generator, ...access }, name, now.time);
   // Do this before advancing the ratchet and removing old entries. For a version from older software, the keys to its
   // sealed data can be rebuilt only from its ratchet state and entries.
   const key = await beginVersion(access, run, now.time);
