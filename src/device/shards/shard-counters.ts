@@ -6,18 +6,19 @@ import * as v from "../../base/encoding/schema.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { KeyedQueues } from "../../base/runtime/work-queue.js";
+import { ShardError } from "../../shards/core/errors.js";
 import { MAXIMUM_MESSAGES, type MessageBudget, budgetSpent } from "../../shards/keys/deterministic-aead.js";
 
 /** Number of messages reserved at once; at most this many are skipped when a process exits. */
 const RESERVED_MESSAGES = 1_024;
-/** Number of versions whose counters are kept. Older versions have expired and never become valid again. */
+/** Number of versions whose counters are kept. Older versions are refused, since their counts are unknown. */
 const KEPT_VERSIONS = 64;
 
 const files = new KeyedQueues();
 
 /**
  * Reserves `count` numbers of a version in the file at `path`, which no other process writes. Returns the first.
- * @throws SwarmkeepError `device-folder-damaged`
+ * @throws SwarmkeepError `device-folder-damaged`; ShardError `budget-spent`
  */
 export function takeNumbers(path: string, version: number, count: number): Promise<number> {
   return files.run(path, () => takeNow(path, version, count));
@@ -26,6 +27,11 @@ export function takeNumbers(path: string, version: number, count: number): Promi
 async function takeNow(path: string, version: number, count: number): Promise<number> {
   const content = await readIfPresent(path, 65_536);
   const taken = content === undefined ? new Map<number, number>() : parseCounts(path, content);
+  const oldest = Math.min(...taken.keys());
+  if (taken.size >= KEPT_VERSIONS && version < oldest) {
+    const message = `version ${version} may be used up: this device has counters only from version ${oldest} on`;
+    throw new ShardError("budget-spent", message, { version, oldest });
+  }
   const first = taken.get(version) ?? 0;
   taken.set(version, first + count);
   const kept = [...taken].sort(([a], [b]) => a - b).slice(-KEPT_VERSIONS);
