@@ -116,6 +116,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       await marks.forget();
       await dropRetiredAuthority(context);
       await clock.forget();
+      await (await import("./shards/shard-recovery.js")).forgetShardMap(store.folder);
     },
   });
   const checkClock = async (signal?: AbortSignal): Promise<boolean> => {

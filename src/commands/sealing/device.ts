@@ -90,10 +90,10 @@ export function registerSealingCommands(group: Command, withShards: WithShards<S
   );
 
   offlineOption(
-    command("restore-keys", "restore the keys of this device's sealed data after the loss of its folder").argument(
-      "<file>",
-      "the keys, as written by `shards delegate --device`",
-    ),
+    command(
+      "restore-keys",
+      "restore the keys of this device's sealed data after the loss of its folder, or replace a false root",
+    ).argument("<file>", "the keys, as written by `shards delegate --device`"),
   ).action(
     action<{ offline?: boolean }>((context, { offline = false }, file = "") =>
       withShards(context, async (shards, signal) => {

@@ -4,13 +4,15 @@
  * folder, so that an offline device can continue while its map is valid.
  *
  * ```
- * shard-map.cbor    the newest map, signed by the committee
+ * shard-map.cbor    the newest map, signed by the committee; empty after a recovery
  * shards.cbor       this device's entry and its sealed shards, as received from holders
  * shard-exclusion   why members exclude this device, while they do
  * one-time.json     the next one-time key, by version of the map
  * messages.json     reserved numbers of sealed messages, by version of the map
  * ```
  */
+import { basename } from "node:path";
+
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
@@ -45,6 +47,7 @@ import { readIfPresent, replaceErasing, writeAtomically } from "../../base/runti
 import { type Clock, seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { wipe } from "../../base/runtime/kdf.js";
+import { keepPrevious } from "../../base/runtime/key-material.js";
 import type { ShardContext } from "../../shards/keys/derivation.js";
 import { type MessageBudget, type MessageKeys, messageKeys } from "../../shards/keys/deterministic-aead.js";
 import {
@@ -69,8 +72,9 @@ import type { DeviceKeystore } from "../../ca/client/provisioning/keystore.js";
 import type { Mesh } from "../mesh/mesh.js";
 import type { Transport } from "../mesh/transport.js";
 import { judgeFailures, tooFewAnswers } from "../mesh/refusals.js";
-import type { InForce, KeyUser, UseOptions } from "../../shards/client/key-user.js";
+import type { InForce, KeyAccess, KeyUser, UseOptions } from "../../shards/client/key-user.js";
 import { durableBudget, takeNumbers } from "./shard-counters.js";
+import { MAP_FILE } from "./shard-recovery.js";
 import { findRoot, noShardRoot } from "./shard-root.js";
 import { EXCLUSION_FILE, exclusionIn, shardStanding } from "./shard-exclusion.js";
 import type { DeviceStore } from "../store.js";
@@ -151,7 +155,7 @@ export function createDeviceShards<Methods>(
   const { store, mesh, transport, checks, clock, keystore } = options;
   const { index, meshId, enrolment } = store.provisioning;
   const file = {
-    map: store.folder.file("shard-map.cbor"),
+    map: store.folder.file(MAP_FILE),
     shards: store.folder.file("shards.cbor"),
     oneTime: store.folder.file("one-time.json"),
     messages: store.folder.file("messages.json"),
@@ -178,7 +182,7 @@ export function createDeviceShards<Methods>(
    */
   const cachedMap = async (): Promise<CachedMap> => {
     const encoded = await readIfPresent(file.map);
-    if (encoded === undefined) return { problem: noMap() };
+    if (encoded === undefined || encoded.length === 0) return { problem: noMap() };
     let known: ShardMapTerms | undefined;
     try {
       // Remember the map even if verification fails now: it was valid when stored, and prevents a rollback to older
@@ -321,6 +325,22 @@ export function createDeviceShards<Methods>(
     });
   };
 
+  const replaceRoot: KeyAccess["replaceRoot"] = async (expectReal, signal) => {
+    const terms = await currentMap(signal && { signal });
+    const context: ShardContext = { meshId, device: index, version: terms.version };
+    await showCertificate();
+    const fetch = fetchWith(signal);
+    const shardsOf = async (root: Uint8Array): Promise<FetchedShards> => {
+      await expectReal(root);
+      const fetched = await fetchShards(root, context, terms, fetch, nearest);
+      // These files belong to the false root, and its counters could block the real versions.
+      const names = [file.shards, file.oneTime, file.messages, ...user.files].map((path) => basename(path));
+      await keepPrevious(store.folder.path, names);
+      return fetched;
+    };
+    return (await findRoot(context, terms, { keystore, fetch, nearest, shardsOf })).root;
+  };
+
   /**
    * Reads the cached shards; undefined if they are missing or unusable.
    * @param entryOf checks the entry
@@ -377,6 +397,7 @@ export function createDeviceShards<Methods>(
       if (root === undefined) throw noShardRoot(undefined);
       return root;
     },
+    replaceRoot,
     rebuild,
     storedShards: () => storedShards(({ entry }) => decodeEntry(entry)),
     expectGood: standing.expectGood,

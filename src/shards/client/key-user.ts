@@ -33,6 +33,12 @@ export interface KeyAccess {
   readonly budget: MessageBudget;
   /** Returns the device's root, which the caller erases. @throws SwarmkeepError `no-shard-root` */
   root(): Promise<Uint8Array>;
+  /**
+   * Replaces a false root by the one that the current version's holders deliver, and returns it. The caller erases it.
+   * @param expectReal throws unless evidence from the registrar confirms the root
+   * @throws SwarmkeepError `no-shard-root`, and the errors of fetching the map
+   */
+  replaceRoot(expectReal: (root: Uint8Array) => Promise<void>, signal: AbortSignal | undefined): Promise<Uint8Array>;
   /** Rebuilds the seed, and calls `retain` before `use`. */
   rebuild<T>(use: (inForce: InForce) => Promise<T> | T, options: UseOptions): Promise<T>;
   /** Returns the shards that the device has cached, whichever version they belong to, unverified. */

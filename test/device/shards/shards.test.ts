@@ -12,7 +12,8 @@ import { decodeHolders, encodeHolders, shardMapPayload, shardMapToSign } from ".
 import { decodeDeviceCertificate } from "../../../src/ca/core/x509/x509-leaf.js";
 import type { Transport } from "../../../src/device/mesh/transport.js";
 import { tlsTransport } from "../../../src/device/open.js";
-import type { DeviceShards } from "../../../src/device/shards/shards.js";
+import type { SealingShards } from "../../../src/device/sealing.js";
+import { sealDeviceKeys } from "../../../src/sealing/keys/device-keys.js";
 import { RevocationBitmap, type RevocationWord } from "../../../src/ledger/bitmap.js";
 import type { Projection } from "../../../src/ledger/projection.js";
 import { ShardMapState, type ShardEvent } from "../../../src/shards/ledger/shard-map-state.js";
@@ -30,7 +31,7 @@ import { excluded } from "../../../src/shards/core/exclusion.js";
 import { deviceRevoked } from "../../../src/base/statements/errors.js";
 import { hmac } from "../../../src/base/runtime/kdf.js";
 import { type KeySource, deviceRoot, nextChain } from "../../../src/shards/keys/derivation.js";
-import { memoryBudget, open, seal } from "../../../src/shards/keys/deterministic-aead.js";
+import { inMemory, memoryBudget, open, seal } from "../../../src/shards/keys/deterministic-aead.js";
 import {
   EntryTree,
   decodeEntry,
@@ -56,6 +57,7 @@ import { externalAad, meshId } from "../../ca/core/fixtures.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { addresses } from "../../committee/node/addresses.js";
 import { type TestDevice, expectFailure, makeDevice, openTestDevice } from "../device-fixture.js";
+import { collect, textOf } from "../../sealing/client/sealing-world.js";
 import { type TlsMesh, startTlsMesh } from "../tls-mesh.js";
 
 const [FLEET, BASE, COUNT, REPLICAS] = [1, 256, 3, 2];
@@ -71,7 +73,7 @@ const place = (version: number) => ({ fleetId: FLEET, subject: 0, version });
 describe("a device and the holders of its shards", () => {
   let tls: TlsMesh;
   let device: TestDevice;
-  let shards: DeviceShards;
+  let shards: SealingShards;
   let book: ShardMapState;
   let bitmap: RevocationBitmap;
   let holdings: Map<number, { holding: Holding; store: ShardStore }>;
@@ -92,7 +94,7 @@ describe("a device and the holders of its shards", () => {
       projection: {
         stateOf: () => book,
         bitmap,
-        office: { generation: 1n },
+        office: { generation: BigInt(tls.mesh.trust.generation) },
         fleets: new Map([[BigInt(FLEET), { registrar: registrar.address }]]),
         batchOf: (index: bigint) =>
           index >= BigInt(BASE) && index < BigInt(BASE + COUNT) ? { fleetId: BigInt(FLEET) } : undefined,
@@ -130,6 +132,7 @@ describe("a device and the holders of its shards", () => {
   async function rotate(
     version: number,
     terms: { readonly validFrom?: number; readonly rootRow?: (at: number) => Promise<Uint8Array> } = {},
+    master: KeySource = source,
   ): Promise<void> {
     const holders = holdersNow();
     let chain: Uint8Array = await nextChain(source, meshId, 1);
@@ -137,7 +140,8 @@ describe("a device and the holders of its shards", () => {
     const oneTime = { count: 2, type: KEY_TYPE.p256 };
     const made = [];
     for (let i = 0; i < COUNT; i++) {
-      made.push(await generateDevice({ meshId, device: BASE + i, version }, { source, chain, sharing, oneTime }));
+      const generation = { source: master, chain, sharing, oneTime };
+      made.push(await generateDevice({ meshId, device: BASE + i, version }, generation));
     }
     const tree = new EntryTree(Buffer.concat(made.map(({ entry }) => entryLeaf(entry))));
     for (const [position, { device: index, entry, entryId, shards: own }] of made.entries()) {
@@ -445,6 +449,82 @@ describe("a device and the holders of its shards", () => {
     await rotate(1, { rootRow: () => sealRoot(source, key, { meshId, device: INDEX, version: 1 }) });
     tls.mesh.revoked.add(INDEX);
     await expectFailure(seed(), "revoked");
+  });
+
+  describe("after a theft of the group keys", () => {
+    const thief: KeySource = { ...source, mac: (message) => hmac(new Uint8Array(32), message) };
+    const rootOf = async (master: KeySource) => Uint8Array.from(await deviceRoot(master, meshId, INDEX));
+    const rotateWithRoot = (version: number, master: KeySource): Promise<void> => {
+      const rootRow = () => sealRoot(master, device.keystore.identity.key, { meshId, device: INDEX, version });
+      return rotate(version, { rootRow }, master);
+    };
+    const keysFrom = async (master: KeySource) => sealDeviceKeys(await rootOf(master), []);
+
+    async function recover(): Promise<void> {
+      const fingerprint = await tls.mesh.recover();
+      await device.agent.adoptBundle(tls.mesh.bundle, fingerprint);
+      await device.agent.enrol();
+    }
+
+    beforeEach(async () => {
+      await device.agent.close();
+      await bring(undefined);
+    });
+
+    it("replaces a thief's shard root by the one that its registrar's key file confirms", async () => {
+      for (const version of [1, 2]) await rotateWithRoot(version, thief);
+      await shards.signOnce(DIGEST);
+      const used = Object.fromEntries(Array.from({ length: 64 }, (_, i) => [2 + i, 2]));
+      await writeFile(join(device.path, "one-time.json"), JSON.stringify(used));
+      book = new ShardMapState();
+      await recover();
+      await expectFailure(seed(true), "no-shard-map");
+      for (const { store } of holdings.values()) await store.drop("1-0-1");
+      await rotateWithRoot(1, source);
+      expect(await expectFailure(seed(), "too-few-shards"))
+        .to.have.property("advice")
+        .that.contains("restore-keys");
+      await shards.restoreKeys(await keysFrom(source));
+      expect(await device.keystore.shardRoot?.()).to.deep.equal(await rootOf(source));
+      expect((await shards.signOnce(DIGEST)).signature.index).to.equal(0);
+    });
+
+    it("keeps its real shard root, data and counters although a thief's version outlasts the recovery", async () => {
+      await rotateWithRoot(1, source);
+      await shards.signOnce(DIGEST);
+      let data: Buffer = Buffer.alloc(0);
+      await shards.seal(inMemory(Buffer.from("data")), async (pieces) => void (data = await collect(pieces)));
+      await rotateWithRoot(2, thief);
+      await recover();
+      await expectFailure(seed(), "too-few-shards");
+      await shards.restoreKeys(await keysFrom(source));
+      await expectFailure(shards.restoreKeys(await sealDeviceKeys(new Uint8Array(32), [])), "not-own-keys");
+      expect(await device.keystore.shardRoot?.()).to.deep.equal(await rootOf(source));
+      expect(await textOf(shards.open([data]))).to.equal("data");
+      expect(JSON.parse(await readFile(join(device.path, "one-time.json"), "utf8"))).to.deep.equal({ 1: 1 });
+    });
+
+    it("forgets a thief's shard version and false report of a revocation at a recovery", async () => {
+      await rotateWithRoot(1, source);
+      await seed();
+      await rotateWithRoot(2, thief);
+      await shards.map();
+      list({ revoked: 2n });
+      await expectFailure(seed(), "revoked");
+      [book, bitmap] = [new ShardMapState(), new RevocationBitmap()];
+      await rotateWithRoot(1, source);
+      await recover();
+      expect(await shards.withSeed((_, { terms }) => terms.version)).to.equal(1);
+    });
+  });
+
+  it("signs with no key of a version whose counter it has dropped", async () => {
+    await rotate(1);
+    const later = Object.fromEntries(Array.from({ length: 64 }, (_, i) => [3 + i, 1]));
+    await writeFile(join(device.path, "one-time.json"), JSON.stringify(later));
+    await expectFailure(shards.signOnce(DIGEST), "budget-spent");
+    await rotate(3);
+    expect((await shards.signOnce(DIGEST)).signature.index).to.equal(1);
   });
 
   it("signs once with each key for concurrent signatures", async () => {

@@ -1,0 +1,22 @@
+/**
+ * Drops what a thief of the group keys can have told a device about its shards, once its owner confirms a recovery. The
+ * device root stays: the thief's versions can outlast the recovery on the ledger, so no map can prove another root.
+ */
+import { existsSync } from "node:fs";
+
+import { eraseFile, writeAtomically } from "../../base/runtime/atomic-file.js";
+import type { DataFolder } from "../../base/runtime/data-folder.js";
+import { EXCLUSION_FILE, recordedExclusion } from "./shard-exclusion.js";
+
+/** Name of the newest map's file in a device's folder. It exists if the device has ever used shards. */
+export const MAP_FILE = "shard-map.cbor";
+
+/**
+ * Empties the stored map, whose version number could keep all real versions out, and lifts a recorded revocation. The
+ * device then needs a new map, which members refuse if the revocation is real.
+ */
+export async function forgetShardMap(folder: DataFolder): Promise<void> {
+  if (existsSync(folder.file(MAP_FILE))) await writeAtomically(folder.file(MAP_FILE), "");
+  const exclusion = folder.file(EXCLUSION_FILE);
+  if ((await recordedExclusion(exclusion)) === "revoked") await eraseFile(exclusion);
+}
