@@ -163,14 +163,16 @@ function placesOfTable(source: string, table: string): Place[] {
   const begin = source.indexOf("{", source.indexOf(`const ${table}`));
   const rows = source.slice(begin, endOfBlock(source, begin));
   const listed = source.replaceAll(/\n \* {3}/g, " ");
-  return [...rows.matchAll(/^ {2}"?([a-z][a-z-]+)"?: (\[?)/gm)].map(({ 0: found, 1: code = "", 2: bracket, index }) => {
-    const after = index + found.length;
-    const advice = bracket === "" ? textAt(rows, after) : textAt(rows, rows.indexOf(",", after) + 1);
-    const above = /\/\*\* ([^\n]*?) \*\/\s*$/.exec(rows.slice(0, index))?.[1];
-    const line = new RegExp(`^ \\* - [^:\\n]*\`${code}\`[^:\\n]*: ([^\\n]+)$`, "m").exec(listed)?.[1];
-    const inline = new RegExp(`\`${code}\`: ([^\`\\n]+)`).exec(listed)?.[1];
-    return { code, problem: (above ?? inline ?? line ?? "").trim(), advice };
-  });
+  return [...rows.matchAll(/^ {2}"?([a-z][a-z-]+)"?:\s+(\[?)/gm)].map(
+    ({ 0: found, 1: code = "", 2: bracket, index }) => {
+      const after = index + found.length;
+      const advice = bracket === "" ? textAt(rows, after) : textAt(rows, rows.indexOf(",", after) + 1);
+      const above = /\/\*\* ([^\n]*?) \*\/\s*$/.exec(rows.slice(0, index))?.[1];
+      const line = new RegExp(`^ \\* - [^:\\n]*\`${code}\`[^:\\n]*: ([^\\n]+)$`, "m").exec(listed)?.[1];
+      const inline = new RegExp(`\`${code}\`: ([^\`\\n]+)`).exec(listed)?.[1];
+      return { code, problem: (above ?? inline ?? line ?? "").trim(), advice };
+    },
+  );
 }
 
 const TABLES: readonly (readonly [file: string, table: string])[] = [

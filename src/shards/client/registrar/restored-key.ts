@@ -51,14 +51,13 @@ export async function expectCurrentKey(
     const run = runs.at(-1);
     // An unfinished version has passed this check, and `--replace` would refuse until it is finished.
     if (run === undefined || key.next > next) return;
-    if (run.version < next - 1) throw outdated(fleetId, next - 1, "may have been");
+    if (run.version < next - 1) throw outdated(fleetId, next - 1);
     const retained = key.versions.find(({ version }) => version === run.version);
     if (run.retainSeconds === undefined || retained === undefined) return;
     for await (const encoded of readEntries(runFolder(access.folder, run), run)) {
       const entry = decodeEntry(encoded);
       const own = openingKey(key.key, retained, entry.device);
-      if (await holdsAnother(access, run, entry, own).finally(() => wipe(own)))
-        throw outdated(fleetId, run.version, "was");
+      if (await holdsAnother(access, run, entry, own).finally(() => wipe(own))) throw outdated(fleetId, run.version);
       return;
     }
   } finally {
@@ -102,9 +101,9 @@ async function holdsAnother(
   }
 }
 
-function outdated(fleetId: number, version: number, verb: "was" | "may have been"): SwarmkeepError {
+function outdated(fleetId: number, version: number): SwarmkeepError {
   return new SwarmkeepError(
-    `the delegated key of fleet ${fleetId} ${verb} replaced after this folder's backup, and the withdrawn key would open the versions after ${version}`,
+    `the delegated key of fleet ${fleetId} may have been replaced after this folder's backup, and the withdrawn key would open the versions after ${version}`,
     {
       kind: "refused",
       code: "delegated-key-outdated",
