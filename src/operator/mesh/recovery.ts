@@ -10,6 +10,7 @@ import { LedgerError } from "../../ledger/errors.js";
 import { type LedgerEvent, eventDecoder } from "../../ledger/events.js";
 import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { retry } from "../../base/runtime/retry.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import { when } from "../../base/statements/time.js";
 import { keyStanding } from "../../committee/client/key-standing.js";
@@ -20,8 +21,6 @@ import { type RecentGrants, recentGrants } from "./recent-grants.js";
 import type { GenesisMember } from "./genesis.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import type { RootAuthority } from "./root-ca.js";
-
-const DECLARATION_ATTEMPTS = 3;
 
 export interface RecoveryRequest {
   /** Counts from 1 in a mesh. */
@@ -193,12 +192,9 @@ async function expectUndissolved(ledger: MeshLedger): Promise<void> {
 export async function declareCompromise(ledger: MeshLedger, sender: TransactionSender): Promise<Receipt> {
   const { number } = await ledger.contracts.recovery.standing();
   const data = ledger.contracts.recovery.interface.encodeFunctionData("declareCompromise", [number]);
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await sender.send({ to: ledger.addresses.recovery, data, action: "declare the group keys compromised" });
-    } catch (error) {
-      const isOutOfGas = error instanceof LedgerError && error.details["isOutOfGas"] === true;
-      if (!isOutOfGas || attempt === DECLARATION_ATTEMPTS) throw error;
-    }
-  }
+  const call = { to: ledger.addresses.recovery, data, action: "declare the group keys compromised" };
+  return retry(() => sender.send(call), {
+    attempts: 3,
+    delayAfter: (error) => (error instanceof LedgerError && error.details["isOutOfGas"] === true ? 0 : undefined),
+  });
 }
