@@ -20,8 +20,12 @@ export interface Slot {
   readonly isMac: boolean;
 }
 
-/** The version and the `isMac` bit must fit into two bytes of the key id. */
-export const MAXIMUM_TRANSIT_VERSION = 0x7fff;
+/** The version and the `isMac` bit fill two bytes of the key id. Later versions have this number there too. */
+const LAST_SLOT_VERSION = 0x7fff;
+/** In the last slot, the salt's first 23 bits are added to the version, and this many bits remain random. */
+const RANDOM_SALT_BITS = 17n;
+/** Shorter than the least delay of a handover, during which custodians admit no subkey. */
+const SECONDS_PER_VERSION = 600;
 const SALT_BYTES = 5;
 const SLOT_BYTES = 7;
 const BODY_BYTES = SALT_BYTES + SLOT_BYTES;
@@ -44,9 +48,20 @@ export function mainKeyId(random: Randomness): Uint8Array {
   return marked(ROLE.main, random(BODY_BYTES));
 }
 
+/**
+ * Returns the time from which a version number may be used, in seconds since 1970. New numbers keep becoming available,
+ * so a thief of the client cannot use them up.
+ */
+export function availableFrom(version: number): number {
+  return version < LAST_SLOT_VERSION ? 0 : version * SECONDS_PER_VERSION;
+}
+
 export function subkeyId(mainId: Uint8Array, { version, isMac }: Slot, random: Randomness): Uint8Array {
-  const salt = random(SALT_BYTES);
-  const slot = toBytes(2 * version + Number(isMac), SLOT_BYTES);
+  const drawn = random(SALT_BYTES);
+  const excess = BigInt(version - LAST_SLOT_VERSION);
+  const rest = bytesToNumberBE(drawn) % (1n << RANDOM_SALT_BITS);
+  const salt = excess < 0n ? drawn : toBytes((excess << RANDOM_SALT_BITS) + rest, SALT_BYTES);
+  const slot = toBytes(2 * Math.min(version, LAST_SLOT_VERSION) + Number(isMac), SLOT_BYTES);
   return marked(ROLE.subkey, concatBytes(salt, masked(slot, mainId, salt)));
 }
 
@@ -60,11 +75,12 @@ export function roleOf(keyId: Uint8Array): "main" | "subkey" | "unmarked" {
 
 /** Decodes a subkey's slot from its id. Returns undefined if the id does not belong to this main key. */
 export function slotOf(keyId: Uint8Array, mainId: Uint8Array): Slot | undefined {
-  const content = masked(keyId.subarray(SALT_BYTES, BODY_BYTES), mainId, keyId.subarray(0, SALT_BYTES));
-  const number = Number(bytesToNumberBE(content));
+  const salt = keyId.subarray(0, SALT_BYTES);
+  const number = Number(bytesToNumberBE(masked(keyId.subarray(SALT_BYTES, BODY_BYTES), mainId, salt)));
   // Values 0 and 1 would mean version 0, and 2 the main key itself.
-  if (number < 3 || number > 2 * MAXIMUM_TRANSIT_VERSION + 1 || roleOf(keyId) !== "subkey") return undefined;
-  return { version: number >> 1, isMac: number % 2 === 1 };
+  if (number < 3 || number > 2 * LAST_SLOT_VERSION + 1 || roleOf(keyId) !== "subkey") return undefined;
+  const excess = number >> 1 === LAST_SLOT_VERSION ? Number(bytesToNumberBE(salt) >> RANDOM_SALT_BITS) : 0;
+  return { version: (number >> 1) + excess, isMac: number % 2 === 1 };
 }
 
 /** Derives the plan that a subkey must match from its main key's plan. A subkey is never marked as imported. */

@@ -121,7 +121,7 @@ export class Custodian {
     this.#signer = messageSigner(options.identity);
     this.operations = new ShareOperations({ ...options, signer: this.#signer });
     this.beacons = new Beacons({ ...options, signer: this.#signer });
-    this.subkeys = new HeldSubkeys(options.vault);
+    this.subkeys = new HeldSubkeys(options.vault, options.mandates, () => this.nowSeconds());
     this.holdings = new Holdings(options.vault);
     this.directories = options.vault.directories;
     this.orders = new DelegatedRequests({ ...options, operations: this.operations });

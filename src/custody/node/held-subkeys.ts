@@ -4,61 +4,81 @@
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
+import { equalBytes } from "../../base/crypto/bytes.js";
 import { isAmong } from "../core/approval.js";
-import { type KeyPlan, positionOf } from "../core/plan.js";
+import { type KeyPlan, positionOf, shareCount } from "../core/plan.js";
 import { decodeRecord } from "../core/record.js";
 import {
   type HeldSubkey,
   SUBKEYS_PAGE,
   type Slot,
+  availableFrom,
   decodeSubkeysRequest,
   hasTermsOf,
   roleOf,
   slotOf,
 } from "../core/subkeys.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
+import { when } from "../../base/statements/time.js";
 import { type KeptKey, currentOf } from "./kept-key.js";
 import { beingDeleted, isNextCustomer, isUser } from "./key-versions.js";
+import type { Mandates } from "./mandates.js";
 import { type ShareVault, readKey } from "./share-vault.js";
+
+interface MainKey {
+  readonly id: string;
+  readonly plan: KeyPlan;
+  /** Undefined if this custodian is only on standby for the key. */
+  readonly kept: KeptKey | undefined;
+  /** The slot of the subkey that was looked up. */
+  readonly slot: Slot;
+}
 
 export class HeldSubkeys {
   readonly #vault: Pick<ShareVault, "key" | "keys" | "inTurn">;
+  readonly #mandates: Pick<Mandates, "followed" | "standby">;
+  readonly #nowSeconds: () => number;
 
-  constructor(vault: Pick<ShareVault, "key" | "keys" | "inTurn">) {
+  constructor(
+    vault: Pick<ShareVault, "key" | "keys" | "inTurn">,
+    mandates: Pick<Mandates, "followed" | "standby">,
+    nowSeconds: () => number,
+  ) {
     this.#vault = vault;
+    this.#mandates = mandates;
+    this.#nowSeconds = nowSeconds;
   }
 
   /**
-   * Checks each step of a run that brings a subkey to this custodian. Without this, a thief with a copy of the client
-   * could add a version whose secret it knows, or one that the approvers cannot take back.
-   * @param previous the encoded previous record, if this custodian joins an existing subkey
+   * Checks each step of a run that brings a subkey or its main key to this custodian. Without this, a thief with a copy
+   * of the client could add a version whose secret it knows, or one that the approvers cannot take back.
+   * @param previous the encoded previous record, if this custodian joins an existing key
    * @throws SwarmkeepError `custody-subkey`, `custody-deletion`
    */
   async expectAdmitted(plan: KeyPlan, previous: Uint8Array | undefined): Promise<void> {
-    if (roleOf(plan.keyId) !== "subkey") return;
-    const found = await this.#mainOf(plan.keyId);
-    if (plan.previous === null) {
-      if (found === undefined) throw notAdmitted("this custodian has no share of the key");
-      const { kept, slot } = found;
-      if (kept.deletion !== 0) throw beingDeleted(kept.deletion);
-      // The approvals of a pending change would not cover a subkey that is added now.
-      if ((kept.changes ?? []).length > 0) throw notAdmitted("a change of the key is requested");
-      if (!hasTermsOf(plan, planInForce(kept), slot))
-        throw notAdmitted("it has different custodians or policy from the main key");
-    } else if (found !== undefined && previous !== undefined) {
-      // The subkey must come from the main key's custodians. Otherwise a thief could generate it on its own machines
-      // and move it here.
-      const main = planInForce(found.kept);
-      const before = decodeRecord(previous).plan;
-      const staying = before.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
-      const dealers = main.custodians.filter(({ pin }) => positionOf({ custodians: staying }, pin) !== undefined);
-      const shares = dealers.reduce((sum, one) => sum + one.shares, 0);
-      // The main key's threshold may already have been raised above the shares of all previous custodians together.
-      // Accept a subkey that catches up with this change, if all its remaining custodians also hold the main key.
-      const isRaised = plan.threshold > before.threshold && dealers.length === staying.length;
-      if (shares < main.threshold && !isRaised) {
-        throw notAdmitted("too few custodians of the key have shares of it");
-      }
+    const before = previous && decodeRecord(previous).plan;
+    if (roleOf(plan.keyId) !== "subkey") return before && this.#expectNoForeignSubkey(before);
+    const main = await this.#mainOf(plan.keyId);
+    if (plan.previous === null) expectNew(plan, main, this.#nowSeconds());
+    else if (main !== undefined && before !== undefined) expectMoved(plan, before, main, this.#nowSeconds());
+  }
+
+  /**
+   * Checks the subkeys that have reached this custodian before their main key, as in a repair. It may have been unable
+   * to check them then, and would vouch for them from now on.
+   * @param main the main key's plan before this custodian joins it
+   */
+  async #expectNoForeignSubkey(main: KeyPlan): Promise<void> {
+    for (const id of await this.#vault.keys()) {
+      if (slotOf(hexToBytes(id), main.keyId) === undefined) continue;
+      // A damaged file is not listed either.
+      const { versions = [] } = (await readKey(this.#vault, id).catch(() => undefined)) ?? {};
+      if (versions.every(({ record }) => hasThresholdOf(main, record.plan))) continue;
+      throw new SwarmkeepError(`this custodian holds a version ${id} that too few custodians of the key have`, {
+        kind: "refused",
+        code: "custody-subkey",
+        advice: "Choose another custodian. If that version is yours, first give it the custodians of the key.",
+      });
     }
   }
 
@@ -96,16 +116,57 @@ export class HeldSubkeys {
    * too, and would pass the checks with that key's terms.
    * @throws SwarmkeepError `custody-subkey` if several keys match
    */
-  async #mainOf(keyId: Uint8Array): Promise<{ readonly kept: KeptKey; readonly slot: Slot } | undefined> {
-    const found: { readonly id: string; readonly kept: KeptKey; readonly slot: Slot }[] = [];
-    for (const id of await this.#vault.keys()) {
+  async #mainOf(keyId: Uint8Array): Promise<MainKey | undefined> {
+    const found: MainKey[] = [];
+    for (const id of new Set([...(await this.#vault.keys()), ...this.#mandates.followed.keys()])) {
       const slot = slotOf(keyId, hexToBytes(id));
-      const kept = slot && (await readKey(this.#vault, id));
-      if (slot !== undefined && kept !== undefined) found.push({ id, kept, slot });
+      if (slot === undefined) continue;
+      const kept = await readKey(this.#vault, id);
+      const plan = kept ? planInForce(kept) : (await this.#mandates.standby(id))?.record.plan;
+      if (plan !== undefined) found.push({ id, plan, kept, slot });
     }
     if (found.length > 1) throw notAdmitted(`its id matches several keys: ${found.map(({ id }) => id).join(", ")}`);
     return found[0];
   }
+}
+
+function expectNew(plan: KeyPlan, main: MainKey | undefined, now: number): void {
+  if (main?.kept === undefined) throw notAdmitted("this custodian has no share of the key");
+  if (main.kept.deletion !== 0) throw beingDeleted(main.kept.deletion);
+  // The approvals of a pending change would not cover a subkey that is added now.
+  if (isChanging(main)) throw notAdmitted("a change of the key is requested");
+  if (!hasTermsOf(plan, main.plan, main.slot))
+    throw notAdmitted("it has different custodians or policy from the main key");
+  const from = availableFrom(main.slot.version);
+  if (from > now) throw notAdmitted(`the number ${main.slot.version} is not available before ${when(from)}`);
+}
+
+/**
+ * Requires a subkey to come from the main key's custodians, which have checked it. Otherwise a thief could generate it
+ * on its own machines and move it here.
+ */
+function expectMoved(plan: KeyPlan, before: KeyPlan, main: MainKey, now: number): void {
+  const staying = before.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
+  // The main key's threshold may already have been raised above the shares of all previous custodians together.
+  // Accept a subkey that catches up with this change, if all its remaining custodians also hold the main key.
+  const isCatchingUp =
+    plan.threshold > before.threshold &&
+    equalBytes(plan.customer, main.plan.customer) &&
+    !isChanging(main) &&
+    availableFrom(main.slot.version) <= now &&
+    staying.every(({ pin }) => positionOf(main.plan, pin) !== undefined);
+  if (!isCatchingUp && !hasThresholdOf(main.plan, { custodians: staying }))
+    throw notAdmitted("too few custodians of the key have shares of it");
+}
+
+/** Whether the custodians of a subkey have a threshold of the main key's shares. */
+function hasThresholdOf(main: KeyPlan, subkey: Pick<KeyPlan, "custodians">): boolean {
+  const custodians = main.custodians.filter(({ pin }) => positionOf(subkey, pin) !== undefined);
+  return shareCount({ custodians }) >= main.threshold;
+}
+
+function isChanging({ kept }: MainKey): boolean {
+  return (kept?.changes ?? []).length > 0;
 }
 
 function planInForce(kept: KeptKey): KeyPlan {

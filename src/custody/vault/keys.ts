@@ -8,13 +8,13 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { KeyKind } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
 import { roleOf } from "../core/subkeys.js";
+import { isEarly } from "../client/compat/early-versions.js";
 import { type KeyAccess, hasCustomerOf, isCustomerOf, usableRecord } from "../client/custody-keys.js";
 import { expectKept, presentKeys, releaseName } from "../client/deleted-keys.js";
 import { MAXIMUM_NAME_LENGTH } from "../client/key-folder.js";
 import { addCodes, addVersion } from "../client/whole-key/adding.js";
 import { findSubkeys } from "../client/whole-key/finding.js";
 import { isInferred } from "../client/whole-key/inferred.js";
-import { lastCounted } from "../client/whole-key/latest.js";
 import { isSubkeyOf, namedSlots, slotName, subkeysIn } from "../client/whole-key/names.js";
 import { timeInSettings } from "./compat/timed-version.js";
 import { DEFAULT_SETTINGS, type KeySettings, readSettings, removeSettings, writeSettings } from "./settings.js";
@@ -78,7 +78,7 @@ export class TransitKeys {
   #next: { readonly names: Set<string>; readonly failures: Promise<ReadonlyMap<string, unknown>> } | undefined;
   /** When custodians were last asked for a name. */
   readonly #searched = new BoundedMap<string, number>(4_096);
-  /** Caches the re-checked latest version number, so that each request triggers at most one extra search. */
+  /** Caches the re-checked highest version number, so that each request triggers at most one extra search. */
   readonly #newest = new WeakMap<TransitKey, Promise<number>>();
 
   /**
@@ -116,14 +116,10 @@ export class TransitKeys {
     if (main === undefined) return undefined;
     const names = await folder.names();
     let latest = { version: 1, name };
-    let last: number | undefined;
     for (const slot of namedSlots(names, name).toReversed()) {
       const isFirst = slot.name === slotName(name, { ...slot, isMac: false });
-      const record = isFirst ? (await folder.find(slot.name))?.record : undefined;
+      const record = isFirst && !isEarly(slot, this.clock) ? (await folder.find(slot.name))?.record : undefined;
       if (record === undefined || !isSubkeyOf({ name, record: main }, { ...slot, record }, names)) continue;
-      // Only an inferred subkey can follow a gap. In the usual case, this saves reading all the others.
-      if (await isInferred(folder, record)) last ??= await lastCounted(folder, await subkeysIn(folder, name));
-      if (slot.version > (last ?? Infinity)) continue;
       latest = slot;
       break;
     }
@@ -168,12 +164,12 @@ export class TransitKeys {
     this.#searched.set(name, this.clock.now());
   }
 
-  /** Whether a version number exceeds the latest version, even after a fresh search for new versions. */
+  /** Whether a version number exceeds all versions in the folder, even after a fresh search for new ones. */
   async #isTooNew(key: TransitKey, version: number): Promise<boolean> {
     if (version <= key.latest) return false;
-    const newest =
-      this.#newest.get(key) ??
-      this.#versionSearches.again(key.name).then(async () => (await this.find(key.name))?.latest ?? 0);
+    const highest = async (): Promise<number> =>
+      (await subkeysIn(this.access.folder, key.name)).findLast(({ isMac }) => !isMac)?.version ?? 1;
+    const newest = this.#newest.get(key) ?? this.#versionSearches.again(key.name).then(highest);
     this.#newest.set(key, newest);
     return version > (await newest);
   }

@@ -3,6 +3,7 @@ import { hasTermsOf, roleOf } from "../../core/subkeys.js";
 import type { Label } from "../restoring/labels.js";
 import type { Survey } from "../restoring/survey.js";
 import { slotsOfName } from "../whole-key/names.js";
+import { LAST_OLDER_NUMBER } from "./unmarked-versions.js";
 
 /**
  * Whether a key is a legacy subkey of a known key, judged by name and settings. Only older software created subkeys
@@ -14,7 +15,9 @@ export function isPartOfOlderKey(
 ): boolean {
   if (roleOf(record.plan.keyId) !== "unmarked") return false;
   const mains = [...known.values()].filter((main) => roleOf(main.record.plan.keyId) === "unmarked");
-  return slotsOfName(name).some((slot) =>
-    mains.some((main) => main.name === slot.main && hasTermsOf(record.plan, main.record.plan, slot)),
+  return slotsOfName(name).some(
+    (slot) =>
+      slot.version <= LAST_OLDER_NUMBER &&
+      mains.some((main) => main.name === slot.main && hasTermsOf(record.plan, main.record.plan, slot)),
   );
 }

@@ -1,6 +1,9 @@
 /** Recognises the subkeys from older software in a client's folder. Their ids do not identify a main key. */
 import { roleOf } from "../../core/subkeys.js";
 
+/** In Swarmkeep 0.4.0 or earlier, a name with a higher number, such as `backup@202412`, is that of an independent key. */
+export const LAST_OLDER_NUMBER = 99_999;
+
 /**
  * Whether a key under the name of a version is such a subkey. Older software numbered versions consecutively, so the
  * previous version has to exist.
@@ -10,5 +13,5 @@ export function isUnmarkedVersion(
   version: number,
   hasVersion: (version: number) => boolean,
 ): boolean {
-  return roleOf(keyId) === "unmarked" && hasVersion(version - 1);
+  return roleOf(keyId) === "unmarked" && version <= LAST_OLDER_NUMBER && hasVersion(version - 1);
 }

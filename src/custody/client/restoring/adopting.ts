@@ -13,6 +13,7 @@ import { type KeyRecord, recordDigest } from "../../core/record.js";
 import { roleOf } from "../../core/subkeys.js";
 import { isSameKey } from "../../core/succession.js";
 import { isPartOfOlderKey } from "../compat/unmarked-labels.js";
+import { LAST_OLDER_NUMBER } from "../compat/unmarked-versions.js";
 import { type KeyAccess, isCustomerOf } from "../custody-keys.js";
 import { type DeletionState, deletionState, noteDeletion, provenState, releaseName } from "../deleted-keys.js";
 import { MAXIMUM_NAME_LENGTH, type Turn } from "../key-folder.js";
@@ -117,7 +118,7 @@ async function mayHaveName(
   { name, record }: Label,
   found: readonly Label[],
 ): Promise<boolean> {
-  const slots = slotsOfName(name);
+  const slots = slotsOfName(name).filter(({ version }) => version <= LAST_OLDER_NUMBER);
   const keys = [...known.values()];
   if (isPartOfOlderKey({ known }, { name, record })) return isHeldExactly(access, record);
   // A name such as `backup@2024` may belong to an independent key, provided that no key `backup` exists.

@@ -5,13 +5,14 @@
 import { randomBytes } from "node:crypto";
 
 import type { KeyRecord } from "../../core/record.js";
-import { MAXIMUM_TRANSIT_VERSION, type Slot, subkeyId, termsForSlot } from "../../core/subkeys.js";
+import { type Slot, availableFrom, subkeyId, termsForSlot } from "../../core/subkeys.js";
+import { seconds } from "../../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { when } from "../../../base/statements/time.js";
 import { notCustomer } from "../changes.js";
 import { type KeyAccess, createKey, isCustomerOf, newestRecord } from "../custody-keys.js";
 import { hasInferredKey } from "./inferred.js";
-import { latestSubkey } from "./latest.js";
-import { slotName } from "./names.js";
+import { latestSubkey, slotName } from "./names.js";
 
 /**
  * Creates the next version of a transit key. Can be repeated after an interruption.
@@ -20,22 +21,20 @@ import { slotName } from "./names.js";
 export async function addVersion(access: KeyAccess, name: string): Promise<void> {
   const main = await newestRecord(access, name);
   if (!isCustomerOf(access, main)) throw notCustomer("add a version");
-  const latest = async (): Promise<number> => (await latestSubkey(access.folder, name))?.version ?? 1;
-  let version = (await latest()) + 1;
+  let version = ((await latestSubkey(access.folder, name))?.version ?? 1) + 1;
   while (await hasInferredKey(access.folder, name, version)) version++;
-  if (version > MAXIMUM_TRANSIT_VERSION) {
-    throw new SwarmkeepError(`the key ${name} has ${MAXIMUM_TRANSIT_VERSION} versions, and can have no more`, {
+  const from = availableFrom(version);
+  if (from > seconds(access.folder.clock)) {
+    throw new SwarmkeepError(`the key ${name} cannot get version ${version} before ${when(from)}`, {
       kind: "refused",
       code: "too-many-versions",
-      advice: "Create another key.",
+      advice: "Try again then. If you have not added that many versions, replace this client: it may be stolen.",
       details: { name },
     });
   }
   // Create the MAC key first, so that no version ever exists without it.
   await addCodes(access, name, main, version);
   await addSubkey(access, name, main, { version, isMac: false });
-  // The new version may have narrowed the gap before an inherited one, which all users would now take as the latest.
-  if ((await latest()) > version) await addVersion(access, name);
 }
 
 /** Creates a version's MAC key, unless it exists or the version is a `prf` key, which computes MACs itself. */

@@ -18,7 +18,6 @@ import { type KeyAccess, hasCustomerOf } from "../custody-keys.js";
 import type { RecoveryFiles } from "../recovery-files.js";
 import type { Turn } from "../key-folder.js";
 import { labelOf, storeFound } from "../restoring/labels.js";
-import { lastCounted } from "./latest.js";
 import { freeSlotName, subkeysIn } from "./names.js";
 
 interface Found extends Slot {
@@ -38,8 +37,8 @@ interface SearchOptions {
   readonly files?: RecoveryFiles | undefined;
   readonly inTurn?: Turn;
   /**
-   * Also add the subkeys that follow a gap or have another customer than the main key. A change or deletion has to
-   * cover them, or they would stay with a thief.
+   * Also add the subkeys that have another customer than the main key. A change or deletion has to cover them, or they
+   * would stay with a thief.
    */
   readonly isExhaustive?: boolean;
   /**
@@ -71,7 +70,7 @@ export async function findSubkeys(
     const newest = (await (successor ??= access.custodians.successor(main)))?.record ?? main;
     return found.filter((one) => hasCustomerOf(one.record, newest));
   };
-  const missing = async (): Promise<(Found & { readonly isAfterGap: boolean })[]> => {
+  const missing = async (): Promise<Found[]> => {
     // Treat a pending key as missing if custodians report it complete: the folder may be a backup taken mid-creation.
     const all = (await folder.all()).flatMap(
       ({ record, pending }) => record ?? (pending && !reportOf(pending.record)?.isComplete ? pending.record : []),
@@ -89,17 +88,13 @@ export async function findSubkeys(
     const unmarked = known.filter(({ record, isMac }) => !isMac && roleOf(record.plan.keyId) === "unmarked");
     const earlier = numberedSubkeys(legacySubkeys(unknown, main.plan, access, files?.own), main.plan, unmarked.at(-1));
     const found = [...first, ...(isExhaustive ? marked : await ofCustomer(marked, known)), ...earlier];
-    const last = await lastCounted(folder, known, found);
-    return found
-      .map((one) => ({ ...one, isAfterGap: one.version > last }))
-      .filter(({ isAfterGap }) => isExhaustive || !isAfterGap)
-      .toSorted((a, b) => a.version - b.version);
+    return found.toSorted((a, b) => a.version - b.version);
   };
   if ((await missing()).length === 0) return { ...certainty, unnamed };
   await inTurn(async () => {
     const taken = new Set(await folder.names());
     const finished = new Set((await folder.all()).flatMap((one) => ((one.record ?? one.damaged) ? one.name : [])));
-    for (const { record, isAfterGap, ...slot } of await missing()) {
+    for (const { record, ...slot } of await missing()) {
       const report = reportOf(record);
       const free = freeSlotName(name, slot, report?.isComplete ? finished : taken);
       if (free === undefined) {
@@ -107,8 +102,7 @@ export async function findSubkeys(
         continue;
       }
       const label = await labelOf(access, record);
-      const isInherited =
-        isAfterGap || (label?.isInherited ?? (record !== codes && roleOf(record.plan.keyId) === "unmarked"));
+      const isInherited = label?.isInherited ?? (record !== codes && roleOf(record.plan.keyId) === "unmarked");
       const created = label?.created ?? Math.min(report?.stored || Infinity, seconds(folder.clock));
       await storeFound(folder, { name: free, record, created, isInherited });
       for (const names of [taken, finished]) names.add(free);

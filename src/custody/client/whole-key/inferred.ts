@@ -1,7 +1,7 @@
 /**
- * Marks "inferred" subkeys: transit key versions and MAC keys that this client took over from a previous client,
- * recognised only through a recovery file, or found after a gap (`latest.ts`). A thief of the previous client could
- * have planted one, so they may decrypt and verify existing data but must not protect new data. In the client's folder:
+ * Marks "inferred" subkeys: transit key versions and MAC keys that this client took over from a previous client, or
+ * recognised only through a recovery file. A thief of the previous client could have planted one, so they may decrypt
+ * and verify existing data but must not protect new data. In the client's folder:
  *
  * ```
  * inferred/<id>    an empty marker file

@@ -5,6 +5,7 @@
  */
 import type { KeyRecord } from "../../core/record.js";
 import { type Slot, slotOf } from "../../core/subkeys.js";
+import { isEarly } from "../compat/early-versions.js";
 import { isUnmarkedVersion } from "../compat/unmarked-versions.js";
 import { type KeyFolder, MAXIMUM_NAME_LENGTH } from "../key-folder.js";
 
@@ -13,7 +14,7 @@ export interface Subkey extends Slot {
   readonly record: KeyRecord;
 }
 
-const SUFFIX = /^(?:@([2-9]|[1-9][0-9]{1,4}))?(@mac)?(?:@[b-z][0-9]{0,3})?$/;
+const SUFFIX = /^(?:@([2-9]|[1-9][0-9]{1,6}))?(@mac)?(?:@[b-z][0-9]{0,3})?$/;
 /**
  * Number of names available for subkeys in one slot. It exceeds a custodian's key limit per customer, so a thief with a
  * copy of the client cannot use up the names and leave none for the genuine subkey.
@@ -62,6 +63,11 @@ export function isSubkeyOf(
   if (isMac && version === 1) return true;
   const hasVersion = (other: number): boolean => names.includes(slotName(main.name, { version: other, isMac: false }));
   return isUnmarkedVersion(plan.keyId, version, hasVersion);
+}
+
+/** Returns the subkey of the latest version in the folder; undefined for version 1. */
+export async function latestSubkey(folder: KeyFolder, name: string): Promise<Subkey | undefined> {
+  return (await subkeysIn(folder, name)).findLast((one) => !one.isMac && !isEarly(one, folder.clock));
 }
 
 /** The finished subkeys in the folder, the oldest version first. @throws SwarmkeepError `key-damaged` */

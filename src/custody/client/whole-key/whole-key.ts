@@ -21,8 +21,7 @@ import type { RecoveryFiles } from "../recovery-files.js";
 import { addVersion } from "./adding.js";
 import { type Search, findSubkeys } from "./finding.js";
 import { hasInferredKey, noteInferred } from "./inferred.js";
-import { latestSubkey } from "./latest.js";
-import { type Subkey, slotName, subkeysIn } from "./names.js";
+import { type Subkey, latestSubkey, slotName, subkeysIn } from "./names.js";
 import { rotationTowards } from "./terms.js";
 
 export class WholeKey {
@@ -45,13 +44,13 @@ export class WholeKey {
 
   /**
    * Rotates the main key as its customer, then applies the resulting settings to the subkeys.
-   * @throws SwarmkeepError `custody-silent` if a handover may have missed subkeys, and errors from `rotateKey` and
-   *   `addVersion`
+   * @throws SwarmkeepError `custody-silent` if a handover or a change of custodians may miss subkeys, and errors from
+   *   `rotateKey` and `addVersion`
    */
   async rotate(given: Rotation): Promise<KeyRecord> {
     const access = this.#access;
     const { folder } = access;
-    await this.#findBeforeResize(given);
+    await this.#findBeforeMove(given);
     const rotation = await this.#remaining(given);
     const main = await folder
       .alone(() => rotateKey(access, this.name, rotation))
@@ -61,7 +60,7 @@ export class WholeKey {
       });
     const behind: string[] = [];
     let isHandover = given.customer !== undefined;
-    await this.#forSubkeys(async (subkey) => {
+    const align = async (subkey: Subkey): Promise<void> => {
       const isOwn = equalBytes(subkey.record.plan.customer, main.plan.customer);
       // Mark subkeys of the previous customer as unsafe for new data. The MAC key of version 1 from older software is
       // exempt: it was either marked when it was found, or named by the user.
@@ -78,10 +77,13 @@ export class WholeKey {
         await rotate({ without: [] });
         behind.push(`${subkey.name} has different custodians or policy from ${this.name}: ${error.message}`);
       });
-    });
+    };
+    this.#search = undefined;
+    const [aligned] = await Promise.allSettled([this.#forSubkeys(align)]);
     this.warnings = [...this.warnings, ...behind];
-    if (isHandover && this.#search?.isInterrupted) throw unlisted(this.name);
-    if (isHandover) await folder.alone(() => this.#leaveInherited());
+    // Add the fresh version even if a subkey has failed, since a thief may have made one that cannot be taken from it.
+    const [renewed] = await Promise.allSettled([isHandover && folder.alone(() => this.#leaveInherited())]);
+    for (const one of [aligned, renewed]) if (one.status === "rejected") throw one.reason;
     return main;
   }
 
@@ -216,13 +218,16 @@ export class WholeKey {
   }
 
   /**
-   * Stores the subkeys before a handover changes the main key's threshold or shares. Afterwards the custodians that hold
-   * them may be too few to confirm them, and they would silently stay with the previous client.
+   * Stores the subkeys before the main key's custodians, shares or threshold change. Afterwards the custodians that hold
+   * them may be too few to confirm them, and they would silently keep their previous customer and custodians.
    */
-  async #findBeforeResize({ customer, shares, threshold }: Rotation): Promise<void> {
-    if (customer === undefined || (shares ?? threshold) === undefined) return;
+  async #findBeforeMove({ without, custodians = [], shares, threshold }: Rotation): Promise<void> {
+    if (without.length + custodians.length === 0 && (shares ?? threshold) === undefined) return;
+    // `rotateKey` completes an interrupted creation. Such a key has no subkeys.
+    if ((await this.#access.folder.find(this.name))?.record === undefined) return;
     const main = await newestRecord(this.#access, this.name);
-    await findSubkeys(this.#access, this.name, main, { files: this.#files, isExhaustive: true });
+    const search = await findSubkeys(this.#access, this.name, main, { files: this.#files, isExhaustive: true });
+    if (search.isInterrupted) throw unlisted(this.name);
   }
 
   /** Repeats this client's pending request on the main key for every subkey, so that all delays run concurrently. */
@@ -250,6 +255,7 @@ export class WholeKey {
    */
   async #leaveInherited(): Promise<void> {
     const { folder } = this.#access;
+    if (this.#search?.isInterrupted ?? true) throw unlisted(this.name);
     if ((await subkeysIn(folder, this.name)).length === 0) return;
     const latest = await latestSubkey(folder, this.name);
     const isUnmarked = latest !== undefined && roleOf(latest.record.plan.keyId) === "unmarked";
@@ -354,10 +360,10 @@ function warningsAbout(
 }
 
 function unlisted(name: string): SwarmkeepError {
-  return new SwarmkeepError(`too few custodians listed the versions of ${name}, so the previous client may keep some`, {
+  return new SwarmkeepError(`too few custodians listed the versions of ${name}, so the change may miss some`, {
     kind: "network",
     code: "custody-silent",
-    advice: "Run the handover again when more of them can be reached.",
+    advice: "Run the command again when more of them can be reached.",
     details: { name },
   });
 }

@@ -6,7 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import type { Target } from "../../../../src/custody/core/mandate.js";
-import type { KeyRecord } from "../../../../src/custody/core/record.js";
+import { type KeyRecord, encodeRecord, recordDigest } from "../../../../src/custody/core/record.js";
 import {
   SUBKEYS_PAGE,
   encodeSubkeys,
@@ -18,6 +18,7 @@ import {
 import type { Client } from "../../../../src/base/net/client.js";
 import { CustodianClient } from "../../../../src/custody/client/custodian-client.js";
 import { HeldSubkeys } from "../../../../src/custody/node/held-subkeys.js";
+import type { KeptKey } from "../../../../src/custody/node/kept-key.js";
 import type { ShareVault } from "../../../../src/custody/node/share-vault.js";
 import { createKey } from "../../../../src/custody/client/custody-keys.js";
 import { findSubkeys } from "../../../../src/custody/client/whole-key/finding.js";
@@ -57,10 +58,12 @@ describe("the subkeys of a key", () => {
 
   it("have ids that name their slot for their own main key only", () => {
     const [main, other] = [mainKeyId(randomBytes), mainKeyId(randomBytes)];
-    const slot = { version: 32_767, isMac: true };
-    const id = subkeyId(main, slot, randomBytes);
-    expect([main, id, randomBytes(16)].map(roleOf)).to.deep.equal(["main", "subkey", "unmarked"]);
-    expect([slotOf(id, main), slotOf(id, other)]).to.deep.equal([slot, undefined]);
+    for (const version of [2, 32_766, 32_767, 32_768, 8_421_374]) {
+      const slot = { version, isMac: version % 2 === 1 };
+      const id = subkeyId(main, slot, randomBytes);
+      expect([main, id, randomBytes(16)].map(roleOf)).to.deep.equal(["main", "subkey", "unmarked"]);
+      expect([slotOf(id, main), slotOf(id, other)]).to.deep.equal([slot, undefined]);
+    }
     expect(slotOf(subkeyId(main, { version: 1, isMac: false }, randomBytes), main)).to.equal(undefined);
   });
 
@@ -90,11 +93,15 @@ describe("the subkeys of a key", () => {
     const id = bytesToHex(main.plan.keyId);
     // Finding a second id that matches takes 2^40 hashes, so the thief's key gets another spelling of the same id.
     const admits = (ids: string[], { plan }: KeyRecord) =>
-      new HeldSubkeys({
-        keys: async () => ids,
-        key: (one) => vault.key(one === id ? id : bytesToHex(ofThief.plan.keyId)),
-        inTurn: (_, work) => work(),
-      }).expectAdmitted(
+      new HeldSubkeys(
+        {
+          keys: async () => ids,
+          key: (one) => vault.key(one === id ? id : bytesToHex(ofThief.plan.keyId)),
+          inTurn: (_, work) => work(),
+        },
+        { followed: new Map(), standby: async () => undefined },
+        () => 0,
+      ).expectAdmitted(
         { ...plan, keyId: subkeyId(main.plan.keyId, { version: 2, isMac: false }, randomBytes) },
         undefined,
       );
@@ -102,6 +109,28 @@ describe("the subkeys of a key", () => {
     expect(await codeOf(admits([id], main))).to.equal("it worked");
     for (const order of [ids, ids.toReversed()])
       expect(await codeOf(admits(order, ofThief))).to.equal("custody-subkey");
+  });
+
+  it("follow a raised threshold only with the key's customer and an available number, and not during a change", async () => {
+    const main = await create("raised");
+    const vault = servers[0]?.vault as ShareVault;
+    const admits = (version: number, customer: Uint8Array, changes: readonly unknown[] = []) => {
+      const keyId = subkeyId(main.plan.keyId, { version, isMac: false }, randomBytes);
+      const before = { ...main, plan: { ...main.plan, keyId } };
+      const raised = { ...main.plan, threshold: 4 };
+      const kept = { versions: [{ record: { ...main, plan: raised } }], deletion: 0, changes } as unknown as KeptKey;
+      const subkeys = new HeldSubkeys(
+        { keys: async () => [bytesToHex(raised.keyId)], key: async () => kept, inTurn: vault.inTurn.bind(vault) },
+        { followed: new Map(), standby: async () => undefined },
+        () => 0,
+      );
+      const plan = { ...raised, keyId, customer, previous: recordDigest(before) };
+      return codeOf(subkeys.expectAdmitted(plan, encodeRecord(before)));
+    };
+    const { customer } = main.plan;
+    expect(await admits(2, customer)).to.equal("it worked");
+    for (const one of [admits(2, stranger.folder.identity.pin), admits(32_768, customer), admits(2, customer, [{}])])
+      expect(await one).to.equal("custody-subkey");
   });
 
   it("are all found although a thief has crowded one slot", async () => {
@@ -120,13 +149,12 @@ describe("the subkeys of a key", () => {
     expect(key.warnings[0]).to.contain(`${name}@2 is left out`);
   });
 
-  it("are neither hidden nor invented by one custodian, and do not take the last number", async () => {
+  it("are neither hidden nor invented by one custodian", async () => {
     const main = await create("lied");
     await plant(main, 2, servers.slice(1));
     await plant(main, 3, servers, false);
     await plant(main, 4, servers.slice(0, 1));
     await plant(main, 5, servers.slice(1), false);
-    await plant(main, 32_767, servers);
     await findSubkeys(client, "lied", main);
     expect(await versionsOf("lied")).to.deep.equal([2, 3]);
     for (const one of servers.slice(1)) await one.stop();

@@ -1,6 +1,6 @@
 /** Policy, handover and deletion of transit keys with several versions, also of those that Swarmkeep 0.2.0 has stored. */
 import { randomBytes } from "node:crypto";
-import { cp, readdir } from "node:fs/promises";
+import { cp, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -60,8 +60,8 @@ describe("a transit key as one key", () => {
   const approve = (name: string) => byFile(owner, name, recoveryFile(owner, name), approveListed);
   const namesOf = async (client: Client, name: string): Promise<string[]> =>
     (await client.folder.names()).filter((one) => one.split("@")[0] === name);
-  const application = async (client: Client): Promise<Application> => {
-    const started = await startApplication(client, terms());
+  const application = async (client: Client, time?: FakeClock): Promise<Application> => {
+    const started = await startApplication(client, terms(), time);
     closing.push(() => started.close());
     return started;
   };
@@ -172,6 +172,31 @@ describe("a transit key as one key", () => {
     expect(await (await application(approver)).decrypt("resized", encrypted)).not.to.equal(PLAINTEXT);
   });
 
+  it("finds its versions before any change of custodians, and changes nothing without their list", async () => {
+    const record = await createKey(owner, "replaced", terms());
+    await app.post("keys/replaced/rotate");
+    const { custodians: all } = newKey(servers, 2, record.plan.customer);
+    const change = { without: all.slice(2, 3).map(({ pin }) => pin), custodians: all.slice(3) };
+    const backup = await copyOfOwner("without-versions");
+    for (const name of ["replaced@2", "replaced@2@mac"]) await rm(join(backup.folder.path, "keys", `${name}.cbor`));
+    await codeOf(whole(owner, "replaced").rotate(change));
+    await approve("replaced");
+    await clock.advance(DELAY);
+
+    const subkeys = backup.custodians.subkeys.bind(backup.custodians);
+    backup.custodians.subkeys = () => Promise.reject(new Error("no list"));
+    for (const one of [{ ...handover(), threshold: 2 }, change])
+      expect(await codeOf(whole(backup, "replaced").rotate(one))).to.equal("custody-silent");
+    expect((await storedRecord(backup.folder, "replaced")).plan.version).to.equal(1);
+
+    // One of the two custodians that stay hides the versions.
+    backup.custodians.subkeys = async (target, ...rest) =>
+      target.endpoint === all[0]?.endpoint ? [] : subkeys(target, ...rest);
+    const key = whole(backup, "replaced");
+    await key.rotate(change);
+    expect(key.covered).to.deep.equal(["replaced@2@mac", "replaced@2"]);
+  });
+
   it("reports no handover as done without the list of versions, unless custodians are too old to have one", async () => {
     await createKey(owner, "unlisted", terms());
     for (const number of [1, 2]) await approveHandover("unlisted", number);
@@ -204,25 +229,76 @@ describe("a transit key as one key", () => {
         return createKey(thief, `${name}@${version}`, { ...terms(), kind: "prf", policy: record.plan.policy, keyId });
       };
       for (const version of versions) await plant(version);
-      return { user, thief };
+      return { user, thief, plant };
     };
     const codeBy = async (one: Application, name: string, fields = {}): Promise<string> => {
       const { hmac, error } = await one.post(`hmac/${name}`, { input: PLAINTEXT, ...fields });
       return String(hmac ?? error);
     };
 
-    it("takes them from the thief in a handover, and goes on with a fresh version for all users", async () => {
-      const { user, thief } = await planted("ahead", [16_384, 16_394, 32_767]);
-      for (const number of [1, 2]) await approveHandover("ahead", number);
+    /** Returns an agent of the new client, which has the custodians' time. */
+    const handOver = async (name: string): Promise<Application> => {
+      for (const number of [1, 2]) await approveHandover(name, number);
       await clock.advance(DELAY);
-      await whole(next, "ahead").rotate(handover());
+      next.folder.clock = clock;
+      await whole(next, name).rotate(handover());
+      return application(next, clock);
+    };
+    const highest = (): number => Math.floor(clock.now() / 600_000);
 
-      const thiefApp = await application(thief);
-      for (const version of [16_384, 16_394, 32_767]) {
+    it("takes them from the thief in a handover, and goes on with a fresh version for all users", async () => {
+      const last = highest();
+      const { user, thief, plant } = await planted("ahead", [16_384, 32_767, last]);
+      expect(await plant(last + 1).catch(String)).to.contain("is not available before");
+      expect(await refusal((await application(thief, clock)).post("keys/ahead/rotate"))).to.contain(
+        "too-many-versions",
+      );
+      const agent = await handOver("ahead");
+
+      const thiefApp = await application(thief, clock);
+      for (const version of [16_384, 32_767, last]) {
         expect(await codeBy(thiefApp, "ahead", { key_version: version })).to.contain("(custody-version)");
       }
-      for (const one of [nextApp, await application(user)]) expect(await codeBy(one, "ahead")).to.contain(":v16395:");
-      expect(await nextApp.post("keys/ahead/rotate")).to.include({ latest_version: 16_396 });
+      for (const one of [agent, await application(user, clock)])
+        expect(await codeBy(one, "ahead")).to.contain(`:v${last + 1}:`);
+      expect(await agent.post("keys/ahead/rotate")).to.include({ latest_version: last + 2 });
+
+      const hmac = await codeBy(agent, "ahead");
+      const slow = await application(user, new FakeClock(clock.now() - 24 * DELAY));
+      expect(await slow.post("verify/ahead", { input: PLAINTEXT, hmac }), "a slow clock").to.include({ valid: true });
+    });
+
+    it("shows later versions to a new user after the thief's version is deleted", async () => {
+      const { user } = await planted("cleaned", [16_384]);
+      const hmac = await codeBy(await handOver("cleaned"), "cleaned");
+      expect(hmac).to.contain(":v16385:");
+      const { keyId } = (await storedRecord(next.folder, "cleaned@16384")).plan;
+      for (const { vault } of servers.slice(0, 3)) await vault?.erase(Buffer.from(keyId).toString("hex"));
+      const userApp = await application(user);
+      expect(await userApp.post("verify/cleaned", { input: PLAINTEXT, hmac })).to.deep.equal({ valid: true });
+      expect(await codeBy(userApp, "cleaned")).to.equal(hmac);
+    });
+
+    it("goes on below a number that custodians of Swarmkeep 0.4.0 have admitted before its time", async () => {
+      const { user, thief, plant } = await planted("early", []);
+      const version = highest() + 1_000_000;
+      await unchecked(servers, () => plant(version));
+      for (const one of [await handOver("early"), await application(user, clock)])
+        expect(await codeBy(one, "early")).to.contain(":v3:");
+      const code = await codeBy(await application(thief, clock), "early", { key_version: version });
+      expect(code).to.contain("(custody-version)");
+    });
+
+    it("gets its fresh version although the handover cannot take one from the thief", async () => {
+      const { thief } = await planted("kept", []);
+      const { keyId: mainId } = (await storedRecord(thief.folder, "kept")).plan;
+      for (const number of [1, 2]) await approveHandover("kept", number);
+      const keyId = subkeyId(mainId, { version: 9, isMac: false }, randomBytes);
+      const policy = { ...terms().policy, users: [thief, next].map(({ folder }) => folder.identity.pin) };
+      await unchecked(servers, () => createKey(thief, "own-approvers", { ...terms(), kind: "prf", policy, keyId }));
+      await clock.advance(DELAY);
+      expect(await codeOf(whole(next, "kept").rotate(handover()))).to.equal("custody-approval");
+      expect(await codeBy(nextApp, "kept")).to.contain(":v10:");
     });
 
     it("protects nothing new with one that a handover has left with the thief", async () => {
@@ -273,6 +349,39 @@ describe("a transit key as one key", () => {
     await approve("moved");
     await clock.advance(DELAY);
     expect(String(await rotateKey(owner, "moved", move).catch(String))).to.contain("too few custodians of the key");
+  });
+
+  it("gets no version through a custodian that is on standby, or that joins it later", async () => {
+    const joining = newKey(servers.slice(3), 2, owner.folder.identity.pin).custodians;
+    const standby = joining.map(({ pin, endpoint }) => ({ pin, endpoint }));
+    const own = await startCustodians(join(path, "also-of-thief"), 3, [owner.pin], clock);
+    closing.push(...own.map((one) => () => one.stop()));
+    const extend = async (name: string): Promise<string> => {
+      const change = { without: [], custodians: joining };
+      await codeOf(rotateKey(owner, name, change));
+      await approve(name);
+      await clock.advance(DELAY);
+      return rotateKey(owner, name, change).then(() => "it worked", String);
+    };
+    const smuggle = async (name: string, key: Partial<NewKey>): Promise<string> => {
+      const { plan } = await createKey(owner, name, { ...terms(), ...key });
+      const keyId = admitted(own, subkeyId(plan.keyId, { version: 2, isMac: false }, randomBytes));
+      await createKey(owner, `for-${name}`, { ...newKey(own, 2, plan.customer), kind: "x25519", keyId });
+      return extend(`for-${name}`);
+    };
+    expect(await smuggle("joined", {}), "a custodian that cannot know the key").to.equal("it worked");
+    const outcomes = [await smuggle("awaited", { mandate: { standby, silence: 86_400, refresh: 0 } })];
+    outcomes.push(await extend("joined"));
+    expect(outcomes.map((one) => one.includes("too few custodians of the key"))).to.deep.equal([true, true]);
+
+    await createKey(owner, "honest", { ...terms(), kind: "prf", mandate: { standby, silence: 86_400, refresh: 0 } });
+    await app.post("keys/honest/rotate");
+    const change = { without: [], custodians: joining };
+    await codeOf(whole(owner, "honest").rotate(change));
+    await approve("honest");
+    await clock.advance(DELAY);
+    // A repair can reach a version before the main key.
+    for (const name of ["honest@2", "honest"]) await rotateKey(owner, name, change);
   });
 
   it("gives new versions its mandate, and codes to a key whose operations take approvals", async () => {
@@ -401,7 +510,15 @@ describe("a transit key as one key", () => {
       await clock.advance(DELAY);
       const key = whole(next, "old");
       await key.rotate(handover());
-      expect(key.covered).to.have.members(["old@mac", "old@2@mac", "old@2", "old@3@mac", "old@3"]);
+      expect(key.covered).to.have.members([
+        "old@mac",
+        "old@2@mac",
+        "old@2",
+        "old@3@mac",
+        "old@3",
+        "old@4@mac",
+        "old@4",
+      ]);
 
       for (const { encrypted, hmac } of made) {
         expect(await nextApp.decrypt("old", encrypted)).to.equal(PLAINTEXT);
@@ -482,4 +599,12 @@ describe("a transit key as one key", () => {
 function admitted(servers: readonly CustodianServer[], keyId: Uint8Array): Uint8Array {
   for (const { custodian } of servers) Object.assign(custodian?.subkeys ?? {}, { expectAdmitted: async () => {} });
   return keyId;
+}
+
+/** Has custodians admit any subkey during `work`. */
+async function unchecked(servers: readonly CustodianServer[], work: () => Promise<unknown>): Promise<void> {
+  admitted(servers, new Uint8Array());
+  await work().finally(() => {
+    for (const { custodian } of servers) Reflect.deleteProperty(custodian?.subkeys ?? {}, "expectAdmitted");
+  });
 }
