@@ -276,7 +276,11 @@ describe("swarmkeep doctor", () => {
         expect(await withNodes(...others, "http://127.0.0.1:9")).to.match(/problem: .*127\.0\.0\.1:9/);
       }
       const [live, dead] = [chain?.url ?? "", `http://127.0.0.1:${(await freePorts(1))[0]}`];
-      expect(await withNodes(dead, live, live, live))
+      expect(await withNodes(live, live))
+        .to.contain("repeats an endpoint")
+        .and.not.contain("problem: ");
+      expect(await withNodes(dead, live, live)).to.contain("problem: ");
+      expect(await withNodes(dead, live, `${live}/?second`, `${live}/?third`))
         .to.contain("warning: ")
         .and.contain(dead)
         .and.not.contain("problem: ");
