@@ -2,8 +2,9 @@
  * Credentials of registrars, and the keys that are bound to them (docs/protocol/acme.md, section 1). The ledger
  * suffices to verify both.
  */
+import { createHash } from "node:crypto";
+
 import { keccak_256 } from "@noble/hashes/sha3.js";
-import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import type { Projection } from "../../ledger/projection.js";
@@ -24,7 +25,7 @@ import { type Jws, canonicalKey, parseJson, unknownAccount } from "./jws.js";
 
 /** The content of a credential. */
 export interface Grant {
-  /** Identifies the credential: its signature in hexadecimal. */
+  /** The hash of the whole credential, in hexadecimal. A forged credential can copy any part, even the signature. */
   readonly name: string;
   readonly credential: Uint8Array;
   readonly fleetId: number;
@@ -47,7 +48,7 @@ export interface GrantChecks {
 
 /** Decodes a credential without verifying it. @throws Refusal `malformed`; SwarmkeepError `no-credential` */
 export function grantOf(credential: Uint8Array): Grant {
-  const { fleetId, expiry, codes, signature } = decodeEnrolmentCodes(credential);
+  const { fleetId, expiry, codes } = decodeEnrolmentCodes(credential);
   const [code] = codes;
   const isKnown = Object.values(CREDENTIAL_FORM).some((form) => form === code?.deviceClass);
   if (code === undefined || !isKnown || codes.length > 1 || code.keyHash.some((byte) => byte !== 0)) {
@@ -58,7 +59,8 @@ export function grantOf(credential: Uint8Array): Grant {
     );
   }
   const bound = code.deviceClass === CREDENTIAL_FORM.bound && { bindingKey: code.codeHash };
-  return { name: bytesToHex(signature), credential, fleetId, index: code.index, scope: code.scope, expiry, ...bound };
+  const name = createHash("sha256").update(credential).digest("hex");
+  return { name, credential, fleetId, index: code.index, scope: code.scope, expiry, ...bound };
 }
 
 /** Verifies a credential, also an expired one. @throws the errors of `grantOf` and `expectOfRegistrar` */

@@ -226,6 +226,21 @@ describe("the owner of an ACME account", () => {
     expect([mesh.recordOf(forged, 2)?.fleetId, await revokers(forged, chain)]).to.deep.equal([2, 0]);
   });
 
+  it("cannot move it to an expired credential whose signature is copied into a forged one", async () => {
+    const [expired, valid] = [binding({ index: BASE + 1, expiry: NOW - DAY }), ofTenant()];
+    const { signature } = decodeEnrolmentCodes(expired.credential);
+    user = new AcmeUser(mesh.at(1));
+    const forged = under(encodeEnrolmentCodes({ ...decodeEnrolmentCodes(given.credential), signature }));
+    const requests = [await forged.sign(forged.url)];
+    for (const credential of [valid, expired]) {
+      const nonce = Buffer.alloc(24, 7);
+      nonce.writeBigUInt64BE(BigInt(NOW + requests.length) * 1_000_000n);
+      requests.push(await registration(credential, { nonce: base64url(nonce) }));
+      await offer(recordOf(forged, ...requests));
+    }
+    expect(MEMBERS.map((number) => mesh.recordOf(forged, number)?.fleetId)).to.deep.equal([2, 2, 2, 2]);
+  });
+
   it("gets it back at a member that has stored a thief's account too, once t members name it", async () => {
     const owner = await changeKey();
     const { thief, record } = await rival(ofDevice(0).credential);
