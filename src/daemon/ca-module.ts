@@ -75,6 +75,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     path: folder.file(RECORD_PATHS.revokedCertificates),
     externalAad: context.separators.anchor,
     keys: () => signingStatus.committee,
+    projection,
     signatures: issuing.checks.device,
     hasSeat: () => signingStatus.signer !== undefined,
   });

@@ -27,7 +27,8 @@ import {
 } from "../../ca/core/revoked-certificates.js";
 import { expectAllAble } from "../../ca/node/compat/abilities.js";
 import { reliableError } from "../../ca/node/issuing/collecting.js";
-import type { RevokedStore } from "../../ca/node/revocation/revoked-store.js";
+import { shareOf } from "../../ca/node/revocation/revoked-room.js";
+import { type RevokedStore, serialName } from "../../ca/node/revocation/revoked-store.js";
 import {
   type RevokingOptions,
   coSignRevocation,
@@ -128,6 +129,8 @@ function fieldsOf({ signingStatus }: RevokingOptions, asked: ServerRevocation, r
 
 /** Returns the record that this member signs for a client of this or another validator. */
 export function revocationTopic(options: ServerRevokingOptions): FrostTopic {
+  /** The records that this member has signed but does not store, by serial. A coordinator may withhold them. */
+  const unstored = new Map<string, RevocationFields>();
   return (order) => {
     const { revoked, request } = decodeCertificateRevocationRequest(order.request ?? new Uint8Array());
     const now = options.nowSeconds();
@@ -139,23 +142,34 @@ export function revocationTopic(options: ServerRevokingOptions): FrostTopic {
       );
     }
     const asked = judge(options, request);
-    if (!options.revoked.has(asked.serial)) expectRoom(options, asked.index, now);
-    const message = revocationToSign(options.context.separators.anchor, fieldsOf(options, asked, revoked));
+    const fields = fieldsOf(options, asked, revoked);
+    for (const [name, { serial, until }] of unstored)
+      if (until <= now || options.revoked.has(serial)) unstored.delete(name);
+    if (!options.revoked.has(asked.serial) && !unstored.has(serialName(asked.serial))) {
+      expectRoom(options, [...options.revoked.current(now), ...unstored.values()], asked.index, now);
+      unstored.set(serialName(asked.serial), fields);
+    }
+    const message = revocationToSign(options.context.separators.anchor, fields);
     return { message, asker: `revocation of device ${asked.index}` };
   };
 }
 
 function expectRoom(
-  { revoked, signingStatus: { projection } }: ServerRevokingOptions,
+  { signingStatus: { projection } }: ServerRevokingOptions,
+  records: readonly RevocationFields[],
   index: number,
   now: number,
 ): void {
-  const registrarOf = (device: number): string | undefined => {
-    const batch = projection.batchOf(BigInt(device));
-    return batch && projection.fleets.get(batch.fleetId)?.registrar.toLowerCase();
-  };
-  const [all, registrar] = [revoked.current(now), registrarOf(index)];
-  const own = all.length < REVOKED_LIMIT.ofRegistrar ? [] : all.filter((one) => registrarOf(one.index) === registrar);
+  if (records.length < REVOKED_LIMIT.ofRegistrar) return;
+  const shares = new Map<string | undefined, RevocationFields[]>();
+  for (const record of records) {
+    const name = shareOf(record.index, projection);
+    const share = shares.get(name) ?? [];
+    // A dishonest coordinator can gather records beyond a registrar's limit. They must not count against the others.
+    if (share.length < REVOKED_LIMIT.ofRegistrar) share.push(record);
+    shares.set(name, share);
+  }
+  const [own, all] = [shares.get(shareOf(index, projection)) ?? [], [...shares.values()].flat()];
   if (own.length < REVOKED_LIMIT.ofRegistrar && all.length < REVOKED_LIMIT.inAll) return;
   const [full, whose] =
     all.length < REVOKED_LIMIT.inAll ? [own, "this registrar's fleets have"] : [all, "the mesh has"];

@@ -33,7 +33,7 @@ export interface RevokedCertificate extends RevocationFields {
 
 /**
  * Maximum number of revoked certificates in a file or message. Members stop signing revocations at a quarter of this
- * number; the margin is for concurrent revocations, which can overshoot that limit.
+ * number; the margin is for expired records, and for concurrent or withheld ones, which can overshoot that limit.
  */
 export const MAXIMUM_REVOKED = 65_536;
 /** A record has at most 128 bytes. */

@@ -50,6 +50,8 @@ export interface RecordKind<T> {
   beginsAt?(record: T): number;
   /** Filters records with new keys down to those that fit within the kind's storage limits. */
   withRoom?(records: readonly T[]): readonly T[];
+  /** Chooses among the stored and the new records those that exceed the kind's storage limit. They are dropped. */
+  surplusOf?(records: readonly T[]): readonly T[];
 }
 
 export interface Stored<T> {
@@ -293,8 +295,21 @@ export class RecordStore<T> {
     const added = [...best.values()].filter(({ key }) => !this.#byKey.has(key)).map(({ record }) => record);
     const admitted = new Set(this.kind.withRoom?.(added) ?? added);
     const winners = [...best.values()].filter(({ key, record }) => this.#byKey.has(key) || admitted.has(record));
-    await this.#write(new Map(winners.map(({ key, encoded }) => [key, encoded])));
-    for (const entry of winners) this.#set(entry, entry);
+    const changes = new Map<string, Stored<T> | undefined>(winners.map((entry) => [entry.key, entry]));
+    for (const key of this.#surplusWith(winners)) {
+      if (this.#byKey.has(key)) changes.set(key, undefined);
+      else changes.delete(key);
+    }
+    await this.#write(new Map([...changes].map(([key, entry]) => [key, entry?.encoded])));
+    for (const [key, entry] of changes) this.#set(entry ?? (this.#byKey.get(key) as Stored<T>), entry);
+  }
+
+  /** Returns the keys for which there is no room if these records are stored. */
+  #surplusWith(entries: readonly Stored<T>[]): string[] {
+    if (this.kind.surplusOf === undefined || entries.every(({ key }) => this.#byKey.has(key))) return [];
+    const replaced = new Set(entries.map(({ key }) => key));
+    const records = [...this.all().filter(({ key }) => !replaced.has(key)), ...entries].map(({ record }) => record);
+    return this.kind.surplusOf(records).map((record) => this.kind.keyOf(record));
   }
 
   async #write(changes: Map<string, Uint8Array | undefined>): Promise<void> {

@@ -20,6 +20,7 @@ import {
 import { revokedListing } from "../compat/record-listings.js";
 import { listFile } from "../replication/record-files.js";
 import { type RecordKind, RecordStore, isDamaged, lowestFirst } from "../replication/record-store.js";
+import { type Fleets, surplusOf } from "./revoked-room.js";
 
 /** Seconds for which a record is retained after it expires, since CRLs use the lagging time of the finalised block. */
 const KEPT_SECONDS = 86_400;
@@ -31,9 +32,12 @@ export interface RevokedStoreOptions {
   readonly externalAad: Uint8Array;
   /** Returns the group keys in office; undefined before the ledger was read. */
   readonly keys: () => { readonly generation: number; readonly keys: { readonly ed25519: Uint8Array } } | undefined;
+  readonly projection: Fleets;
   readonly signatures: DeviceSignatures;
   /** Whether this validator is in the committee that it follows. */
   readonly hasSeat: () => boolean;
+  /** The number of records that fit; by default `MAXIMUM_REVOKED`. */
+  readonly room?: number;
 }
 
 /** Returns a serial as 32 hexadecimal digits, restoring the leading zeros that DER drops. */
@@ -55,7 +59,7 @@ export class RevokedStore {
       check: (record) => this.verify(record),
       isInForce: ({ generation }) => generation === options.keys()?.generation,
       hasEnded: ({ until }, time) => until + KEPT_SECONDS <= time,
-      withRoom: (records) => records.slice(0, Math.max(0, MAXIMUM_REVOKED - this.store.size)),
+      surplusOf: (records) => surplusOf(records, options.projection, options.room ?? MAXIMUM_REVOKED),
     };
     this.store = new RecordStore(kind, listFile(options.path, MAXIMUM_REVOKED_LENGTH));
     this.store.onChange(() => (this.#cached = undefined));
@@ -105,7 +109,7 @@ export class RevokedStore {
 
   /**
    * Stores records durably. Of two for one serial the earlier one stays, so that all validators keep the same.
-   * @returns whether each serial has a record now, which only a full store prevents
+   * @returns whether each serial has a record now, which only a full share of a full store prevents
    * @throws Refusal `bad-signature` at the first invalid one, which bounds the work for a dishonest sender
    */
   async take(records: readonly RevokedCertificate[]): Promise<boolean> {

@@ -117,6 +117,7 @@ export class RecordMesh {
       path: folder.file(RECORD_PATHS.revokedCertificates),
       externalAad: context.separators.anchor,
       keys: () => world.signingStatus.committee,
+      projection,
       signatures: nativeSignatures,
       hasSeat: () => state.hasSeat,
     });

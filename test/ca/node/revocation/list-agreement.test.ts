@@ -49,6 +49,7 @@ describe("the lists of a head with a dishonest member", () => {
       path: join(path, "revoked"),
       externalAad: context.separators.anchor,
       keys: () => signingStatus.committee,
+      projection: signingStatus.projection,
       signatures: checks.device,
       hasSeat: () => true,
     });

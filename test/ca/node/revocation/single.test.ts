@@ -15,7 +15,10 @@ import { serverCertificateToSign } from "../../../../src/ca/core/x509/server-cer
 import { certificateSerial } from "../../../../src/ca/core/certificate.js";
 import { encodeRevokeRequest } from "../../../../src/ca/core/messages.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
-import type { RevokedCertificate } from "../../../../src/ca/core/revoked-certificates.js";
+import {
+  type RevokedCertificate,
+  encodeCertificateRevocationRequest,
+} from "../../../../src/ca/core/revoked-certificates.js";
 import { meshAuthority, signedBySwarm } from "../../../../src/ca/core/x509/x509-authority.js";
 import { decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
 import {
@@ -34,6 +37,7 @@ import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
 import { FROST_KIND, decodeFrostResult } from "../../../../src/committee/core/member-messages.js";
 import { type InOfficeParts, signByCommittee } from "../../../../src/committee/node/published.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { registerFleet } from "../../../ledger/support/events.js";
 import { codeOf } from "../../../errors.js";
 import { NOW, certificateFields, hex, meshId, p256Holder, seed } from "../../core/fixtures.js";
 import { AcmeClient, signerOf } from "../../../acme/node/acme-client.js";
@@ -77,6 +81,7 @@ describe("revocation of one certificate", () => {
       path: folder.file("revoked"),
       externalAad: context.separators.anchor,
       keys,
+      projection: signingStatus.projection,
       signatures: checks.device,
       hasSeat: () => !unseated.includes(member.signer.seat),
     });
@@ -165,6 +170,21 @@ describe("revocation of one certificate", () => {
   }
   const everywhere = (...ks: readonly number[]): string[][] =>
     members.map(() => ks.map((k) => hex(serialOf(k))).sort());
+
+  /** Registers a fleet of another registrar, and returns its device. */
+  function tenant(n: number): number {
+    const fleet = { fleetId: 2 + n, base: 1_024 * (1 + n), count: 1, registrar: toBeHex(2 + n, 20) };
+    registerFleet(world.signingStatus.projection, fleet);
+    return fleet.base;
+  }
+
+  /** Has all members report `length` records for each device. */
+  function fill(devices: readonly number[], length: number): void {
+    const records = devices.flatMap((index) =>
+      Array<RevokedCertificate>(length).fill({ index, serial: serialOf(7), until: NOW + 50 } as RevokedCertificate),
+    );
+    for (const { book } of members) book.current = () => records;
+  }
 
   beforeEach(async () => {
     world = await estWorld([p256Holder()]);
@@ -281,16 +301,27 @@ describe("revocation of one certificate", () => {
     at(3).member.routes = [];
     expect(await codeOf(revoke(1, request(0)))).to.equal("members-outdated");
     at(3).member.routes = routes;
-    const fill = (index: number, length: number): void => {
-      const record = { index, serial: serialOf(7), until: NOW + 50 } as RevokedCertificate;
-      at(1).book.current = () => Array.from({ length }, () => record);
-    };
-    fill(BASE, REVOKED_LIMIT.ofRegistrar);
+    fill([BASE], REVOKED_LIMIT.ofRegistrar);
     expect(await codeOf(revoke(1, request(0)))).to.equal("too-many-revocations");
-    fill(0, REVOKED_LIMIT.inAll);
+    fill([0, 1, 2, 3, 4, 5, 6, 7].map(tenant), REVOKED_LIMIT.ofRegistrar);
     expect(await codeOf(revoke(1, request(0)))).to.equal("too-many-revocations");
-    fill(0, REVOKED_LIMIT.ofRegistrar);
+  });
+
+  it("is not blocked by the records that a member has withheld for another registrar", async () => {
+    fill([tenant(0)], REVOKED_LIMIT.inAll);
     await revoke(1, request(0));
+  });
+
+  it("counts towards the limit once it is signed, even if the collector withholds it", async () => {
+    fill([BASE], REVOKED_LIMIT.ofRegistrar - 1);
+    const withhold = async (k: number): Promise<unknown> => {
+      const order = encodeCertificateRevocationRequest({ revoked: NOW, request: await request(k) });
+      return signByCommittee(at(4).member, { kind: FROST_KIND.revocation, number: 0, request: order }, NEVER);
+    };
+    at(3).member.isAway = true;
+    await withhold(0);
+    await withhold(0);
+    expect(await withhold(1).catch((error: Error) => error.message)).to.include("which is the limit");
   });
 
   it("a damaged file is reported with its remedy", async () => {
