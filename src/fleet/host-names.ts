@@ -16,6 +16,7 @@ import {
 } from "../ca/core/names/host-name-rule.js";
 import { type HostNames, REFUSED } from "../ca/core/names/host-names.js";
 import { statementDigest } from "../base/statements/eip712.js";
+import { SwarmkeepError } from "../base/statements/errors.js";
 import { deliverToCandidates } from "./compat/candidate-deliveries.js";
 import { type Delivery, deliver } from "./deliveries.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
@@ -71,6 +72,10 @@ export async function hostNamesOf(
     }),
   );
   const rules = answers.flatMap((answer) => (answer.status === "fulfilled" && answer.value ? [answer.value] : []));
-  const newest = rules.toSorted((a, b) => b.issued - a.issued)[0];
+  // A rule that t validators lack is not in force. It may be from an earlier time in which this account had the fleet.
+  const lacking = answers.filter(
+    (one) => one.status === "rejected" && one.reason instanceof SwarmkeepError && one.reason.code === "no-host-names",
+  );
+  const newest = lacking.length >= validators.quorum.t ? undefined : rules.toSorted((a, b) => b.issued - a.issued)[0];
   return newest ?? { ...REFUSED, issued: undefined };
 }

@@ -14,6 +14,7 @@ import { provenLogs } from "./receipts/proven-logs.js";
 import type { LedgerLog } from "./source.js";
 import { stateDifference } from "./state-check.js";
 import { decodeLedgerState, ledgerStatePieces } from "./state-codec.js";
+import { transferTimes } from "./transfer-times.js";
 
 /** How many recent finalised blocks are proven by receipts. Each of them costs a header request. */
 const PROVEN_BLOCKS = 1_024;
@@ -27,7 +28,10 @@ type Options = MeshHistoryOptions & { readonly projection: Projection; readonly 
 export async function applyEvents(options: Options, events: readonly LedgerEvent[]): Promise<void> {
   const { projection } = options;
   const doubtful = await doubtfulChanges(options, events);
+  const transfers = await transferTimes(options, events);
   for (const event of events) {
+    const time = transfers.get(event);
+    if (time !== undefined && event.name === "FleetTransferred") projection.dateTransfer(event.args, time);
     if (!doubtful.has(event) || event.name !== "AttestationReleased") projection.apply(event);
     if (doubtful.has(event)) projection.attestation.distrust(event);
   }

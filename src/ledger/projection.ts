@@ -85,6 +85,8 @@ export class Projection {
   readonly missingWords = new MissingWords();
   readonly grants = new Map<bigint, Grant>();
   readonly fleets = new Map<bigint, Fleet>();
+  /** When a transferred fleet got its registrar, in seconds since 1970, if the reader has dated that transfer. */
+  readonly registrarSince = new Map<bigint, number>();
   readonly bitmap = new RevocationBitmap();
   readonly measurement = new MeasurementProjection();
   readonly rewards = new RewardProjection();
@@ -144,6 +146,11 @@ export class Projection {
     for (const state of this.#parts.values()) state.apply(event);
   }
 
+  /** Records the time of a transfer, before its event is applied. Another grant of the same account changes nothing. */
+  dateTransfer({ fleetId, registrar }: LedgerEventNamed<"FleetTransferred">["args"], time: number): void {
+    if (this.fleets.get(fleetId)?.registrar !== registrar) this.registrarSince.set(fleetId, time);
+  }
+
   /** Discards history that no member needs any more (docs/protocol/ledger.md, section 2.2). */
   prune(horizon: Horizon): void {
     // Keep history back to the oldest kept ceremony, because replaying it needs the committee and rules from its start.
@@ -171,6 +178,7 @@ export class Projection {
       ...(this.disabledKeys !== undefined && { disabledKeys: this.disabledKeys }),
       ...(this.dissolution && { dissolution: this.dissolution }),
       ...(missingWords && { missingWords }),
+      ...(this.registrarSince.size > 0 && { registrarSince: this.registrarSince }),
       grants: this.grants,
       fleets: this.fleets,
       ceremonies: this.ceremonies,
@@ -217,6 +225,7 @@ export class Projection {
     this.missingWords.restore(saved.missingWords);
     refill(this.grants, saved.grants);
     refill(this.fleets, saved.fleets);
+    refill(this.registrarSince, saved.registrarSince ?? new Map<bigint, number>());
     refill(this.ceremonies, saved.ceremonies);
     refill(this.successions, saved.successions);
     refill(this.#generations, saved.generations);

@@ -113,6 +113,7 @@ const UNPROVEN: Partial<Record<keyof SavedProjection, string>> = {
   successorNamedIn: "the block is not stored; it only selects the logs that members read for a move",
   certifications: "only the newest of a generation is stored, and contracts that the mesh has left accept further ones",
   rootChanges: "renewals and the end of an overlap are not stored; a renewal changes no key",
+  registrarSince: "the times of transfers are not stored; they only void messages of the proven registrar",
   formerFleets: "they only fill fleets after a move, which are proven",
   ceremonies: "the contract verifies each step, and the keys that result are proven",
   slashes: "they are only reported; stakes and jail terms are proven",
@@ -145,6 +146,7 @@ const OPTIONAL: Record<Optional[keyof SavedProjection], true> = {
   disabledKeys: true,
   dissolution: true,
   missingWords: true,
+  registrarSince: true,
 };
 
 describe("the check of the ledger's state at a start", function () {

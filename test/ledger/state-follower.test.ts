@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { expect } from "chai";
-import { ZeroHash, getBytes, keccak256, toQuantity } from "ethers";
+import { Wallet, ZeroHash, getBytes, keccak256, toQuantity } from "ethers";
 import { network } from "hardhat";
 
 import { AttestationLogState } from "../../src/attestation/ledger/attestation-log-state.js";
@@ -30,6 +30,7 @@ import { RECOVERY_SLOTS } from "../../src/ledger/storage-layout.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { SwarmkeepError } from "../../src/base/statements/errors.js";
 import { HistoryMark } from "../../src/committee/node/chain/history-mark.js";
+import { expectOfRegistrar, signerCheck } from "../../src/committee/node/network/registrar-message.js";
 import { ShardMapState } from "../../src/shards/ledger/shard-map-state.js";
 import { deployLog } from "../contracts/attestation-log-fixture.js";
 import {
@@ -46,6 +47,7 @@ import {
   cancelGrant,
   giveGrant,
   move,
+  prepare,
   removeValidator,
   revoke,
   transferFleet,
@@ -258,6 +260,50 @@ describe("the start of a reader of the ledger", function () {
     }
     proxy.lie = (_, result) => result;
     expect(await start()).to.include({ origin: "file" });
+  });
+
+  it("refuses an account's earlier rules when a fleet returns to it, also after a move and from a snapshot", async () => {
+    const owner = Wallet.createRandom();
+    const give = async (at: Mesh, registrar: string): Promise<number> => {
+      await giveGrant(at, registrar);
+      await transferFleet(at, 2n, await at.fleets.grantCount());
+      const time = await at.on.networkHelpers.time.latest();
+      await at.on.networkHelpers.time.increase(600);
+      return time;
+    };
+    const next = await move(mesh);
+    const first = await give(next, owner.address);
+    await give(next, next.stranger.address);
+    let returned = await give(next, owner.address);
+    /** Returns whether a member accepts, and keeps in force, a message of the account's first period and of its last. */
+    const verdicts = async (): Promise<boolean[]> => {
+      const { projection } = await start();
+      return [first, returned].flatMap((issued) => {
+        const digest = getBytes(word(issued));
+        const signature = getBytes(owner.signingKey.sign(digest).serialized);
+        const message = { fleetId: 2, issued, digest, signature, devices: [] };
+        try {
+          expectOfRegistrar(projection, message, "host names");
+          return [true, signerCheck(message)(projection)];
+        } catch {
+          return [false, signerCheck(message)(projection)];
+        }
+      });
+    };
+    expect(await verdicts()).to.deep.equal([false, false, true, true]);
+    await giveGrant(next, next.stranger.address);
+    const [last, others] = [await prepare(next), await next.fleets.grantCount()];
+    await transferFleet(next, 2n, others);
+    await transferFleet(next, 2n, others - 1n);
+    returned = await next.on.networkHelpers.time.latest();
+    await next.on.networkHelpers.time.increase(600);
+    // Neither the transfers that a move repeats nor a new grant of the same account end the last period.
+    await last.groupKeys.takeOver();
+    await give(last, owner.address);
+    await passSnapshot();
+    await start();
+    refuseBefore(proxy, (await stored()).block);
+    expect(await verdicts()).to.deep.equal([false, false, true, true]);
   });
 
   it("finds that a node has omitted a grant, the cancellation of a grant of names, or an appraisal policy", async () => {

@@ -52,6 +52,8 @@ export interface ReleaseRules {
   readonly canDissolve: boolean;
   /** Whether members weight the Ed25519 dealings of new keys. No program that adds them knows such contracts. */
   readonly weighsDealings: boolean;
+  /** Whether the state has the time at which a fleet got its registrar. No program without it knows such contracts. */
+  readonly datesTransfers: boolean;
   /** Number of indexes that a batch of `count` devices takes from a grant with `remaining` left. */
   charge(count: bigint, remaining: bigint): bigint;
 }
@@ -80,6 +82,7 @@ const FIRST: ReleaseRules = {
   cancelsLate: false,
   canDissolve: false,
   weighsDealings: false,
+  datesTransfers: false,
   charge: chargeDevices,
 };
 const SECOND: ReleaseRules = {
@@ -105,6 +108,7 @@ export const RELEASES: Readonly<Record<Release, ReleaseRules>> = {
     cancelsLate: true,
     canDissolve: true,
     weighsDealings: true,
+    datesTransfers: true,
   },
 };
 

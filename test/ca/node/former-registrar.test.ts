@@ -93,6 +93,27 @@ describe("data of a fleet's former registrar", () => {
     expect(book.find(FLEET)?.rule.issued).to.equal(NOW);
   });
 
+  it("takes no earlier rule or choice of issuer of an account to which the fleet has returned", async () => {
+    const [options, separator] = [{ folder, context, projection, nowSeconds: () => NOW }, context.separators.fleets];
+    const rules = await RuleStore.ofHostNames(options);
+    const issuers = await FleetIssuers.open({ ...options, path: join(folder, "issuers"), separator });
+    const rule = (issued: number) => hostNamesMessage({ allowed: [], dropsOthers: true }, { by: thief, issued });
+    const choice = (issued: number): Uint8Array => {
+      const fields = { fleetId: FLEET, issued, issuer: "p256", uriName: false } as const;
+      return encodeFleetIssuer({ ...fields, signature: sign(thief, fleetIssuerDigest(separator, fields)) });
+    };
+    await Promise.all([rules.take(rule(NOW - 61)), issuers.take(choice(NOW - 61))]);
+    transfer();
+    transferFleet(projection, FLEET, thief.address);
+    projection.registrarSince.set(BigInt(FLEET), NOW);
+    const inForce = () => [rules.find(FLEET)?.rule.issued, issuers.ofDevice(BASE)?.issued];
+    expect(inForce()).to.deep.equal([undefined, undefined]);
+    expect(await codeOf(rules.take(rule(NOW - 61)))).to.equal("not-registrar");
+    expect(await codeOf(issuers.take(choice(NOW - 61)))).to.equal("not-registrar");
+    await Promise.all([rules.take(rule(NOW - 60)), issuers.take(choice(NOW - 60))]);
+    expect(inForce(), "clocks may differ by a minute").to.deep.equal([NOW - 60, NOW - 60]);
+  });
+
   it("frees the storage of a former registrar's ACME accounts, with few signature checks", () => {
     const { credential } = binding();
     let checked = 0;

@@ -159,7 +159,7 @@ export class FleetIssuers {
     // the encoding does not affect which of a fleet's choices wins.
     const signature = canonicalSignature(choice.signature);
     const digest = fleetIssuerDigest(separator, choice);
-    expectOfRegistrar(projection, { fleetId, digest, signature, devices: [] }, "issuer settings");
+    expectOfRegistrar(projection, { fleetId, digest, signature, issued, devices: [] }, "issuer settings");
     if (issued <= nowSeconds() + CLOCK_SKEW_SECONDS + tolerance) return;
     // A choice dated in the future is rejected, because nothing could replace it until that date.
     throw refused(

@@ -8,7 +8,9 @@ import { Signature, recoverAddress } from "ethers";
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { toHex0x } from "../../../base/encoding/hex.js";
 import type { Projection } from "../../../ledger/projection.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
+import { when } from "../../../base/statements/time.js";
 import { canonicalSignature } from "../compat/stored-signature.js";
 
 /** A message about some devices of one fleet, signed as an EIP-712 digest. */
@@ -17,6 +19,8 @@ export interface RegistrarMessage {
   readonly digest: Uint8Array;
   /** 65 bytes: r, s, v. */
   readonly signature: Uint8Array;
+  /** The signed time of a message that replaces earlier ones, in seconds since 1970. */
+  readonly issued?: number;
   /** Entries for devices. */
   readonly devices: readonly { readonly index: number }[];
 }
@@ -27,13 +31,20 @@ export interface RegistrarMessage {
  * @throws SwarmkeepError `not-registrar`, `unknown-device`, `bad-signature`
  */
 export function expectOfRegistrar(projection: Projection, message: RegistrarMessage, what: string): void {
-  const { fleetId, digest, signature, devices } = message;
+  const { fleetId, digest, signature, issued, devices } = message;
   const fleet = projection.fleets.get(BigInt(fleetId));
   if (fleet === undefined || fleet.registrar.toLowerCase() !== recover(digest, signature)) {
     throw refused(
       "not-registrar",
       `the ${what} of fleet ${fleetId} are not signed by its registrar`,
       "Check the account.",
+    );
+  }
+  if (issued !== undefined && predatesRegistrar(projection, fleetId, issued)) {
+    throw refused(
+      "not-registrar",
+      `the ${what} of fleet ${fleetId} were signed at ${when(issued)}, before the fleet's last change of registrar`,
+      "Check the clock of the registrar's machine, and sign them again.",
     );
   }
   for (const { index } of devices) {
@@ -47,20 +58,31 @@ export function expectOfRegistrar(projection: Projection, message: RegistrarMess
   }
 }
 
+type Registrars = Pick<Projection, "fleets" | "registrarSince">;
+
+/**
+ * Whether a message is from before the fleet's last change of registrar. If a fleet returns to an account, members may
+ * no longer have that account's newest message, so any that it had replaced could otherwise be installed again.
+ */
+function predatesRegistrar({ registrarSince }: Registrars, fleetId: number, issued: number): boolean {
+  return issued + CLOCK_SKEW_SECONDS < (registrarSince.get(BigInt(fleetId)) ?? 0);
+}
+
 /** Returns whether a previously accepted message is still authorised. */
-export type SignerCheck = (projection: Pick<Projection, "fleets">) => boolean;
+export type SignerCheck = (projection: Registrars) => boolean;
 
 /**
  * Returns a check that a stored message's signer is still the fleet's registrar. The check fails once the grant is
  * cancelled or the fleet is transferred, because the message may have been signed with a stolen key. The signer is
  * recovered lazily, since many messages are loaded at startup.
  */
-export function signerCheck({ fleetId, digest, signature }: Omit<RegistrarMessage, "devices">): SignerCheck {
+export function signerCheck({ fleetId, digest, signature, issued }: Omit<RegistrarMessage, "devices">): SignerCheck {
   // A copy, since the message may be erased after use.
   const kept = Uint8Array.from(signature);
   let signer: string | undefined;
-  return ({ fleets }) => {
-    const registrar = fleets.get(BigInt(fleetId))?.registrar.toLowerCase();
+  return (projection) => {
+    if (issued !== undefined && predatesRegistrar(projection, fleetId, issued)) return false;
+    const registrar = projection.fleets.get(BigInt(fleetId))?.registrar.toLowerCase();
     // Nothing is issued in a fleet that this validator has not read yet, so its messages need not be dropped.
     return registrar === undefined || registrar === (signer ??= recover(digest, canonicalSignature(kept)));
   };
