@@ -231,7 +231,7 @@ describe("the owner of an ACME account", () => {
     const { signature } = decodeEnrolmentCodes(expired.credential);
     user = new AcmeUser(mesh.at(1));
     const forged = under(encodeEnrolmentCodes({ ...decodeEnrolmentCodes(given.credential), signature }));
-    const requests = [await forged.sign(forged.url)];
+    const requests: Uint8Array[] = [await forged.sign(forged.url)];
     for (const credential of [valid, expired]) {
       const nonce = Buffer.alloc(24, 7);
       nonce.writeBigUInt64BE(BigInt(NOW + requests.length) * 1_000_000n);

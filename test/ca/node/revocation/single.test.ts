@@ -180,8 +180,9 @@ describe("revocation of one certificate", () => {
 
   /** Has all members report `length` records for each device. */
   function fill(devices: readonly number[], length: number): void {
+    const serial = serialOf(7);
     const records = devices.flatMap((index) =>
-      Array<RevokedCertificate>(length).fill({ index, serial: serialOf(7), until: NOW + 50 } as RevokedCertificate),
+      Array.from({ length }, () => ({ index, until: NOW + 50, serial }) as RevokedCertificate),
     );
     for (const { book } of members) book.current = () => records;
   }
