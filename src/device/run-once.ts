@@ -40,7 +40,8 @@ export async function runOnce(options: RunOptions, signal: AbortSignal): Promise
     else onWarning(error);
   }
   const material = await newestMaterial(options, signal, onWarning).catch(async (error: unknown) => {
-    if ((await withdrawRetiredAnchor(options)) && hook !== undefined) await runHook(hook, folder, ["ca.crt"], signal);
+    const withdrawn = await withdrawRetiredAnchor(options);
+    if (withdrawn.length > 0 && hook !== undefined) await runHook(hook, folder, withdrawn, signal);
     throw error;
   });
   const files = [...new Set([...restored, ...(await writeMaterial(options, material))])];

@@ -1,6 +1,7 @@
 /** What a device keeps of group keys that a re-key or a recovery has replaced. */
 import { X509Certificate } from "node:crypto";
-import { readFile } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -10,7 +11,8 @@ import { rootsPem } from "../../src/ca/client/roots/device-roots.js";
 import { decodeBundle, encodeBundle } from "../../src/ca/core/bundle.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { runOnce } from "../../src/device/run-once.js";
-import { keepTlsFolder, writeTlsFolder } from "../../src/device/tls/tls-folder.js";
+import { COMBINED_PEM, keepTlsFolder, writeTlsFolder } from "../../src/device/tls/tls-folder.js";
+import { pkcs12Form } from "../../src/device/tls/tls-pkcs12.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { NOW } from "../ca/core/fixtures.js";
 import { codeOf } from "../errors.js";
@@ -23,8 +25,17 @@ describe("a device after a change of the group keys", () => {
   let folder: string;
   let warnings: string[];
 
+  const forms = [COMBINED_PEM, pkcs12Form("password")];
+  const filesWith = async (certificate: string): Promise<string[]> => {
+    const names = ["ca.crt", "tls.crt", "tls.pem", "tls.p12"].filter((name) => existsSync(join(folder, name)));
+    const contents = await Promise.all(names.map((name) => readFile(join(folder, name))));
+    const { raw } = new X509Certificate(certificate);
+    return names.filter((_, i) => contents[i]?.includes(raw) || contents[i]?.includes(certificate));
+  };
+
   async function exported(crl = true): Promise<string> {
-    await writeTlsFolder({ ...device, folder, crl, intervalSeconds: 30, onWarning: ({ code }) => warnings.push(code) });
+    const onWarning = ({ code }: { code: string }) => warnings.push(code);
+    await writeTlsFolder({ ...device, folder, forms, crl, intervalSeconds: 30, onWarning });
     return readFile(join(folder, "ca.crt"), "utf8");
   }
 
@@ -135,17 +146,33 @@ describe("a device after a change of the group keys", () => {
       await mesh.rekey();
       await device.agent.refreshBundle();
       expect(await codeOf(exported())).to.equal("no-x509");
-      expect(await readFile(join(folder, "ca.crt"), "utf8")).to.equal(retired);
+      expect(await filesWith(retired)).to.deep.equal(["ca.crt", "tls.p12"]);
       pass(HANDOVER_SECONDS);
       const stop = new AbortController();
       const agent = { ...device.agent, renewIfDue: async () => undefined };
       const clock = { now: mesh.clock.now, sleep: async () => stop.abort() };
       const hook = `node -e "fs.writeFileSync(process.env.SWARMKEEP_FOLDER + '/told', process.env.SWARMKEEP_CHANGED)"`;
       const run = { write: writeTlsFolder, pass: runOnce, loop: keepTlsFolder }[way];
-      const code = await codeOf(run({ ...device, agent, folder, clock, hook, intervalSeconds: 30 }, stop.signal));
+      const options = { ...device, agent, folder, forms, clock, hook, intervalSeconds: 30 };
+      const code = await codeOf(run(options, stop.signal));
       expect(code).to.equal(way === "loop" ? "done" : "no-x509");
       expect(await readFile(join(folder, "ca.crt"), "utf8")).to.equal(leaf);
-      if (way !== "write") expect(await readFile(join(folder, "told"), "utf8")).to.equal("ca.crt");
+      expect(await filesWith(retired)).to.deep.equal([]);
+      expect(await filesWith(leaf as string)).to.include("tls.p12");
+      if (way !== "write") expect(await readFile(join(folder, "told"), "utf8")).to.equal("ca.crt tls.p12");
+    });
+
+  for (const state of ["ca.crt is already replaced", "tls.key is lost"])
+    it(`withdraws a retired authority from tls.p12 if ${state}`, async () => {
+      const retired = await exported();
+      const leaf = (await device.agent.tlsFiles())?.certificate as string;
+      await device.agent.renew({ x509: false });
+      await mesh.rekey();
+      await device.agent.refreshBundle();
+      pass(HANDOVER_SECONDS);
+      await (state === "tls.key is lost" ? rm(join(folder, "tls.key")) : writeFile(join(folder, "ca.crt"), leaf));
+      expect(await codeOf(exported())).to.equal("no-x509");
+      expect(await filesWith(retired)).to.deep.equal([]);
     });
 
   it("exports no stolen authority after a recovery, even if no validator answers", async () => {

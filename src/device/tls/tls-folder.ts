@@ -120,19 +120,27 @@ export async function writeTlsFolder(options: TlsFolderOptions, signal?: AbortSi
 }
 
 /**
- * Replaces a ca.crt of retired group keys with the device's last certificate, as `Agent.tlsFiles` does. This is for a
- * device without new material, such as one that was renewed before the root had certified the new keys.
- * @returns whether ca.crt has changed
+ * Replaces an authority of retired group keys, in ca.crt and the further forms, with the device's last certificate, as
+ * `Agent.tlsFiles` does. This is for a device without new material, such as one that was renewed before the root had
+ * certified the new keys. Without the key in the folder, tls.p12 cannot be written again, and is removed.
+ * @returns the files that have changed
  */
-export async function withdrawRetiredAnchor({ agent, folder }: TlsFolderOptions): Promise<boolean> {
-  const [{ trust }, path] = [agent, join(folder, "ca.crt")];
-  if (trust === undefined || trust.generation === 1 || !(await hasDeviceCertificate(folder))) return false;
-  const [anchors, chain] = [await readIfPresent(path), await readIfPresent(join(folder, "tls.crt"))];
+export async function withdrawRetiredAnchor(options: TlsFolderOptions): Promise<TlsFileName[]> {
+  const { agent, folder, forms = [] } = options;
+  const { trust } = agent;
+  if (trust === undefined || trust.generation === 1 || !(await hasDeviceCertificate(folder))) return [];
+  const [anchors, chain] = [await readIfPresent(join(folder, "ca.crt")), await readIfPresent(join(folder, "tls.crt"))];
+  if (anchors === undefined || chain === undefined) return [];
+  const ca = pem("CERTIFICATE", new X509Certificate(chain).raw);
   const now = Math.max(agent.now(), trust.committee?.issued ?? 0);
-  if (anchors === undefined || chain === undefined || !isRetiredAuthority(anchors, trust, now)) return false;
-  const own = Buffer.from(pem("CERTIFICATE", new X509Certificate(chain).raw));
-  await replaceFiles(folder, new Map([["ca.crt", own]]), [], new Map([["ca.crt", await accessOf(path)]]));
-  return true;
+  // A run that was killed, or had no forms, may have replaced only ca.crt.
+  if (Buffer.from(anchors).toString() !== ca && !isRetiredAuthority(anchors, trust, now)) return [];
+  const pair = await storedPair(folder, Buffer.from(chain).toString());
+  const changes = await changesOf(folder, { "ca.crt": ca }, forms, pair && { ...pair, ca, crl: "" });
+  const isStuck = !pair && forms.some(({ name }) => name === "tls.p12") && existsSync(join(folder, "tls.p12"));
+  const obsolete: TlsFileName[] = isStuck ? ["tls.p12"] : [];
+  await applyChanges(options, changes, obsolete);
+  return [...changes.keys(), ...obsolete];
 }
 
 /** Fetches the TLS material from the validators, and falls back to the stored material if they do not respond. */
@@ -206,6 +214,23 @@ export async function writeMaterial(options: TlsFolderOptions, partial: PartialT
   const key = material && keyPem(material);
   const texts = { "tls.key": key, "ca.crt": ca, "tls.crt": chain, "crl.pem": crl || undefined, "root.pem": root };
   await makeFolder(folder, PUBLIC_FOLDER);
+  const changes = await changesOf(folder, texts, forms, material);
+  const isReturning = root === undefined && changes.has("ca.crt") && (await hasP256Root(folder));
+  const obsolete: TlsFileName[] = isReturning ? ["root.pem"] : [];
+  // Remove the key file from before the device used its TPM. A tls.key that does not match belongs to the user.
+  const previous = material === undefined && changes.has("tls.crt") && (await readIfPresent(join(folder, "tls.crt")));
+  if (previous && (await storedPair(folder, Buffer.from(previous).toString()))) obsolete.push("tls.key");
+  await applyChanges(options, changes, obsolete);
+  return [...changes.keys()];
+}
+
+/** Returns the new content of each file that differs from the folder's. Forms are left out without `material`. */
+async function changesOf(
+  folder: string,
+  texts: Partial<Record<TlsFileName, string | undefined>>,
+  forms: readonly TlsForm[],
+  material: TlsMaterial | undefined,
+): Promise<Map<TlsFileName, Uint8Array>> {
   const changes = new Map<TlsFileName, Uint8Array>();
   const wanted: Wanted[] = [
     ...(Object.entries(texts) as [TlsFileName, string | undefined][]).flatMap(([name, text]) =>
@@ -220,11 +245,16 @@ export async function writeMaterial(options: TlsFolderOptions, partial: PartialT
     const content = await file.content(known);
     if (known === undefined || Buffer.compare(known, content) !== 0) changes.set(file.name, content);
   }
-  const isReturning = root === undefined && changes.has("ca.crt") && (await hasP256Root(folder));
-  const obsolete: TlsFileName[] = isReturning ? ["root.pem"] : [];
-  // Remove the key file from before the device used its TPM. A tls.key that does not match belongs to the user.
-  const previous = material === undefined && changes.has("tls.crt") && (await readIfPresent(join(folder, "tls.crt")));
-  if (previous && (await storedPair(folder, Buffer.from(previous).toString()))) obsolete.push("tls.key");
+  return changes;
+}
+
+/** Replaces and removes files, and keeps the owners and modes that the user has set. */
+async function applyChanges(
+  options: TlsFolderOptions,
+  changes: ReadonlyMap<TlsFileName, Uint8Array>,
+  obsolete: readonly TlsFileName[],
+): Promise<void> {
+  const { folder } = options;
   const access = new Map<TlsFileName, FileAccess | undefined>();
   for (const name of changes.keys()) {
     const path = join(folder, name);
@@ -237,7 +267,6 @@ export async function writeMaterial(options: TlsFolderOptions, partial: PartialT
     const path = join(folder, name);
     if (before !== undefined && !(await isKept(path, before))) options.onWarning?.(ownerNotKept(path, before));
   }
-  return [...changes.keys()];
 }
 
 function accessNotKept(path: string): SwarmkeepError {
@@ -340,7 +369,7 @@ async function replaceFiles(
   obsolete: readonly TlsFileName[],
   access: ReadonlyMap<TlsFileName, FileAccess | undefined>,
 ): Promise<void> {
-  if (changes.size === 0) return;
+  if (changes.size === 0 && obsolete.length === 0) return;
   const staged = (name: TlsFileName): string => join(folder, `.${name}.next`);
   let path = folder;
   try {
@@ -398,14 +427,13 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
   let wasListed = false;
   let crlEnds: readonly number[] = [];
   const untold = new Set<TlsFileName>();
-  let isWithdrawalUntold = false;
+  const withdrawn = new Set<TlsFileName>();
   const withdraw = async (): Promise<void> => {
-    if (await withdrawRetiredAnchor(settled)) {
-      isWithdrawalUntold = true;
-      onEvent({ event: "written", files: ["ca.crt"] });
-    }
-    if (isWithdrawalUntold && hook !== undefined) await runHook(hook, folder, ["ca.crt"], signal);
-    isWithdrawalUntold = false;
+    const files = await withdrawRetiredAnchor(settled);
+    if (files.length > 0) onEvent({ event: "written", files });
+    for (const name of files) withdrawn.add(name);
+    if (withdrawn.size > 0 && hook !== undefined) await runHook(hook, folder, [...withdrawn], signal);
+    withdrawn.clear();
   };
   const restored = await restoreTlsFolder(settled);
   while (!signal.aborted) {
