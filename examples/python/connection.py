@@ -16,7 +16,7 @@ from nacl.exceptions import CryptoError
 from nacl.signing import VerifyKey
 from OpenSSL import SSL
 
-from encoding import Refused, decode
+from encoding import Refused, decode, reading
 from trust import utc
 
 SECONDS = 10
@@ -31,7 +31,7 @@ class Connection:
         self.endpoint = endpoint
         try:
             self._tls = TlsSocket(host.strip("[]"), int(port))
-        except (OSError, SSL.Error, ValueError) as error:
+        except (OSError, SSL.Error, ValueError, OverflowError) as error:
             raise Refused("unreachable", f"no connection to {endpoint}: {error}") from None
         if member is not None:
             try:
@@ -55,7 +55,7 @@ class Connection:
             self._http.request(method, path, body, headers)
             response = self._http.getresponse()
             content = response.read(LARGEST_RESPONSE + 1)
-        except (OSError, SSL.Error, http.client.HTTPException) as error:
+        except (OSError, SSL.Error, http.client.HTTPException, ValueError) as error:
             raise Refused("unreachable", f"no response from {self.endpoint}: {error!r}") from None
         if response.status != 200:
             raise read_error(content, self.endpoint)
@@ -80,6 +80,7 @@ def read_error(content, endpoint):
     return Answered(error[1], f"{endpoint}: {error[2]!r}", error.get(4) if type(error.get(4)) is dict else {})
 
 
+@reading("certificate of a validator")
 def check_member(certificate, trust, member):
     """Requires the key in the committee list, and the swarm's certificate of this account for it."""
     key = certificate.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
@@ -115,6 +116,7 @@ class TlsSocket:
             self.close()
             raise
 
+    @reading("certificate of a validator")
     def certificate(self):
         return self._tls.get_peer_certificate().to_cryptography()
 

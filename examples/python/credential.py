@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from hashlib import sha256
 
 from encoding import BLS, CERTIFICATE, EDDSA, HEAD, Refused, Sign1, decode, ed25519_key, encode
-from encoding import SIGNED, read_key, shaped, to_sign, verify
+from encoding import SIGNED, read_key, reading, shaped, to_sign, verify
 
 CLOCK_SKEW = 60
 PRIVATE_CLAIM = -65537
@@ -29,6 +29,7 @@ class Certificate:
     device_class: int
 
 
+@reading("certificate")
 def read_certificate(data):
     signed = Sign1(data, CERTIFICATE, 300, "certificate")
     form = {4: int, 5: int, 7: 16, 8: dict, 9: str, PRIVATE_CLAIM: [int, int, range(256)]}
@@ -74,6 +75,7 @@ Head = namedtuple("Head", "number root words issued expires block_number")
 Proof = namedtuple("Proof", "head algorithm signature word path")
 
 
+@reading("revocation proof")
 def read_proof(data):
     form = [[int, 32, range(1, 2**32), int, int, int], SIGNED, bytes, 32, bytes]
     fields, algorithm, signature, word, path = shaped(decode(data, 1280, "revocation proof"), form, "revocation proof")

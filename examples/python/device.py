@@ -59,12 +59,16 @@ class Device:
     def trust(self):
         return read_trust(self.read("bundle.cbor", "run `device.py enrol`"), self.provisioning.pins, time.time())
 
-    def fetch(self, path, endpoints, check):
-        """Returns the first response that passes `check`; the data authenticate themselves."""
+    def fetch(self, path, servers, check, trust=None):
+        """Returns the first response that passes `check`.
+
+        `servers` are endpoints, for data that authenticate themselves, or members of `trust`, which are authenticated.
+        """
         reasons = []
-        for endpoint in endpoints:
+        for server in servers:
+            endpoint, member = (server.endpoint, server) if trust else (server, None)
             try:
-                connection = Connection(endpoint)
+                connection = Connection(endpoint, trust, member)
                 try:
                     data = connection.request("GET", path)
                 finally:
@@ -88,7 +92,12 @@ class Device:
                 raise Refused("no-committee", "the bundle has no committee list")
             return trust
 
-        data, trust = self.fetch("/v1/bundle", endpoints, check)
+        def ask_members(data):
+            # Anyone on the way can change the committee list, so only a bundle from an authenticated member is stored.
+            offered = check(data)
+            return self.fetch("/v1/bundle", [member for member in offered.members if member.endpoint], check, offered)
+
+        _, (data, trust) = self.fetch("/v1/bundle", endpoints, ask_members)
         self.write("bundle.cbor", data)
         return trust
 

@@ -1,5 +1,7 @@
 """Deterministic CBOR and COSE_Sign1 (docs/protocol/statements.md, section 2.2)."""
 
+from contextlib import contextmanager
+
 import cbor2
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric import ec, utils
@@ -19,6 +21,17 @@ class Refused(Exception):
     def __init__(self, code, message):
         super().__init__(f"{code}: {message}")
         self.code = code
+
+
+@contextmanager
+def reading(name):
+    """Decorates a reader of untrusted input, so that every failure is a refusal: libraries raise many types for it."""
+    try:
+        yield
+    except Refused:
+        raise
+    except Exception as error:
+        raise Refused("malformed", f"the {name} cannot be read: {error!r}") from error
 
 
 def encode(value):

@@ -6,6 +6,8 @@ from nacl.bindings import crypto_core_ed25519_add as add
 from nacl.bindings import crypto_scalarmult_ed25519_base_noclamp as multiply_base
 from nacl.bindings import crypto_scalarmult_ed25519_noclamp as multiply
 
+from encoding import reading
+
 ORDER = 2**252 + 27742317777372353535851937790883648493
 CONTEXT = b"FROST-ED25519-SHA512-v1"
 
@@ -18,6 +20,7 @@ def hashed(*parts):
     return int.from_bytes(sha512(b"".join(parts)).digest(), "little")
 
 
+@reading("commitment or share of a validator")
 def combine(message, group_key, commitments, shares, share_keys):
     """Returns the signature, and the seats whose share is invalid.
 

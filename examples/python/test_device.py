@@ -1,19 +1,25 @@
 """Checks this client against the examples in bytes of the protocol: python3 -m unittest"""
 
 import json
+import tempfile
 import unittest
 from pathlib import Path
+from types import SimpleNamespace
+from unittest import mock
 
 import cbor2
+from cryptography import x509
 from nacl.signing import SigningKey
 
+from connection import check_member
 from credential import check_proof, is_revoked, read_certificate, read_proof
+from device import Device
 from encoding import CERTIFICATE, EDDSA, REQUEST, Refused, encode, ed25519_key, sign1, to_sign
 from frost import combine
 from heads import HeadMemory
 from presentation import answer, judge
 from provisioning import Pins, read_provisioning
-from trust import read_trust
+from trust import read_mesh_extension, read_trust
 
 EXAMPLES = Path(__file__).parents[2] / "docs" / "examples"
 
@@ -120,6 +126,60 @@ class Examples(unittest.TestCase):
                      "d81c81d81d00", "c074323031332d30332d32315432303a30343a30305a", "f7", "fb7ff8000000000000", "a2f700f700"):
             self.refused("malformed", self.judge, bytes.fromhex(text))
 
+    def test_refuses_a_key_of_any_form(self):
+        thief, proof = SigningKey.generate(), cbor2.loads(ANSWER)[1]
+        claims = cbor2.loads(data("certificate-ed25519", "payload"))
+        for value in ([], {}, set(), None, True, 1.0, b"", ""):
+            forged = sign1(CERTIFICATE, encode({**claims, 8: {1: {1: value}}}), self.trust.domain, thief)
+            self.refused("malformed", self.judge, answer(forged, proof, thief, self.trust.domain, CHALLENGE, AUDIENCE))
+
+    def test_refuses_an_empty_mesh_extension(self):
+        certificate = mock.Mock()
+        certificate.extensions.get_extension_for_oid().value.value = b""
+        self.refused("malformed", read_mesh_extension, certificate)
+
+    def test_refuses_every_changed_byte_of_the_certified_keys(self):
+        content = cbor2.loads(BUNDLE)
+        certificate = content[2][-1]
+        for place in range(len(certificate)):
+            changed = bytearray(certificate)
+            changed[place] ^= 0x0F
+            with self.subTest(place), self.assertRaises(Refused):
+                read_trust(encode({**content, 2: [bytes(changed)]}), PINS, NOW)
+
+    def test_refuses_a_server_with_an_unknown_key_algorithm(self):
+        ed25519, unknown = bytes.fromhex("06032b6570"), bytes.fromhex("06032b657f")
+        certificate = x509.load_der_x509_certificate(cbor2.loads(BUNDLE)[2][-1].replace(ed25519, unknown))
+        self.refused("malformed", check_member, certificate, self.trust, self.trust.members[0])
+
+    def test_refuses_a_commitment_that_is_no_point(self):
+        self.refused("malformed", combine, b"", self.trust.group_key, [(1, bytes(32), bytes(32))], {}, {})
+
+    def test_stores_no_committee_list_of_an_interceptor(self):
+        content = cbor2.loads(BUNDLE)
+        protected, _, payload, signature = cbor2.loads(content[3]).value
+        listed = cbor2.loads(payload)
+        for entry in listed[5]:
+            entry[2] = "attacker.example:7400"
+        forged = encode({**content, 3: encode(cbor2.CBORTag(18, [protected, {}, encode(listed), signature]))})
+
+        def connect(endpoint, trust=None, member=None):
+            is_attacker = is_intercepted or endpoint.startswith("attacker.")
+            if is_attacker and member is not None:
+                raise Refused("not-certified", "the attacker has no validator's certificate")
+            return mock.Mock(request=lambda *_: forged if is_attacker else BUNDLE)
+
+        delivery = SimpleNamespace(pins=PINS, validators=["validator.example:7400"])
+        with tempfile.TemporaryDirectory() as folder, mock.patch.object(Device, "provisioning", delivery), \
+                mock.patch("time.time", lambda: NOW), mock.patch("device.Connection", connect):
+            device, stored = Device(folder), Path(folder) / "bundle.cbor"
+            is_intercepted = True
+            self.refused("unreachable", device.refresh_trust)
+            self.assertFalse(stored.exists())
+            # A device that has stored such a list returns to the validators of its provisioning file.
+            is_intercepted = False
+            stored.write_bytes(forged)
+            self.assertEqual((device.refresh_trust(), stored.read_bytes()), (self.trust, BUNDLE))
 
     def test_names_the_field_that_a_provisioning_file_lacks(self):
         for text in (b"{", b"[]", b"{}", b'{"format": "swarmkeep-device/2"}'):

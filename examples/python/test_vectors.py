@@ -126,7 +126,10 @@ class Vectors(unittest.TestCase):
         [hold] = [steps for steps in sequences("memories") if steps[0].name.startswith("a hold and its release:")]
 
         def offer(step):
-            with mock.patch.object(Device, "fetch", lambda _, path, hosts, check: (step.bundle, check(step.bundle))):
+            def fetch(_, path, servers, check, trust=None):
+                return step.bundle, check(step.bundle)
+
+            with mock.patch.object(Device, "fetch", fetch):
                 Device(folder).refresh_trust(step.recovered)
 
         def show(step):

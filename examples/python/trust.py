@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from credential import CLOCK_SKEW, check_generation, is_scope
-from encoding import COMMITTEE, Refused, Sign1, decode, shaped
+from encoding import COMMITTEE, Refused, Sign1, decode, reading, shaped
 
 MESH_EXTENSION = "1.2.840.113556.1.8000.2554.64817.37933.4410.58733.834.3333292.542243"
 ENDPOINT = re.compile(r"(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+):[0-9]{1,5}|")
@@ -77,6 +77,7 @@ def next_trust(last, bundle, pins, now, confirmed=None):
     return trust
 
 
+@reading("trust bundle")
 def read_trust(bundle, pins, now):
     """Verifies a bundle by itself, which suffices only for a stored one: the root key alone can forge it."""
     content = decode(bundle, 100_000, "trust bundle")
@@ -177,7 +178,8 @@ def path_length(certificate):
 
 def check_issued(certificate, root, name):
     try:
-        if certificate.issuer != root.subject:
+        algorithm = certificate.signature_algorithm_oid
+        if certificate.issuer != root.subject or algorithm != x509.SignatureAlgorithmOID.ECDSA_WITH_SHA256:
             raise InvalidSignature
         root.public_key().verify(certificate.signature, certificate.tbs_certificate_bytes, ec.ECDSA(SHA256()))
     except InvalidSignature:
@@ -195,6 +197,7 @@ def utc(time_without_zone):
     return time_without_zone.replace(tzinfo=timezone.utc).timestamp()
 
 
+@reading("mesh extension")
 def read_mesh_extension(certificate):
     try:
         oid = x509.ObjectIdentifier(MESH_EXTENSION)

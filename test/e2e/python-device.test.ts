@@ -41,7 +41,7 @@ describe("a device in Python", () => {
   it("reads, signs and refuses the examples of the protocol", async () => {
     const { code, stderr } = await python("-m", "unittest", "test_device");
     expect(code, stderr).to.equal(0);
-    expect(stderr).to.match(/Ran 11 tests/);
+    expect(stderr).to.match(/Ran 17 tests/);
   });
 
   describe("in a mesh", () => {
