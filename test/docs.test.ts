@@ -156,11 +156,13 @@ describe("README.md", () => {
     const [, code = ""] = /```js\n([^]*?)```/.exec(read("README.md")) ?? [];
     expect(code).to.contain("// device 260 of geo:u33d");
     // In the checkout, `swarmkeep` resolves to the built package.
-    const inScratch = `process.chdir(${JSON.stringify(await scratchFolder())});\n${code}`;
+    const folder = await scratchFolder();
+    const inScratch = `process.chdir(${JSON.stringify(folder)});\n${code}`;
     for (const start of ["without a stored bundle", "with one"]) {
       const ran = await run(process.execPath, ["--input-type=module"], inScratch);
       expect([ran.code, ran.stdout], `${start}: ${ran.stderr}`).to.deep.equal([0, "device 260 of geo:u33d\n"]);
     }
+    expect(JSON.parse(readFileSync(join(folder, "last-head.json"), "utf8"))).to.include({ number: 60 });
   });
 });
 

@@ -182,12 +182,15 @@ describe("messages of a device's agent", () => {
       (names.match(/\w+/g) ?? []).map((name) => [name, modules[from]?.[name] ?? expect.fail(`${from} lacks ${name}`)]),
     );
     const submitted: unknown[] = [];
+    const marks: unknown[] = [];
     await runExample(code.replaceAll(IMPORT, ""), {
       ...Object.fromEntries(imported),
       openDevice: async () => ({ agent }),
       passphrase: PASSPHRASE,
       bundle: mesh.bundle,
       lastBundle: undefined,
+      lastMark: undefined,
+      saveMark: (mark: unknown) => marks.push(mark),
       saveBundle: (bundle: Uint8Array) => expect(bundle).to.deep.equal(mesh.bundle),
       rootFingerprint: mesh.rootFingerprint,
       receivedAt: now(),
@@ -196,6 +199,7 @@ describe("messages of a device's agent", () => {
       address: `0x${hex(anchor)}`,
       readings: { submit: (argument: unknown) => submitted.push(argument) },
     });
+    expect(marks).not.to.have.length(0);
     expect(submitted).to.have.length(1);
     expect(submitted[0]).to.include({ content: `0x${"2a".padStart(64, "0")}` });
     await agent.close();
