@@ -80,9 +80,18 @@ describe("a fleet with common names and certificates of a year", () => {
       const broker = await programs.mosquitto(file("tls"));
       // The broker has a device's certificate, which has no address.
       const to = ["-h", "127.0.0.1", "-p", String(broker.port), "--cafile", roots, "--insecure"];
-      const published = await run("mosquitto_pub", [...to, ...shown, "-t", "meters", "-m", "1", "-q", "1"]);
+      const published = await run("mosquitto_pub", [
+        ...to,
+        ...shown,
+        "-t",
+        "devices/Meter_A/reading",
+        "-m",
+        "1",
+        "-q",
+        "1",
+      ]);
       expect(published.code, published.stderr).to.equal(0);
-      await broker.until(/u'Meter_A'/);
+      await broker.until(/Received PUBLISH from Meter_A /);
 
       await run("openssl", [
         "req",

@@ -3,6 +3,7 @@
  * part is skipped with a message if its program is not installed.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { X509Certificate } from "node:crypto";
 import { appendFileSync, copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -543,6 +544,8 @@ describe("interoperability", () => {
     it("mosquitto accepts messages from a device with its certificate, and from no client without one", async () => {
       const [port = 0] = await freePorts(1);
       const place = await serverFolder("mosquitto", 0, "mosquitto.conf", ["8883", port]);
+      copyFileSync(new URL("../../examples/mosquitto.acl", import.meta.url), join(place, "mosquitto.acl"));
+      const [, name] = /^CN=(.*)$/m.exec(new X509Certificate(readFileSync(file("1.pem"))).subject) ?? [];
       const asRoot = process.getuid?.() === 0 ? ["user root"] : [];
       appendFileSync(join(place, "mosquitto.conf"), asRoot.join("\n"));
       start("mosquitto", ["-c", join(place, "mosquitto.conf")], place);
@@ -558,7 +561,7 @@ describe("interoperability", () => {
           "--tls-version",
           "tlsv1.3",
         ];
-        return run("mosquitto_pub", [...to, "-t", "lamps", "-m", "on", "-q", "1", ...shown]);
+        return run("mosquitto_pub", [...to, "-t", `devices/${name}/state`, "-m", "on", "-q", "1", ...shown]);
       };
       await eventually("mosquitto takes a lamp's message", async () => {
         const { code: ended, stderr } = await publish("--cert", file("1.pem"), "--key", file("1.key"));

@@ -243,8 +243,9 @@ describe("other TLS software with the P-256 issuer", () => {
         expectOutput(await client("renew", front(4)));
         expect(serial()).not.to.equal(first);
         const broker = await programs.mosquitto(out(SERVER));
-        expectOutput(await client("publish", [broker.port, nameOf(SERVER)], ["lamps/7", "on"]));
-        expect(await broker.until(/Received PUBLISH .*'lamps\/7', \.\.\. \(2 bytes\)/)).to.include(
+        const topic = `devices/${nameOf(FIRMWARE)}/state`;
+        expectOutput(await client("publish", [broker.port, nameOf(SERVER)], [topic, "on"]));
+        expect(await broker.until(/Received PUBLISH .*'devices\/[^/]+\/state', \.\.\. \(2 bytes\)/)).to.include(
           `u'${nameOf(FIRMWARE)}'`,
         );
       });

@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { run } from "../tools.js";
@@ -75,9 +76,9 @@ export class Programs {
     const [port = 0] = await freePorts(1);
     const config = join(this.#folder(), "haproxy.cfg");
     const lines = [
-      "global\n  log stdout format raw daemon\n  nbthread 1",
+      "global\n  log stdout format raw daemon\n  nbthread 1\n  tune.ssl.cachesize 0",
       "defaults\n  mode http\n  timeout client 30s\n  timeout connect 30s\n  timeout server 30s",
-      `frontend devices\n  bind 127.0.0.1:${port} ssl crt tls.pem ca-file ${anchors} crl-file crl.pem verify required`,
+      `frontend devices\n  bind 127.0.0.1:${port} ssl crt tls.pem ca-file ${anchors} crl-file crl.pem verify required no-tls-tickets`,
       '  http-request return status 200 content-type text/plain lf-string "%[ssl_c_s_dn(cn)]"\n',
     ];
     writeFileSync(config, lines.join("\n"));
@@ -99,6 +100,18 @@ export class Programs {
     return `http://127.0.0.1:${port}`;
   }
 
+  /** Starts nginx with a configuration for the port 8443, whose paths are relative to `files`. @returns its port */
+  async nginx(files: string, example: string): Promise<number> {
+    const [port = 0] = await freePorts(1);
+    const config = example
+      .replace(":8443 ", `:${port} `)
+      .replace("daemon off; ", "")
+      .replace("error_log stderr;", `error_log stderr notice; daemon off; ${IS_ROOT ? "user root;" : ""}`);
+    writeFileSync(join(files, "nginx.conf"), config);
+    await this.#start("nginx", ["-e", "stderr", "-p", files, "-c", "nginx.conf"], files).until(/start worker process/);
+    return port;
+  }
+
   /** Starts mosquitto with examples/mosquitto.conf. */
   async mosquitto(files: string): Promise<Running & { readonly port: number }> {
     const [port = 0] = await freePorts(1);
@@ -106,8 +119,10 @@ export class Programs {
     const example = readFileSync(new URL("../../examples/mosquitto.conf", import.meta.url), "utf8");
     // As its comment says for mbed TLS 2.
     const adapted = example.replace("8883", String(port)).replace("tls_version tlsv1.3", "tls_version tlsv1.2");
+    copyFileSync(new URL("../../examples/mosquitto.acl", import.meta.url), join(files, "mosquitto.acl"));
     writeFileSync(config, `${adapted}${IS_ROOT ? "user root\n" : ""}`);
-    const broker = this.#start("mosquitto", ["-v", "-c", config], files);
+    const openssl = fileURLToPath(new URL("../../examples/mosquitto-openssl.cnf", import.meta.url));
+    const broker = this.#start("env", [`OPENSSL_CONF=${openssl}`, "mosquitto", "-v", "-c", config], files);
     await broker.until(/mosquitto version \S+ running/);
     return { ...broker, port };
   }
