@@ -13,7 +13,7 @@
  * signs two messages for one step.
  */
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
-import { bytes, extendedTuple, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
+import { bytes, extendedTuple, list, nullable, uint } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { type Randomness, concatBytes, equalBytes } from "../../base/crypto/bytes.js";
@@ -77,6 +77,8 @@ export interface RunState {
   readonly answers: readonly Uint8Array[];
   /** The new record and shares, from the step `judge` until they are stored. */
   readonly result: HeldKey | undefined;
+  /** The previous version's plan, if this custodian has no share of it. Clients do not send it in the step `store`. */
+  readonly before?: KeyPlan;
 }
 
 export interface RunTools {
@@ -117,6 +119,7 @@ export function joinRun(plan: KeyPlan, started: number, tools: RunTools): RunPro
     transcripts: [transcript],
     answers: [answer],
     result: undefined,
+    ...(tools.held?.shares.size === 0 && { before: tools.held.record.plan }),
   };
   return { state, answer };
 }
@@ -291,26 +294,31 @@ export function decodeHeld(encoded: Uint8Array): HeldKey {
   return { ...completion, record, shares: new Map(seats.map((seat, i) => [seat, at(i)])) };
 }
 
-const readState = tuple({
-  plan: bytes(1, 16_384),
-  started: uint(),
-  secret: bytes(32),
-  dealings: bytes(0, 1 << 17),
-  hashes: list(bytes(32), 0, MAXIMUM_COMMITTEE),
-  transcripts: list(bytes(32), 1, STEPS.length),
-  answers: list(bytes(0, 1 << 17), 1, STEPS.length),
-  result: nullable(bytes(1, 1 << 16)),
-});
+const readState = extendedTuple(
+  {
+    plan: bytes(1, 16_384),
+    started: uint(),
+    secret: bytes(32),
+    dealings: bytes(0, 1 << 17),
+    hashes: list(bytes(32), 0, MAXIMUM_COMMITTEE),
+    transcripts: list(bytes(32), 1, STEPS.length),
+    answers: list(bytes(0, 1 << 17), 1, STEPS.length),
+    result: nullable(bytes(1, 1 << 16)),
+  },
+  { before: bytes(1, 16_384) },
+);
 
 /** Encodes a run for its sealed file. The caller wipes the bytes. */
 export function encodeRun(state: RunState): Uint8Array {
-  const { plan, started, secret, dealings, hashes, transcripts, answers, result } = state;
+  const { plan, started, secret, dealings, hashes, transcripts, answers, result, before } = state;
   const held = result === undefined ? null : encodeHeld(result);
-  return encodeCbor([encodePlan(plan), started, secret, dealings, [...hashes], [...transcripts], [...answers], held]);
+  const fields = [encodePlan(plan), started, secret, dealings, [...hashes], [...transcripts], [...answers], held];
+  return encodeCbor(before === undefined ? fields : [...fields, encodePlan(before)]);
 }
 
 /** Decodes a CBOR-encoded `RunState`. @throws Refusal `malformed` */
 export function decodeRun(encoded: Uint8Array): RunState {
-  const { plan, result, ...rest } = readState(decodeCbor(encoded, "run", STATE_LIMITS), "run");
-  return { ...rest, plan: decodePlan(plan), result: result === null ? undefined : decodeHeld(result) };
+  const { plan, result, before, ...rest } = readState(decodeCbor(encoded, "run", STATE_LIMITS), "run");
+  const held = result === null ? undefined : decodeHeld(result);
+  return { ...rest, plan: decodePlan(plan), result: held, ...(before && { before: decodePlan(before) }) };
 }

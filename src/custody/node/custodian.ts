@@ -12,6 +12,7 @@ import { type Randomness, equalBytes } from "../../base/crypto/bytes.js";
 import { Secrets } from "../../base/crypto/ecdsa/secrets.js";
 import { loadEcdsaEngine } from "../../base/runtime/ecdsa-engine.js";
 import { type ErasingOptions, delayStart, erasureTime } from "../../base/runtime/witnessed-time.js";
+import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { type AuditAnswer, type AuditedAction, decodeAuditRequest, signHead } from "../core/audit.js";
 import {
   acceptedFrom,
@@ -108,6 +109,7 @@ export class Custodian {
   readonly directories: HeldDirectories;
   readonly #options: CustodianOptions;
   readonly #signer: MessageSigner;
+  readonly #arrivals = new WorkQueue();
   /** Time of the next clean-up of erased keys' audit logs. */
   #nextCleaning = 0;
   /**
@@ -152,10 +154,8 @@ export class Custodian {
     const position = positionOf(plan, identity.pin);
     if (position === undefined) throw notNamed();
     const id = bytesToHex(plan.keyId);
-    return vault.inTurn(id, async () => {
-      const kept = await vault.key(id);
+    const work = async (kept: KeptKey | undefined): Promise<Uint8Array> => {
       expectStaying(plan, kept, isOfCustomer);
-      if (kept === undefined) await this.subkeys.expectAdmitted(plan, previous);
       const run = await vault.runs.read(plan);
       // Repeating a completed step does not need the previous version's shares, which may have been erased by now.
       const needsShares = run?.transcripts[step] === undefined && step !== STEP.store;
@@ -165,6 +165,7 @@ export class Custodian {
         : isNewcomer
           ? withoutShares(plan, decodeRecord(previous), identity.pin)
           : expectHeld(plan, kept);
+      if (kept === undefined) await this.subkeys.expectAdmitted(plan, run?.before ?? held?.record.plan);
       const random: Randomness = (length) => new Uint8Array(randomBytes(length));
       const ecdsa = isEcdsa(plan.kind) ? new Secrets(await loadEcdsaEngine(), plan.kind, random) : undefined;
       const tools = { position, signer: this.#signer, signatures, random, held, ecdsa, ...(imported && { imported }) };
@@ -193,6 +194,12 @@ export class Custodian {
       if (run === undefined) await vault.runs.begin(state, user);
       else if (state !== run) await vault.runs.keep(state);
       return answer;
+    };
+    return vault.inTurn(id, async () => {
+      const kept = await vault.key(id);
+      // A main key and its subkeys are checked against each other, so they must not arrive at the same time.
+      const isArriving = kept === undefined && plan.previous !== null && step === STEP.store;
+      return isArriving ? this.#arrivals.run(() => work(kept)) : work(kept);
     });
   }
 

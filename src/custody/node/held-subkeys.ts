@@ -7,7 +7,6 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { isAmong } from "../core/approval.js";
 import { type KeyPlan, positionOf, shareCount } from "../core/plan.js";
-import { decodeRecord } from "../core/record.js";
 import {
   type HeldSubkey,
   SUBKEYS_PAGE,
@@ -52,11 +51,10 @@ export class HeldSubkeys {
   /**
    * Checks each step of a run that brings a subkey or its main key to this custodian. Without this, a thief with a copy
    * of the client could add a version whose secret it knows, or one that the approvers cannot take back.
-   * @param previous the encoded previous record, if this custodian joins an existing key
+   * @param before the previous version's plan, if this custodian joins an existing key
    * @throws SwarmkeepError `custody-subkey`, `custody-deletion`
    */
-  async expectAdmitted(plan: KeyPlan, previous: Uint8Array | undefined): Promise<void> {
-    const before = previous && decodeRecord(previous).plan;
+  async expectAdmitted(plan: KeyPlan, before: KeyPlan | undefined): Promise<void> {
     if (roleOf(plan.keyId) !== "subkey") return before && this.#expectNoForeignSubkey(before);
     const main = await this.#mainOf(plan.keyId);
     if (plan.previous === null) expectNew(plan, main, this.#nowSeconds());

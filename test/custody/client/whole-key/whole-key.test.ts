@@ -5,6 +5,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { STEP } from "../../../../src/custody/core/message.js";
 import { type Slot, roleOf, subkeyId } from "../../../../src/custody/core/subkeys.js";
 import {
   type KeyAccess,
@@ -373,6 +374,33 @@ describe("a transit key as one key", () => {
     const outcomes = [await smuggle("awaited", { mandate: { standby, silence: 86_400, refresh: 0 } })];
     outcomes.push(await extend("joined"));
     expect(outcomes.map((one) => one.includes("too few custodians of the key"))).to.deep.equal([true, true]);
+
+    // The version's last step waits until the main key has arrived.
+    const { plan } = await createKey(owner, "overtaken", terms());
+    const keyId = admitted(own, subkeyId(plan.keyId, { version: 2, isMac: false }, randomBytes));
+    await createKey(owner, "for-overtaken", { ...newKey(own, 2, plan.customer), kind: "x25519", keyId });
+    const joined = { without: [], custodians: joining };
+    for (const name of ["overtaken", "for-overtaken"]) {
+      await codeOf(rotateKey(owner, name, joined));
+      await approve(name);
+    }
+    await clock.advance(DELAY);
+    let arrival: Promise<unknown> | undefined;
+    const coordination: typeof owner.custodians.coordination = (next, before) => {
+      const honest = owner.custodians.coordination(next, before);
+      const ask: typeof honest.ask = async (custodian, step, ...rest) => {
+        if (step === STEP.store) await (arrival ??= rotateKey(owner, "overtaken", joined));
+        return honest.ask(custodian, step, ...rest);
+      };
+      return { ...honest, ask };
+    };
+    const custodians = new Proxy(owner.custodians, {
+      get: (client, name: "coordination") =>
+        name === "coordination" ? coordination : client[name as "close"].bind(client),
+    });
+    const late = await rotateKey({ ...owner, custodians }, "for-overtaken", joined).then(() => "it worked", String);
+    await arrival;
+    expect(late).to.include("too few custodians of the key");
 
     await createKey(owner, "honest", { ...terms(), kind: "prf", mandate: { standby, silence: 86_400, refresh: 0 } });
     await app.post("keys/honest/rotate");
