@@ -41,6 +41,7 @@ export class TwinServers {
   #cached: { readonly until: number; readonly chain: Promise<IssuerChain> } | undefined;
   /** The last accepted chain, also if it could not be stored. */
   #last: Uint8Array | undefined;
+  #isUnstored = false;
   readonly #adopting = new WorkQueue();
 
   /** @param path file of the last accepted chain */
@@ -86,15 +87,24 @@ export class TwinServers {
    */
   async #adopt(chain: IssuerChain): Promise<void> {
     const known = await this.#known();
-    if (known !== undefined && equalBytes(known.encoded, chain.encoded)) return;
+    if (known !== undefined && equalBytes(known.encoded, chain.encoded)) {
+      // The first failure was reported, and a full disk must not stop every request.
+      if (this.#isUnstored) await this.#store(chain.encoded).catch(() => undefined);
+      return;
+    }
     if (known !== undefined && hasEarlierCrl(chain, known))
       throw new Error("its issuer chain is older than one seen before");
     const agrees = (body: Uint8Array): boolean => equalBytes(chain.encoded, this.#verify(body).encoded);
     const isNext = known !== undefined && continues(chain, known);
     if (!isNext && !(await this.#servers.isConfirmed(underRootInForce(CHAIN_PATH.chain), agrees)))
       throw new Error("too few of the gateway's validators confirm its issuer chain");
-    this.#last = chain.encoded;
-    await writeAtomically(this.#path, chain.encoded);
+    await this.#store(chain.encoded);
+  }
+
+  async #store(chain: Uint8Array): Promise<void> {
+    [this.#last, this.#isUnstored] = [chain, true];
+    await writeAtomically(this.#path, chain);
+    this.#isUnstored = false;
   }
 
   /** Returns the last accepted chain, unless it is damaged or a replaced root key has signed it. */

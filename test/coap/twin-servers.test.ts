@@ -1,4 +1,4 @@
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 
 import { expect } from "chai";
 
@@ -8,6 +8,7 @@ import { createRootCrl } from "../../src/ca/core/issuer/root-crl.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { NOW, meshId } from "../ca/core/fixtures.js";
 import { madeChain } from "../ca/core/issuer/made-chain.js";
+import { withFullDisk } from "../device/full-disk.js";
 
 const { chain, first, second, trust } = await madeChain({ meshId, now: NOW });
 const signed = (changes: Partial<IssuerChain>) => createIssuerChain({ ...chain, ...changes }, first.sign);
@@ -25,8 +26,8 @@ describe("the issuer chain in a CoAP gateway", () => {
   after(removeScratchFolders);
 
   /** Starts the gateway again. The validator that it asks serves `served`, and f + 1 validators serve `common`. */
-  function outcome(served: IssuerChain, common: IssuerChain | undefined): Promise<string> {
-    const twins = new TwinServers(
+  const start = (served: IssuerChain, common: IssuerChain | undefined) =>
+    new TwinServers(
       {
         askAny: async (_, check) => check(served.encoded, { host: "127.0.0.1", port: 1 }) as never,
         isConfirmed: async (_, agrees) => common !== undefined && agrees(common.encoded),
@@ -34,8 +35,18 @@ describe("the issuer chain in a CoAP gateway", () => {
       trust,
       path,
     );
-    return twins.authorities().then(() => "taken", String);
-  }
+  const outcome = (...served: Parameters<typeof start>) =>
+    start(...served)
+      .authorities()
+      .then(() => "taken", String);
+
+  it("stores a revocation that it has learnt with a full disk, once there is room", async () => {
+    await outcome(chain, chain);
+    const twins = start(revoked, revoked);
+    await withFullDisk(dirname(path), () => twins.authorities().catch(String));
+    await twins.authorities().catch(String);
+    expect(await outcome(chain, chain)).to.include("older than one seen before");
+  });
 
   it("refuses a rollback to an older issuer chain after all issuers were revoked", async () => {
     expect(await outcome(revoked, revoked)).to.include("has no certified issuer");

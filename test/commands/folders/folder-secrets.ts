@@ -132,11 +132,11 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
     /^(ca|certificate|chain|root|twin|twin-crls)\.pem$/,
     /^(certified|latencies|messages|provisioning)\.json$/,
   ],
-  "coap-gateway": [/^gateway\.json$/],
+  "coap-gateway": [/^(gateway\.json|issuer-chain\.cbor)$/],
   explorer: [/^(index|requests)\.sqlite$/],
   "own-mesh": [/^(chain\.json|chain\/chain\.sqlite|domains\.txt|roots\/[\w-]+\.pem|start\.json)$/],
 };
-const CUSTODIAN = /^custody\/(audit\/\w+\/\w+\.journal|(directories|standby)\/\w+\.cbor)$/;
+const CUSTODIAN = /^custody\/(audit\/\w+\/\w+\.journal|(directories|standby)\/\w+\.cbor|early-orders\.json)$/;
 /** Files under keys that derive from a sealed secret, or that the folder does not have. */
 const ENCRYPTED = /^(shards\/[\d-]+\.pack|shards\.cbor|retained-keys\.sealed|custody\/labels\/\w+\.\w+)$/;
 
