@@ -3,7 +3,7 @@
  * 1).
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { changeDigest, missingApprovals } from "../core/approval.js";
+import { changeDigest, missingApprovals, requestedChange } from "../core/approval.js";
 import { remedyOf } from "../core/ceremony.js";
 import type { Target } from "../core/mandate.js";
 import { type Custodian, type KeyPlan, decodePlan, positionOf, shareCount, signersOf } from "../core/plan.js";
@@ -53,6 +53,21 @@ export async function pendingChanges({ custodians }: Asking, record: KeyRecord):
     .filter(({ plan }) => equalBytes(plan.keyId, before.keyId))
     .toSorted((a, b) => a.missing - b.missing || a.due - b.due);
   return all.filter((one, i) => all.findIndex(({ digest }) => equalBytes(digest, one.digest)) === i);
+}
+
+/**
+ * Returns the most approvals that a change lacks at any reachable custodian that stays. It needs all of them, and a
+ * stolen client may have voted at only some.
+ */
+export async function mostMissing({ custodians }: Asking, plan: KeyPlan, before: KeyPlan): Promise<number> {
+  const staying = plan.custodians.filter(({ pin }) => positionOf(before, pin) !== undefined);
+  const reported = await Promise.allSettled(
+    staying.map(async (target) => {
+      const { changes } = await custodians.status(target, plan.keyId);
+      return missingApprovals(requestedChange(changes, plan) ?? { users: [] }, before);
+    }),
+  );
+  return Math.max(0, ...reported.flatMap((one) => (one.status === "fulfilled" ? [one.value] : [])));
 }
 
 /**

@@ -6,13 +6,7 @@
 import { randomBytes } from "node:crypto";
 
 import { toHex0x } from "../../base/encoding/hex.js";
-import {
-  approvalsFor,
-  awaitingApproval,
-  changeDigest,
-  expectSpareApprover,
-  missingApprovals,
-} from "../core/approval.js";
+import { awaitingApproval, expectSpareApprover, missingApprovals } from "../core/approval.js";
 import { type DealImported, dealKey } from "../core/ceremony.js";
 import { type Mandate, SILENCE } from "../core/mandate.js";
 import {
@@ -34,7 +28,7 @@ import { describeUser } from "../core/users.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { isToList, noteUnlisted, versionToFollow, versionsAt } from "./catching-up.js";
-import { pendingChanges, requestChange } from "./changes.js";
+import { mostMissing, pendingChanges, requestChange } from "./changes.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { DirectoryClient } from "./directory-client.js";
 import { isOutdated, storeSuccessor } from "./following.js";
@@ -201,11 +195,7 @@ export async function rotateKey(access: KeyAccess, name: string, rotation: Rotat
   const plan = nextPlan(access, before, await withWeights(access, name, before, rotation));
   if (needsApproval(plan, before.plan)) {
     const from = await requestChange(access, plan, before);
-    if (from !== 0) {
-      const digest = changeDigest(plan);
-      const pending = (await pendingChanges(access, before)).find((one) => equalBytes(one.digest, digest));
-      throw awaitingApproval(from, pending?.missing ?? approvalsFor("change", before.plan) + 1);
-    }
+    if (from !== 0) throw awaitingApproval(from, await mostMissing(access, plan, before.plan));
   }
   return beyondListed(access, name, await carryOut(access, name, plan, before));
 }

@@ -176,12 +176,21 @@ export function afterCancelling(change: KeptChange, caller: Caller, before: KeyP
   return removed.length === 1 ? change : { ...change, objectors: [...objectors, caller] };
 }
 
-/** Whether a quorum has approved another customer for the key. */
-export function isCustomerLeaving(known: readonly RequestedChange[], before: KeyPlan): boolean {
-  return known.some(
-    (change) =>
-      missingApprovals(change, before) === 0 && !equalBytes(decodePlan(change.plan).customer, before.customer),
-  );
+/**
+ * Whether an approver has voted for a change that removes it and has its quorum. It may not withdraw that vote, which
+ * would cancel its own removal.
+ */
+export function isBound(change: RequestedChange, user: Uint8Array, before: KeyPlan): boolean {
+  const isRemoved = isAmong(approversOf(before), user) && !isAmong(approversOf(decodePlan(change.plan)), user);
+  return isRemoved && isAmong(change.users, user) && missingApprovals(change, before) === 0;
+}
+
+/** Returns the other customers that a quorum has approved for the key. */
+export function approvedCustomers(known: readonly RequestedChange[], before: KeyPlan): readonly Uint8Array[] {
+  return known
+    .filter((change) => missingApprovals(change, before) === 0)
+    .map((change) => decodePlan(change.plan).customer)
+    .filter((customer) => !equalBytes(customer, before.customer));
 }
 
 /** The earliest time at which a change can be carried out, in seconds since 1970; 0 if it can be now. */

@@ -123,7 +123,7 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
  * Whether this custodian, which a handover to a new customer leaves out, must erase its shares. If kept, the former
  * customer could still use them, and reach the threshold together with dishonest custodians. Erasing a complete version
  * also needs the approvals recorded here, because dishonest custodians with a threshold of shares could produce
- * receipts to destroy the key.
+ * receipts to destroy the key. The former customer counts as one of them: its thief could vote only at the others.
  */
 function endsFormerCustomer(kept: KeptKey, next: KeyRecord): boolean {
   const { plan } = next;
@@ -141,7 +141,11 @@ function endsFormerCustomer(kept: KeptKey, next: KeyRecord): boolean {
   // lost to a competing repair.
   if (inForce === undefined) return kept.versions.every((one) => one.record.plan.previous !== null && isReplaced(one));
   const change = requestedChange(kept.changes ?? [], plan);
-  return change !== undefined && missingApprovals(change, inForce.record.plan) === 0 && kept.versions.some(isReplaced);
+  if (change === undefined) return false;
+  const { plan: before } = inForce.record;
+  const others = change.users.filter((one) => !equalBytes(one, before.customer));
+  const isApproved = others.length > 0 && missingApprovals({ users: [...others, before.customer] }, before) === 0;
+  return isApproved && kept.versions.some(isReplaced);
 }
 
 /**

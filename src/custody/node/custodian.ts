@@ -57,6 +57,7 @@ import {
   expectHeld,
   expectRoom,
   expectStaying,
+  expectUnbound,
   isNextCustomer,
   isParty,
   isSameKey,
@@ -324,6 +325,7 @@ export class Custodian {
       const before = expectHeld(plan, kept)?.record.plan;
       if (before === undefined || !needsApproval(plan, before)) return 0;
       expectSpareApprover(plan, before);
+      expectUnbound(plan, kept, user);
       const known = kept.changes ?? [];
       // A prospective customer that is not an approver adds no approval. It only learns when the change is due.
       const isNew = equalBytes(user, plan.customer) && !isAmong(approversOf(before), user);

@@ -4,7 +4,7 @@
  * which custodians replace a failed peer with one on standby.
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { isAmong, isCustomerLeaving, membersOf, requestedChange } from "../core/approval.js";
+import { approvedCustomers, isAmong, isBound, membersOf, requestedChange } from "../core/approval.js";
 import {
   type KeyPlan,
   checkSuccessor,
@@ -70,24 +70,47 @@ export function isBeside({ plan }: KeyRecord, { plan: held }: KeyRecord): boolea
 /**
  * Rejects new versions from a customer that the approvers have voted to replace, so that a stolen client cannot keep
  * the handover's plan outdated by refreshing again and again. Custodians may still repair the key until the new
- * customer's version is stored. From then on they may not, since some may have erased all other versions.
+ * customer's version is stored. From then on nobody may, whatever becomes of the votes, since some custodians may have
+ * erased all other versions.
  * @param isOfCustomer whether the caller is the plan's customer
  * @throws SwarmkeepError `custody-handover`
  */
 export function expectStaying(plan: KeyPlan, kept: KeptKey | undefined, isOfCustomer: boolean): void {
   const before = kept?.versions[0]?.record.plan;
-  if (kept === undefined || before === undefined || !equalBytes(plan.customer, before.customer)) return;
-  const { changes = [], versions } = kept;
-  if (!isCustomerLeaving(changes, before)) return;
-  const isStored = versions.some(
-    ({ record }) =>
-      !equalBytes(record.plan.customer, before.customer) && requestedChange(changes, record.plan) !== undefined,
-  );
-  if (!isOfCustomer && !hasCustomerNonce(plan) && !isStored) return;
+  if (kept === undefined || before === undefined) return;
+  if (isHandedOn(plan, kept)) throw handoverStored();
+  const approved = approvedCustomers(kept.changes ?? [], before);
+  if (approved.length === 0 || isAmong(approved, plan.customer)) return;
+  if (!isOfCustomer && !hasCustomerNonce(plan) && equalBytes(plan.customer, before.customer)) return;
   throw new SwarmkeepError("the approvers of the key are replacing this client as its customer", {
     kind: "refused",
     code: "custody-handover",
     advice: "If that is not intended, have another approver run `swarmkeep keys rotate NAME --cancel`.",
+  });
+}
+
+/** Whether a stored version takes the key from a plan's customer, and the plan does not descend from that version. */
+function isHandedOn(plan: KeyPlan, kept: KeptKey): boolean {
+  const parentOf = ({ previous }: KeyPlan): KeyPlan | undefined =>
+    previous === null ? undefined : versionOf(kept, previous)?.record.plan;
+  const isOwn = (one: KeyPlan | undefined): boolean => one !== undefined && equalBytes(one.customer, plan.customer);
+  const descends = (one: KeyPlan | undefined, from: KeyPlan): boolean =>
+    one !== undefined && (one === from || descends(parentOf(one), from));
+  return kept.versions.some(({ record: { plan: one } }) => !isOwn(one) && isOwn(parentOf(one)) && !descends(plan, one));
+}
+
+/**
+ * Checks that an approver may request a change, which withdraws its vote from any other. Every stored version counts,
+ * because the approver chooses the one that its plan follows.
+ * @throws SwarmkeepError `custody-own-removal`
+ */
+export function expectUnbound(plan: KeyPlan, { changes = [], versions }: KeptKey, user: Uint8Array): void {
+  const same = requestedChange(changes, plan);
+  if (!changes.some((one) => one !== same && versions.some(({ record }) => isBound(one, user, record.plan)))) return;
+  throw new SwarmkeepError("this client has voted for an approved change that removes it, and cannot request another", {
+    kind: "refused",
+    code: "custody-own-removal",
+    advice: "Have another approver run `swarmkeep keys rotate NAME --cancel` on its own client.",
   });
 }
 
@@ -233,6 +256,15 @@ export function expectRoom(others: readonly HeldKey[], plan: KeyPlan, isOfCustom
     kind: "refused",
     code: "custody-versions",
     advice: "Run `swarmkeep keys rotate` when all custodians can be reached: that erases the others.",
+  });
+}
+
+function handoverStored(): SwarmkeepError {
+  return new SwarmkeepError("this custodian has stored a version of the key for a new customer", {
+    kind: "refused",
+    code: "custody-handover",
+    advice:
+      "Repeat `swarmkeep keys rotate NAME --customer PIN` on the new client, or have the approvers name another client with that command.",
   });
 }
 

@@ -12,7 +12,15 @@ import { type KeyRecord, recordDigest } from "../../core/record.js";
 import { roleOf } from "../../core/subkeys.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { approveOperation, requestedOperations } from "../approvals.js";
-import { type PendingChange, cancelChange, deleteKey, notCustomer, pendingChanges, requestChange } from "../changes.js";
+import {
+  type PendingChange,
+  cancelChange,
+  deleteKey,
+  notCustomer,
+  mostMissing,
+  pendingChanges,
+  requestChange,
+} from "../changes.js";
 import { CustodianClient } from "../custodian-client.js";
 import { type KeyAccess, type Rotation, approveRotation, newestRecord, rotateKey } from "../custody-keys.js";
 import { deletionState, noteDeletion } from "../deleted-keys.js";
@@ -375,7 +383,8 @@ function isRefresh({ without, custodians = [], shares, threshold, customer, poli
 
 async function changeOf(access: KeyAccess, before: KeyRecord, plan: KeyPlan): Promise<PendingChange | undefined> {
   const digest = changeDigest(plan);
-  return (await pendingChanges(access, before)).find((one) => equalBytes(one.digest, digest));
+  const change = (await pendingChanges(access, before)).find((one) => equalBytes(one.digest, digest));
+  return change && { ...change, missing: Math.max(change.missing, await mostMissing(access, plan, before.plan)) };
 }
 
 function slowest(changes: readonly (PendingChange | undefined)[]): PendingChange | undefined {

@@ -117,13 +117,32 @@ export async function forge(world: World, { by, values }: Step<"forge">): Promis
 }
 
 /** Requests a takeover and the deletion at each custodian. The next steps show whether either has an effect. */
-export async function demand(world: World, { by }: Step<"demand">): Promise<void> {
-  const identity = identityOf(world, by);
+export function demand(world: World, { by, values, before }: Step<"demand">): Promise<void> {
+  const machines = world.reached(before === "handover" ? values : { to: "all", place: 0 });
+  return demandAt(world, identityOf(world, by), machines);
+}
+
+async function demandAt(world: World, identity: TlsIdentity, machines: readonly Machine[]): Promise<void> {
   const { record } = world;
   const plan = takeoverOf(record, customerNonce(2 ** 47, randomBytes), identity);
-  for (const target of record.plan.custodians) {
+  for (const { target } of machines) {
     await world.as(identity).change(target, plan.keyId, plan).catch(ignore);
     await world.as(identity).delete(target, plan.keyId, false).catch(ignore);
+  }
+}
+
+/** The moves of a thief, if there is one, just before the new client finishes a handover. */
+export async function interfere(world: World, values: Values<"complete">): Promise<void> {
+  if (world.stolen === undefined) return;
+  const { identity } = world.stolen;
+  const machines = world.reached(values);
+  const version = world.withheld.findLast(({ by }) => equalBytes(by.pin, identity.pin));
+  for (const move of [values.first, values.second]) {
+    if (move === "demand") await demandAt(world, identity, machines);
+    if (move === "finish" && version !== undefined) await send(world, version, machines);
+    for (const { target } of move === "cancel" ? machines : []) {
+      await world.as(identity).change(target, world.record.plan.keyId, undefined).catch(ignore);
+    }
   }
 }
 

@@ -9,6 +9,7 @@ import { equalBytes } from "../../../../src/base/crypto/bytes.js";
 import type { Target } from "../../../../src/custody/core/mandate.js";
 import { positionOf } from "../../../../src/custody/core/plan.js";
 import type { KeyRecord } from "../../../../src/custody/core/record.js";
+import type { PendingChange } from "../../../../src/custody/client/changes.js";
 import { withCustodians } from "../../../../src/custody/client/choosing.js";
 import {
   type KeyAccess,
@@ -154,16 +155,28 @@ export async function approveChange(world: World, { values: { of, place } }: Ste
   return approve(world, await replacing(world, world.machineAt(place).target, of));
 }
 
-export async function approveHandover(
-  world: World,
-  { values: { of, place } }: Step<"approve-handover">,
-): Promise<void> {
+export async function approveHandover(world: World, { values }: Step<"approve-handover">): Promise<void> {
+  const { of, place } = values;
   const others = of === "client" ? REFRESH : await replacing(world, world.machineAt(place).target, of);
   if (!(await isFileSufficient(world))) {
     await agent(world);
     await world.heir.command((access) => addRecord(access, NAME, world.record));
   }
-  await approve(world, { ...others, customer: world.heir.identity.pin });
+  const rotation = { ...others, customer: world.heir.identity.pin };
+  const request = (access: KeyAccess) => new WholeKey(access, NAME).request(rotation);
+  const requested = await asApprover(world, world.heir, 1, request);
+  // The thief does not vote on the versions of a transit key.
+  const voter = values.with === "thief" && (!world.stolen || world.setting.transit) ? "file" : values.with;
+  if (voter === "file") await asApprover(world, world.heir, 2, request);
+  if (voter === "client") await world.owner.command(request);
+  if (voter === "thief") {
+    const { plan } = requested as PendingChange;
+    const thief = world.as((world.stolen as Client).identity);
+    for (const { target } of world.reached(values)) await thief.change(target, plan.keyId, plan);
+  }
+  // The owner fetches the second file only if the command asks for it.
+  if ((await awaited(world.heir, rotation)) > 0 && voter === "thief") await asApprover(world, world.heir, 2, request);
+  world.approved = rotation;
 }
 
 /** A new client needs a newer record than that of the recovery files in the cases that docs/other-software/custody.md names. */
@@ -174,28 +187,41 @@ async function isFileSufficient(world: World): Promise<boolean> {
   return staying >= (equalBytes(first.customer, plan.customer) ? first.threshold : first.custodians.length);
 }
 
-/** By the client and one recovery file, or for a handover by both files. The change is refused before its delay has passed. */
+/** By the client and one recovery file. */
 export async function approve(world: World, rotation: Rotation): Promise<void> {
-  const isHandover = rotation.customer !== undefined;
-  const client = isHandover ? world.heir : world.owner;
-  for (const number of isHandover ? ([1, 2] as const) : ([1] as const)) {
-    await asApprover(world, client, number, (access) => new WholeKey(access, NAME).request(rotation));
-  }
-  await rotate(client, rotation).then(
-    () => expect.fail("the change was carried out before its delay had passed"),
-    (error: { code?: string }) => {
-      if (error.code !== "custody-approval") throw error;
-    },
-  );
+  await asApprover(world, world.owner, 1, (access) => new WholeKey(access, NAME).request(rotation));
+  await awaited(world.owner, rotation);
   world.approved = rotation;
 }
 
-export async function complete(world: World, killed: Kill): Promise<void> {
+/** Expects a change to be refused before its delay has passed. Returns the number of approvals that the command asks for. */
+function awaited(client: Client, rotation: Rotation): Promise<number> {
+  return rotate(client, rotation).then(
+    () => expect.fail("the change was carried out before its delay had passed"),
+    (error: { code?: string; details: { missing: number } }) => {
+      if (error.code !== "custody-approval") throw error;
+      return error.details.missing;
+    },
+  );
+}
+
+/** @param meanwhile runs once, before a new client first asks a custodian to finish its version */
+export async function complete(world: World, killed: Kill, meanwhile?: () => Promise<void>): Promise<void> {
   const rotation = world.approved as Rotation;
   const client = rotation.customer === undefined ? world.owner : world.heir;
+  let interference: Promise<void> | undefined;
+  const carryOut = (kill: Kill): Promise<KeyRecord> =>
+    client.command((access) => {
+      const finish = access.custodians.finish.bind(access.custodians);
+      access.custodians.finish = async (target, record, receipts) => {
+        if (!equalBytes(record.plan.customer, world.owner.identity.pin)) await (interference ??= meanwhile?.());
+        return finish(target, record, receipts);
+      };
+      return new WholeKey(access, NAME).rotate(rotation);
+    }, kill);
   await world.clock.advance(1_000 * DELAY);
-  if (killed !== "never") await rotate(client, rotation, killed).catch(ignore);
-  await rotate(client, rotation).catch(async (error: Error & { code?: string }) => {
+  if (killed !== "never") await carryOut(killed).catch(ignore);
+  await carryOut("never").catch(async (error: Error & { code?: string }) => {
     // Custodians admit the version that ends the handover of a transit key only once its listing is final.
     if (world.hasMesh && error.message.includes("still needs a new version")) {
       await world.ledger.finalise();

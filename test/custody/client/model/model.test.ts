@@ -34,9 +34,16 @@ const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: s
   [35, "a rotation that is killed after its listing stops the key", "owner refresh killed=7", "owner month"],
   [1, "a thief lists a version and does not finish it", "thief refresh killed=7", "thief finish"],
   [1158, "a thief keeps the standby out of a handover", "thief forge key=owner", "owner approve-handover of=standby"],
+  [
+    2708,
+    "a thief withdraws the client's vote in the middle of a handover",
+    "thief deal .* terms=same nonce=customer first=withheld",
+    "owner approve-handover .* with=client",
+    "owner complete killed=never first=demand second=finish to=half",
+  ],
 ];
-/** The last three add the remaining events. */
-const FIXED_SEEDS = [...REGRESSIONS.map(([seed]) => seed), 346, 916, 84];
+/** The last two add the remaining events. */
+const FIXED_SEEDS = [...REGRESSIONS.map(([seed]) => seed), 346, 84];
 const FIXED_LENGTH = 10;
 
 /** @param text such as `7,100-199` */

@@ -25,7 +25,7 @@ const ACTIONS: { readonly [E in Event]: (world: World, step: Step<E>) => Promise
   "add-version": addVersion,
   "approve-change": commands.approveChange,
   "approve-handover": commands.approveHandover,
-  complete: (world, { values }) => commands.complete(world, values.killed),
+  complete: (world, { values }) => commands.complete(world, values.killed, () => attacks.interfere(world, values)),
   "approve-deletion": commands.approveDeletion,
   async cancel(world, step) {
     if (step.by !== "owner" && step.by !== "thief") return attacks.cancelAsOutsider(world, step);

@@ -10,6 +10,11 @@ const INDEXES = [0, 1, 2, 3, 4, 5] as const;
 /** Writes and requests after which a command is killed. */
 const KILLS = ["never", "never", "never", "never", "never", "never", 0, 1, 2, 4, 5, 6, 7, 9] as const;
 
+/** The custodians that get a request, counted from the one at `place`. */
+const REACH = ["all", "all", "one", "half", "all-but-one"] as const;
+/** A request of a thief in the middle of a handover. */
+const MOVES = ["nothing", "demand", "demand", "cancel", "finish", "finish"] as const;
+
 /** The values of each parameter. One that stands more than once is drawn more often. */
 export const PARAMETERS = {
   create: { killed: KILLS },
@@ -17,12 +22,20 @@ export const PARAMETERS = {
   refresh: { killed: KILLS },
   "add-version": {},
   "approve-change": { of: ["policy", "custodian", "standby", "mandate"], place: INDEXES },
-  "approve-handover": { of: ["client", "client", "custodian", "standby"], place: INDEXES },
-  complete: { killed: KILLS },
+  "approve-handover": {
+    of: ["client", "client", "custodian", "standby"],
+    place: INDEXES,
+    /** Who votes besides the first recovery file. A thief votes only at the custodians of `to`. */
+    with: ["file", "client", "client", "thief"],
+    to: REACH,
+  },
+  /** A thief makes two moves after the new client's version is stored, and before it is finished. */
+  complete: { killed: KILLS, first: MOVES, second: MOVES, to: REACH, place: INDEXES },
   "approve-deletion": {},
   cancel: {},
   veto: {},
-  demand: {},
+  /** `to` applies during a handover. In other states, all custodians get the requests. */
+  demand: { to: REACH, place: INDEXES },
   fail: { cause: ["revoked", "revoked", "revoked", "silent", "lie", "outdated"], place: INDEXES },
   repair: {},
   month: {},

@@ -146,6 +146,13 @@ export class World {
     return this.machineOf(custodians[place % custodians.length] as Target);
   }
 
+  /** Some custodians of the owner's key, from the one at a place on. */
+  reached({ to, place }: Values<"demand">): readonly Machine[] {
+    const { length: all } = this.record.plan.custodians;
+    const length = { all, one: 1, half: Math.ceil(all / 2), "all-but-one": all - 1 }[to];
+    return Array.from({ length }, (_, i) => this.machineAt(place + i));
+  }
+
   newPath(): string {
     return join(this.#folder, String(this.#paths++));
   }
