@@ -178,9 +178,10 @@ export function afterCancelling(change: KeptChange, caller: Caller, before: KeyP
 
 /**
  * Whether an approver has voted for a change that removes it and has its quorum. It may not withdraw that vote, which
- * would cancel its own removal.
+ * would cancel its own removal. A key's only approver may, since nobody else could cancel the change.
  */
 export function isBound(change: RequestedChange, user: Uint8Array, before: KeyPlan): boolean {
+  if (approvalsFor("change", before) === 0) return false;
   const isRemoved = isAmong(approversOf(before), user) && !isAmong(approversOf(decodePlan(change.plan)), user);
   return isRemoved && isAmong(change.users, user) && missingApprovals(change, before) === 0;
 }

@@ -52,6 +52,7 @@ import { complete } from "./completion.js";
 import { type KeptKey, currentOf, newestComplete, versionOf, withoutRivals } from "./kept-key.js";
 import {
   canFollowListed,
+  changesCustomer,
   expectCustomer,
   expectCustomerNonce,
   expectHeld,
@@ -189,6 +190,8 @@ export class Custodian {
         // Another run may have stored a key under this id since this one was admitted.
         if (kept !== undefined && !kept.versions.some(({ record }) => isSameKey(record, keep.record)))
           throw keyExists();
+        if (changesCustomer(plan, kept))
+          await vault.runs.erase(id, (one) => one.isOpen && !equalBytes(one.plan.customer, plan.customer));
         await vault.keep(id, withVersion(kept, { ...keep, stored: this.nowSeconds() }, isOfCustomer));
         await this.#record("store-shares", user, plan, recordDigest(keep.record));
       }

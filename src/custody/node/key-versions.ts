@@ -89,14 +89,28 @@ export function expectStaying(plan: KeyPlan, kept: KeptKey | undefined, isOfCust
   });
 }
 
-/** Whether a stored version takes the key from a plan's customer, and the plan does not descend from that version. */
+function parentOf({ previous }: KeyPlan, kept: KeptKey | undefined): KeyPlan | undefined {
+  return previous === null || kept === undefined ? undefined : versionOf(kept, previous)?.record.plan;
+}
+
+/** Whether a plan follows a stored version of another customer. */
+export function changesCustomer(plan: KeyPlan, kept: KeptKey | undefined): boolean {
+  return !equalBytes(parentOf(plan, kept)?.customer ?? plan.customer, plan.customer);
+}
+
+/**
+ * Whether a handover to another customer was stored after a version of the plan's customer, and the plan does not
+ * descend from it. Complete handovers have the same order at all custodians, since storing one ends the requests and
+ * runs of the others.
+ */
 function isHandedOn(plan: KeyPlan, kept: KeptKey): boolean {
-  const parentOf = ({ previous }: KeyPlan): KeyPlan | undefined =>
-    previous === null ? undefined : versionOf(kept, previous)?.record.plan;
-  const isOwn = (one: KeyPlan | undefined): boolean => one !== undefined && equalBytes(one.customer, plan.customer);
+  const plans = kept.versions.map(({ record }) => record.plan);
+  const isOwn = (one: KeyPlan): boolean => equalBytes(one.customer, plan.customer);
   const descends = (one: KeyPlan | undefined, from: KeyPlan): boolean =>
-    one !== undefined && (one === from || descends(parentOf(one), from));
-  return kept.versions.some(({ record: { plan: one } }) => !isOwn(one) && isOwn(parentOf(one)) && !descends(plan, one));
+    one !== undefined && (one === from || descends(parentOf(one, kept), from));
+  return plans.some(
+    (one, i) => !isOwn(one) && changesCustomer(one, kept) && plans.slice(0, i).some(isOwn) && !descends(plan, one),
+  );
 }
 
 /**
@@ -224,7 +238,7 @@ export function withoutShares(plan: KeyPlan, record: KeyRecord, pin: Uint8Array)
 }
 
 /**
- * Returns the key's stored state with a newly dealt version added.
+ * Returns the key's stored state with a newly dealt version added. A handover ends the requests of other customers.
  * @throws SwarmkeepError `custody-versions`, `custody-key-exists`
  */
 export function withVersion(kept: KeptKey | undefined, held: HeldKey, isOfCustomer: boolean): KeptKey {
@@ -232,7 +246,9 @@ export function withVersion(kept: KeptKey | undefined, held: HeldKey, isOfCustom
   const others = (kept?.versions ?? []).filter(({ record }) => !equalBytes(recordDigest(record), digest));
   if (held.record.plan.previous === null && others.length > 0) throw keyExists();
   expectRoom(others, held.record.plan, isOfCustomer);
-  return { deletion: 0, ...kept, versions: [...others, held] };
+  const { plan } = held.record;
+  const changes = (kept?.changes ?? []).filter((one) => equalBytes(decodePlan(one.plan).customer, plan.customer));
+  return { deletion: 0, ...kept, versions: [...others, held], ...(changesCustomer(plan, kept) && { changes }) };
 }
 
 /**

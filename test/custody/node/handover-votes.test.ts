@@ -3,8 +3,10 @@ import { randomBytes } from "node:crypto";
 
 import { expect } from "chai";
 
+import { isBound } from "../../../src/custody/core/approval.js";
+import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
 import type { Target } from "../../../src/custody/core/mandate.js";
-import { type KeyPlan, customerNonce } from "../../../src/custody/core/plan.js";
+import { type KeyPlan, customerNonce, encodePlan } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
 import type { CompleteRecord } from "../../../src/custody/core/succession.js";
 import { cancelChange, requestChange } from "../../../src/custody/client/changes.js";
@@ -12,6 +14,7 @@ import type { CustodianClient } from "../../../src/custody/client/custodian-clie
 import { type KeyAccess, createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
 import { asRecovery, recoveryFile } from "../client/approving.js";
 import { codeOf, newKey } from "../client/custodian-servers.js";
+import { inventedRecord } from "../core/directory-fixture.js";
 import { HOUR, MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
 
 describe("the votes for a handover", () => {
@@ -109,6 +112,34 @@ describe("the votes for a handover", () => {
     await clock.advance(HOUR);
     await expectWon(other.custodians, withheld, await withhold(third, plan, first), third);
     expect(await codeOf(owner.custodians.sign(first, MESSAGE))).to.equal("custody-version");
+  });
+
+  it("cannot let two new customers finish, although both have a quorum", async () => {
+    const { owner, other, clock } = world;
+    const key = newKey(world.servers.slice(0, 4), 3, owner.folder.identity.pin);
+    const approvers = [1, 2, 3].map((i) => world.target(i).pin);
+    const first = await createKey(owner, "both", { ...key, policy: { ...key.policy, approvers } });
+    const approveBy = async (plan: KeyPlan, ...voters: CustodianClient[]): Promise<void> => {
+      for (const custodians of voters) await requestChange({ custodians }, plan, first);
+      await clock.advance(HOUR);
+    };
+    await approveBy(handoverOf(first), owner.custodians, world.as(1));
+    const withheld = await withhold(other.custodians, handoverOf(first), first);
+    const late = { ...handoverOf(first), nonce: highest(first).nonce };
+    const coordination = other.custodians.coordination(late, first);
+    const agreed = await dealKey({ plan: late, previous: first }, coordination);
+    const [third, plan] = [world.as(0), handoverOf(first, world.target(0).pin)];
+    await approveBy(plan, world.as(2), world.as(3));
+    const next = await withhold(third, plan, first);
+    expect(await codeOf(storeKey(agreed, coordination)), "an open run").not.to.equal("it worked");
+    await expectWon(other.custodians, withheld, next, third);
+  });
+
+  it("do not bind a key's only approver, whom nobody could release", () => {
+    const { plan, keys } = inventedRecord([1, 1, 1], 2);
+    const before = withPolicy(plan, { approvers: [] });
+    const change = { plan: encodePlan(handoverOf({ plan: before, keys })), users: [plan.customer], due: 0 };
+    expect(isBound(change, plan.customer, before)).to.equal(false);
   });
 
   it("can give the key back at custodians that have missed the end of the first handover", async () => {
