@@ -6,7 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import type { Target } from "../../../../src/custody/core/mandate.js";
-import { type KeyRecord, encodeRecord, recordDigest } from "../../../../src/custody/core/record.js";
+import { type KeyRecord, recordDigest } from "../../../../src/custody/core/record.js";
 import {
   SUBKEYS_PAGE,
   encodeSubkeys,
@@ -125,7 +125,7 @@ describe("the subkeys of a key", () => {
         () => 0,
       );
       const plan = { ...raised, keyId, customer, previous: recordDigest(before) };
-      return codeOf(subkeys.expectAdmitted(plan, encodeRecord(before)));
+      return codeOf(subkeys.expectAdmitted(plan, before.plan));
     };
     const { customer } = main.plan;
     expect(await admits(2, customer)).to.equal("it worked");
