@@ -34,7 +34,7 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
         uint256 failedRanks;
         /// Dealers slashed for a missing dealing in this ceremony, as bits: by seat in a resharing, otherwise by rank.
         uint256 slashedDealers;
-        /// The attempt (ceremony << 24 | attempt) in which candidates are invited for the second time.
+        /// The attempt ({_attemptId}) in which candidates are invited for the second time.
         uint256 secondRound;
         mapping(uint256 seat => Receiver) receivers;
         /// Hashes of the one-time receiving keys, indexed by {Receiver-place}.
@@ -123,6 +123,16 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
         return false;
     }
 
+    /// @inheritdoc IKeyCeremony
+    function isSecondRound() public view returns (bool) {
+        return _ceremony.status.phase == Phase.Accept && _ceremony.secondRound == _attemptId();
+    }
+
+    /// @dev Identifies the newest attempt among those of all ceremonies.
+    function _attemptId() internal view returns (uint256) {
+        return (uint256(_ceremony.status.ceremony) << 24) | _ceremony.status.attempt;
+    }
+
     /// @dev Reverts unless `ceremony` is the newest ceremony. Earlier ceremonies are available only from events.
     function _requireNewest(uint64 ceremony) internal view returns (Ceremony storage) {
         uint64 newest = _ceremony.status.ceremony;
@@ -147,7 +157,8 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
 
     /// @dev Invites the next candidates, by rank, to the seats that nobody has accepted. Candidates that made an
     /// attempt fail come last.
-    /// @param isNew True at the start of an attempt, when the seats still contain the previous attempt's accounts.
+    /// @param isNew True at the start of an attempt or of a further round. The open seats then still contain accounts
+    /// that are not in `invitedRanks`. All are replaced or erased, because such an account may get another seat.
     /// @return invited Number of newly invited candidates.
     function _inviteNext(Ceremony storage c, bool isNew) internal returns (uint256 invited) {
         (uint256 invitedRanks, uint256 failedRanks) = (c.invitedRanks, c.failedRanks);

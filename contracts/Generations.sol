@@ -55,7 +55,10 @@ contract Generations is IGenerations, SwarmGoverned {
         // The statement names the newest ceremony, so it becomes invalid as soon as another ceremony starts.
         _consumeStatement(Statements.rekeyAfter(generation, ceremony.current(), expiry), expiry, signature);
 
-        (_isRecovery, _members) = (false, groupKeys.committee());
+        address[] memory committee = groupKeys.committee();
+        // A committee that has moved here from releases 2 to 4 may have an account at several seats.
+        for (uint256 i = 0; i < committee.length; i++) if (groupKeys.seatOf(committee[i]) <= i) delete committee[i];
+        (_isRecovery, _members) = (false, committee);
         number = ceremony.startRekey(_hasHandoverFailed());
         emit RekeyStarted(number, generation);
     }
@@ -116,11 +119,12 @@ contract Generations is IGenerations, SwarmGoverned {
         return _members;
     }
 
-    /// @dev Whether the newest ceremony is a handover of which an attempt has failed. Such a handover gives way to a
-    /// re-key, because drawn candidates could otherwise prevent the replacement of the keys for as long as they stall.
+    /// @dev Whether the newest ceremony is a handover of which an attempt has failed, or which has run out of
+    /// candidates. Such a handover gives way to a re-key, because drawn candidates could otherwise prevent the
+    /// replacement of the keys for as long as they stall.
     function _hasHandoverFailed() private view returns (bool) {
         IKeyCeremony.Status memory status = ceremony.statusOf(ceremony.current());
-        return status.kind == IKeyCeremony.Kind.Resharing && status.attempt > 1;
+        return status.kind == IKeyCeremony.Kind.Resharing && (status.attempt > 1 || ceremony.isSecondRound());
     }
 
     function _requireReplacement(

@@ -6,6 +6,7 @@ import {IAdopter, IAdoption} from "./interfaces/IAdoption.sol";
 import {IGenerations} from "./interfaces/IGenerations.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 import {IKeyCeremony} from "./interfaces/IKeyCeremony.sol";
+import {IRecovery} from "./interfaces/IRecovery.sol";
 import {IRevocationList} from "./interfaces/IRevocationList.sol";
 import {IRotation} from "./interfaces/IRotation.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
@@ -55,6 +56,8 @@ contract GroupKeys is IGroupKeys, MeshContract {
     Witnesses.Records private _witnesses;
     /// @dev The ceremony that formed the committee which moved here.
     uint64 private _movedCeremony;
+    /// @dev Whether a statement has changed who may be drawn since the last ceremony put a committee into office.
+    bool private _isDrawChanged;
 
     uint64 private immutable _deployedIn = uint64(block.number);
     address private immutable _deployer = msg.sender;
@@ -86,6 +89,12 @@ contract GroupKeys is IGroupKeys, MeshContract {
             areKeysDisabled = false;
             anchor.cancelPendingChanges();
             (_generation, _blsKey, edKey, _keysHash) = (next.generation, next.blsKey, next.edKey, keysHash);
+        }
+
+        // Reading the registry in every rotation would exceed its gas budget.
+        if (_isDrawChanged) {
+            _isDrawChanged = false;
+            _requireNoneRemoved(next.committee);
         }
 
         _current ^= 1;
@@ -137,7 +146,12 @@ contract GroupKeys is IGroupKeys, MeshContract {
         if (IGroupKeys(_predecessor).inProbation()) revert PredecessorBusy(0);
         _requireIdleCeremony(anchor.predecessor().ceremony());
         _requireStaked(last.committee);
-        if (Successors.releaseOf(anchor.predecessor()) >= 5) _adoptWitnesses();
+        if (Successors.releaseOf(anchor.predecessor()) >= 5) {
+            _adoptWitnesses();
+            // Companions outlast the move, and must go on refusing what the thief of a declared theft has set.
+            IRecovery former = IRecovery(IGroupKeys(_predecessor).recovery());
+            IRecovery(recovery()).adoptTheft(former.suspectFrom(), former.suspectUntil());
+        }
 
         last.epoch++;
         (_generation, _blsKey, edKey) = (last.generation, last.blsKey, last.edKey);
@@ -169,6 +183,7 @@ contract GroupKeys is IGroupKeys, MeshContract {
     function recordWitness() external {
         if (msg.sender != anchor.rotation()) _requireCaller(anchor.registry());
 
+        _isDrawChanged = true;
         _recordWitness();
     }
 
@@ -274,8 +289,10 @@ contract GroupKeys is IGroupKeys, MeshContract {
     /// @inheritdoc IGroupKeys
     function dealerAt(uint256 seat) external view returns (address member) {
         member = memberAt(seat);
-        // Members of all other committees needed a stake here to be invited.
-        if (_predecessor == address(0) || _term().ceremony != _movedCeremony) return member;
+        // Reading the stake would exceed a dealing's gas budget. Members that have not moved here needed one to be
+        // invited, and it stays bound for at least LONGEST_OVERDUE.
+        bool isMoved = _predecessor != address(0) && _term().ceremony == _movedCeremony;
+        if (!isMoved && block.timestamp <= since + LONGEST_OVERDUE) return member;
         if (IValidatorRegistry(anchor.registry()).validator(member).stake == 0) return address(0);
     }
 
@@ -296,7 +313,8 @@ contract GroupKeys is IGroupKeys, MeshContract {
 
     /// @inheritdoc IGroupKeys
     function isBound(address account) external view returns (bool) {
-        if (anchor.isClosed() || _isOverdue()) return false;
+        if (anchor.isClosed()) return false;
+        if (_isOverdue()) return _hasOpenDealing(account);
         if (_seatIn(_term(), account) != 0) return true;
         if (inProbation() && _seatIn(_terms[_current ^ 1], account) != 0) return true;
         IKeyCeremony ceremony = IKeyCeremony(anchor.ceremony());
@@ -382,6 +400,29 @@ contract GroupKeys is IGroupKeys, MeshContract {
         for (; rest != 0; rest &= rest - 1) eligible++;
         uint256 needed = Quorum.threshold(committee_.length);
         if (eligible < needed) revert TooFewStaked(eligible, needed);
+    }
+
+    /// @dev Reverts if a member was removed after its invitation. Its keys may be stolen.
+    function _requireNoneRemoved(address[] calldata committee_) private view {
+        IValidatorRegistry registry = IValidatorRegistry(anchor.registry());
+        for (uint256 i = 0; i < committee_.length; i++) {
+            IValidatorRegistry.Validator memory member = registry.validator(committee_[i]);
+            bool isRemoved = member.state != IValidatorRegistry.State.None && member.operator == 0;
+            if (isRemoved) revert MemberRemoved(committee_[i]);
+        }
+    }
+
+    /// @dev Whether `account` has dealt in the running attempt, and receivers may still complain about its dealing.
+    function _hasOpenDealing(address account) private view returns (bool) {
+        IKeyCeremony ceremony = IKeyCeremony(anchor.ceremony());
+        uint64 current = ceremony.current();
+        if (current == 0) return false;
+        IKeyCeremony.Status memory status = ceremony.statusOf(current);
+        if (status.phase != IKeyCeremony.Phase.Deal && status.phase != IKeyCeremony.Phase.Complain) return false;
+        address[] memory dealers =
+            status.kind == IKeyCeremony.Kind.Resharing ? _term().committee : ceremony.receiversOf(current);
+        for (uint256 i = 0; i < dealers.length; i++) if (dealers[i] == account && status.dealt.has(i + 1)) return true;
+        return false;
     }
 
     /// @dev Whether the running ceremony has invited `account`. An invited account can still accept after it has

@@ -289,19 +289,18 @@ contract KeyCeremony is CeremonyInvitations {
             bool mustReservesWait =
                 status.kind == Kind.KeyGeneration && registry.candidateCount() > status.seats && _mustReservesWait();
             bool isEnough = !mustReservesWait && accepted >= Quorum.acknowledgements(status.seats);
-            uint256 attempt = (uint256(status.ceremony) << 24) | status.attempt;
-            bool isSecondRound = c.secondRound == attempt;
-            if (!isEnough || !isSecondRound) {
+            bool isAgain = isSecondRound();
+            if (!isEnough || !isAgain) {
                 if (_inviteNext(c, false) == 0) {
-                    if (isSecondRound && status.kind == Kind.KeyReplacement) {
+                    if (isAgain && status.kind == Kind.KeyReplacement) {
                         return _failAttempt(c, ceremony, status, 0);
                     }
                     // No candidate is left. An absence of seconds must not leave a seat empty for a whole epoch, so
                     // candidates that missed their window are invited again, in the same order.
-                    if (!mustReservesWait) c.secondRound = attempt;
+                    if (!mustReservesWait) c.secondRound = _attemptId();
                     c.failedRanks |= _ranksOf(c, Seats.firstOf(status.seats).without(status.accepted));
                     c.invitedRanks = _ranksOf(c, status.accepted);
-                    _inviteNext(c, false);
+                    _inviteNext(c, true);
                 }
                 uint64 window = _enterPhase(c, Phase.Accept);
                 emit Invited(ceremony, status.attempt, _receiverAccounts(c), window);

@@ -167,6 +167,13 @@ contract Recovery is IRecovery, SwarmGoverned {
     }
 
     /// @inheritdoc IRecovery
+    function adoptTheft(uint48 from, uint48 until) external {
+        _requireCaller(address(groupKeys));
+
+        (suspectFrom, suspectUntil) = (from, until);
+    }
+
+    /// @inheritdoc IRecovery
     function standing() external view returns (Standing memory newest) {
         newest = _standing;
         (newest.generation, newest.stage) = (_generation(), _stage());

@@ -221,7 +221,12 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
 
         _successor = next;
         _namingGeneration = _groupKeys().generation();
-        if (_isMove(next)) _successor.expiry = _endOfNaming(next.expiry);
+        if (_isMove(next)) {
+            uint64 end = _endOfNaming(next.expiry);
+            _successor.expiry = end;
+            // The successor identifies a naming by its end, so no later statement may have that expiry.
+            statementUsed[_ownDigest(Statements.successor(next.chainId, next.anchor, next.meshId, end))] = true;
+        }
         emit SuccessorNamed(next.chainId, next.anchor, next.meshId);
     }
 
@@ -235,7 +240,8 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
         bytes32 digest = _digest(Statements.successor(block.chainid, address(this), _meshId, expiry));
         IGroupKeys keys = _formerKeys();
         if (!keys.verify(digest, signature)) revert InvalidSwarmSignature(digest);
-        if (statementUsed[digest]) revert StatementUsed(digest);
+        // The first naming is public, and any account could otherwise submit it again as a renewal.
+        if (statementUsed[digest] || SwarmStatements(_predecessor).statementUsed(digest)) revert StatementUsed(digest);
 
         statementUsed[digest] = true;
         (_window.generation, _window.until, _window.isRenewed) = (keys.generation(), _endOfNaming(expiry), true);

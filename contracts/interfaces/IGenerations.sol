@@ -47,7 +47,8 @@ interface IGenerations is ISwarmGoverned {
     error RecoveryLapsed();
 
     /// @notice Starts a re-key, authorised by the swarm's single-use statement RekeyAfter(generation, ceremony,
-    /// expiry), where `ceremony` is {IKeyCeremony-current}. It abandons a handover whose first attempt has failed.
+    /// expiry), where `ceremony` is {IKeyCeremony-current}. It abandons a handover whose first attempt has failed,
+    /// or which is in its second round of invitations ({IKeyCeremony-isSecondRound}).
     /// @param generation The next generation.
     /// @param expiry Last second in which the statement is valid, Unix time.
     /// @return number Number of the ceremony.

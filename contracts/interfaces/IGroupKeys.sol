@@ -92,6 +92,9 @@ interface IGroupKeys {
     error WrongGeneration(uint64 generation, uint64 current);
     /// @notice After epoch `current` comes the next one, not `epoch`.
     error WrongEpoch(uint64 epoch, uint64 current);
+    /// @notice Validator `account` was removed during the ceremony, so this attempt cannot be activated. A handover
+    /// continues with the next attempt, and a re-key has to be proposed again.
+    error MemberRemoved(address account);
     /// @notice The keys of `generation` cannot change: new keys need a new generation.
     error KeysOfGenerationChanged(uint64 generation);
     /// @notice The BLS key is outside the subgroup or infinity, or the Ed25519 key is zero.
@@ -116,7 +119,7 @@ interface IGroupKeys {
     error NotDeployerOrMember(address caller, address deployer);
 
     /// @notice Puts a committee into office. Only the key ceremony may call it, after the committee has proved by a
-    /// signature that it holds the keys.
+    /// signature that it holds the keys. Reverts if a member has been removed since its invitation.
     function setOffice(Office calldata next) external;
 
     /// @notice Returns the office to the previous committee if the new one did not post the required head during its
@@ -173,8 +176,8 @@ interface IGroupKeys {
     function inProbation() external view returns (bool);
     /// @notice Whether the stake of `account` is locked because it is in the current committee, in the previous
     /// committee during a probation, or invited to or seated in a running ceremony. Always false once the mesh has
-    /// moved to a successor on this chain or is dissolved, and while the committee has been in office for more than
-    /// `epochSeconds` and 90 days.
+    /// moved to a successor on this chain or is dissolved. While the committee has been in office for more than
+    /// `epochSeconds` and 90 days, only a dealing binds its dealer, until the complaints are over.
     function isBound(address account) external view returns (bool);
     /// @notice Generation of the keys; 0 before the first committee. Until the mesh has moved here, that of the
     /// predecessor.
@@ -194,7 +197,8 @@ interface IGroupKeys {
     /// @notice The account at `seat`; zero if there is none.
     function memberAt(uint256 seat) external view returns (address);
     /// @notice The account that may deal the share of `seat` in a handover. As {memberAt}, but zero for a member that
-    /// has kept its seat in a move and has no stake here, since a bad dealing would cost it nothing.
+    /// has no stake here, since a bad dealing would cost it nothing: it has kept its seat in a move, or has withdrawn
+    /// from an overdue committee ({isBound}).
     function dealerAt(uint256 seat) external view returns (address);
     /// @notice The seat of `account`, from 1; 0 if it has none.
     function seatOf(address account) external view returns (uint256);

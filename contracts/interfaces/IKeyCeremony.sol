@@ -410,8 +410,8 @@ interface IKeyCeremony {
     /// all dealt; all receivers acknowledged). Anyone may call it. Acknowledge ends with {activate}, or here, as a
     /// failure.
     /// - Accept: the next candidates replace absent ones. When none is left, those that missed their window are invited
-    ///   again, in the same order. After that n - f acceptances are enough, except in a key generation whose reserves
-    ///   still have to wait.
+    ///   again, in the same order, if they are still eligible. After that n - f acceptances are enough, except in a key
+    ///   generation whose reserves still have to wait.
     /// - Deal: dealers without a dealing are slashed (MissingDealing), once per ceremony.
     function advance(uint64 ceremony) external;
 
@@ -434,6 +434,10 @@ interface IKeyCeremony {
 
     /// @notice Whether `account` accepted a seat in the current attempt of a ceremony that is running.
     function isSeated(address account) external view returns (bool);
+
+    /// @notice Whether the newest ceremony is in Accept, has run out of candidates, and has invited the absent ones
+    /// again.
+    function isSecondRound() external view returns (bool);
 
     /// @notice State of the newest ceremony. This view and those below revert with {WrongCeremony} for any other.
     function statusOf(uint64 ceremony) external view returns (Status memory);

@@ -131,6 +131,10 @@ interface IRecovery is ISwarmGoverned {
     /// @return ceremony Number of the ceremony.
     function startRecovery(uint64 number) external returns (uint64 ceremony);
 
+    /// @notice Takes over the predecessor's {suspectFrom} and {suspectUntil}. Only the group keys may call it, in the
+    /// transaction of a move.
+    function adoptTheft(uint48 from, uint48 until) external;
+
     /// @notice The contract that starts the ceremony for new keys. It created this contract.
     function generations() external view returns (IGenerations);
     /// @notice The registry that admits the members.

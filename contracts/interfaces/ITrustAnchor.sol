@@ -178,7 +178,7 @@ interface ITrustAnchor is IAdopter, IRootSuccession {
     /// @notice Extends the time in which the mesh can move here from a release 1 predecessor, which can name a
     /// successor only once.
     /// @param signature The current group key's signature over the predecessor's Successor statement with this
-    ///   `expiry`.
+    ///   `expiry`, which neither anchor has accepted before.
     function renewNaming(uint64 expiry, BLS12381.G2Point calldata signature) external;
 
     /// @notice Cancels a pending move and a waiting root key. Only {IGroupKeys} may call it, when the keys that have

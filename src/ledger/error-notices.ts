@@ -168,6 +168,9 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   ],
   KeysExist: ["The mesh already has keys, of generation `generation`: resharing hands them to new committees."],
   KeysOfGenerationChanged: ["The keys of `generation` cannot change: new keys need a new generation."],
+  MemberRemoved: [
+    "Validator `account` was removed during the ceremony, so this attempt cannot be activated. A handover continues with the next attempt, and a re-key has to be proposed again.",
+  ],
   MeshClosed: ["The mesh is dissolved, or has moved to other contracts: these contracts no longer accept the call."],
   MeshMoving: ["The mesh is moving to the anchor `successor`: take the fleet there, after the move."],
   MessageNotSigned: ["Device `device` did not sign this message for the audience `audience`."],

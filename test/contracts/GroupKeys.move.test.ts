@@ -3,6 +3,7 @@ import { expect } from "chai";
 import { getBytes } from "ethers";
 
 import { Phase, deployMesh, register, type CeremonyMesh, type Member } from "./ceremony-fixture.js";
+import { startRekey } from "./generations-fixture.js";
 import { type Deployer, release1, release2, release3 } from "./releases.js";
 import {
   handOver,
@@ -26,14 +27,14 @@ async function founded(deploy: Deployer): Promise<CeremonyMesh> {
 }
 
 /** The contracts to which it will move, with all records copied and all candidates but `absent` registered. */
-async function prepare(from: CeremonyMesh, absent?: Member): Promise<CeremonyMesh> {
+async function prepare(from: CeremonyMesh, absent: readonly Member[] = []): Promise<CeremonyMesh> {
   const next = await deployMesh(4, 5, 5, { from });
   const named = { chainId: 31337n, anchor: next.anchor.target as string, meshId: from.meshId, expiry: FAR };
   const signature = swarmSign(from, from.anchor, "Successor", { ...named, anchor: getBytes(named.anchor) });
   await from.anchor.nameSuccessor(named, signature);
   await next.registry.adopt(10);
   for (const member of next.members) {
-    if (member.wallet.address !== absent?.wallet.address) await register(next, member);
+    if (!absent.includes(member)) await register(next, member);
   }
   return next;
 }
@@ -62,7 +63,7 @@ describe("a committee of a mesh that moves", () => {
   it("has no dealing of a member accepted until that member has a stake to lose at the new contracts", async () => {
     const from = await founded(release3);
     const unstaked = from.memberAt(1);
-    const next = await prepare(from, unstaked);
+    const next = await prepare(from, [unstaked]);
     await next.groupKeys.takeOver();
     next.incumbents = from.incumbents;
     await reshareToDealing(next);
@@ -71,6 +72,30 @@ describe("a committee of a mesh that moves", () => {
     await next.dealAll([1]);
     await register(next, unstaked);
     await next.deal(1);
+  });
+
+  it("gives one seat in a re-key to an account that has brought two from release 3", async () => {
+    const from = await deployMesh(4, 5, 0, { deploy: release3 });
+    const [, leaving, , twice, reserve] = from.members as [Member, Member, Member, Member, Member];
+    await from.ceremony.startKeyGeneration();
+    await from.acceptAll([leaving, twice]);
+    for (const { wallet } of [leaving, reserve]) await from.registry.connect(wallet).exit();
+    await from.advanceLate();
+    // The same key for both places.
+    for (const place of [2, 4]) {
+      from.useRandomness();
+      await from.accept(place, twice);
+    }
+    await from.seatAll();
+    await from.dealAll();
+    await from.advance();
+    await from.advanceLate();
+    await takeOffice(from, await from.derive());
+    const next = await prepare(from, [leaving, reserve]);
+    await next.groupKeys.takeOver();
+    next.incumbents = from.incumbents;
+    await startRekey(next);
+    expect((await next.invited()).filter((member) => member === twice)).to.have.length(1);
   });
 
   it("creates no other keys before the move, and leaves no ceremony in which its members would be slashed", async () => {

@@ -13,6 +13,7 @@ import {
   deployInOffice,
   handOver,
   newKeysToAcknowledge,
+  passEpoch,
   passProbation,
   postHead,
   refreshAll,
@@ -115,8 +116,11 @@ describe("a thief of the group keys", () => {
     await resize(mesh, 6n);
   });
 
-  it("has none of its keys for anonymous credentials in force after the declaration or the recovery", async () => {
+  it("has none of its keys for anonymous credentials in force after the declaration, the recovery or a move", async () => {
     const mesh = await deployInOffice(4, 8);
+    // The whole test has to lie within one period of the keys.
+    const { time } = mesh.chain.networkHelpers;
+    await time.increase(86_400 - ((await time.latest()) % 86_400));
     const credentials = await mesh.chain.ethers.deployContract("AnonymousCredentials", [mesh.anchor, 86_400]);
     const [dealer, dealingsHash] = [new Dealer(), getBytes(id("dealings"))];
     const setKey = async (number: number): Promise<void> => {
@@ -141,6 +145,10 @@ describe("a thief of the group keys", () => {
     await takeOfficeByRecovery(mesh);
     await setKey(3);
     expect(await inForce()).to.deep.equal([false, false, false, true]);
+    const next = await prepareMove(mesh);
+    await next.groupKeys.takeOver();
+    expect(await inForce()).to.deep.equal([false, false, false, true]);
+    expect(await (await contractsOf(next)).recovery.suspectFrom()).to.equal(await recovery.suspectFrom());
   });
 
   it("cannot stop a recovery by removing its members between the request and the declarations", async () => {
@@ -261,6 +269,23 @@ describe("a thief of the group keys", () => {
     expect(await candidates()).to.deep.equal([6n]);
   });
 
+  it("leaves the declaration to an earlier committee if that was recorded shortly before", async () => {
+    const mesh = await deployInOffice(4, 8);
+    const earlier = mesh.seated;
+    await passEpoch(mesh);
+    // An honest decision.
+    await resize(mesh, 4n);
+    for (const { wallet } of earlier) await mesh.registry.connect(wallet).exit();
+    await refreshAll(mesh);
+    await handOver(mesh);
+    await passProbation(mesh);
+    const { honest } = await captureSeats(mesh);
+    const recovery = await request(mesh, honest);
+    await expect(declare(mesh, honest)).to.be.revertedWithCustomError(recovery, "NotInOffice");
+    await declare(mesh, earlier.slice(0, 2));
+    expect(await mesh.groupKeys.areKeysDisabled()).to.equal(true);
+  });
+
   it("cannot outlast the removal of its candidates by admitting more than one call removes", async () => {
     const mesh = await deployInOffice(4);
     const own = Array.from({ length: 66 }, (_, i) => id(`thief ${i}`).slice(0, 42));
@@ -291,7 +316,9 @@ describe("a thief of the group keys", () => {
 
   it("cannot call what only the contracts of the mesh may", async () => {
     const mesh = await deployInOffice(4);
+    const { recovery } = await contractsOf(mesh);
     for (const call of [
+      () => recovery.adoptTheft(1, 1),
       () => mesh.groupKeys.disableKeys(),
       () => mesh.groupKeys.recordWitness(),
       () => mesh.registry.undoChanges(0, 1),

@@ -6,7 +6,7 @@ import { deployLog } from "./attestation-log-fixture.js";
 import { impostorOf } from "./false-successors.js";
 import { DAY, FAR, type Mesh, SCOPES, connection, officeOf, openMesh, secretOf } from "./mesh.js";
 import { begin, deploySuccessor, nameSuccessor, prepare, renewNaming, use } from "./move-fixture.js";
-import { type Deployer, newest, release3 } from "./releases.js";
+import { type Deployer, newest, release1, release3 } from "./releases.js";
 import { POLICY } from "./shard-map-fixture.js";
 
 const { loadFixture, time } = connection.networkHelpers;
@@ -73,6 +73,24 @@ describe("the naming of a successor", () => {
       await expectEnded(next);
       await expect(next.registry.adoptAgain([])).to.be.revertedWithCustomError(next.registry, "NotSuccessor");
     }
+  });
+
+  it("cannot be replayed, or signed again with the expiry to which it was shortened", async () => {
+    const { from, next } = await loadFixture(fromNewest);
+    const { expiry } = await from.anchor.successor();
+    await nameSuccessor(from, { anchor: from.stranger });
+    for (const again of [FAR, expiry]) {
+      await expect(nameSuccessor(from, next, again)).to.be.revertedWithCustomError(from.anchor, "StatementUsed");
+    }
+  });
+
+  it("cannot be replayed as its own renewal after a move from release 1 has lapsed", async () => {
+    const { from, next } = await prepared(release1);
+    await time.increase(31n * DAY);
+    await expect(renewNaming(from, next, FAR)).to.be.revertedWithCustomError(next.anchor, "StatementUsed");
+    await expectEnded(next);
+    await renewNaming(from, next);
+    await next.groupKeys.takeOver();
   });
 
   describe("by contracts of release 3", () => {

@@ -20,6 +20,7 @@ import type { ITrustAnchor } from "../../typechain-types/interfaces/ITrustAnchor
 import { TrustAnchor__factory } from "../../typechain-types/index.js";
 import { setNextTick } from "./ticks.js";
 import { possessionOf } from "./possession.js";
+import { addRecovery } from "./stand-in-recovery.js";
 import { tlsKeyStruct, tlsPinOf } from "./tls-key.js";
 
 export { rootPoint, rootSign };
@@ -118,6 +119,7 @@ export interface Deployment {
 
 /** Deploys all contracts of a mesh, before its genesis. The key ceremony is a stub. */
 export async function deployMesh(on: Connection, nonce: bigint = 1n, { from, deploy, isGenuine }: Deployment = {}) {
+  if (from !== undefined) await addRecovery(on, await from.anchor.ceremony());
   const { ethers } = on;
   const deployContract = deploy ?? ethers.deployContract;
   const [x, y] = rootPoint(ROOT_SECRET);

@@ -153,10 +153,10 @@ export async function nameSuccessor(from: Mesh, next: { readonly anchor: Address
 }
 
 /** Renews a naming by contracts of release 1, by a statement of the group key `secret`. */
-export async function renewNaming(from: Mesh, next: Mesh, secret = GROUP_SECRET) {
+export async function renewNaming(from: Mesh, next: Mesh, expiry = FAR - 1n, secret = GROUP_SECRET) {
   const anchor = getBytes(await next.anchor.getAddress());
-  const values = { chainId: from.chainId, anchor, meshId: getBytes(from.meshId), expiry: FAR };
-  return next.anchor.renewNaming(FAR, blsSign(secret, await from.digest(from.anchor, "Successor", values)));
+  const values = { chainId: from.chainId, anchor, meshId: getBytes(from.meshId), expiry };
+  return next.anchor.renewNaming(expiry, blsSign(secret, await from.digest(from.anchor, "Successor", values)));
 }
 
 /** Puts a committee into office at a successor, in the name of its key ceremony. */

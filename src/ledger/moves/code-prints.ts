@@ -771,50 +771,50 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
   "5": {
     creation: {
       anchor: {
-        bytes: 25120,
-        hash: "0xf17a4abeebf93579ec669314c76500687afc1f5d85523bfc2f5c80d91ad42e0e",
+        bytes: 25280,
+        hash: "0x40d6191b31b07daf89245e514bc382b84fa1fd5ef49fdccbce6606cbed4b24df",
         immutables: [],
         links: [],
       },
       groupKeys: {
-        bytes: 21121,
-        hash: "0xde05697d6f1c2b4ddbfd6005381b740f1fbd9ccb258c035811718bea93bf8cd2",
+        bytes: 22620,
+        hash: "0x9fa15581606fa82a9552f266c52b53151ad6724a538a2c32701c693bc6b65413",
         immutables: [],
         links: [],
       },
       registry: {
         bytes: 25966,
-        hash: "0x4dd084d3a2b66ad149a0c3284adfd9cf81d7ac8794e145112993b6603df04c94",
+        hash: "0xfb7a5b43c2d6a64c2c921c9a543eb035ee99c080f1b31a585defa9c58dbd9b00",
         immutables: [],
         links: [],
       },
       fleets: {
         bytes: 39538,
-        hash: "0x7d93c6a8664fe27f568c9e1a5080efe42aa114159c7b29b9dce0ccb988bea3fb",
+        hash: "0x9c576387d9344aac5ca4c64465fddc1d1e2928d2e6a062f2a791dc77c57bd03f",
         immutables: [],
         links: [],
       },
       revocations: {
         bytes: 15630,
-        hash: "0x3210d4d96a59cf5842dcfd37061542e113c05d022e4f02d0622d312cb4987fee",
+        hash: "0xff450758932c02bee7af0ef8316536dc423fc83684d02fa72ba0989ba7e31261",
         immutables: [],
         links: [],
       },
       rotation: {
         bytes: 34528,
-        hash: "0xf62a7a7d27a1f6fb945715ee0bf2c7f5c08b5712f8a6230a1a92f14a87e0047d",
+        hash: "0x88d830a9fa152c13a655abaa426a04c1c7c0625c5e74dcdc91bb50efead646c1",
         immutables: [],
         links: [],
       },
       ceremony: {
-        bytes: 47522,
-        hash: "0xe41b8f34c923d8e03f485f0d7f69b0584e13a7f9ad765483c0f101d69a4362ee",
+        bytes: 48102,
+        hash: "0x4615d6b82bfb6b942042d0cfba8213de6765f2cc29a46fcc40fc5edb242208e4",
         immutables: [],
-        links: [3142, 6668, 8354],
+        links: [3153, 6679, 8392],
       },
       judge: {
         bytes: 8980,
-        hash: "0x0cd192bbf984f98ebb32d9e9b2beef33b3b3d1b896110204971e131f7793899b",
+        hash: "0xb199d7550d099abb4ab25dd3b3bebcb3a9d4069554fa3493bd855acdd469f47d",
         immutables: [],
         links: [712, 2644],
       },
@@ -826,40 +826,40 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       directory: {
         bytes: 5412,
-        hash: "0x1e7b0a50a61646efb44cb57aa92c0b3ef24132b864fec41f02cb0b299363c42e",
+        hash: "0x4ed7d4999e24e4ecceba2f9ade5fe209679a98b7b2e66b741859e737d83722e3",
         immutables: [],
         links: [],
       },
       attestations: {
         bytes: 11818,
-        hash: "0x0125f95d5fc5ffb586c7ef6d7166ba39bf363cbcfff8e3f8bbb099918a19c0ae",
+        hash: "0x8a28a3d5651b93c21594a65f83eaa1baea206835105abf2e31d5ee6aee78c78b",
         immutables: [],
         links: [],
       },
     },
     deployed: {
       anchor: {
-        bytes: 22383,
-        hash: "0x9ff7eea063581c4247d2541883cc49b326812bf8121b241093166217aecf65e6",
+        bytes: 22543,
+        hash: "0x6f4464588d1c61a852dab121caa6119814aebb0316f63ab07a5bda848e6ed064",
         immutables: [
-          880, 1520, 1771, 1830, 2070, 2152, 3359, 3406, 4327, 4362, 4956, 6129, 7022, 7104, 8326, 8360, 8407, 8455,
-          9360, 9655, 10161, 10779, 12972, 14296, 14424, 15328, 15529, 15730, 15776, 16296, 16334, 16381, 16415, 16517,
-          16561, 16596, 16630, 17821, 18849, 18984, 19175, 19305, 19343, 19390,
+          880, 1520, 1771, 1830, 2070, 2151, 3476, 3523, 4495, 4530, 5124, 6297, 7190, 7272, 8486, 8520, 8567, 8615,
+          9520, 9815, 10321, 10939, 13132, 14456, 14584, 15488, 15689, 15890, 15936, 16456, 16494, 16541, 16575, 16677,
+          16721, 16756, 16790, 17981, 19009, 19144, 19335, 19465, 19503, 19550,
         ],
         links: [],
       },
       groupKeys: {
-        bytes: 20079,
-        hash: "0xc807396fc11340ed42bfb0249a2e7b0f10262b003e9045f1232df3377826ad2d",
+        bytes: 21571,
+        hash: "0xd32d79f6c696e7e03710da1a287e4b5f1db4aa0288f049b18e74341fefeea362",
         immutables: [
-          386, 427, 694, 759, 1001, 1160, 1225, 2128, 4874, 5034, 6126, 7230, 7372, 7550, 9213, 10671, 11572, 12226,
-          12969, 13042, 13582, 13642, 14379, 15080, 15560, 17185, 17660,
+          386, 427, 694, 759, 1001, 1160, 1225, 2125, 5239, 5399, 6515, 7619, 7761, 7938, 9971, 11449, 12351, 13005,
+          14018, 14098, 14414, 14474, 15211, 15958, 16425, 17539, 18685, 19160,
         ],
         links: [],
       },
       registry: {
         bytes: 24357,
-        hash: "0x74bea58923851a1133d00dc6cf50e395b98387be87c271206b2d29ec6ecb20f9",
+        hash: "0x9370f581c6ec5b71fb6feef69e2ea8c3656ff71b1c163a45c1a1702c3ba11335",
         immutables: [
           955, 1669, 2299, 2649, 2745, 2907, 3309, 3421, 4379, 4485, 5034, 5393, 5619, 6084, 6156, 6416, 7286, 8003,
           8050, 8429, 10062, 10332, 10800, 11304, 12624, 12912, 14303, 14341, 14380, 14413, 14558, 14943, 15268, 15489,
@@ -869,7 +869,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       fleets: {
         bytes: 17167,
-        hash: "0x561f60834f6ee0beafe7807792e5d93dca37c717112bd2855fc00e15933ceb42",
+        hash: "0xaad83eca328ac7c2ac15d5603d6c57ae22963dba856b67d659c28ae28fb6e333",
         immutables: [
           470, 1494, 1667, 1940, 3448, 3595, 4291, 4360, 4420, 5590, 6576, 7964, 8216, 11125, 11333, 14204, 14378,
           14512, 14870, 15248, 15501, 16063, 16101, 16362,
@@ -878,7 +878,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       shards: {
         bytes: 20085,
-        hash: "0x007ab44ab75d1ae4e6d7c7160b9a4e19491084690fd7e5cc5602e986937ae929",
+        hash: "0x0b7f0b0e1b38dfa73d74871bf9435d6cfe1f3559966228a8f70de409574dca3e",
         immutables: [
           371, 456, 2619, 2689, 3069, 3626, 3775, 6279, 8348, 8418, 8821, 11367, 11437, 11706, 12197, 14887, 15028,
           15166, 15309, 15601, 16102, 16262, 16698, 18609, 18647, 18908, 19141,
@@ -887,7 +887,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       revocations: {
         bytes: 14120,
-        hash: "0xb5c78d37fbc00095f4ae40c7be5bc6906f7ddec40052078694802f7ed7b8adc0",
+        hash: "0x92aafe876aa5867a1c840769e4ada310981649145797cff151012820792d3d8e",
         immutables: [
           493, 647, 2747, 3104, 3993, 4625, 4710, 5247, 5846, 5893, 6211, 6600, 6687, 7909, 9275, 9636, 9821, 9952,
           10677, 10715, 10970, 11008, 11070, 11255, 11764, 12599, 12807, 12938, 13157,
@@ -896,7 +896,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       rotation: {
         bytes: 13145,
-        hash: "0xab189dfe81c21bd5ba13da709beb3cec8b8706e5758a314c41dce924c0b3a7ac",
+        hash: "0x4ce4655709916626244966d8d4fd4d5ed3ea151eb684b426c942c703991ec277",
         immutables: [
           373, 608, 1102, 1429, 1997, 2112, 2229, 2510, 3023, 3092, 3279, 3535, 4158, 4511, 4652, 4753, 5030, 5307,
           5928, 6019, 7200, 7287, 7365, 7511, 7719, 9067, 9634, 10422, 10702, 10960, 11412, 11518, 11619, 12420, 12458,
@@ -906,52 +906,52 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       measurement: {
         bytes: 7608,
-        hash: "0xdfb5e0fdffcbb6785c8e629715e4bce7ccb95c42c8dd3a6cfc617a6781094c4f",
+        hash: "0x8eef943b7a9c0b9eb905b8b36c87ce2275b4a3f7fcb26a3ce93ea21ea2b3d2b3",
         immutables: [198, 238, 548, 615, 1157, 1850, 1984, 2352, 2423, 4314, 5407, 6015, 6477, 6584, 6888],
         links: [],
       },
       reputation: {
         bytes: 3443,
-        hash: "0xee73252f4dd91c093b742ed11b2c435b6f8a7a90109cba074aee655988dcc0c4",
+        hash: "0xc5bd86c2b1915f4e9abab76e61b6c6c3a5fa2b196f34deb14305717cb989d6ba",
         immutables: [148, 189, 500, 653, 919, 1184, 1331, 2477, 3063],
         links: [],
       },
       rewards: {
         bytes: 5887,
-        hash: "0x0fede2f2efd6d9a420ecf19a8f3830245f06a51638fdfb36304d48f9111270d6",
+        hash: "0x64bc628b66f8335403636183229f273c5301ed8179b8d26699d3afffdfac183c",
         immutables: [31, 310, 350, 616, 772, 840, 1014, 1582, 1645, 1834, 2509, 3678, 4480, 4663, 5249],
         links: [],
       },
       ceremony: {
-        bytes: 24139,
-        hash: "0x335931d1fd38f4c3f1e352142deb1a27df59d8170bef3f49af003480b5302702",
+        bytes: 24219,
+        hash: "0xa1457b144f58f81e054d07f43d3f6597ba2e59eedad00b0fac85027f47852805",
         immutables: [
-          331, 400, 785, 1911, 2221, 2430, 2749, 2932, 3033, 4812, 6266, 6380, 9250, 9651, 11420, 13507, 13545, 13806,
-          14073, 14821, 15079, 15829, 17535, 17810, 17962, 18247, 18965, 19179, 21881, 22420, 23347, 23571, 23879,
+          342, 411, 796, 1922, 2232, 2441, 2760, 2943, 3044, 4823, 6304, 6418, 9288, 9689, 11458, 13611, 13649, 13910,
+          14177, 14925, 15183, 15933, 18042, 18317, 18469, 18754, 19472, 19686, 21961, 22500, 23427, 23651, 23959,
         ],
-        links: [1702, 5228, 6914],
+        links: [1713, 5239, 6952],
       },
       generations: {
-        bytes: 7430,
-        hash: "0x5ee7c0ce9e4b12064af4af1143da794daa904d2cc930ac71435ab2bc932efc84",
+        bytes: 7728,
+        hash: "0x99506013b50ea0622b82c916922373fcd0de5cbc1bb4192e0e91f5f27c140709",
         immutables: [
-          222, 291, 360, 717, 843, 1042, 1597, 1673, 1822, 3866, 4051, 4129, 4528, 4684, 4959, 5590, 6757, 6961, 6999,
-          7304,
+          222, 291, 360, 717, 843, 1042, 1598, 1674, 1823, 4124, 4309, 4387, 4786, 4942, 5217, 5848, 7055, 7259, 7297,
+          7602,
         ],
         links: [],
       },
       recovery: {
-        bytes: 12479,
-        hash: "0xa38c11c252be7261d2a8d05ee5d93ab84400160ea9148c5442d681e1822fc72d",
+        bytes: 12674,
+        hash: "0xfe08086e0e6f75f074767323a9e4336ef2d379a4e94e8ed88212e0f508873554",
         immutables: [
-          363, 449, 1242, 2378, 2845, 3178, 3444, 4241, 4379, 4709, 4847, 5024, 5530, 6073, 7678, 8887, 9182, 9553,
-          9698, 10102, 10140, 10445, 10526, 10741, 10999, 11142, 11447,
+          374, 460, 1253, 2389, 2856, 3050, 3373, 3639, 4436, 4574, 4904, 5042, 5219, 5725, 6268, 7873, 9082, 9377,
+          9748, 9893, 10297, 10335, 10640, 10721, 10936, 11194, 11337, 11642,
         ],
         links: [],
       },
       judge: {
         bytes: 8950,
-        hash: "0x491637fd0d637087db763fef2c28f1385ac275d8ac16b5f83cc04fe88a891025",
+        hash: "0x4b1b767e091cf4cbe05b0a45379289683a3b5317f5443c7a052c2d548a179af2",
         immutables: [],
         links: [682, 2614],
       },
@@ -963,13 +963,13 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       directory: {
         bytes: 4235,
-        hash: "0x63a7f5ba5c955bc3d28072b3880ade1e7afa1c3da27fac911a4698765ff82b03",
+        hash: "0xc0a24ac61f15a9499d83362c35d3951253c9fa842007cda73377dc3e533a0e9d",
         immutables: [153, 527, 1097, 1867, 1909, 2412, 2450, 2497],
         links: [],
       },
       attestations: {
         bytes: 10640,
-        hash: "0x082b22e509e1363187313bc4ed907373daaa435e87c2d733027d6c5e730832e1",
+        hash: "0x73812c3f3e10808b19828f3c15ec2dd96a9b858905699827f6ef8bc86d5cc6bb",
         immutables: [2415, 4349, 7912, 8139, 8181, 8858, 8896, 8943],
         links: [],
       },

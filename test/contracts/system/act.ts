@@ -1,5 +1,5 @@
 /** Sends one move, updates what the model knows, and checks that the ledger was right to accept it. */
-import { ZeroHash } from "ethers";
+import { ZeroAddress, ZeroHash } from "ethers";
 
 import { PARAMETERS } from "../mesh.js";
 import { Actor, type Move, type Wish } from "./actor.js";
@@ -42,6 +42,7 @@ export async function submit(world: World, party: Party, sent: Sent, remark: str
   world.accepted.push(sent);
   if (isAtHome) checkAuthority(world, sent, inForce, step);
   await checkStake(world, sent, step);
+  await checkSeats(world, sent, step);
   await learn(world, sent, step);
   return true;
 }
@@ -74,6 +75,17 @@ async function checkStake(world: World, { move, place, from }: Sent, step: strin
   } else if (move === "registry.reportEquivocation" && next !== undefined) {
     const until = Number((await next.groupKeys.move()).time) + PARAMETERS.unbondingSeconds;
     if (world.chain.now > until) world.violate("former stake is slashed", step);
+  }
+}
+
+/** No account is invited to two places or seated twice, and none takes office after its removal. */
+async function checkSeats(world: World, { move, place }: Sent, step: string): Promise<void> {
+  if (!world.isJudged(place) || !/^ceremony\.(advance|start)|\.(startRe|activate)/.test(move)) return;
+  const accounts = (await ceremonyAt(place)).receivers.filter((account) => account !== ZeroAddress);
+  if (new Set(accounts).size < accounts.length) world.violate("account has two seats", step);
+  for (const account of move.includes(".activate") ? accounts : []) {
+    const { operator } = await place.registry.validator(account);
+    if (operator === ZeroHash) world.violate("removed validator takes office", step);
   }
 }
 

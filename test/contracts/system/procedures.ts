@@ -11,7 +11,7 @@ import { act } from "./act.js";
 import type { Wish } from "./actor.js";
 import { Stage, isRunning, takePart, wait, waitUntil } from "./duties.js";
 import { type MoveName, namesOf } from "./moves/all.js";
-import { Kind, ceremonyAt } from "./moves/ceremony.js";
+import { Kind, ceremonyAt, hasSeat } from "./moves/ceremony.js";
 import { COPYING_MOVES } from "./moves/open.js";
 import { CONFIRMING_MOVES } from "./moves/validator.js";
 import { type Place, type Release, deployPlace } from "./place.js";
@@ -106,11 +106,30 @@ export class Procedures {
       if (status.phase === Phase.Acknowledge && (await this.#activate(status.kind))) return true;
       if (await this.act("ceremony.advance")) continue;
       if ((await ceremonyAt(place)).status.phase !== status.phase) continue;
-      await waitUntil(world, status.deadline + 1n);
-      await this.act("ceremony.advance");
+      await this.passDeadline(status);
       if (status.phase === Phase.Acknowledge) await this.#checkReplaced(before);
     }
     return false;
+  }
+
+  /** Ends a phase after its deadline. */
+  async passDeadline({ phase, deadline }: { readonly phase: bigint; readonly deadline: bigint }): Promise<void> {
+    await waitUntil(this.world, deadline + 1n);
+    if (phase === Phase.Accept) await this.#loseSilentCandidate();
+    await this.act("ceremony.advance");
+  }
+
+  /** Between two windows, a candidate that has not accepted may exit or be removed. */
+  async #loseSilentCandidate(): Promise<void> {
+    const { world, place } = this;
+    const { honest, adversary, leavingDice } = world;
+    const { status, receivers } = await ceremonyAt(place);
+    const silent = receivers.filter((one, i) => one !== ZeroAddress && !hasSeat(status.accepted, i + 1));
+    if (this.party !== honest || silent.length === 0 || !leavingDice.chance(70)) return;
+    const account = leavingDice.pick(silent);
+    const owner = honest.validators.includes(account) ? honest : adversary;
+    if (leavingDice.chance(30)) await this.act("registry.remove", { account });
+    else await act(world, owner, place, "registry.exit", { from: account });
   }
 
   async #activate(kind: bigint): Promise<boolean> {

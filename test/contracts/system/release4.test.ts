@@ -31,6 +31,7 @@ const FAULTS: readonly Fault[] = [
 const FURTHER_FAULTS: readonly Fault[] = [
   ["keys that govern after they are declared stolen", 21, "declared keys govern"],
   ["candidates that stall a handover and are seated again", 9, "stalling candidates are seated again"],
+  ["an account that is invited to two seats", 8, "account has two seats"],
 ];
 
 describe("the model of the contracts, on release 4", () => {

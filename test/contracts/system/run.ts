@@ -1,9 +1,12 @@
 /** One run of the model: a mesh is founded, lives through random steps and one theft, and ends. */
+import { PARAMETERS } from "../mesh.js";
 import { attackFormer, attackHome, interfere, tryEverything } from "./adversary.js";
 import { Chain } from "./chain.js";
+import { wait } from "./duties.js";
 import { end } from "./ending.js";
 import { ALL_STEPS, QUICK_STEPS, SLOW_STEPS, type Step, type Steps, move, rotateAmongMany } from "./honest-steps.js";
 import { checkBooks } from "./money.js";
+import { ceremonyAt } from "./moves/ceremony.js";
 import type { Release } from "./place.js";
 import { Procedures, deploy } from "./procedures.js";
 import { type Answer, type Loot, THEFTS, persist } from "./thefts.js";
@@ -38,6 +41,15 @@ async function found(world: World, release: Release): Promise<void> {
   await own.act("anchor.submitGenesis", { accounts: honest.validators, account: honest.registrars[0] as string });
   for (const from of honest.validators) await own.act("registry.register", { from });
   await own.act("ceremony.startKeyGeneration");
+  if (world.leavingDice.chance(40)) {
+    world.note("two founders miss the first window");
+    const { status, receivers } = await ceremonyAt(world.home);
+    for (const account of world.leavingDice.shuffled(receivers).slice(0, 2)) world.offline.add(account);
+    await own.passDeadline(status);
+    world.offline.clear();
+    // Only then may the reserve replace a founder that has left.
+    await wait(world, PARAMETERS.certificatePeriodSeconds);
+  }
   const isFounded = (await own.finishCeremony()) && (await own.act("fleets.registerFleet"));
   if (!isFounded || !(await own.act("shards.rotate"))) throw new Error("the mesh could not be founded");
   await own.act("attestations.changePolicy");

@@ -63,6 +63,8 @@ export type Violation =
   | "mesh is captured"
   | "old request takes effect"
   | "stalling candidates are seated again"
+  | "account has two seats"
+  | "removed validator takes office"
   | "decision is lost in a move"
   | "statement is used twice"
   | "dealer has no stake"
@@ -120,6 +122,8 @@ export class World {
 
   readonly chain: Chain;
   readonly dice: Dice;
+  /** Chooses the invited candidates that are late or leave, without changing what {@link dice} chooses next. */
+  readonly leavingDice: Dice;
   /** The release to which the mesh moves. */
   readonly target: Release;
   readonly #names = new Map<string, string>();
@@ -128,6 +132,7 @@ export class World {
     this.target = target;
     this.chain = chain;
     this.dice = new Dice(`system ${seed}`);
+    this.leavingDice = new Dice(`leaving ${seed}`);
   }
 
   get home(): Place {

@@ -409,8 +409,11 @@ describeMove("1 -> 5", release1, newest, () => {
     expect((await places()).next?.obstacle?.kind).to.equal("ended");
     await expect(renewNaming(from, next)).to.be.revertedWithCustomError(next.anchor, "InvalidSwarmSignature");
     expect(await shown(next)).to.contain("of release 1 -> 5");
-    await renewNaming(from, next, secretOf(8n));
-    await expect(renewNaming(from, next, secretOf(8n))).to.be.revertedWithCustomError(next.anchor, "StatementUsed");
+    await renewNaming(from, next, undefined, secretOf(8n));
+    await expect(renewNaming(from, next, undefined, secretOf(8n))).to.be.revertedWithCustomError(
+      next.anchor,
+      "StatementUsed",
+    );
     expect((await places()).next?.isUnderWay).to.equal(true);
     await complete();
   });
