@@ -119,8 +119,10 @@ export interface Deployment {
 
 /** Deploys all contracts of a mesh, before its genesis. The key ceremony is a stub. */
 export async function deployMesh(on: Connection, nonce: bigint = 1n, { from, deploy, isGenuine }: Deployment = {}) {
-  if (from !== undefined) await addRecovery(on, await from.anchor.ceremony());
   const { ethers } = on;
+  if (from !== undefined) {
+    await addRecovery(on, await (await ethers.getContractAt("TrustAnchor", await from.anchor.getAddress())).ceremony());
+  }
   const deployContract = deploy ?? ethers.deployContract;
   const [x, y] = rootPoint(ROOT_SECRET);
   const anchor = await deployContract("TrustAnchor", [x, y, word(nonce), from?.anchor ?? ZeroAddress]);
@@ -140,6 +142,7 @@ export async function deployMesh(on: Connection, nonce: bigint = 1n, { from, dep
   const ceremony = await (isGenuine
     ? realCeremony()
     : deployContract("CeremonyStandIn", [anchor, groupKeys, registry, rotation]));
+  if (from !== undefined) await addRecovery(on, await ceremony.getAddress());
   const signers = await ethers.getSigners();
   const meshId = await anchor.meshId();
   const { chainId } = await ethers.provider.getNetwork();
