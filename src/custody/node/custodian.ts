@@ -64,6 +64,7 @@ import {
   isSameKey,
   isUser,
   isWithoutShares,
+  mayFollow,
   keyExists,
   ownRemoval,
   reportedRecord,
@@ -188,8 +189,7 @@ export class Custodian {
             : takeStep(run, step as Step, messages, tools);
       if (keep !== undefined) {
         // Another run may have stored a key under this id since this one was admitted.
-        if (kept !== undefined && !kept.versions.some(({ record }) => isSameKey(record, keep.record)))
-          throw keyExists();
+        if (kept !== undefined && !mayFollow(keep.record, kept)) throw keyExists();
         if (changesCustomer(plan, kept))
           await vault.runs.erase(id, (one) => one.isOpen && !equalBytes(one.plan.customer, plan.customer));
         await vault.keep(id, withVersion(kept, { ...keep, stored: this.nowSeconds() }, isOfCustomer));
@@ -223,8 +223,8 @@ export class Custodian {
     // Key ids are public, so stop another customer from claiming the id of a key for which this custodian is on
     // standby.
     const awaited = kept === undefined ? (await mandates.standby(bytesToHex(plan.keyId)))?.record : undefined;
-    // Allow another customer if the plan reshares the same public key, which only its real custodians can do. The
-    // record kept for standby may name a former customer, or have been forged with a stolen client.
+    // Allow another customer if the plan reshares the same public key. The record kept for standby may name a former
+    // customer, or have been forged with a stolen client.
     const isHandover = awaited !== undefined && held !== undefined && isSameKey(held.record, awaited);
     if (awaited !== undefined && !isHandover && !equalBytes(awaited.plan.customer, plan.customer)) throw keyExists();
     expectSpareApprover(plan, held?.record.plan);

@@ -227,6 +227,16 @@ export function isWithoutShares({ previous }: KeyPlan, kept: KeptKey | undefined
 }
 
 /**
+ * Whether a newly dealt version may be stored beside those of `kept`. Equal public keys are not enough: a dealing proves
+ * no knowledge of its share, so anybody can deal a newcomer a share of any public key, from an invented record.
+ */
+export function mayFollow(record: KeyRecord, kept: KeptKey): boolean {
+  const { plan } = record;
+  const isLinked = plan.previous === null || parentOf(plan, kept) !== undefined || isWithoutShares(plan, kept);
+  return isLinked && kept.versions.some((one) => isSameKey(one.record, record));
+}
+
+/**
  * The version whose shares a plan replaces, for a custodian that has had no share of the key: it receives shares and
  * deals none.
  * @throws SwarmkeepError `custody-version`, `custody-change`

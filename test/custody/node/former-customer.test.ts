@@ -5,7 +5,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
-import { custodianNonce, customerNonce } from "../../../src/custody/core/plan.js";
+import { custodianNonce, customerNonce, encodePlan } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
 import { encodeCommitRequest, encodeSession } from "../../../src/custody/core/requests.js";
 import type { HeldKey } from "../../../src/custody/core/run.js";
@@ -18,7 +18,7 @@ import { HOUR, MESSAGE, type World, announce, invented, openWorld, refreshOf, wi
 
 describe("a client that approvers replace as the customer of a key", () => {
   let world: World;
-  before(async () => void (world = await openWorld(5)));
+  before(async () => void (world = await openWorld(6)));
   after(() => world.close());
 
   /** Expects the new customer alone to have the key, also after the former one has sent its receipts. */
@@ -64,6 +64,35 @@ describe("a client that approvers replace as the customer of a key", () => {
     await rotateKey(other, "open", await world.approveHandover("open"));
     expect(await codeOf(storeKey(agreed, coordination))).to.equal("custody-silent");
     expect(await world.foldersWith(0, first)).to.deep.equal(["keys"]);
+  });
+
+  it("cannot erase a joining custodian's shares by a run from an invented record that it has kept open", async () => {
+    const { owner, other, target } = world;
+    const first = await createKey(owner, "prepared", world.key());
+    const id = bytesToHex(first.plan.keyId);
+    const custodiansAt = (...numbers: number[]) => numbers.map((i) => ({ ...target(i), shares: 1 }));
+    const plan = { ...refreshOf(first), version: 999, custodians: custodiansAt(4, 5, 2) };
+    const record = { ...first, plan };
+    const next = { ...refreshOf(record), custodians: custodiansAt(4, 5, 3) };
+    const changes = [{ plan: encodePlan(next), users: plan.policy.approvers ?? [], due: 1 }];
+    // Machines 4 and 5 are the thief's. Copied shares stand for dealings that are computed from the public keys, which a
+    // newcomer cannot tell from real ones.
+    for (const i of [0, 1]) {
+      const { shares } = (await world.withFiles(i, (vault) => vault.key(id)))?.versions[0] as HeldKey;
+      await world.withFiles(4 + i, (vault) => vault.keep(id, { deletion: 0, changes, versions: [{ record, shares }] }));
+    }
+    const coordination = owner.custodians.coordination(next, record);
+    const agreed = await dealKey({ plan: next, previous: record }, coordination);
+
+    const joining = { without: [target(2).pin], custodians: custodiansAt(3) };
+    const current = await rotateKey(other, "prepared", await world.approveHandover("prepared", joining));
+    const erase = async () => {
+      const receipts = await storeKey(agreed, coordination);
+      await announce(owner.custodians, { record: agreed.record, receipts }, [target(3)]);
+    };
+    expect(await erase().then(() => "it worked", String)).to.include("has a key under that id");
+    const { records } = await other.custodians.status(target(3), first.plan.keyId);
+    expect(records).to.deep.equal([recordDigest(current)]);
   });
 
   it("cannot end an operation that it has begun", async () => {
