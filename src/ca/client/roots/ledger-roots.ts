@@ -28,6 +28,11 @@ export interface LedgerRoots {
   readonly replaced: readonly X509Certificate[];
   /** End of the last replacement's overlap, in seconds since 1970; 0 if the key was stolen, or none was replaced. */
   readonly overlapUntil: number;
+  /**
+   * The number of the ledger's changes, valid or not, without the renewals that have not begun. It rises whenever `steps`
+   * changes, whereas the number of steps can fall: a renewal that begins voids later ones that end before it.
+   */
+  readonly changes: number;
   /** Describes the newest change if it was skipped; empty otherwise. */
   readonly leftOut: readonly string[];
 }
@@ -54,26 +59,30 @@ export function rootsOf(
   if (known !== undefined && known.from <= time && time < known.until) return known.roots;
   const [steps, certificates] = [[] as RootStep[], [decodeX509Certificate(mesh.rootCertificate, "root")]];
   const span = { from: -Infinity, until: Infinity };
-  const renewalProblem = (root: X509Certificate, previous: X509Certificate): string | undefined => {
-    if (previous.signsCrls && !root.signsCrls) return "may not sign CRLs";
-    if (root.notBefore <= previous.notBefore) return undefined;
+  const hasBegun = (root: X509Certificate, previous: X509Certificate): boolean => {
+    if (root.notBefore <= previous.notBefore) return true;
     // An external CA dates a renewal by its own clock.
     const begins = root.notBefore - CLOCK_SKEW_SECONDS;
     if (begins <= time) span.from = Math.max(span.from, begins);
     else span.until = Math.min(span.until, begins);
-    return begins <= time ? undefined : `is not valid before ${when(root.notBefore)}`;
+    return begins <= time;
   };
-  let overlapUntil = 0;
+  let [overlapUntil, changes] = [0, 0];
   let leftOut: string[] = [];
   for (const change of rootChanges) {
     const link = "isSpare" in change ? change : undefined;
     const signature = link === undefined ? null : fromHex0x(link.r + link.s.slice(2));
     const step = { certificate: fromHex0x(change.certificate), isSpare: link?.isSpare ?? false, signature };
     const previous = certificates.at(-1) as X509Certificate;
+    const renewal = link === undefined ? ifValid(() => decodeX509Certificate(step.certificate, "root")) : undefined;
+    if (renewal !== undefined && !hasBegun(renewal, previous)) {
+      leftOut = [`a new root certificate is not valid before ${when(renewal.notBefore)}`];
+      continue;
+    }
+    changes++;
     const root = ifValid(() => verifyRootStep(step, certificates, lastingSeparator(mesh), nativeSignatures));
-    const problem = root !== undefined && link === undefined ? renewalProblem(root, previous) : undefined;
-    if (root === undefined || problem !== undefined) {
-      leftOut = [`a new root certificate ${problem ?? "does not continue the previous one"}`];
+    if (root === undefined || (link === undefined && previous.signsCrls && !root.signsCrls)) {
+      leftOut = [`a new root certificate ${root ? "may not sign CRLs" : "does not continue the previous one"}`];
       continue;
     }
     if (link !== undefined) overlapUntil = Math.min(Number(link.overlapUntil), previous.notAfter);
@@ -83,7 +92,7 @@ export function rootsOf(
   }
   const replaced = lastOfEachKey(certificates).slice(0, -1);
   const current = certificates.at(-1) as X509Certificate;
-  const roots = { steps, certificates, current, replaced, overlapUntil, leftOut };
+  const roots = { steps, certificates, current, replaced, overlapUntil, changes, leftOut };
   verifiedRoots.set(rootChanges, { roots, ...span });
   return roots;
 }

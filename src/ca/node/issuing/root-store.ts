@@ -110,7 +110,7 @@ export class RootStore {
   }
 
   #fields(generation: number): RootHistoryFields | undefined {
-    const { steps, current, replaced, overlapUntil } = this.onLedger;
+    const { steps, current, replaced, overlapUntil, changes } = this.onLedger;
     if (steps.length === 0) return undefined;
     const certified = this.certifiedBy(current);
     const cross = certified.get(generation);
@@ -127,7 +127,7 @@ export class RootStore {
     const isEquivalent = former !== undefined && former.notAfter >= overlapUntil && namesOf(former) === namesOf(cross);
     return {
       generation,
-      sequence: steps.length + [...this.#projection.certifications.values()].flat().length,
+      sequence: changes + [...this.#projection.certifications.values()].flat().length,
       steps: steps.filter((step) => step.signature !== null || renewals.includes(step)),
       earlier,
       overlapUntil,

@@ -38,7 +38,7 @@ import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
 import { NOW, facts, meshId, p256Holder, seed } from "../fixtures.js";
 import { madeChain, plainKey } from "../issuer/made-chain.js";
-import { YEAR, cross, group, rootWorld } from "./root-world.js";
+import { YEAR, cross, group, rootWorld, testRoot } from "./root-world.js";
 
 type World = Awaited<ReturnType<typeof rootWorld>>;
 type Forgery = (world: World) => Promise<Uint8Array> | Uint8Array;
@@ -189,6 +189,22 @@ describe("validators whose root key is stolen", () => {
       else expect(leftOutCertificates(world.projection), name).to.have.lengthOf(1);
     }
     expect(accepted).to.deep.equal(["unchanged"]);
+  });
+
+  it("serve the root's replacement although a renewal that was dated ahead has voided many later ones", async () => {
+    const world = await rootWorld();
+    const ahead = await renewal(() => ({ notBefore: NOW + 3_600, notAfter: NOW + 30 * YEAR }))(world);
+    world.apply("anchor", "RootRenewed", { certificate: toHex0x(ahead) });
+    for (let more = 1; more <= 3; more++) {
+      const certificate = await renewal(() => ({ notAfter: NOW + 20 * YEAR + more }))(world);
+      world.apply("anchor", "RootRenewed", { certificate: toHex0x(certificate) });
+      world.root = { ...world.root, certificate };
+    }
+    await world.certify();
+    world.projection.time = NOW + 3_600;
+    const next = await testRoot("next", 10);
+    await world.replace(next, 0);
+    expect(world.roots.signed?.steps.at(-1)?.certificate).to.deep.equal(next.certificate);
   });
 
   it("serve no cross-certificate that ends with the root's certificate from before a renewal", async () => {
