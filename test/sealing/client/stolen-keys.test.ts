@@ -335,6 +335,19 @@ describe("stolen secrets of shards and sealing", () => {
       expect(await textOf(openWithFleetKey(next, [data]))).to.equal("later");
     });
 
+    it("goes on refusing after the holders have deleted the version that showed the replacement", async () => {
+      await world.generate();
+      const goBack = await backedUp();
+      await delegate(true);
+      await world.generate();
+      await goBack();
+      await expectFailure(world.generate(), "delegated-key-outdated");
+      for (const store of world.holders.stores) store.clear();
+      await expectFailure(world.generate(), "delegated-key-outdated");
+      await replaced();
+      expect((await world.generate()).version).to.equal(3);
+    });
+
     it("keeps a delegated key that was not replaced, whatever the holders answer", async () => {
       await world.generate();
       const [key, goBack] = [await delegate(), await backedUp()];

@@ -32,8 +32,8 @@ export async function noteReplacement(folder: string, fleetId: number): Promise<
 }
 
 /**
- * Checks a restored folder before it generates a version. It refuses if the folder lacks the ledger's newest version,
- * and passes if it has that version but no holder shows its opening key.
+ * Checks a restored folder before it generates a version. It refuses if the folder lacks the ledger's newest version.
+ * If that version is younger than the backup, a holder has to show that it came from the folder's chain.
  * @param next the version that is about to be generated
  * @param now seconds since 1970
  * @throws SwarmkeepError `delegated-key-outdated`
@@ -53,11 +53,14 @@ export async function expectCurrentKey(
     if (run === undefined || key.next > next) return;
     if (run.version < next - 1) throw outdated(fleetId, next - 1);
     const retained = key.versions.find(({ version }) => version === run.version);
-    if (run.retainSeconds === undefined || retained === undefined) return;
+    if (run.retainSeconds === undefined) return;
+    if (retained === undefined && run.isFetched) throw outdated(fleetId, run.version);
+    if (retained === undefined) return;
     for await (const encoded of readEntries(runFolder(access.folder, run), run)) {
       const entry = decodeEntry(encoded);
       const own = openingKey(key.key, retained, entry.device);
-      if (await holdsAnother(access, run, entry, own).finally(() => wipe(own))) throw outdated(fleetId, run.version);
+      const matches = await compareCopies(access, run, entry, own).finally(() => wipe(own));
+      if (matches.includes(false) || (run.isFetched && matches.length === 0)) throw outdated(fleetId, run.version);
       return;
     }
   } finally {
@@ -65,23 +68,23 @@ export async function expectCurrentKey(
   }
 }
 
-/** Whether a holder has an authentic opening key of the entry's device that differs from `own`. */
-async function holdsAnother(
+/** Returns, for each authentic copy of the opening key of the entry's device, whether it equals `own`. */
+async function compareCopies(
   access: RetentionAccess & HolderAccess,
   run: Run,
   { device, version, salt }: ShardEntry,
   own: Uint8Array,
-): Promise<boolean> {
+): Promise<boolean[]> {
   const root = await deviceRoot(access.source, access.meshId, device);
   const keys = deviceShardKeys(root);
   const holders = openHolders(access, decodeHolders(fromHex0x(run.holders)));
-  const differs = (shown: Uint8Array): boolean => {
+  const compare = (shown: Uint8Array): boolean[] => {
     let stored: Uint8Array | undefined;
     try {
       stored = openShard(keys.sealing, { meshId: access.meshId, device, version }, salt, OPENING_INDEX, shown);
-      return !equalBytes(stored, own);
+      return [equalBytes(stored, own)];
     } catch (error) {
-      if (error instanceof ShardError) return false;
+      if (error instanceof ShardError) return [];
       throw error;
     } finally {
       wipe(stored);
@@ -93,7 +96,7 @@ async function holdsAnother(
       holdersOf(id, holders.list, run.replicas).map((holder) => holders.sample(holder, run, [id])),
     );
     const copies = answers.flatMap((answer) => (answer.status === "fulfilled" ? (answer.value.shards[0] ?? []) : []));
-    return copies.some(differs);
+    return copies.flatMap(compare);
   } finally {
     holders.close();
     keys.wipe();

@@ -123,6 +123,8 @@ export interface Run extends MapName, ShardSettings {
   readonly generated: number;
   readonly placed: number;
   readonly isOnLedger: boolean;
+  /** Set if another copy of the folder generated this version, and its entries came from the holders. */
+  readonly isFetched?: boolean | undefined;
 }
 
 export function runFolder(folder: string, name: MapName): string {
@@ -137,6 +139,7 @@ const RUN = v.looseObject({
   scheme: v.oneOf([1, 2]),
   oneTimeType: v.oneOf([KEY_TYPE.ed25519, KEY_TYPE.p256]),
   isOnLedger: v.boolean(),
+  isFetched: v.optional(v.boolean()),
   root: v.text("empty or a hash", /^(0x[0-9a-f]{64})?$/),
   holders: v.text("hexadecimal", /^0x([0-9a-f]{2})+$/),
 });

@@ -142,7 +142,8 @@ async function recovered(generator: Generator, posted: Run): Promise<Run> {
     throw error;
   }
   const total = countOf(run);
-  return saveRun(runFolder(generator.folder, run), { ...run, generated: total, placed: total, isOnLedger: true });
+  const whole = { ...run, generated: total, placed: total, isOnLedger: true, isFetched: true };
+  return saveRun(runFolder(generator.folder, run), whole);
 }
 
 async function storeEntries(generator: Generator, run: Run): Promise<void> {
