@@ -116,7 +116,7 @@ function checkSubject(
 
 /**
  * A certified key that did not sign the request needs its own proof; otherwise a device could have another party's key
- * certified as its own.
+ * certified as its own. A CSR names no device, so anyone who has a copy of one can use it as that proof.
  */
 function checkCertifiedKey(
   { key, index, csr, keyProof }: IssuanceRequest,
