@@ -25,6 +25,7 @@ import {
 } from "../../ca/core/x509/x509-leaf.js";
 import { parsePem, pem } from "../../base/encoding/pem.js";
 import { peerCertificate, rememberPeer } from "../../base/net/peer-certificate.js";
+import { TLS_PROFILE } from "../../base/net/tls-profile.js";
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { scopeContains } from "../../base/statements/scope.js";
@@ -114,7 +115,7 @@ export class DeviceTls {
     this.#list = new TlsList(list, material.ca);
     this.#connections = new TlsConnections({ agent, clock, closeWhen, onEvent, onError }, this.#list);
     this.#material = material;
-    this.#lookupContext = createSecureContext(lookupOptions(material, options));
+    this.#lookupContext = clientContext(lookupOptions(material, options));
   }
 
   /**
@@ -129,7 +130,7 @@ export class DeviceTls {
 
   /** The current context. Connections keep the one with which they were opened. */
   get context(): SecureContext {
-    return (this.#context ??= createSecureContext(contextOptions(this.#material, this.#options)));
+    return (this.#context ??= clientContext(contextOptions(this.#material, this.#options)));
   }
 
   /**
@@ -260,7 +261,7 @@ export class DeviceTls {
     const known = this.#material;
     if (material.crl === known.crl && material.chain === known.chain && material.ca === known.ca) return;
     const options = lookupOptions(material, this.#options);
-    this.#lookupContext = createSecureContext(options);
+    this.#lookupContext = clientContext(options);
     for (const server of this.#protected) server.setSecureContext(options);
     this.#context = undefined;
     this.#material = material;
@@ -413,4 +414,12 @@ function contextOptions(
 function lookupOptions(material: TlsMaterial, options: DeviceTlsOptions): SecureContextOptions {
   const secureOptions = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION;
   return { ...contextOptions(material, options), secureOptions, ...(options.issuer !== "p256" && { crl: undefined }) };
+}
+
+/**
+ * Members accept a handshake with other cipher suites as the authorisation of a new key (docs/protocol/est.md, section
+ * 2). A corrupt one that answers in place of any server would get such a handshake. TLS 1.2 needs other suites.
+ */
+function clientContext(options: SecureContextOptions): SecureContext {
+  return createSecureContext({ ...options, ...(options.minVersion === "TLSv1.3" && { ciphers: TLS_PROFILE.ciphers }) });
 }

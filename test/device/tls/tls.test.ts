@@ -2,11 +2,12 @@
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { Agent, createServer as createHttpsServer, request } from "node:https";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, type Socket, createServer as createNetServer } from "node:net";
 import { type ConnectionOptions, type Server, type TLSSocket, connect, createServer } from "node:tls";
 
 import { expect } from "chai";
 
+import { readHandshakeMessages, suitesOf } from "../../../src/base/encoding/tls-handshake.js";
 import { generateDeviceKey } from "../../../src/ca/client/provisioning/identity.js";
 import { DeviceTls, type DeviceTlsEvent, type DeviceTlsOptions, peerDevice } from "../../../src/device/tls/tls.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
@@ -101,6 +102,23 @@ describe("mutual TLS of devices", () => {
     expect(socket.getProtocol()).to.equal("TLSv1.3");
     expect(await say(socket, "hello")).to.equal("513: hello");
     expect(peerDevice(socket)).to.deep.include({ index: 257, scope: "geo:u33d" });
+  });
+
+  it("offers as a client only the cipher suites whose handshakes cannot authorise a new key at a validator", async () => {
+    const client = await open(await certified({ base: 512 }));
+    // A member that answers in place of the server gets the client's signature before the client refuses it.
+    const listener = createNetServer((socket) => cleanUp.push(() => socket.destroy())).listen(0, "127.0.0.1");
+    await once(listener, "listening");
+    cleanUp.push(() => listener.close());
+    const place = { host: "127.0.0.1", port: (listener.address() as AddressInfo).port };
+    for (const start of [() => connect({ ...client.clientOptions(), ...place }), () => client.connect(place)]) {
+      const outgoing = start().on("error", () => undefined);
+      const [socket] = (await once(listener, "connection")) as [Socket];
+      const [record] = (await once(socket, "data")) as [Buffer];
+      outgoing.destroy();
+      const offered = readHandshakeMessages(record.subarray(5)).flatMap(suitesOf);
+      expect(offered.filter((suite) => suite !== 0xff)).to.deep.equal([0x1301, 0x1303]);
+    }
   });
 
   it("refuses a device that is certified for another scope", async () => {
