@@ -1,19 +1,27 @@
 /** `keys approve`: changes, deletions, and operations that a key's policy permits only with the approval of others. */
 import { bytesToHex } from "@noble/hashes/utils.js";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { OperationRequest } from "../../custody/core/operation-approval.js";
 import type { KeyRecord } from "../../custody/core/record.js";
-import { describeUser } from "../../custody/core/users.js";
+import { describeUser, parseUser } from "../../custody/core/users.js";
 import { MAXIMUM_FILE_BYTES } from "../../custody/age/age-files.js";
-import { digestsOf, requestsFor } from "../../custody/client/approvals.js";
+import { digestsOf, expectUnambiguous, requestsFor } from "../../custody/client/approvals.js";
 import type { PendingChange } from "../../custody/client/changes.js";
 import { newestRecord } from "../../custody/client/custody-keys.js";
 import { when } from "../../base/statements/time.js";
 import { action, parseHex, readInput } from "../../terminal/command.js";
 import { RECOVERY, type RecoveryOptions, deciding } from "./access.js";
 import { changeState, coverage, differences } from "./describe.js";
+
+interface ApproveOptions extends RecoveryOptions {
+  readonly sha256?: string;
+  readonly user?: string;
+  readonly action?: string;
+}
+
+const ACTIONS = ["sign", "decrypt", "derive", "delete", "change"];
 
 export function registerApprove(group: Command): void {
   group
@@ -22,15 +30,18 @@ export function registerApprove(group: Command): void {
     .argument("<name>")
     .argument("[file]", "the file to sign or to decrypt; - for standard input")
     .option("--sha256 <digest>", "approve what has this digest in the list, also a change or a deletion")
+    .option("--user <user>", "approve only this user's operation or deletion")
+    .addOption(new Option("--action <action>", "approve only a request for this action").choices(ACTIONS))
     .option(...RECOVERY)
     .action(
-      action<RecoveryOptions & { readonly sha256?: string }>(async (context, options, name = "", file) => {
+      action<ApproveOptions>(async (context, options, name = "", file) => {
         const content = file === undefined ? undefined : await readInput(file, MAXIMUM_FILE_BYTES);
         const given = options.sha256 === undefined ? [] : [parseHex(options.sha256, "--sha256", 32)];
+        const user = options.user === undefined ? undefined : parseUser(options.user);
         await deciding(context, name, options, async (key, access) => {
           const record = await newestRecord(access, name);
           const requests = await key.requests();
-          const digests = content === undefined ? given : [...given, ...digestsOf(record, content)];
+          const digests = content === undefined ? [] : digestsOf(record, content);
           const changes = await key.changes();
           if (content === undefined && given.length === 0) {
             const lines = [...requests.map(lineOf), ...changes.map((one) => linesOf(one.before, one))];
@@ -46,9 +57,11 @@ export function registerApprove(group: Command): void {
               lines.length === 0 ? "no requests" : [...lines, `next  ${next}`].join("\n"),
             );
           }
-          const isGiven = ({ digest }: PendingChange): boolean => given.some((one) => equalBytes(one, digest));
+          const isGiven = ({ digest }: PendingChange | OperationRequest): boolean =>
+            given.some((one) => equalBytes(one, digest));
           const change = changes.find(isGiven);
-          if (change !== undefined) {
+          if (change !== undefined && user === undefined && (options.action ?? "change") === "change") {
+            if (options.action === undefined) expectUnambiguous(requests.filter(isGiven), true);
             const now = await key.approveChange(change);
             const { fields, text } = coverage(key);
             return context.print(
@@ -56,7 +69,11 @@ export function registerApprove(group: Command): void {
               `approved  ${linesOf(change.before, now)}${text}`,
             );
           }
-          const approved = requestsFor(requests, digests, access.custodians.user);
+          const approved = requestsFor(requests, digests, access.custodians.user, {
+            given,
+            user,
+            action: options.action,
+          });
           for (const one of approved) await key.approveRequest(one);
           const { fields, text } = coverage(key);
           // Do not print approval counts, because the requests were read before this approval.

@@ -59,7 +59,11 @@ export function registerRotate(group: Command): void {
           const customer = rotation.customer ?? (record ?? pending?.record)?.plan.customer ?? custodians.user;
           if (options.cancel === true) {
             await key.cancel();
-            return context.print({ name, cancelled: true }, `${name} keeps its custodians and its policy`);
+            const { fields, text } = coverage(key);
+            return context.print(
+              { name, cancelled: true, ...fields },
+              `${name} keeps its custodians and its policy${text}`,
+            );
           }
           if (equalBytes(customer, custodians.user)) {
             return printKey(context, name, await key.rotate(rotation), coverage(key).fields);

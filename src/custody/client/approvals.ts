@@ -3,11 +3,13 @@ import { createHash } from "node:crypto";
 
 import { concatBytes, equalBytes } from "../../base/crypto/bytes.js";
 import { decodeFileKeyStanza } from "../core/age-format.js";
+import { isAmong } from "../core/approval.js";
 import { peerPoint } from "../core/decryption.js";
 import { type ApprovalSubject, type OperationRequest, isSameSubject } from "../core/operation-approval.js";
-import { isEcdsa, signersOf } from "../core/plan.js";
+import { isEcdsa, shareCount, signersOf } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { sshString } from "../core/ssh-format.js";
+import { describeUser } from "../core/users.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { KeyAccess } from "./custody-keys.js";
 
@@ -16,9 +18,35 @@ const NAMESPACES = ["file", "git", "email"];
 /** Size limit of an age header, which can name thousands of recipients. */
 const HEADER_BYTES = 1 << 20;
 
-/** Lists the operations that await approval at any of the key's custodians. @throws SwarmkeepError `custody-silent` */
-export async function requestedOperations(access: KeyAccess, record: KeyRecord): Promise<readonly OperationRequest[]> {
-  return inform(access, record, null);
+/**
+ * Lists the operations that await approval at any of the key's custodians.
+ * @param isKept whether custodians with a threshold of shares have no deletion scheduled. A request for deletion goes to
+ *   all custodians, so it is then listed only if a threshold reports it.
+ * @throws SwarmkeepError `custody-silent`
+ */
+export async function requestedOperations(
+  access: KeyAccess,
+  record: KeyRecord,
+  isKept = false,
+): Promise<readonly OperationRequest[]> {
+  const { plan } = record;
+  const lists = await inform(access, record, null);
+  const isCredible = (request: OperationRequest): boolean => {
+    if (request.action !== "delete") return true;
+    const custodians = plan.custodians.filter((_, i) => lists[i]?.some((one) => isSameSubject(one, request)));
+    return (
+      equalBytes(request.digest, recordDigest(record)) && (!isKept || shareCount({ custodians }) >= plan.threshold)
+    );
+  };
+  // Merge the lists, because each custodian knows only the requests that it received.
+  const merged: OperationRequest[] = [];
+  for (const one of lists.flat()) {
+    const known = merged.findIndex((other) => isSameSubject(other, one));
+    const before = merged[known];
+    if (before === undefined) merged.push(one);
+    else if (one.approvals.length > before.approvals.length) merged[known] = one;
+  }
+  return merged.filter(isCredible);
 }
 
 /**
@@ -30,15 +58,12 @@ export async function approveOperation(access: KeyAccess, record: KeyRecord, sub
   await inform(access, record, { record: subject.record, action, user, digest });
 }
 
-/**
- * Sends the approval, if any, to all custodians, and returns their open requests. The lists are merged because each
- * custodian knows only the requests that it received.
- */
+/** Sends the approval, if any, to all custodians, and returns the open requests of each, in the plan's order. */
 async function inform(
   { custodians }: KeyAccess,
   record: KeyRecord,
   subject: ApprovalSubject | null,
-): Promise<readonly OperationRequest[]> {
+): Promise<(readonly OperationRequest[])[]> {
   const { plan } = record;
   const digest = recordDigest(record);
   const answers = await Promise.allSettled(
@@ -63,14 +88,7 @@ async function inform(
       cause: reason,
     });
   }
-  const merged: OperationRequest[] = [];
-  for (const one of answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []))) {
-    const known = merged.findIndex((other) => isSameSubject(other, one));
-    const before = merged[known];
-    if (before === undefined) merged.push(one);
-    else if (one.approvals.length > before.approvals.length) merged[known] = one;
-  }
-  return merged;
+  return answers.map((answer) => (answer.status === "fulfilled" ? answer.value : []));
 }
 
 /** Returns the digests by which custodians would identify a request to sign or decrypt this file. */
@@ -95,23 +113,53 @@ function senderKeys(file: Uint8Array): Uint8Array[] {
   });
 }
 
+/** What an approver has specified besides a file. */
+interface Selection {
+  /** Digests from the list of requests. Only these can select a deletion. */
+  readonly given?: readonly Uint8Array[];
+  readonly user?: Uint8Array | undefined;
+  readonly action?: string | undefined;
+}
+
 /**
- * Returns the requests that match one of the digests. The approver's own requests are included only if nobody else's
- * match.
- * @throws SwarmkeepError `approval-unknown`
+ * Returns the requests that match a file's digests or the selection, all by one user and for one action. The approver's
+ * own requests are included only if nobody else's match.
+ * @throws SwarmkeepError `approval-unknown`, `approval-ambiguous`
  */
 export function requestsFor(
   requests: readonly OperationRequest[],
   digests: readonly Uint8Array[],
   approver: Uint8Array,
+  { given = [], user, action }: Selection = {},
 ): readonly OperationRequest[] {
-  const found = requests.filter(({ digest }) => digests.some((one) => equalBytes(one, digest)));
-  const others = found.filter(({ user }) => !equalBytes(user, approver));
+  const found = requests
+    .filter((one) => isAmong(given, one.digest) || (one.action !== "delete" && isAmong(digests, one.digest)))
+    .filter((one) => equalBytes(one.user, user ?? one.user) && one.action === (action ?? one.action));
+  const others = found.filter((one) => !equalBytes(one.user, approver));
+  expectUnambiguous(others);
   if (found.length > 0) return others.length > 0 ? others : found;
   throw new SwarmkeepError("no user has requested an operation with this content", {
     kind: "usage",
     code: "approval-unknown",
     advice: "Run `swarmkeep keys approve` without a file to list the pending requests.",
+  });
+}
+
+/**
+ * Checks that the matches of a digest have one user and one action. A thief can request the same content as another
+ * user, or content that has the digest of a change.
+ * @param hasChange whether a requested change matches too
+ * @throws SwarmkeepError `approval-ambiguous`
+ */
+export function expectUnambiguous(requests: readonly OperationRequest[], hasChange = false): void {
+  const operations = new Set(requests.map(({ action, user }) => `${action} by ${describeUser(user)}`));
+  const matches = [...(hasChange ? ["change"] : []), ...operations];
+  if (matches.length <= 1) return;
+  throw new SwarmkeepError(`several requests match: ${matches.join(", ")}`, {
+    kind: "usage",
+    code: "approval-ambiguous",
+    advice: "Select one with --user or --action. An unexpected request may come from a stolen client.",
+    details: { matches },
   });
 }
 

@@ -3,7 +3,7 @@
  * 1).
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { changeDigest, missingApprovals, requestedChange } from "../core/approval.js";
+import { changeDigest, isAmong, missingApprovals, requestedChange } from "../core/approval.js";
 import { remedyOf } from "../core/ceremony.js";
 import type { Target } from "../core/mandate.js";
 import { type Custodian, type KeyPlan, decodePlan, positionOf, shareCount, signersOf } from "../core/plan.js";
@@ -28,8 +28,8 @@ export interface PendingChange {
 }
 
 /**
- * Lists the changes that are pending at any reachable custodian. If custodians disagree about a change, the report with
- * the most approvals is used.
+ * Lists the pending changes, each with the votes that custodians with a threshold of shares report. Fewer custodians
+ * could have invented a change or a vote, and a real request goes to at least that many.
  */
 export async function pendingChanges({ custodians }: Asking, record: KeyRecord): Promise<readonly PendingChange[]> {
   const { plan: before } = record;
@@ -48,9 +48,19 @@ export async function pendingChanges({ custodians }: Asking, record: KeyRecord):
       }),
     ),
   );
-  const all = reported
-    .flatMap((one) => (one.status === "fulfilled" ? one.value : []))
+  const lists = reported.map((one) => (one.status === "fulfilled" ? one.value : []));
+  const isConfirmed = (digest: Uint8Array, user: Uint8Array): boolean => {
+    const hasVote = (one: PendingChange): boolean => equalBytes(one.digest, digest) && isAmong(one.approvers, user);
+    return shareCount({ custodians: before.custodians.filter((_, i) => lists[i]?.some(hasVote)) }) >= before.threshold;
+  };
+  const all = lists
+    .flat()
     .filter(({ plan }) => equalBytes(plan.keyId, before.keyId))
+    .map((one): PendingChange => {
+      const users = one.approvers.filter((user) => isConfirmed(one.digest, user));
+      return { ...one, approvers: users, missing: missingApprovals({ users }, before) };
+    })
+    .filter(({ approvers }) => approvers.length > 0)
     .toSorted((a, b) => a.missing - b.missing || a.due - b.due);
   return all.filter((one, i) => all.findIndex(({ digest }) => equalBytes(digest, one.digest)) === i);
 }
@@ -82,20 +92,22 @@ export async function requestChange({ custodians }: Asking, plan: KeyPlan, befor
   const leaving = before.plan.custodians.filter(({ pin }) => isHandover && positionOf(plan, pin) === undefined);
   await Promise.allSettled(leaving.map((target) => custodians.change(target, plan.keyId, plan)));
   const staying = plan.custodians.filter(({ pin }) => positionOf(before.plan, pin) !== undefined);
-  return requestFromAll(staying, (target) => custodians.change(target, plan.keyId, plan));
+  return (await requestFromAll(staying, (target) => custodians.change(target, plan.keyId, plan))).time;
 }
 
 /**
- * Cancels all requested changes, which any user or approver of the key may do. Reaching one remaining custodian is
- * enough, because a change needs all of them.
- * @throws SwarmkeepError `custody-own-removal`; `custody-silent` if no custodian responded
+ * Cancels all requested changes, which any user or approver of the key may do. Custodians with a threshold of shares
+ * have to confirm, since fewer could all be dishonest.
+ * @returns the endpoints of custodians that did not confirm
+ * @throws SwarmkeepError `custody-own-removal`; `custody-silent` naming the custodians that did not respond
  */
-export async function cancelChange({ custodians }: Asking, { plan }: KeyRecord): Promise<void> {
-  await requestFromAll(
+export async function cancelChange({ custodians }: Asking, { plan }: KeyRecord): Promise<readonly string[]> {
+  const { missing } = await requestFromAll(
     plan.custodians,
     (target) => custodians.change(target, plan.keyId, undefined),
-    ({ length }) => length > 0,
+    (confirmed) => shareCount({ custodians: confirmed }) >= plan.threshold,
   );
+  return missing;
 }
 
 /**
@@ -112,16 +124,10 @@ export async function deleteKey(
   cancel: boolean,
   onMissing?: (endpoints: readonly string[]) => void,
 ): Promise<number> {
-  const confirmed = new Set<Target>();
-  const request = async (target: Target): Promise<number> => {
-    const time = await custodians.delete(target, plan.keyId, cancel);
-    confirmed.add(target);
-    return time;
-  };
+  const request = (target: Target): Promise<number> => custodians.delete(target, plan.keyId, cancel);
   const needed = cancel ? signersOf(plan) : sharesThatEnd(plan);
   const isEnough = (custodians: readonly Custodian[]): boolean => shareCount({ custodians }) >= needed;
-  const time = await requestFromAll(plan.custodians, request, isEnough);
-  const missing = plan.custodians.filter((one) => !confirmed.has(one)).map(({ endpoint }) => endpoint);
+  const { time, missing } = await requestFromAll(plan.custodians, request, isEnough);
   if (missing.length > 0) onMissing?.(missing);
   return time;
 }
@@ -153,21 +159,21 @@ const ANSWERS = new Set([
 ]);
 
 /**
- * Sends a request to all custodians, and returns the latest of the timestamps in their replies.
+ * Sends a request to all custodians. Returns the latest timestamp in their replies, and the endpoints that sent none.
  * @throws SwarmkeepError `custody-silent` naming the custodians that did not respond, unless enough others did
  */
 async function requestFromAll(
   all: readonly Custodian[],
   request: (target: Target) => Promise<number>,
   isEnough = ({ length }: readonly Custodian[]): boolean => length === all.length,
-): Promise<number> {
+): Promise<{ readonly time: number; readonly missing: readonly string[] }> {
   const answers = await Promise.allSettled(all.map(request));
   const times = answers.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
   const reasons = answers.flatMap((one) => (one.status === "rejected" ? [one.reason as Error] : []));
   const refusal = reasons.find((one) => one instanceof SwarmkeepError && ANSWERS.has(one.code));
   if (refusal !== undefined) throw refusal;
-  if (isEnough(all.filter((_, i) => answers[i]?.status === "fulfilled"))) return Math.max(...times);
   const missing = all.filter((_, i) => answers[i]?.status === "rejected").map(({ endpoint }) => endpoint);
+  if (isEnough(all.filter((_, i) => answers[i]?.status === "fulfilled"))) return { time: Math.max(...times), missing };
   const reason = reasons[0] as Error;
   throw new SwarmkeepError(
     `${missing.length} of ${all.length} custodians did not confirm the request: ${missing.join(", ")} (${reason.message})`,

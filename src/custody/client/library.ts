@@ -252,9 +252,9 @@ export class CustodyKeys {
     else await (await this.#whole(name)).approveRequest(request);
   }
 
-  /** Cancels the requested changes of a key. */
-  async cancel(name: string): Promise<void> {
-    await (await this.#whole(name)).cancel();
+  /** Cancels the requested changes of a key, and returns the endpoints of custodians that did not confirm. */
+  async cancel(name: string): Promise<readonly string[]> {
+    return (await this.#whole(name)).cancel();
   }
 
   /**

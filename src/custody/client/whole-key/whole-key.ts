@@ -60,10 +60,11 @@ export class WholeKey {
     const { folder } = access;
     await this.#findBeforeMove(given);
     const rotation = await this.#remaining(given);
+    let requested: KeyPlan | undefined;
     const main = await folder
-      .alone(() => rotateKey(access, this.name, rotation))
+      .alone(() => rotateKey(access, this.name, rotation, (plan) => (requested = plan)))
       .catch(async (error: unknown) => {
-        if (hasCode(error, "custody-approval")) await this.#requestWithMain();
+        if (requested !== undefined && hasCode(error, "custody-approval")) await this.#requestWithMain(requested);
         throw error;
       });
     const behind: string[] = [];
@@ -141,10 +142,16 @@ export class WholeKey {
 
   /**
    * Cancels the requested changes of the main key and all subkeys.
+   * @returns the endpoints of custodians that have not confirmed
    * @throws SwarmkeepError from `cancelChange`
    */
-  async cancel(): Promise<void> {
-    await this.#forAll((record, access) => cancelChange(access, record));
+  async cancel(): Promise<readonly string[]> {
+    const missing = [...new Set((await this.#forAll((record, access) => cancelChange(access, record))).flat())];
+    const notes = missing.map(
+      (one) => `${one} did not confirm, and may still accept the change: repeat this if it comes back`,
+    );
+    this.warnings = [...this.warnings, ...notes];
+    return missing;
   }
 
   /**
@@ -154,7 +161,7 @@ export class WholeKey {
   async requests(): Promise<readonly OperationRequest[]> {
     const main = await newestRecord(this.#access, this.name);
     const state = await deletionState(this.#access, main);
-    const own = state === "deleted" ? [] : await requestedOperations(this.#access, main);
+    const own = state === "deleted" ? [] : await requestedOperations(this.#access, main, state === "kept");
     if (state !== "deleted" && state !== "deleting") return own;
     const others = await this.#firstOfSubkeys(async ({ record }, access) =>
       (await deletionState(access, record)) === "deleting"
@@ -238,11 +245,13 @@ export class WholeKey {
     if (search.isInterrupted) throw unlisted(this.name);
   }
 
-  /** Repeats this client's pending request on the main key for every subkey, so that all delays run concurrently. */
-  async #requestWithMain(): Promise<void> {
-    const changes = await pendingChanges(this.#access, await newestRecord(this.#access, this.name));
-    const own = changes.find(({ approvers }) => isAmong(approvers, this.#access.custodians.user));
-    if (own !== undefined) await this.#requestForSubkeys(own.plan);
+  /**
+   * Repeats this client's vote on the main key for every subkey, so that all delays run concurrently.
+   * @param plan as this client has computed it, since a custodian could report other terms
+   */
+  async #requestWithMain(plan: KeyPlan): Promise<void> {
+    const before = await newestRecord(this.#access, this.name);
+    if (isAmong(approversOf(before.plan), this.#access.custodians.user)) await this.#requestForSubkeys(plan);
   }
 
   /**
