@@ -9,7 +9,7 @@ import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { missingApprovals, requestedChange } from "../core/approval.js";
 import { checkReceipts } from "../core/ceremony.js";
-import { needsApproval, positionOf, shareCount, supersedes } from "../core/plan.js";
+import { type KeyPlan, needsApproval, positionOf, shareCount, supersedes } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
 import { type CompleteRecord, descendsByMandate, isSuccessor } from "../core/succession.js";
@@ -75,7 +75,8 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
           (one) =>
             // Accept changes outside the mandate only from the customer. Otherwise dishonest custodians with a
             // threshold of shares could make the other custodians erase their shares, and so destroy the key.
-            (isOfCustomer || descendsByMandate(plan, one.record.plan)) && isSuccessor(next, one.record, signatures),
+            ((isOfCustomer && isDealtFromKey(plan, one.record)) || descendsByMandate(plan, one.record.plan)) &&
+            isSuccessor(next, one.record, signatures),
         );
     // The customer may choose among competing repairs only once per version number. After a second choice, custodians
     // could erase different versions and lose the key.
@@ -117,6 +118,16 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
       if (needsApproval(plan, one.plan) && !descendsByMandate(plan, one.plan)) operations.withdraw(one);
     }
   });
+}
+
+/**
+ * Whether receipts of the custodians of `known` show that a version has shares of the real key. Before they joined,
+ * anybody could deal them fewer than a threshold of shares of any public key, from an invented record.
+ */
+function isDealtFromKey(plan: KeyPlan, known: KeyRecord): boolean {
+  if (plan.previous !== null && equalBytes(plan.previous, recordDigest(known))) return true;
+  const custodians = plan.custodians.filter(({ pin }) => positionOf(known.plan, pin) !== undefined);
+  return shareCount({ custodians }) >= plan.threshold;
 }
 
 /**

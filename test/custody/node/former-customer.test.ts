@@ -5,15 +5,17 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
-import { custodianNonce, customerNonce, encodePlan } from "../../../src/custody/core/plan.js";
+import { STEP, signMessage } from "../../../src/custody/core/message.js";
+import { custodianNonce, customerNonce, encodePlan, planId } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
 import { encodeCommitRequest, encodeSession } from "../../../src/custody/core/requests.js";
 import type { HeldKey } from "../../../src/custody/core/run.js";
 import { type CompleteRecord, mandatedPlan } from "../../../src/custody/core/succession.js";
 import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
+import { messageSigner } from "../../../src/custody/node/custodian.js";
 import type { KeptKey } from "../../../src/custody/node/kept-key.js";
 import type { ShareOperations } from "../../../src/custody/node/share-operations.js";
-import { codeOf, revokedPins } from "../client/custodian-servers.js";
+import { codeOf, newKey, revokedPins } from "../client/custodian-servers.js";
 import { HOUR, MESSAGE, type World, announce, invented, openWorld, refreshOf, withhold } from "./custody-world.js";
 
 describe("a client that approvers replace as the customer of a key", () => {
@@ -93,6 +95,30 @@ describe("a client that approvers replace as the customer of a key", () => {
     expect(await erase().then(() => "it worked", String)).to.include("has a key under that id");
     const { records } = await other.custodians.status(target(3), first.plan.keyId);
     expect(records).to.deep.equal([recordDigest(current)]);
+  });
+
+  it("cannot evict a custodian with receipts that others gave for an invented record before they joined", async () => {
+    const { owner, target } = world;
+    const first = await createKey(owner, "receipts", newKey(world.servers.slice(0, 4), 2, owner.folder.identity.pin));
+    // With a threshold of three, the thief can deal two newcomers shares of any public key. Machines 4 and 5 are its own.
+    const finish = async (threshold: number): Promise<string> => {
+      const custodians = [1, 2, 4, 5].map((i) => ({ ...target(i), shares: 1 }));
+      const plan = { ...refreshOf(first), version: 1_000, previous: new Uint8Array(32), custodians, threshold };
+      const record = { ...first, plan };
+      const content = {
+        plan: planId(plan),
+        step: STEP.store,
+        transcript: new Uint8Array(32),
+        body: recordDigest(record),
+      };
+      const receipts = [1, 2, 4, 5].map((i) => signMessage(content, messageSigner(world.server(i).identity)));
+      return codeOf(announce(owner.custodians, { record, receipts }, [target(0)]));
+    };
+    expect([await finish(3), await world.foldersWith(0, first)]).to.deep.equal(["custody-version", ["keys"]]);
+    expect([await finish(2), await world.foldersWith(0, first)], "a real later version").to.deep.equal([
+      "it worked",
+      [],
+    ]);
   });
 
   it("cannot end an operation that it has begun", async () => {
