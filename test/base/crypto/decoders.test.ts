@@ -5,7 +5,7 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import { makeDealing, parseDealing } from "../../../src/base/crypto/dealing.js";
 import { CryptoError } from "../../../src/base/crypto/errors.js";
 import { type NativeG1, useNativeG1 } from "../../../src/base/crypto/g1-decoding.js";
-import { commit, decodeScalar, ed, g1 } from "../../../src/base/crypto/group.js";
+import { commit, decodeNonzeroShare, decodeScalar, ed, g1 } from "../../../src/base/crypto/group.js";
 import { merkleLeaf, merklePath, merkleRoot, rootFromPath } from "../../../src/base/crypto/merkle.js";
 import {
   decodeG2,
@@ -65,6 +65,7 @@ describe("decoders", () => {
     ["compressed G2", g2.toBytes(), (bytes) => decodeG2(bytes).toBytes()],
     ["Ed25519", ed.base.toBytes(), (bytes) => ed.decode(bytes).toBytes()],
     ["scalar", new Uint8Array(32).fill(0x33), (bytes) => (decodeScalar(g1, bytes), bytes)],
+    ["nonzero share", new Uint8Array(32).fill(0x33), (bytes) => (decodeNonzeroShare(g1, bytes), bytes)],
     ["dealing", dealing, (bytes) => (parseDealing(bytes, "generation", 4, 3), undefined)],
     ["dealing of a share", reshared, (bytes) => (parseDealing(bytes, "resharing", 4, 3), undefined)],
   ];
