@@ -80,7 +80,7 @@ describe("a client that approvers replace as the customer of a key", () => {
     // Machines 4 and 5 are the thief's. Copied shares stand for dealings that are computed from the public keys, which a
     // newcomer cannot tell from real ones.
     for (const i of [0, 1]) {
-      const { shares } = (await world.withFiles(i, (vault) => vault.key(id)))?.versions[0] as HeldKey;
+      const { shares } = ((await world.withFiles(i, (vault) => vault.key(id))) as KeptKey).versions[0] as HeldKey;
       await world.withFiles(4 + i, (vault) => vault.keep(id, { deletion: 0, changes, versions: [{ record, shares }] }));
     }
     const coordination = owner.custodians.coordination(next, record);
@@ -101,7 +101,7 @@ describe("a client that approvers replace as the customer of a key", () => {
     const { owner, target } = world;
     const first = await createKey(owner, "receipts", newKey(world.servers.slice(0, 4), 2, owner.folder.identity.pin));
     // With a threshold of three, the thief can deal two newcomers shares of any public key. Machines 4 and 5 are its own.
-    const finish = async (threshold: number): Promise<string> => {
+    const finish = async (threshold: number) => {
       const custodians = [1, 2, 4, 5].map((i) => ({ ...target(i), shares: 1 }));
       const plan = { ...refreshOf(first), version: 1_000, previous: new Uint8Array(32), custodians, threshold };
       const record = { ...first, plan };
