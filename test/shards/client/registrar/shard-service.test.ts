@@ -136,7 +136,7 @@ describe("the daemon of a fleet's shards", () => {
     const turn = await world.turns(1, old);
     const events = await serve(turn);
     expect(namesOf(events)).to.deep.equal(["version-recovered", "retention-ending", "rotated"]);
-    expect(events[0]).to.have.deep.property("run", inForce);
+    expect(events[0]).to.have.deep.property("run", { ...inForce, isFetched: true });
     expect(settingsOfRun(lastRun(events))).to.deep.equal(YEAR);
 
     world.stores[0]?.clear();
@@ -155,7 +155,7 @@ describe("the daemon of a fleet's shards", () => {
     await saveRun(path, { ...inForce, root: word(1), isOnLedger: false });
     await writeFile(join(path, "devices.bin"), "of the other attempt");
     expect(namesOf(await serve(await world.turns(1), 2))).to.deep.equal(["version-recovered"]);
-    expect(await readRun(path)).to.deep.equal(inForce);
+    expect(await readRun(path)).to.deep.equal({ ...inForce, isFetched: true });
   });
 
   it("reports once a version whose entries are gone, and continues with the settings on the ledger", async () => {
