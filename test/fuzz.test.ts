@@ -34,6 +34,7 @@ const ATTACKED_ELSEWHERE: Readonly<Record<string, string>> = {
   decodeCredential: "test/attestation/anonymous/scheme.test.ts",
   decodeCredentialKey: "test/attestation/anonymous/scheme.test.ts",
   decodeG2: "test/base/crypto/decoders.test.ts",
+  decodeMemberKey: "test/attestation/anonymous/scheme.test.ts",
   decodeNonzeroShare: "test/base/crypto/decoders.test.ts",
   // Covered by `verify` with invalid keys.
   decodePublicKey: "test/base/crypto/bls.test.ts",

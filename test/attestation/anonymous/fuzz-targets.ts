@@ -6,10 +6,7 @@ import {
   periodPayload,
 } from "../../../src/attestation/core/anonymous/credential-period.js";
 import { decodeClaimRequest, encodeClaimRequest } from "../../../src/attestation/core/anonymous/claim-request.js";
-import { decodeMemberKey } from "../../../src/attestation/core/anonymous/credential.js";
 import * as messages from "../../../src/attestation/core/anonymous/messages.js";
-import { concatBytes } from "../../../src/base/crypto/bytes.js";
-import { g1 } from "../../../src/base/crypto/group.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
 
 const filled = (length: number): Uint8Array => new Uint8Array(length).fill(7);
@@ -58,11 +55,6 @@ export const credentialTargets: readonly FuzzTarget[] = [
     seed: filled(32),
     measurements: [{ name: "pcr0", value: filled(32) }],
   }),
-  target(decodeMemberKey, (key) => concatBytes(...key.map(g1.encode)), [
-    g1.base,
-    g1.base.subtract(g1.base),
-    g1.base.double(),
-  ]),
   target(messages.decodeContribution, messages.encodeContribution, contribution),
   target(messages.decodeKeyDealings, messages.encodeKeyDealings, dealings),
   target(messages.decodeKeyProposal, messages.encodeKeyProposal, proposal, { ...proposal, complaint: null }),

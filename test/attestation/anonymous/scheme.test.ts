@@ -16,6 +16,7 @@ import {
   claimOf,
   decodeCredential,
   decodeCredentialKey,
+  decodeMemberKey,
   encodeCredential,
   proveCredential,
   verifyCredentialProof,
@@ -171,6 +172,7 @@ describe("anonymous credentials", () => {
       const [key, changed] = [mutate(dealer.encodedKey, below), mutate(credential, below)];
       for (const [bytes, again] of [
         [key, () => concatBytes(...decodeCredentialKey(key).map((point) => point.toBytes()))],
+        [key, () => concatBytes(...decodeMemberKey(key).map((point) => point.toBytes()))],
         [changed, () => encodeCredential(decodeCredential(changed))],
       ] as const) {
         try {
