@@ -277,11 +277,16 @@ function withSafeHandover(
  * validators to ask for another bundle. With an earlier list, it would ask former members and go back in time.
  * Without the succession to the current keys, it would stop accepting the
  * previous keys, although they stay valid for some time after a re-key. Without the root's certificate of the current
- * keys, a device has no X.509 chain.
+ * keys, a device has no X.509 chain. Without its root history, it would refuse that history once the keys that signed
+ * it are retired, although validators serve it until the root has certified the new keys.
  */
 function lacks(offered: Omit<TrustedBundle, "isNew">, last: TrustedBundle, now: number | undefined): boolean {
   const [found, known] = [offered.trust, last.trust];
   if (known.committee !== undefined && found.committee === undefined) return true;
+  if (known.roots !== undefined) {
+    if (found.roots === undefined) return true;
+    if (found.roots.generation === known.roots.generation && found.roots.sequence < known.roots.sequence) return true;
+  }
   if (found.generation !== known.generation) return false;
   if ((found.committee?.tick ?? -1) < (known.committee?.tick ?? -1)) return true;
   const { former } = known;

@@ -9,7 +9,7 @@ import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { checks } from "../../../device/mesh-fixture.js";
 import { codeOfCall } from "../../../errors.js";
 import { NOW, facts, makeCrossCertificate, makeRoot, seed } from "../fixtures.js";
-import { group, link, testRoot } from "../roots/root-world.js";
+import { group, link, step, testRoot } from "../roots/root-world.js";
 import { crossWith } from "./forgeries.js";
 import { type ServedMesh, committeeListBy, fingerprintIn, servedMesh } from "./served-mesh.js";
 
@@ -112,6 +112,28 @@ describe("the next trust bundle", () => {
     const [last, second] = [await mesh.bundle(), await testRoot("second", 40)];
     await mesh.world.replace(second);
     expect(next(last, await mesh.bundle(), { rootFingerprint: sha256(second.certificate) }).isNew).to.equal(true);
+  });
+
+  it("keeps its root history if a mirror removes it, or serves an earlier one with new group keys", async () => {
+    const second = await testRoot("second", 40);
+    const pins = { rootFingerprint: sha256(second.certificate) };
+    const earlier = decodeBundle(await mesh.world.replace(second)).rootHistory;
+    await mesh.world.certify();
+    const last = await mesh.bundle();
+    await mesh.rekey({ isCertified: false });
+    for (const changes of [{ root: second.certificate, rootHistory: undefined }, { rootHistory: earlier }]) {
+      const kept = next(last, changed(await mesh.bundle(), changes), pins);
+      const honest = await mesh.bundle();
+      expect(next(kept, honest, pins).bundle).to.equal(honest);
+      expect(kept.bundle).to.equal(last);
+    }
+  });
+
+  it("lets a recovery drop a root history that a thief of the group keys has invented", async () => {
+    const [{ world }, invented] = [mesh, await testRoot("invented", 5)];
+    const forged = await world.forge([step(invented, world.first)], world.first, group(1), [group(1)], [], invented);
+    const recovered = await mesh.recover();
+    expect(next(forged, await mesh.bundle(), { recovered }).trust.generation).to.equal(2);
   });
 
   it("lets a new root correct the revocation list that a stolen one has named", async () => {
