@@ -25,7 +25,7 @@ import {
   encodeLease,
   encodeLeaseAnswer,
 } from "../../core/instance-lease.js";
-import type { Clock } from "../../../base/runtime/clock.js";
+import { type Clock, steadySeconds } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
@@ -258,7 +258,8 @@ export class InstanceLease {
     if (!this.#isAlone) return "it has not checked yet whether another process runs for this validator";
     const state = this.#state;
     if (state.name === "disputed") return DISPUTED;
-    const isLeased = state.name === "leased" && this.#options.clock.now() <= state.until;
+    const { clock } = this.#options;
+    const isLeased = state.name === "leased" && clock.now() <= state.until && steadySeconds(clock) <= state.steadyUntil;
     if (this.#seated === undefined || isLeased) return undefined;
     const { warning } = this.#seated.halt;
     const reason =
@@ -290,10 +291,10 @@ export class InstanceLease {
     // Only the first claim needs a query. If a rival signs later, the answers to the next claim reveal its number.
     if (isFirst && !(await this.#gather(seated, this.#query()))) return;
     // The lease runs from the start of the claim: members that accept it have seen no rival up to that time.
-    const begun = clock.now();
+    const end = { until: clock.now() + LEASE, steadyUntil: steadySeconds(clock) + LEASE / 1000 };
     if (!(await this.#gather(seated, await this.#claim()))) return;
     await this.#options.store.endSilence();
-    this.#state = stateAfter(this.#state, "accepted", { until: begun + LEASE });
+    this.#state = stateAfter(this.#state, "accepted", end);
     if (isFirst && this.#state.name === "leased") {
       this.#options.signingStatus.copyWarning = undefined;
       log.info({ number: this.#current.number }, "no other process signs for this validator");

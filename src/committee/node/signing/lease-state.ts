@@ -1,10 +1,21 @@
 /** States of a validator's instance lease, and all transitions between them (docs/protocol/http.md, section 2). */
 
+/**
+ * The end of a lease by two clocks, of which the first to reach it counts. The wall clock can be set back, and the
+ * monotonic clock stands still while the machine is suspended.
+ */
+interface LeaseEnd {
+  /** Milliseconds since 1970. */
+  readonly until: number;
+  /** Seconds, as of `steadySeconds`. */
+  readonly steadyUntil: number;
+}
+
 export type LeaseState =
   /** This process has no lease, and asks the other members whether another process has signed. */
   | { readonly name: "querying" }
-  /** Enough members accepted this process's claim. It may sign until this time, in milliseconds. */
-  | { readonly name: "leased"; readonly until: number }
+  /** Enough members accepted this process's claim. It may sign until the lease ends. */
+  | ({ readonly name: "leased" } & LeaseEnd)
   /** This process must not sign. `number` is a rival's highest known claim, which was first seen at `since`. */
   | { readonly name: "disputed"; readonly number: number; readonly since: number };
 
@@ -12,7 +23,7 @@ interface Events {
   /** Another committee took office. */
   readonly termBegan: object;
   /** Enough members accepted a claim of this process. */
-  readonly accepted: { readonly until: number };
+  readonly accepted: LeaseEnd;
   /** A member, or this process's folder, shows a claim of another process. */
   readonly contested: { readonly number: number; readonly since: number };
   /** Everything that the other process may have signed has expired. */
@@ -25,7 +36,7 @@ export const QUERYING: LeaseState = { name: "querying" };
 
 const stay = (state: LeaseState): LeaseState => state;
 const query = (): LeaseState => QUERYING;
-const lease = (_: LeaseState, { until }: Events["accepted"]): LeaseState => ({ name: "leased", until });
+const lease = (_: LeaseState, end: LeaseEnd): LeaseState => ({ name: "leased", ...end });
 const dispute = (_: LeaseState, rival: Events["contested"]): LeaseState => ({ name: "disputed", ...rival });
 
 const TRANSITIONS: { readonly [State in LeaseState as State["name"]]: Transitions<State> } = {

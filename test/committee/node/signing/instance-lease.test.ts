@@ -409,6 +409,20 @@ describe("instance leases", () => {
     await confirmed(process);
   });
 
+  it("end after a minute, even if the clock is set back or the machine was suspended", async () => {
+    const process = await seated(await scratchFolder());
+    await confirmed(process);
+    lies.set(SECOND, () => new Uint8Array(3));
+    const start = clock.now();
+    // During a suspension, the monotonic clock stands still.
+    clock.set(start + 61_000);
+    expect(process.signingStatus.doubts(), "suspended").to.match(/too few other members have accepted/);
+    clock.set(start - 3_600_000);
+    expect(process.signingStatus.doubts(), "within the minute").to.equal(undefined);
+    await clock.advance(61_000);
+    expect(process.signingStatus.doubts(), "set back").to.match(/too few other members have accepted/);
+  });
+
   it("are not settled by too few responses, and ignore one that this validator did not sign", async () => {
     // Of two required members, one returns an unreadable response, and later an unsigned one.
     lies.set(SECOND, () => new Uint8Array(3));

@@ -3,16 +3,16 @@ import { expect } from "chai";
 import { QUERYING, stateAfter } from "../../../../src/committee/node/signing/lease-state.js";
 
 describe("the state of an instance lease", () => {
-  const leased = stateAfter(QUERYING, "accepted", { until: 60 });
+  const leased = stateAfter(QUERYING, "accepted", { until: 60, steadyUntil: 6 });
   const disputed = stateAfter(leased, "contested", { number: 7, since: 10 });
 
   it("keeps the instance lease across committees until another process claims it", () => {
-    expect(stateAfter(leased, "termBegan", {})).to.deep.equal({ name: "leased", until: 60 });
+    expect(stateAfter(leased, "termBegan", {})).to.deep.equal({ name: "leased", until: 60, steadyUntil: 6 });
     expect(disputed).to.deep.equal({ name: "disputed", number: 7, since: 10 });
   });
 
   it("requires a new query after a dispute before it accepts an instance lease", () => {
-    expect(stateAfter(disputed, "accepted", { until: 90 })).to.equal(disputed);
+    expect(stateAfter(disputed, "accepted", { until: 90, steadyUntil: 9 })).to.equal(disputed);
     expect(stateAfter(disputed, "settled", {})).to.equal(QUERYING);
     expect(stateAfter(disputed, "termBegan", {})).to.equal(QUERYING);
   });
