@@ -158,7 +158,7 @@ async function writeAndMove(
     throw fileError(path, error);
   } finally {
     // The first error is reported; remaining temporary files are removed when the data folder is next opened.
-    if (!renamed) await rm(temporary, { force: true }).catch(() => undefined);
+    if (!renamed) await eraseTemporary(temporary).catch(() => undefined);
   }
 }
 
@@ -175,7 +175,7 @@ export async function writeIfAbsent(path: string, content: FileContent, mode = P
       if ((await lstat(path).catch(() => undefined)) === undefined) return rename(temporary, path);
       isWritten = false;
     }
-    await rm(temporary);
+    await (isWritten ? rm(temporary) : eraseTemporary(temporary));
   });
   return isWritten;
 }
@@ -276,6 +276,20 @@ export async function eraseFile(path: string): Promise<void> {
   }
 }
 
+/** Erases a temporary file, which may contain a secret; ignores a missing file. */
+export async function eraseTemporary(path: string): Promise<void> {
+  const taken = temporaryFor(join(dirname(path), "erased"));
+  try {
+    // The new name prevents a writer that is still running from moving the zeros into place.
+    await rename(path, taken);
+    // A second link may be the file in use: `writeIfAbsent` and `replaceErasingByLink` make one for a moment.
+    if ((await lstat(taken)).nlink === 1) await eraseFile(taken);
+  } catch {
+    // A file that cannot be overwritten, as on a full disk, is still removed.
+  }
+  for (const name of [path, taken]) await rm(name, { force: true });
+}
+
 /** Makes renames and removals in `folder` survive a power failure. */
 export const syncFolder = syncPath;
 
@@ -306,7 +320,7 @@ export function syncPathBlocking(path: string): void {
 }
 
 /**
- * Removes temporary files that killed processes left in `folder` and its subfolders.
+ * Erases temporary files that killed processes left in `folder` and its subfolders.
  * @param isOwn selects files and subfolders by the names of their path in `folder`; running processes may write to others
  */
 export async function sweepTemporaries(
@@ -317,6 +331,6 @@ export async function sweepTemporaries(
     if (!isOwn([entry.name])) continue;
     const path = join(folder, entry.name);
     if (entry.isDirectory()) await sweepTemporaries(path, (names) => isOwn([entry.name, ...names]));
-    else if (entry.isFile() && TEMPORARY.test(entry.name)) await rm(path, { force: true });
+    else if (entry.isFile() && TEMPORARY.test(entry.name)) await eraseTemporary(path);
   }
 }

@@ -6,14 +6,14 @@
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
-import { rename, rm, statfs } from "node:fs/promises";
+import { rename, statfs } from "node:fs/promises";
 import { release } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { PRIVATE_FILE, PRIVATE_FOLDER, makeFolder, syncPath } from "./atomic-file.js";
+import { PRIVATE_FILE, PRIVATE_FOLDER, eraseTemporary, makeFolder, syncPath } from "./atomic-file.js";
 import { fileError } from "./errors.js";
 import { failpoint } from "./failpoint.js";
 import { inParallel } from "./in-parallel.js";
@@ -84,7 +84,7 @@ export async function replaceTogether(contents: Contents): Promise<void> {
     await syncAll(folders);
   } finally {
     // The first error is reported; remaining temporary files are removed when the data folder is next opened.
-    await inParallel(pending.keys(), IN_PARALLEL, (path) => rm(path, { force: true }).catch(() => undefined));
+    await inParallel(pending.keys(), IN_PARALLEL, (path) => eraseTemporary(path).catch(() => undefined));
   }
 }
 

@@ -1,9 +1,10 @@
-import { link, readFile, readdir } from "node:fs/promises";
+import { type FileHandle, link, open, readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { eraseFile, replaceErasing } from "../../../src/base/runtime/atomic-file.js";
+import { eraseFile, replaceErasing, sweepTemporaries, writeAtomically } from "../../../src/base/runtime/atomic-file.js";
+import { codeOf } from "../../errors.js";
 import { removeScratchFolders, scratchFolder } from "./scratch.js";
 
 describe("erased secrets", () => {
@@ -22,5 +23,38 @@ describe("erased secrets", () => {
     await eraseFile(path);
     expect(new Set(await readFile(join(folder, "second")))).to.deep.equal(new Set([0]));
     expect(await readdir(folder)).to.have.members(["first", "second"]);
+  });
+
+  it("overwrites the temporary file that a killed process has left", async () => {
+    const folder = await scratchFolder();
+    const path = join(folder, ".3.sealed.0123456789ab.tmp");
+    await writeFile(path, "a share");
+    // An open file shows the blocks of the disk after their last name is gone.
+    const blocks = await open(path);
+    await sweepTemporaries(folder);
+    expect(new Set(await blocks.readFile().finally(() => blocks.close()))).to.deep.equal(new Set([0]));
+    expect(await readdir(folder)).to.deep.equal([]);
+  });
+
+  it("overwrites the temporary file of a failed write", async () => {
+    const folder = await scratchFolder();
+    let blocks: FileHandle | undefined;
+    async function* failing(): AsyncIterable<Uint8Array> {
+      yield Buffer.from("a share");
+      blocks = await open(join(folder, ...(await readdir(folder))));
+      throw Object.assign(new Error("no space left"), { code: "ENOSPC" });
+    }
+    expect(await codeOf(writeAtomically(join(folder, "3.sealed"), failing()))).to.equal("disk-full");
+    expect(new Set(await blocks?.readFile().finally(() => blocks?.close()))).to.deep.equal(new Set([0]));
+    expect(await readdir(folder)).to.deep.equal([]);
+  });
+
+  it("keeps a key to which a killed process has left a temporary link", async () => {
+    const folder = await scratchFolder();
+    await writeFile(join(folder, "key"), "the key");
+    await link(join(folder, "key"), join(folder, ".key.0123456789ab.tmp"));
+    await sweepTemporaries(folder);
+    expect(await readFile(join(folder, "key"), "utf8")).to.equal("the key");
+    expect(await readdir(folder)).to.deep.equal(["key"]);
   });
 });
