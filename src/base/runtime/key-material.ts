@@ -7,6 +7,8 @@ import { mkdtemp, open, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { constants, gunzipSync } from "node:zlib";
 
+import { parseJsonObject } from "../statements/json.js";
+import { decodeText, toUtf8 } from "../statements/text.js";
 import { syncFolder } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 
@@ -33,7 +35,7 @@ const BY_CONTENT: readonly Rule[] = [
 ];
 const BY_NAME: readonly Rule[] = [
   [/\.recovery\.age$/, "a recovery file"],
-  [/([\\/]|^)key\.der$|\.(p12|pfx)(\.\d{8}-\d{6}(\.\d+)?)?$/, "a private key", "plain"],
+  [/([\\/]|^)key\.der$|\.(p12|pfx)(\.next|\.\d{8}-\d{6}(\.\d+)?)?$/, "a private key", "plain"],
   [/[\\/]psk$/, "a pre-shared key", "plain"],
   [/[\\/](chain[\\/]keys\.json|geth[\\/](nodekey|jwtsecret))$/, "the keys of a ledger node", "plain"],
   // Includes the copies that editors and people make of the token file.
@@ -41,13 +43,15 @@ const BY_NAME: readonly Rule[] = [
   [/([\\/.]|^)passphrase$/, PASSPHRASE, "plain"],
 ];
 
-/** Secrets within text files that commands may rewrite, such as a mesh file. */
+const ENDPOINT_FIELD = /"(?:rpc|webhook|alertmanager)"\s*[:/]/;
+/**
+ * Any URL except a host and port in quotes. Providers put their tokens in the user name, the path or the query, or in
+ * the host as a long word or a UUID.
+ */
+const TOKEN_URL = /(?:http|ws)s?:(?!\/\/(?:(?!\w{15}|-\w{4}-\w{4}-\w{12})[\w.:[\]-])+\/?")/i;
+
+/** Secrets within text files that commands may rewrite. */
 const IN_TEXT: readonly Rule[] = [
-  // Providers put their tokens in the user name, the path or the query, or in the host as a UUID or a long word.
-  [
-    /"(?:rpc|webhook|alertmanager)":\s*[[{]?\s*(?:"[^"]*"[\s,:]*)*?"\w+:\/\/[^"/?@]*(?:[@?]|\/[^"]|\w{15}|-\w{4}-\w{4}-\w{12})/,
-    "a URL that may have a token",
-  ],
   [/\w:\/\/[^\s"/:@]*:[^\s"/@]+@/, "a URL with a password"],
   [/(?<![\w-])([0-9a-hjkmnp-tv-z]{5}-){5}[0-9a-hjkmnp-tv-z](?![\w-])/, "one-time codes"],
 ];
@@ -68,13 +72,32 @@ export async function keyMaterialIn(path: string): Promise<string | undefined> {
 export function plainSecretOf(path: string, start: Buffer): string | undefined {
   const [, material, form] = ruleFor(path, start) ?? [];
   if (form === "plain") return material;
-  if (material !== undefined || start.includes(0)) return undefined;
-  const text = start.toString("latin1");
-  return IN_TEXT.find(([pattern]) => pattern.test(text))?.[1];
+  if (material !== undefined) return undefined;
+  const text = decodeText(start);
+  if (mayHaveToken(text)) return "a URL that may have a token";
+  return text.includes("\0") ? undefined : IN_TEXT.find(([pattern]) => pattern.test(text))?.[1];
+}
+
+/**
+ * Whether a file names an endpoint, and has a URL with a possible token anywhere. Searches the parsed fields, where
+ * escapes are resolved, and the text, which also has comments and may be invalid.
+ */
+function mayHaveToken(text: string): boolean {
+  const searched = text + parsedFields(text);
+  return ENDPOINT_FIELD.test(searched) && TOKEN_URL.test(searched);
+}
+
+/** Returns the fields of a settings file as plain JSON; empty for any other text. */
+function parsedFields(text: string): string {
+  try {
+    return JSON.stringify(parseJsonObject(text, (problem) => new SyntaxError(problem)).fields);
+  } catch {
+    return "";
+  }
 }
 
 function ruleFor(path: string, start: Buffer): Rule | undefined {
-  const text = start.toString("latin1");
+  const text = Buffer.from(toUtf8(start)).toString("latin1");
   return BY_CONTENT.find(([pattern]) => pattern.test(text)) ?? BY_NAME.find(([pattern]) => pattern.test(path));
 }
 

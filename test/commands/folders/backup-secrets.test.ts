@@ -271,6 +271,53 @@ describe("a stolen backup", function () {
       expect(await readFile(join(target, name), "utf8")).to.equal(content);
   });
 
+  it("reveals no token or key of an edited file, whatever its encoding, layout, escapes and comments", async () => {
+    await make("registrar", folder);
+    const token = randomBytes(16).toString("hex");
+    const [url, own] = [`https://node.example/v2/${token}`, '"http://127.0.0.1:8545"'];
+    const { rpc: _, ...mesh } = JSON.parse(await readFile(join(folder, "mesh.json"), "utf8"));
+    const meshWith = (field: string): string => `{${field},\n${JSON.stringify(mesh).slice(1)}`;
+    const texts = {
+      usual: meshWith(`"rpc": ["${url}"]`),
+      comment: meshWith(`"rpc": [ // provider's 19" rack\n"${url}"]`),
+      nul: meshWith(`"rpc": [ /* \0 */ "${url}"]`),
+      space: meshWith(`"rpc" : ["${url}"]`),
+      slashes: meshWith(`"rpc": ["${url.replaceAll("/", "\\/")}"]`),
+      escapes: meshWith(`"\\u0072pc": ["\\u0068${url.slice(1).replaceAll("/", "\\u002f")}"]`),
+      backslash: meshWith(`"rpc": ["HTTPS://node.example\\\\${token}"]`),
+      disabled: meshWith(`"rpc": [${own} /* , "${url}" */]`),
+      noted: meshWith(`// before: ${url}\n"rpc": [${own}]`),
+      twice: meshWith(`"rpc": [${own}], "rpc" : ["${url}"]`),
+      alerts: `{"head-overdue": true, "webhook" /* chat */ : " ${url}"}`,
+      key: `-----BEGIN PRIVATE KEY-----\n${token}\n-----END PRIVATE KEY-----\n`,
+    };
+    const encodings: Record<string, (text: string) => Buffer> = {
+      utf8: (text) => Buffer.from(text),
+      marked: (text) => Buffer.from(`\ufeff${text}`),
+      little: (text) => Buffer.from(`\ufeff${text}`, "utf16le"),
+      big: (text) => Buffer.from(text, "utf16le").swap16(),
+    };
+    const files = new Map<string, Buffer>();
+    for (const [encoding, encode] of Object.entries(encodings)) {
+      for (const [name, text] of Object.entries(texts)) files.set(`${name}.${encoding}`, encode(text));
+      await writeFile(join(folder, `public.${encoding}`), encode(meshWith(`"rpc" : [ // own\n${own}, "ws://[::1]/"]`)));
+    }
+    for (const [name, content] of files) await writeFile(join(folder, name), content);
+    expect(JSON.parse((await backUp(["--seal-all"])).stdout).sealed).to.have.members([...files.keys()]);
+    expectNoSecret(gunzipSync(await readFile(file)), [token]);
+    expect((await restore(PASSPHRASE)).code).to.equal(0);
+    for (const [name, content] of files) expect(await readFile(join(target, name))).to.deep.equal(content);
+  });
+
+  it("reveals no TLS key that a killed agent has left staged", async () => {
+    await make("device", folder);
+    const key = randomBytes(64);
+    await writeFile(join(folder, ".tls.p12.next"), key, { mode: 0o600 });
+    expect(await plainOf()).to.deep.equal([]);
+    expectNoSecret(gunzipSync(await readFile(file)), [key]);
+    expect((await restore(PASSPHRASE)).code).to.equal(0);
+  });
+
   it("is refused if its encrypted secrets were swapped", async () => {
     await FOLDERS["keys"]?.make(folder);
     await backUp();
