@@ -49,7 +49,7 @@ export async function renewShards(
     )(async (generator) => {
       const inForce = await versionInForce(generator, fleetId);
       // Skip the rotation if the retention is zero, because rotating would make sealed data unreadable at once.
-      if (inForce?.run === undefined || inForce.order.retainSeconds === 0 || !(await isLate())) return undefined;
+      if (inForce?.run === undefined || inForce.run.retainSeconds === 0 || !(await isLate())) return undefined;
       const { terms, invalidated } = await ledger.contracts.shards.mapOf(fleetId, 0, inForce.version);
       // The registrar has ended this version on purpose.
       if (invalidated || terms.validUntil - terms.validFrom < inForce.run.validSeconds) return undefined;

@@ -319,6 +319,23 @@ describe("stolen secrets of shards and sealing", () => {
       expect(await byMaster(data)).to.equal("between");
     });
 
+    it("keeps a missed version for the default retention, although all known ones have none", async () => {
+      await world.generate({ retainSeconds: 0 });
+      const goBack = await backedUp();
+      await world.generate({ retainSeconds: 90 * DAY });
+      const { data, version } = await world.seal("missed");
+      await world.generate({ retainSeconds: 0 });
+      await goBack();
+      await daemonStep();
+      expect(await byMaster(data)).to.equal("missed");
+      world.holders.onDelivery = () => Promise.reject(new Error("away"));
+      for (const days of [85, 9]) {
+        await world.passOnChain(days * DAY);
+        await daemonStep();
+      }
+      await expectErased(data, version);
+    });
+
     it("opens no later version with a replaced delegated key, also after a restore of a backup that has it", async () => {
       await world.generate();
       const [stolen, goBack] = [await delegate(), await backedUp()];

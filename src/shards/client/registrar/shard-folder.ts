@@ -125,6 +125,8 @@ export interface Run extends MapName, ShardSettings {
   readonly isOnLedger: boolean;
   /** Set if another copy of the folder generated this version, and its entries came from the holders. */
   readonly isFetched?: boolean | undefined;
+  /** The retention that the next version inherits, if that is not this version's own. */
+  readonly nextRetainSeconds?: number | undefined;
 }
 
 export function runFolder(folder: string, name: MapName): string {
@@ -134,7 +136,7 @@ export function runFolder(folder: string, name: MapName): string {
 const RUN = v.looseObject({
   ...v.each(["fleetId", "subject", "version", "threshold", "shards", "replicas", "oneTimeKeys"], v.count),
   ...v.each(["validSeconds", "graceSeconds", "validFrom", "generated", "placed"], v.count),
-  retainSeconds: v.optional(v.count),
+  ...v.each(["retainSeconds", "nextRetainSeconds"], v.optional(v.count)),
   devices: v.array(v.tuple([v.count, v.count])),
   scheme: v.oneOf([1, 2]),
   oneTimeType: v.oneOf([KEY_TYPE.ed25519, KEY_TYPE.p256]),

@@ -13,7 +13,7 @@ import { type MapName, MAXIMUM_IDS } from "../../core/messages.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type PlacedEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../../keys/entry.js";
 import { holdersOf } from "../../keys/placement.js";
-import { retentionOf } from "../../keys/retention.js";
+import { DEFAULT_RETAIN_SECONDS, retentionOf } from "../../keys/retention.js";
 import type { Scheme } from "../../keys/splitting.js";
 import { newestVersion } from "./newest-version.js";
 import {
@@ -37,7 +37,7 @@ const AT_ONCE = 16 * MAXIMUM_IDS;
 
 export interface VersionInForce {
   readonly version: number;
-  /** The version's original settings, unaffected by a later shortening of its validity. */
+  /** The settings that the next version inherits, unaffected by a later shortening of this one's validity. */
   readonly order: ShardSettings;
   /** Number of devices in the version. */
   readonly devices: number;
@@ -133,7 +133,7 @@ async function recovered(generator: Generator, posted: Run): Promise<Run> {
     // A batch that was registered while the version was generated is not in it.
     let before = 0;
     const devices = run.devices.filter(([, count]) => (before += count) <= first.count);
-    run = { ...run, oneTimeKeys: oneTime.count, oneTimeType: oneTime.type, retainSeconds: retentionOf(salt), devices };
+    run = { ...run, oneTimeKeys: oneTime.count, oneTimeType: oneTime.type, ...fetchedRetention(posted, salt), devices };
     await storeEntries(generator, run);
   } catch (error) {
     // Treat a malformed holder list as unrecoverable. The ledger accepts any bytes there, even from a thief of a
@@ -144,6 +144,15 @@ async function recovered(generator: Generator, posted: Run): Promise<Run> {
   const total = countOf(run);
   const whole = { ...run, generated: total, placed: total, isOnLedger: true, isFetched: true };
   return saveRun(runFolder(generator.folder, run), whole);
+}
+
+/**
+ * Reads a fetched version's retention. Later versions do not inherit one that is shorter than the folder's, since a
+ * thief of the group keys can have written the version.
+ */
+function fetchedRetention(posted: Run, salt: Uint8Array): Pick<Run, "retainSeconds" | "nextRetainSeconds"> {
+  const [own, retainSeconds] = [posted.retainSeconds ?? DEFAULT_RETAIN_SECONDS, retentionOf(salt)];
+  return { retainSeconds, ...((retainSeconds ?? DEFAULT_RETAIN_SECONDS) < own && { nextRetainSeconds: own }) };
 }
 
 async function storeEntries(generator: Generator, run: Run): Promise<void> {

@@ -36,6 +36,7 @@ import { wrapKeys } from "../../keys/envelope.js";
 import { joinPieces, splitStream, streamLength } from "../../keys/splitting.js";
 import { adoptedVersion, recomputedChain, writeMissingRows } from "../compat/no-opening-keys.js";
 import { type Run, eraseChain, keptRuns, readEntries, removeRun, runFolder, storedChain } from "./shard-folder.js";
+import { settingsOfRun } from "./shard-settings.js";
 
 const NO_ROWS = new Uint8Array();
 
@@ -87,8 +88,9 @@ export async function readRetention(
   const runs = (await keptRuns(folder, fleetId)).filter((run) => run.subject === 0 && run.isOnLedger);
   const next = Math.max(runs.at(-1)?.version ?? 0, newest) + 1;
   const stored = (await readStored(sealer, folder, fleetId)) ?? { next, chain: newChain(), versions: [] };
-  // The settings of versions that a restored folder has missed are unknown: the longest known retention applies.
-  const longest = Math.max(0, ...runs.map((run) => run.retainSeconds ?? DEFAULT_RETAIN_SECONDS));
+  // The settings of versions that a restored folder has missed are unknown: the longest known retention applies,
+  // and at least the default.
+  const longest = Math.max(DEFAULT_RETAIN_SECONDS, ...runs.map((run) => settingsOfRun(run).retainSeconds ?? 0));
   const retained = advanced(stored, next, retainedUntil(Math.max(now, ...runs.map(endOf)), longest));
   const versions = new Map(retained.versions.map((one) => [one.version, one]));
   for (const run of runs) {

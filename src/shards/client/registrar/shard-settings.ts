@@ -18,14 +18,11 @@ export const FIRST_SETTINGS: Omit<ShardSettings, "fleetId"> = {
 
 export type SettingsChanges = Pick<ShardSettings, "fleetId"> & Partial<ShardSettings>;
 
-/** Returns the settings with which a version was created. */
+/** Returns the settings that a version passes on to the next one. */
 export function settingsOfRun(run: Run): ShardSettings {
   const { fleetId, scheme, threshold, shards, replicas, oneTimeKeys, oneTimeType, validSeconds, graceSeconds } = run;
-  const times = {
-    validSeconds,
-    graceSeconds,
-    ...(run.retainSeconds !== undefined && { retainSeconds: run.retainSeconds }),
-  };
+  const retainSeconds = run.nextRetainSeconds ?? run.retainSeconds;
+  const times = { validSeconds, graceSeconds, ...(retainSeconds !== undefined && { retainSeconds }) };
   return { fleetId, scheme, threshold, shards, replicas, oneTimeKeys, oneTimeType, ...times };
 }
 

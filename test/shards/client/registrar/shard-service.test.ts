@@ -149,6 +149,21 @@ describe("the daemon of a fleet's shards", () => {
     expect(await serve(turn), "the other folder takes the new holders from the ledger").to.deep.equal([]);
   });
 
+  it("keeps its retention after versions of another writer with a shorter one, until it is told otherwise", async () => {
+    await world.generate({ ...SMALL, retainSeconds: YEAR.retainSeconds });
+    const turn = await world.turns(1, await backup());
+    // The registrar cannot tell these versions from those that a thief of the group keys puts on the ledger.
+    for (const retainSeconds of [86_400, 0]) {
+      await world.generate({ ...SMALL, retainSeconds });
+      expect((await serve(turn))[0]).to.nested.include({ "run.retainSeconds": retainSeconds });
+    }
+    await shards().invalidate(1, 0, 3);
+    expect(lastRun(await serve(turn))).to.include({ version: 4, retainSeconds: YEAR.retainSeconds });
+    await shards().invalidate(1, 0, 4);
+    const told = await serve(turn, 1, { fleetId: 1, retainSeconds: 0 });
+    expect(settingsOfRun(lastRun(told))).to.include({ retainSeconds: 0 });
+  });
+
   it("does not judge holders by another attempt at the version in force", async () => {
     const inForce = await world.generate(SMALL);
     const path = join(world.path, "shards", "1-0-1");
