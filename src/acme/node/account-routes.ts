@@ -5,7 +5,7 @@ import type { Answer, Exchange, Route } from "../../base/net/server.js";
 import { refused } from "../../base/statements/errors.js";
 import type { Accounts } from "./accounts.js";
 import { contactsOf } from "./contacts.js";
-import { badRequest, canonicalKey, expectSignedBy, payloadOf } from "./jws.js";
+import { badRequest, canonicalKey, expectSignedBy, expectStrongKey, payloadOf } from "./jws.js";
 import { type Orders, statusOfOrder } from "./orders.js";
 import { problemAnswer } from "./problems.js";
 import { newKeyIn } from "./records/account-history.js";
@@ -27,6 +27,7 @@ export function accountRoutes(requests: Requests, accounts: Accounts, orders: Or
       const { jwk } = sent.jws.header;
       if (jwk === undefined) throw badRequest("it has no jwk, the key of the account");
       const key = canonicalKey(jwk);
+      expectStrongKey(key);
       expectSignedBy(key, sent.jws);
       const { history, isNew } = await accounts.register(sent, key, nonces);
       proven(history.grant.index);
@@ -53,6 +54,7 @@ export function accountRoutes(requests: Requests, accounts: Accounts, orders: Or
     requests.signed("key-change", async (signed) => {
       const { subscriber, jws } = signed;
       const key = newKeyIn(jws, subscriber.key);
+      expectStrongKey(key);
       const other = await accounts.withKey(key, { isCertain: true });
       if (other === undefined) return answer(subscriber.account, await accounts.change(subscriber, signed, nonces));
       const conflict = new HttpError("an account has or had the new key", {

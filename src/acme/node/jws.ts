@@ -24,6 +24,8 @@ const MAC = /^HS(256|384|512)$/;
 const BASE64URL = /^[A-Za-z0-9_-]*$/;
 /** Length of an RSA modulus in base64url: 2,048 to 4,096 bits. */
 const MODULUS = { minimum: 342, maximum: 684 } as const;
+/** Minimum length of an RSA modulus without leading zeros. */
+const MODULUS_BYTES = 256;
 /** Maximum length of an RSA exponent in base64url, since verification time grows with the exponent. */
 const EXPONENT_LENGTH = 11;
 
@@ -108,6 +110,18 @@ export function canonicalKey(jwk: unknown): string {
     throw badKey();
   }
   return JSON.stringify(Object.fromEntries(values));
+}
+
+/**
+ * Refuses a canonical RSA key that reaches the minimum length only with padding. `canonicalKey` has to accept such a
+ * key, since a stored record may have one.
+ * @throws HttpError `bad-key`
+ */
+export function expectStrongKey(key: string): void {
+  const { n } = parseJson(key, "key");
+  if (typeof n !== "string") return;
+  const modulus = Buffer.from(n, "base64url");
+  if (!modulus.subarray(0, 1 - MODULUS_BYTES).some((byte) => byte !== 0)) throw badKey();
 }
 
 /** Returns the canonical JSON of a SubjectPublicKeyInfo, also for a key that no account could have. */

@@ -10,7 +10,7 @@ import { when } from "../../base/statements/time.js";
 import { decodeAcmeAccount } from "../core/acme.js";
 import type { ServerCertificate } from "../../ca/core/x509/server-certificate.js";
 import { type Grant, type GrantChecks, expectGrant, isOfFormerRegistrar } from "./grants.js";
-import { thumbprintOf, unknownAccount } from "./jws.js";
+import { expectStrongKey, thumbprintOf, unknownAccount } from "./jws.js";
 import type { AccountStore } from "./records/account-store.js";
 import { type History, grantsOf, isOrphaned } from "./records/account-history.js";
 import { digestOf } from "./records/record-store.js";
@@ -57,8 +57,10 @@ export function expectSubscriber(account: Uint8Array, checks: SubscriberChecks):
     );
   }
   const { key } = history ?? first;
-  if (history === undefined) expectInUse(key, checks);
-  else expectOpen(history, checks);
+  if (history === undefined) {
+    expectStrongKey(key);
+    expectInUse(key, checks);
+  } else expectOpen(history, checks);
   // After the chain is restored from a backup, a credential's device index may belong to another fleet.
   const grants = (history === undefined ? [grant] : grantsOf(history)).filter(
     ({ index, fleetId }) => checks.projection.batchOf(BigInt(index))?.fleetId === BigInt(fleetId),

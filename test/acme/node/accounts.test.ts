@@ -1,4 +1,5 @@
 /** Accounts of ACME at several validators: through restarts and rotations, and with a member that lies. */
+import { generateKeyPairSync, sign } from "node:crypto";
 import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -73,6 +74,28 @@ describe("ACME accounts", function () {
     });
   const succession = (next: AcmeClient, by = user): Promise<Uint8Array> =>
     by.sign(by.server.directory.keyChange, by.succession(next));
+
+  it("takes no short RSA key that leading zeros have lengthened, but a padded key of 2,048 bits", async () => {
+    const padded = (modulusLength: number): AcmeClient => {
+      const { publicKey, privateKey } = generateKeyPairSync("rsa", { modulusLength });
+      const { e, n = "" } = publicKey.export({ format: "jwk" });
+      const modulus = Buffer.concat([Buffer.alloc(257 - modulusLength / 8), Buffer.from(n, "base64url")]);
+      const jws = (header: object, payload: object): Buffer => {
+        const [head, body] = [{ alg: "RS256", ...header }, payload].map((part) =>
+          Buffer.from(JSON.stringify(part)).toString("base64url"),
+        );
+        const signature = sign("sha256", Buffer.from(`${head}.${body}`), privateKey).toString("base64url");
+        return Buffer.from(JSON.stringify({ protected: head, payload: body, signature }));
+      };
+      return Object.assign(new AcmeClient(), { jwk: { e, kty: "RSA", n: modulus.toString("base64url") }, jws });
+    };
+    const short = padded(1_024);
+    const id = Buffer.from(encodeAcmeAccount({ credential: given.credential, key: JSON.stringify(short.jwk) }));
+    const unstored = new AcmeUser(mesh.at(1), short, `https://elsewhere/acme/account?id=${id.toString("base64url")}`);
+    const replies = [await unstored.order(NAMES), await at(1, short).register(given), await user.changeKey(short)];
+    expect(replies.map(({ outcome }) => outcome)).to.deep.equal(Array(3).fill("400 badPublicKey"));
+    expect((await user.changeKey(padded(2_048))).outcome).to.equal("200");
+  });
 
   it("are found by their key at every validator, after restarts and after all members were replaced", async () => {
     const expectFound = async (number: number): Promise<void> => {
