@@ -179,7 +179,7 @@ export async function deviceValues(): Promise<Record<string, unknown>> {
     passphrase: PASSPHRASE,
     provisioning: store.provisioning,
     deviceFolder: other.path,
-    socket: { getPeerCertificate: () => ({ raw: new X509Certificate(x509).raw }) },
+    socket: { authorized: true, getPeerCertificate: () => ({ raw: new X509Certificate(x509).raw }) },
     openSealer: (path: string, passphrase: string) => openSealer(path, passphrase, LIGHT_KDF),
     message: fixtures.seed("message"),
     signal: new AbortController().signal,

@@ -339,7 +339,7 @@ function fieldsOf(certificate: Uint8Array): ShownCertificate {
 
 /**
  * Returns the peer of a connection whose certificate was verified by TLS.
- * @throws SwarmkeepError `no-certificate`, `out-of-scope`; Refusal
+ * @throws SwarmkeepError `no-certificate`, also unless `socket.authorized` is true; `out-of-scope`; Refusal
  * @example
  * ```ts
  * peerDevice(socket, "geo:u33").index; // => 257
@@ -353,6 +353,16 @@ export function peerDevice(socket: TLSSocket, scope?: string): DeviceCertificate
       code: "no-certificate",
       advice: "Create the server with the options of `DeviceTls.serverOptions`, which request one.",
     });
+  }
+  if (!socket.authorized) {
+    throw new SwarmkeepError(
+      `TLS has not verified the peer's certificate: ${socket.authorizationError ?? "no result"}`,
+      {
+        kind: "refused",
+        code: "no-certificate",
+        advice: "Treat the peer as anonymous, or refuse such peers with `rejectUnauthorized: true`.",
+      },
+    );
   }
   const device = decodedOnce(shown);
   expectScope(device, scope);

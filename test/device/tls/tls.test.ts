@@ -363,6 +363,21 @@ describe("mutual TLS of devices", () => {
       .with.property("code", "no-certificate");
   });
 
+  it("does not identify a peer whose certificate TLS has not verified", async () => {
+    const options = (await open(await certified())).serverOptions();
+    // The server trusts no authority of the mesh, so the client's certificate is as good as a forged one.
+    const server = createServer({ ...options, ca: [], crl: undefined, rejectUnauthorized: false });
+    const asked = once(server, "secureConnection") as Promise<[TLSSocket]>;
+    server.listen(0, "127.0.0.1");
+    await once(server, "listening");
+    cleanUp.push(() => server.close());
+    await dial(server, (await open(await certified({ base: 512 }))).clientOptions());
+    const [socket] = await asked;
+    expect(() => peerDevice(socket))
+      .to.throw("TLS has not verified the peer's certificate")
+      .with.property("code", "no-certificate");
+  });
+
   it("explains the remedy if there is no X.509 certificate", async () => {
     mesh.offersX509 = false;
     await expectFailure(open(await certified()), "no-x509");
