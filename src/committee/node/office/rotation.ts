@@ -103,7 +103,8 @@ export class RotationRunner {
     if (genesis === undefined) return undefined;
     const { epochSeconds, phaseSeconds, probationSeconds, committeeSize } = genesis.parameters;
     const phase = rotationPhase(projection);
-    // The contracts start no handover of keys that are declared stolen.
+    // Members start no handover of keys that are declared stolen. The contracts let any account start one, and members
+    // then take part, since a missing dealing is slashed.
     if (projection.disabledKeys !== undefined && (phase === "serving" || phase === "drawn")) return undefined;
     switch (phase) {
       case "serving": {
