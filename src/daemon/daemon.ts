@@ -234,6 +234,7 @@ class Validator implements RunningValidator {
       get registry() {
         return contractsAt(context.addresses, endpoint.provider).registry;
       },
+      provider: endpoint.provider,
       sender,
       keys,
       settings,
@@ -243,7 +244,7 @@ class Validator implements RunningValidator {
     this.#entry = new EntryWatch(registered);
     this.#reach = parts.reach;
     this.#records = [parts.replication, parts.inheritance];
-    const move = new MoveWatch({ ...registered, provider: endpoint.provider, Shards: ShardMapState });
+    const move = new MoveWatch({ ...registered, Shards: ShardMapState });
     const step = this.#stepOf(parts, source, mark, { entry: this.#entry, move, funds }, metrics);
     const onBlock = (block: FinalisedBlock) =>
       step(block).finally(() => remembered.keep(places.first.addresses, projection, block.number));

@@ -126,7 +126,7 @@ export async function startCheat(mesh: ScenarioMesh, { place }: ValidatorProcess
         registered = true;
         const { registry } = mesh.ledger.contracts;
         const settled = { keys, settings, bls: blstBls, log: silentLogger };
-        await ensureRegistered({ context, projection, registry, sender, ...settled });
+        await ensureRegistered({ context, projection, registry, provider: endpoint.provider, sender, ...settled });
       }
       const [id, ceremony = []] = [...projection.ceremonies].at(-1) ?? [];
       if (id === undefined) continue;

@@ -33,6 +33,8 @@ export interface ReleaseRules {
   readonly hasPredecessor: boolean;
   /** Whether the committee can replace a successor that it has already named. */
   readonly namesAgain: boolean;
+  /** Whether an exiting validator can change its TLS key, endpoint and scope. */
+  readonly updatesWhileExiting: boolean;
   /**
    * Whether the anchor stores the root CA's signature, requires it from a successor, and lets a pending move expire.
    */
@@ -75,6 +77,7 @@ const FIRST: ReleaseRules = {
   hasRemedies: false,
   hasPredecessor: false,
   namesAgain: false,
+  updatesWhileExiting: false,
   guardsMoves: false,
   changesRoot: false,
   ignoresPredecessor: false,
@@ -91,6 +94,7 @@ const SECOND: ReleaseRules = {
   rekey: "RekeyAfter",
   hasPredecessor: true,
   namesAgain: true,
+  updatesWhileExiting: true,
   charge: chargeWords,
 };
 const THIRD: ReleaseRules = { ...SECOND, copiesLateRecords: true, hasRemedies: true, charge: chargeDevices };

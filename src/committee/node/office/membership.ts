@@ -1,10 +1,14 @@
 /**
  * This validator's entry in the registry: created after its admission, updated when its endpoint or TLS key changes.
  */
+import { type Provider, ZeroHash } from "ethers";
+
 import { provePossession, type Bls } from "../../../base/crypto/bls.js";
 import { blsKeyHash } from "../../../base/crypto/points.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
+import { RELEASES, releaseOf } from "../../../ledger/compat/release.js";
 import { INTERFACES, type MeshContracts } from "../../../ledger/contracts.js";
+import type { MemberState } from "../../../ledger/members.js";
 import { publicKeyStruct, signatureStruct, tlsKeyStruct } from "../../../ledger/points.js";
 import type { Projection } from "../../../ledger/projection.js";
 import type { TransactionSender } from "../../../ledger/sender.js";
@@ -34,12 +38,15 @@ export interface MembershipOptions {
    * try.
    */
   readonly registry: Pick<MeshContracts["registry"], "validator">;
+  readonly provider: Provider;
   readonly sender: TransactionSender;
   readonly keys: ValidatorKeys;
   readonly settings: EntrySettings;
   readonly bls: Bls;
   readonly log: Logger;
 }
+
+type RegistrationOptions = Omit<MembershipOptions, "projection" | "registry" | "provider">;
 
 /**
  * Updates the registry's entry to match the settings. Called once the projection is up to date. @throws SwarmkeepError
@@ -69,7 +76,7 @@ export async function ensureRegistered(options: MembershipOptions): Promise<void
   }
   const { contact } = member;
   const isCurrent = contact?.endpoint === endpoint && contact.scope === scope && contact.tlsPin === tlsPin;
-  if (member.state === "active" && !isCurrent) {
+  if (!isCurrent && (await mayUpdate(options, member.state))) {
     const data = INTERFACES.registry.encodeFunctionData("update", [tlsKey(options), endpoint, scope]);
     await sender.send({ to: options.context.addresses.registry, data, action: "change the validator's entry" });
     log.info({ endpoint, scope }, "registry entry changed");
@@ -80,11 +87,7 @@ export async function ensureRegistered(options: MembershipOptions): Promise<void
  * Creates this validator's entry in a registry that has admitted it, with a stake of `minimum` wei unless its settings
  * specify more. The transaction sender refuses to pay more than `stakeLimit`.
  */
-export async function register(
-  options: Omit<MembershipOptions, "projection" | "registry">,
-  registry: string,
-  minimum: bigint,
-): Promise<void> {
+export async function register(options: RegistrationOptions, registry: string, minimum: bigint): Promise<void> {
   const { sender, settings } = options;
   const chosen = BigInt(settings.stakeWei ?? 0);
   const value = chosen > minimum ? chosen : minimum;
@@ -115,13 +118,14 @@ export class EntryWatch {
     const entry = this.#look();
     if (entry === undefined) this.#wasOwn = true;
     if (entry !== undefined && this.#wasOwn && this.#warning === undefined) {
-      this.#log.error(`${entry}: another process has changed it; a restart of this one changes it back`);
+      const remedy = "a restart of this one changes it back, unless the validator was removed";
+      this.#log.error(`${entry}: another process has changed it; ${remedy}`);
     }
     this.#warning = this.#wasOwn ? entry : undefined;
   }
 }
 
-/** Describes how the registry's entry of an active validator differs from its settings; undefined if it does not. */
+/** Describes how the entry of an active or exiting validator differs from its settings; undefined if it does not. */
 export function foreignEntry(
   projection: Pick<Projection, "member">,
   account: string,
@@ -130,10 +134,21 @@ export function foreignEntry(
 ): string | undefined {
   const member = projection.member(account);
   const { contact } = member ?? {};
-  if (member?.state !== "active" || contact === undefined) return undefined;
+  if ((member?.state !== "active" && member?.state !== "exiting") || contact === undefined) return undefined;
   if (contact.endpoint !== endpoint) return `the registry has the endpoint ${contact.endpoint}, not ${endpoint}`;
   if (contact.scope !== scope) return `the registry has the scope ${contact.scope}, not ${scope}`;
   return contact.tlsPin === tlsPin ? undefined : "the registry has another TLS key";
+}
+
+/** An exiting validator may still have a seat, so it has to stay reachable and able to replace a stolen TLS key. */
+async function mayUpdate(
+  { context, provider, registry, sender }: MembershipOptions,
+  state: MemberState,
+): Promise<boolean> {
+  if (state !== "exiting") return state === "active";
+  if (!RELEASES[await releaseOf(context.addresses.anchor, provider)].updatesWhileExiting) return false;
+  // A removal clears the operator in the registry. The projection does not distinguish it from an exit.
+  return (await registry.validator(sender.address)).operator !== ZeroHash;
 }
 
 /** Checks admission at the newest block, because a validator may start before its admission is final. */
@@ -141,7 +156,7 @@ async function isAdmittedNow({ registry, sender }: MembershipOptions): Promise<b
   return (await registry.validator(sender.address)).state !== 0n;
 }
 
-function registration(options: Omit<MembershipOptions, "projection" | "registry">): object {
+function registration(options: RegistrationOptions): object {
   const { context, sender, keys, settings, bls } = options;
   const blsKey = bls.publicKey(keys.blsSecret);
   const digest = statementDigest(context.separators.registry, "ProofOfPossession", {

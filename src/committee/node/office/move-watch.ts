@@ -4,8 +4,6 @@
  * proofs of possession stay the same. It also copies late records (changes at the former contracts since their data was
  * copied), and repeats any exit that it announced at the former contracts.
  */
-import type { Provider } from "ethers";
-
 import { INTERFACES, type MeshAddresses, contractsAt } from "../../../ledger/contracts.js";
 import { LedgerError } from "../../../ledger/errors.js";
 import type { Move } from "../../../ledger/places.js";
@@ -24,9 +22,7 @@ const RETRY_SECONDS = 30;
  */
 const STEP = { part: 1 / 20, mostSeconds: 300 } as const;
 
-export interface MoveWatchOptions extends Omit<MembershipOptions, "registry">, Pick<LateCopyingOptions, "Shards"> {
-  readonly provider: Provider;
-}
+export interface MoveWatchOptions extends Omit<MembershipOptions, "registry">, Pick<LateCopyingOptions, "Shards"> {}
 
 /** The newest move of the mesh. */
 interface Watched {

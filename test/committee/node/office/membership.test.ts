@@ -1,7 +1,13 @@
 import { expect } from "chai";
+import { ZeroHash, id, toBeHex } from "ethers";
 
+import { toHex0x } from "../../../../src/base/encoding/hex.js";
+import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
+import { silentLogger } from "../../../../src/base/runtime/log.js";
+import { INTERFACES } from "../../../../src/ledger/contracts.js";
 import { Projection } from "../../../../src/ledger/projection.js";
 import {
+  EntryWatch,
   type MembershipOptions,
   ensureRegistered,
   foreignEntry,
@@ -59,5 +65,65 @@ describe("a validator's entry in the registry", () => {
     }
     apply("ValidatorUpdated", entry);
     expect(told()).to.equal(undefined);
+  });
+});
+
+describe("an exiting validator", () => {
+  const settings = { endpoint: "127.0.0.1:7000", scope: "geo:u33" };
+  const STOLEN_PIN = id("stolen");
+
+  async function exiting(release: number, operator = id("operator")) {
+    const projection = new Projection();
+    const apply = (name: string, args: object): void =>
+      projection.apply(ledgerEvent("registry", name, { account: ACCOUNT, ...args }));
+    apply("ValidatorAdmitted", { operator: id("operator") });
+    apply("ValidatorRegistered", { ...settings, tlsPin: STOLEN_PIN, stake: 1n, blsKey: {} });
+    apply("ExitStarted", { withdrawable: 0n });
+    const sent: (string | undefined)[] = [];
+    const send = async (call: { data: string }) => sent.push(INTERFACES.registry.parseTransaction(call)?.name);
+    const options = {
+      context: { addresses: {}, separators: { registry: new Uint8Array(32) } },
+      projection,
+      provider: {
+        getCode: async () => (release === 1 ? "0x00" : id("release()")),
+        call: async () => toBeHex(release, 32),
+      },
+      registry: { validator: async () => ({ operator }) },
+      sender: { address: ACCOUNT, send },
+      keys: { tls: await tlsIdentity(await generateTlsKey()) },
+      settings,
+      log: silentLogger,
+    } as unknown as MembershipOptions;
+    return { options, apply, sent };
+  }
+
+  it("replaces a stolen TLS key after its exit has begun", async () => {
+    for (const release of [2, 3, 4, 5]) {
+      const { options, sent } = await exiting(release);
+      await ensureRegistered(options);
+      expect(sent, `release ${release}`).to.deep.equal(["update"]);
+    }
+  });
+
+  it("sends no update at release 1, after its removal, or after its withdrawal", async () => {
+    const cases = { first: await exiting(1), removed: await exiting(5, ZeroHash), withdrawn: await exiting(5) };
+    cases.withdrawn.apply("StakeWithdrawn", { amount: 1n });
+    for (const [name, { options, sent }] of Object.entries(cases)) {
+      await ensureRegistered(options);
+      expect(sent, name).to.deep.equal([]);
+    }
+  });
+
+  it("warns of another TLS key only if the entry had its own key before", async () => {
+    const { options, apply } = await exiting(5);
+    const watch = new EntryWatch(options);
+    const warningAfter = (tlsPin: string): string | undefined => {
+      apply("ValidatorUpdated", { ...settings, tlsPin });
+      watch.advance();
+      return watch.warning;
+    };
+    expect(warningAfter(STOLEN_PIN)).to.equal(undefined);
+    expect(warningAfter(toHex0x(options.keys.tls.pin))).to.equal(undefined);
+    expect(warningAfter(id("foreign"))).to.equal("the registry has another TLS key");
   });
 });
