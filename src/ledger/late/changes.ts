@@ -7,7 +7,7 @@ import { ZeroAddress } from "ethers";
 import { entriesOf } from "../bitmap.js";
 import { MeshRecords } from "../mesh-records.js";
 import type { Projection } from "../projection.js";
-import { type Comparison, type ShardRecords, WORD_BITS } from "./comparison.js";
+import { type Comparison, type ShardRecords, WORD_BITS, obeysFormerKeys } from "./comparison.js";
 
 /** Revocation words read in one call, at about 5,000 gas each. */
 const WORDS_IN_CALL = 1_024;
@@ -56,13 +56,16 @@ export class Changes {
   async read(comparison: Comparison, from: number, to: number): Promise<void> {
     const { former, rules, isMoved } = comparison;
     const { revocations } = former;
+    const isClosed = isMoved && rules.ignoresPredecessor;
+    // A thief of retired keys can fill the former list with more events than a node returns.
+    if (isClosed && !(await obeysFormerKeys(comparison))) return this.#readRemovals(comparison, from, to);
     // Read the argument by position, because its name `entries` collides with the array method.
     const revoked = await revocations.queryFilter(revocations.filters.Revoked, from, to);
     for (const { args, transactionHash, blockNumber } of rules.ignoresPredecessor ? revoked : []) {
       // Copies from even earlier contracts have no digest.
       if (BigInt(args[0]) !== 0n) this.statements.set(args[0], { transactionHash, blockNumber, entries: args[2] });
     }
-    if (isMoved && rules.ignoresPredecessor) return this.#readRemovals(comparison, from, to);
+    if (isClosed) return this.#readRemovals(comparison, from, to);
     for (const { args } of [...revoked, ...(await revocations.queryFilter(revocations.filters.Held, from, to))]) {
       for (const { word } of entriesOf(args[2])) this.words.add(word);
     }

@@ -61,6 +61,11 @@ export async function hasSameKeys({ former, next }: Comparison): Promise<boolean
   return there.blsKey.every((word, i) => word === here.blsKey[i]);
 }
 
+/** Whether the next contracts still obey the group keys that the former ones obey. */
+export async function obeysFormerKeys(comparison: Comparison): Promise<boolean> {
+  return (await hasSameKeys(comparison)) && !(await comparison.next.groupKeys.areKeysDisabled());
+}
+
 /** Removes up-to-date items from the set, and returns the stale items. */
 export async function keepStale<T>(items: Set<T>, isStale: (item: T) => Promise<boolean>): Promise<readonly T[]> {
   await inParallel([...items], PARALLEL, async (item) => (await isStale(item)) || items.delete(item));

@@ -7,7 +7,7 @@ import type { Provider } from "ethers";
 import { entriesOf } from "../bitmap.js";
 import { INTERFACES } from "../contracts.js";
 import type { Changes, SeenStatement } from "./changes.js";
-import { type Comparison, type LateCall, devicesOf, hasSameKeys } from "./comparison.js";
+import { type Comparison, type LateCall, devicesOf, obeysFormerKeys } from "./comparison.js";
 
 /** Devices that a report names. */
 const NAMED = 64;
@@ -20,7 +20,7 @@ export async function statementCalls(
   const { next, addresses, lost } = comparison;
   if (statements.size === 0) return [];
   // The former list also obeys retired keys, whose statements the new list would refuse.
-  if (!(await hasSameKeys(comparison)) || (await next.groupKeys.areKeysDisabled())) statements.clear();
+  if (!(await obeysFormerKeys(comparison))) statements.clear();
   const calls: LateCall[] = [];
   for (const [digest, seen] of statements) {
     const missing = await missingDevices(comparison, seen);

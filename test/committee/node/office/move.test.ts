@@ -1,9 +1,10 @@
 /** A validator's part in a move to other contracts, with the contracts in this process. */
 import { expect } from "chai";
-import { getBytes, parseEther } from "ethers";
+import { type Filter, getBytes, parseEther } from "ethers";
 
 import type { CeremonyKind } from "../../../../src/base/crypto/transcript.js";
 import type { Endpoint } from "../../../../src/ledger/endpoint.js";
+import { LateRecords } from "../../../../src/ledger/late-records.js";
 import { MeshHistory } from "../../../../src/ledger/mesh-history.js";
 import { MeshReader } from "../../../../src/ledger/mesh-reader.js";
 import { Places, placesOf } from "../../../../src/ledger/places.js";
@@ -33,6 +34,7 @@ import {
   FIRST_BATCH,
   adoptAll,
   deploySuccessor,
+  install,
   nameSuccessor,
   register,
   reportTwoHeads,
@@ -215,6 +217,26 @@ describe("a validator of a mesh that moves to contracts that ignore their predec
     await revoke(from, [1], [1n]);
     await step(TURNS[0]);
     expect(await barred(256)).to.deep.equal([true]);
+  });
+
+  it("finds what the move has cut off, although retired keys fill the old list beyond a node's limit of events", async () => {
+    await hold(5n);
+    await takeOver();
+    await install(next, officeOf(next, 3n, 2n, secretOf(8n)));
+    for (const bit of [0n, 1n, 2n]) await revoke(from, [1], [1n << bit]);
+    await follow();
+    const { provider } = endpoint;
+    const getLogs = provider.getLogs.bind(provider);
+    provider.getLogs = async (filter: Filter) => {
+      const logs = await getLogs(filter);
+      if (logs.length > 2) throw new Error("query returned more than 2 results");
+      return logs;
+    };
+    const places = { former: context.places.first.addresses, next: context.addresses, from: 0 };
+    const late = new LateRecords({ ...places, provider, state: async () => projection, Shards: ShardMapState });
+    const { calls, unconfirmed, lost } = await late.differences();
+    expect([calls, lost]).to.deep.equal([[], []]);
+    expect(unconfirmed.map(({ description }) => description)).to.deep.equal(["the hold of devices 5"]);
   });
 
   it("does not restore a hold that its registrar has released at the new contracts", async () => {
