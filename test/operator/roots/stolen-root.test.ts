@@ -16,7 +16,13 @@ import { leftOutStatus } from "../../../src/commands/mesh/left-out.js";
 import { readOperatedMesh } from "../../../src/operator/issuer/operated-mesh.js";
 import { certifyGroupKeys, groupFacts, postCertificate } from "../../../src/operator/mesh/certification.js";
 import { namesOf } from "../../../src/operator/mesh/certified-names.js";
-import { addLaterRoot, createRoot, openRootOf, selectRoot } from "../../../src/operator/mesh/root-ca.js";
+import {
+  addLaterRoot,
+  createRoot,
+  laterKeyFolder,
+  openRootOf,
+  selectRoot,
+} from "../../../src/operator/mesh/root-ca.js";
 import { ROOT_REPLACEMENT } from "../../../src/operator/proposals/kinds/root-replacement.js";
 import {
   type RootWork,
@@ -125,6 +131,15 @@ describe("the founder of a mesh whose root key is stolen", function () {
     const proposed = await proposeReplacement(founder, await newKey(founder), false, 0);
     await certify(await world.folder(), { ...THIEF, names: ["later.test"] });
     expect(await complete(founder, proposed)).to.deep.equal(OWN);
+  });
+
+  it("gives the new root none of the thief's names if its folder has lost the proposed ones", async () => {
+    const founder = await robbed();
+    const next = await newKey(founder);
+    const proposed = await proposeReplacement(founder, next, false, 0);
+    const { key } = decodeX509Certificate(next, "root");
+    await rm(join(laterKeyFolder(founder.operator.folder.path, key), "proposed-names.der"));
+    expect(JSON.stringify(await complete(founder, proposed))).not.to.match(/thief|added/);
   });
 
   it("does not sign the thief's names in a certification, a renewal or a planned replacement", async () => {
