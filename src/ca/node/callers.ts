@@ -1,7 +1,8 @@
 /**
  * Identifies the client of a connection (docs/protocol/http.md, section 1). TLS has proven that the client holds the
- * key of its credentials; here they are checked against the ledger and the committee's key, again with every request,
- * so that a connection is useless once its owner is revoked.
+ * key of its credentials. A certificate is checked here against the ledger and the committee's key, again with every
+ * request, so that it is useless once its owner is revoked. A pre-shared key only identifies its device, even a revoked
+ * one: a route that acts for such a caller has to check the revocation itself, as `expectDevice` does for issuance.
  */
 import { createHash } from "node:crypto";
 
