@@ -44,8 +44,15 @@ export class Grant {
     if (!this.operations.includes(operation)) return false;
     if (this.keys === undefined) return true;
     if (key === undefined) return operation === "read";
-    return this.keys.some((one) => (one.endsWith("*") ? key.startsWith(one.slice(0, -1)) : key === one));
+    return this.keys.some((one) => matches(one, key));
   }
+}
+
+/** `*` and `mount/*` include the mounts below. The beginning of a name, such as `app*`, matches no mount's path. */
+function matches(pattern: string, key: string): boolean {
+  if (!pattern.endsWith("*")) return key === pattern;
+  const prefix = pattern.slice(0, -1);
+  return key.startsWith(prefix) && (prefix === "" || prefix.endsWith("/") || !key.includes("/", prefix.length));
 }
 
 export const NO_GRANT = new Grant([], [], 0);

@@ -1,10 +1,10 @@
-/** Comments in the transit API's token file. */
+/** Comments and prefixes in the transit API's token file. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { grantOf } from "../../../src/custody/vault/tokens.js";
+import { Grant, grantOf } from "../../../src/custody/vault/tokens.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 
 const TOKEN = "t".repeat(24);
@@ -38,5 +38,17 @@ describe("the token file", () => {
     for (const line of Object.keys(expected)) found[line] = await rightsOf(line);
     expect(found).to.deep.equal(expected);
     expect(await rightsOf("")).to.have.length(6);
+  });
+
+  it("applies a prefix of key names to no mount whose path begins with it", () => {
+    const keys = ["app", "apple", "apps/db", "app/db", "team/app", "team/apps/db"];
+    const keysOf = (pattern: string): string[] =>
+      keys.filter((key) => new Grant([pattern], undefined, 0).permits("decrypt", key));
+    expect(["app*", "team/app*", "team/*", "*"].map(keysOf)).to.deep.equal([
+      ["app", "apple"],
+      ["team/app"],
+      ["team/app", "team/apps/db"],
+      keys,
+    ]);
   });
 });
