@@ -38,13 +38,18 @@ export async function requestedOperations(
       equalBytes(request.digest, recordDigest(record)) && (!isKept || shareCount({ custodians }) >= plan.threshold)
     );
   };
-  // Merge the lists, because each custodian knows only the requests that it received.
+  // Merge the lists, because each custodian knows only the requests that it received. For an operation, show the
+  // fewest approvals: custodians that took no part in its last run still count those that the run has used.
   const merged: OperationRequest[] = [];
-  for (const one of lists.flat()) {
+  for (const reported of lists.flat()) {
+    const one = reported.spent.length > 0 ? { ...reported, approvals: [] } : reported;
     const known = merged.findIndex((other) => isSameSubject(other, one));
     const before = merged[known];
     if (before === undefined) merged.push(one);
-    else if (one.approvals.length > before.approvals.length) merged[known] = one;
+    else {
+      const surplus = one.approvals.length - before.approvals.length;
+      if (one.action === "delete" ? surplus > 0 : surplus < 0) merged[known] = one;
+    }
   }
   return merged.filter(isCredible);
 }

@@ -399,10 +399,15 @@ export class Custodian {
       if (kept === undefined || held === undefined || !isUser(kept, user)) throw versionUnknown();
       if (subject !== null) {
         if (!isUser(kept, subject.user) || !equalBytes(subject.record, record)) throw versionUnknown();
-        if (subject.action === "delete") expectApprover(held.record.plan, user);
-        else expectUser(held.record.plan.policy, user);
-        await vault.approvals.approve(id, subject, { user, aliases }, this.nowSeconds());
-        await this.#record("approve", user, held.record.plan, subject.digest);
+        const { plan } = held.record;
+        // An approval creates its request. Accept only subjects that can be requested, which bounds the stored list.
+        if (subject.action === "delete") {
+          expectApprover(plan, user);
+          if (!equalBytes(subject.user, plan.customer)) expectCustomer(currentOf(kept).record.plan, subject.user);
+        } else for (const one of [user, subject.user]) expectUser(plan.policy, one);
+        const digest = subject.action === "delete" ? record : subject.digest;
+        await vault.approvals.approve(id, { ...subject, digest }, { user, aliases }, this.nowSeconds());
+        await this.#record("approve", user, plan, digest);
       }
       return withoutAliases(await vault.approvals.open(id, record, this.nowSeconds()));
     });

@@ -77,6 +77,37 @@ describe("a key whose operations take approvals", () => {
     expect(await sign(client, RELEASE), "an approval of before").to.equal("custody-unapproved");
   });
 
+  it("lists a repeated request without the approvals that its first run has used", async () => {
+    const again = text("again");
+    const counts = async (): Promise<number[]> => {
+      const requests = await requestedOperations(other as Client, record);
+      const { pin } = (other as Client).folder.identity;
+      return requestsFor(requests, digestsOf(record, again), pin).map(({ approvals }) => approvals.length);
+    };
+    expect(await sign(client, again)).to.equal("custody-unapproved");
+    for (const one of [other, third]) await approve(one, again);
+    expect(await counts()).to.deep.equal([2]);
+    expect(await sign(client, again)).to.equal("it worked");
+    expect(await counts(), "used").to.deep.equal([0]);
+    expect(await sign(client, again)).to.equal("custody-unapproved");
+    expect(await counts(), "repeated").to.deep.equal([0]);
+    await approve(other, again);
+    expect(await counts()).to.deep.equal([1]);
+  });
+
+  it("lets no approver displace a user's requests by approving invented deletions", async () => {
+    const [customer, thief, user] = [client, other, third] as [Client, Client, Client];
+    const { pin } = customer.folder.identity;
+    const policy = { users: [pin, user.folder.identity.pin], approvers: [thief.folder.identity.pin], approvals: 1 };
+    const key = await createKey(customer, "flooded", newKey(servers, 2, pin, policy));
+    expect(await codeOf(customer.custodians.sign(key, RELEASE))).to.equal("custody-unapproved");
+    const subject = { record: recordDigest(key), action: "delete", user: pin, digest: recordDigest(key) } as const;
+    for (let i = 0; i < 16; i++) await approveOperation(thief, key, { ...subject, digest: new Uint8Array(32).fill(i) });
+    expect((await requestedOperations(user, key)).map(({ action }) => action)).to.have.members(["sign", "delete"]);
+    const ofUser = { ...subject, user: user.folder.identity.pin };
+    expect(await codeOf(approveOperation(thief, key, ofUser))).to.equal("custody-customer");
+  });
+
   it("forgets approvals after a day", async () => {
     const late = text("late");
     expect(await sign(client, late)).to.equal("custody-unapproved");
