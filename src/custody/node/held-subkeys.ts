@@ -4,7 +4,6 @@
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
-import { equalBytes } from "../../base/crypto/bytes.js";
 import { isAmong } from "../core/approval.js";
 import { type KeyPlan, positionOf, shareCount } from "../core/plan.js";
 import {
@@ -146,13 +145,14 @@ function expectNew(plan: KeyPlan, main: MainKey | undefined, now: number): void 
 function expectMoved(plan: KeyPlan, before: KeyPlan, main: MainKey, now: number): void {
   const staying = before.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
   // The main key's threshold may already have been raised above the shares of all previous custodians together.
-  // Accept a subkey that catches up with this change, if all its remaining custodians also hold the main key.
+  // Accept a subkey that catches up with this change. Too few custodians vouch for it, so it must get the main key's
+  // terms, under which the approvers can take it from a thief. Its users may be in another order.
+  const terms = { ...plan, policy: { ...plan.policy, users: main.plan.policy.users } };
   const isCatchingUp =
     plan.threshold > before.threshold &&
-    equalBytes(plan.customer, main.plan.customer) &&
+    hasTermsOf(terms, main.plan, main.slot) &&
     !isChanging(main) &&
-    availableFrom(main.slot.version) <= now &&
-    staying.every(({ pin }) => positionOf(main.plan, pin) !== undefined);
+    availableFrom(main.slot.version) <= now;
   if (!isCatchingUp && !hasThresholdOf(main.plan, { custodians: staying }))
     throw notAdmitted("too few custodians of the key have shares of it");
 }

@@ -6,6 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import type { Target } from "../../../../src/custody/core/mandate.js";
+import type { KeyPlan } from "../../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../../src/custody/core/record.js";
 import {
   SUBKEYS_PAGE,
@@ -131,6 +132,31 @@ describe("the subkeys of a key", () => {
     expect(await admits(2, customer)).to.equal("it worked");
     for (const one of [admits(2, stranger.folder.identity.pin), admits(32_768, customer), admits(2, customer, [{}])])
       expect(await one).to.equal("custody-subkey");
+  });
+
+  it("follow a raised threshold only with the key's custodians, approvers and rules", async () => {
+    const record = await create("planted");
+    const thief = stranger.folder.identity.pin;
+    const main = { ...record.plan, threshold: 3 };
+    const kept = { versions: [{ record: { ...record, plan: main } }], deletion: 0 } as unknown as KeptKey;
+    const subkeys = new HeldSubkeys(
+      { keys: async () => [bytesToHex(main.keyId)], key: async () => kept, inTurn: (_, work) => work() },
+      { followed: new Map(), standby: async () => undefined },
+      () => 0,
+    );
+    // Two custodians, which are too few to use the key, claim to hold the thief's version.
+    const keyId = subkeyId(main.keyId, { version: 2, isMac: false }, randomBytes);
+    const before = { ...record.plan, keyId, custodians: main.custodians.slice(0, 2) };
+    const admits = (terms: Partial<KeyPlan>) =>
+      codeOf(subkeys.expectAdmitted({ ...main, keyId, previous: recordDigest(record), ...terms }, before));
+    const foreign: Partial<KeyPlan>[] = [
+      { policy: { ...main.policy, approvers: [thief] } },
+      { policy: { ...main.policy, deletionDelay: 2 * main.policy.deletionDelay } },
+      { custodians: [...main.custodians, ...before.custodians.slice(1).map((one) => ({ ...one, pin: thief }))] },
+      { custodians: main.custodians.map((one, i) => (i === 0 ? { ...one, shares: 2 } : one)) },
+    ];
+    expect(await admits({ custodians: main.custodians.toReversed() })).to.equal("it worked");
+    expect(await Promise.all(foreign.map(admits))).to.deep.equal(foreign.map(() => "custody-subkey"));
   });
 
   it("are all found although a thief has crowded one slot", async () => {
