@@ -17,6 +17,11 @@ export function exitCode(error: unknown): number {
   return error instanceof SwarmkeepError ? EXIT_CODES[error.kind] : EXIT_CODES.internal;
 }
 
+/** Whether `error` is a typed error with this code. */
+export function hasCode(error: unknown, code: string): error is SwarmkeepError {
+  return error instanceof SwarmkeepError && error.code === code;
+}
+
 /** Returns the `code` of a Node error (`ENOENT`, `ECONNREFUSED`, ...), if it has one. */
 export function systemCode(error: unknown): string | undefined {
   if (!(error instanceof Error) || !("code" in error)) return undefined;

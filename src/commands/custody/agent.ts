@@ -3,7 +3,8 @@ import { resolve } from "node:path";
 
 import type { Command } from "commander";
 
-import { type KeyAccess, keepUp } from "../../custody/client/custody-keys.js";
+import type { KeyAccess } from "../../custody/client/custody-keys.js";
+import { keepUp } from "../../custody/client/keeping-up.js";
 import { anchorLogs } from "../../custody/client/anchoring.js";
 import { presentKeys } from "../../custody/client/deleted-keys.js";
 import { prepareBackups } from "../../custody/client/key-folder.js";

@@ -26,8 +26,8 @@ import type { KeyPolicy } from "../core/policy.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { describeUser } from "../core/users.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { isToList, noteUnlisted, versionToFollow, versionsAt } from "./catching-up.js";
+import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
+import { versionToFollow, versionsAt } from "./catching-up.js";
 import { mostMissing, pendingChanges, requestChange } from "./changes.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { DirectoryClient } from "./directory-client.js";
@@ -204,14 +204,39 @@ export async function rotateKey(
     onRequested?.(plan);
     if (from !== 0) throw awaitingApproval(from, await mostMissing(access, plan, before.plan));
   }
-  return beyondListed(access, name, await carryOut(access, name, plan, before));
+  return beyondListed(access, name, await beyondWithheld(access, name, carryOut(access, name, plan, before)));
 }
 
 /**
- * A custodian stores at most this many versions of a key, so the ledger cannot be further ahead of the last complete
- * one.
+ * A custodian stores at most this many versions of a key, so neither the ledger nor a withheld version can be further
+ * ahead of the last complete one.
  */
 const MAXIMUM_AHEAD = 12;
+
+/**
+ * Awaits a resharing, and then refreshes the key until no custodian holds a version that overtakes it. Another copy of
+ * the client may have had such versions stored without finishing them.
+ */
+async function beyondWithheld(
+  access: KeyAccess,
+  name: string,
+  resharing: Promise<KeyRecord>,
+  left: number = MAXIMUM_AHEAD,
+): Promise<KeyRecord> {
+  try {
+    return await resharing;
+  } catch (error) {
+    if (!hasCode(error, "custody-overtaken") || left === 0) throw error;
+    return beyondWithheld(access, name, refreshAgain(access, name), left - 1);
+  }
+}
+
+/** Refreshes the stored version. Removed custodians that have not confirmed their erasure are told of the new one too. */
+async function refreshAgain(access: KeyAccess, name: string): Promise<KeyRecord> {
+  const record = await storedRecord(access.folder, name);
+  const { unfinished } = await access.folder.read(name);
+  return carryOut(access, name, nextPlan(access, record, { without: [] }), record, { unfinished });
+}
 
 /**
  * Refreshes a key until its version is higher than the listed one. Another copy of the client may have listed versions
@@ -222,7 +247,7 @@ async function beyondListed(access: KeyAccess, name: string, record: KeyRecord):
   if (reader === undefined || (await reader.accepts(record))) return record;
   const ahead = ((await reader.entryOf(record))?.version ?? Infinity) - record.plan.version;
   if (ahead < 0 || ahead > MAXIMUM_AHEAD) await reader.expectListed(record);
-  return beyondListed(access, name, await carryOut(access, name, nextPlan(access, record, { without: [] }), record));
+  return beyondListed(access, name, await beyondWithheld(access, name, refreshAgain(access, name)));
 }
 
 /**
@@ -257,7 +282,7 @@ export async function tryCompletePending(access: KeyAccess, name: string): Promi
 }
 
 /** Stores and returns the version that custodians completed after `known`. Returns `known` if there is none. */
-async function followed(
+export async function followed(
   access: KeyAccess,
   name: string,
   known: KeyRecord,
@@ -354,16 +379,22 @@ function nextCustodians(
   return [...changed, ...given.filter((one) => !changed.includes(one))];
 }
 
-/**
- * Runs the key generation or resharing of a plan, and stores the result. For a new key, `files` are the recovery files
- * to write the record into, and `deal` supplies the shares if the key is imported.
- */
+interface RunOptions {
+  /** Supplies the shares of an imported key. */
+  readonly deal?: DealImported;
+  /** The recovery files to write a new key's record into. */
+  readonly files?: readonly RecoveryFile[];
+  /** The previous version's outstanding erasures, if the new version is to take them over. */
+  readonly unfinished?: StoredKey["unfinished"];
+}
+
+/** Runs the key generation or resharing of a plan, and stores the result. */
 export async function carryOut(
   access: KeyAccess,
   name: string,
   plan: KeyPlan,
   previous: KeyRecord | undefined,
-  { deal, files = [] }: { readonly deal?: DealImported; readonly files?: readonly RecoveryFile[] } = {},
+  { deal, files = [], unfinished }: RunOptions = {},
 ): Promise<KeyRecord> {
   const { folder, custodians } = access;
   const pending = await dealKey({ plan, previous }, custodians.coordination(plan, previous), deal);
@@ -371,34 +402,8 @@ export async function carryOut(
   // Delete the shares of an abandoned attempt, unless it has receipts: the ledger may then already list it.
   if (begun !== undefined && begun.receipts === undefined) await deleteGivenUp(custodians, begun.record, plan, files);
   for (const file of files) await writeRecoveryFile({ ...file, record: pending.record });
-  await folder.write(name, { record: previous, pending, unfinished: undefined });
+  await folder.write(name, { record: previous, pending, unfinished });
   return completedRecord(access, name);
-}
-
-/**
- * Lists on the ledger the versions that custodians created on their own, and tells custodians to erase older shares.
- * @throws SwarmkeepError `folder-locked`, and errors from `completePending`
- */
-export async function keepUp(access: KeyAccess): Promise<void> {
-  const { folder, custodians, directory } = access;
-  for (const { name, record, pending, unfinished } of await folder.all()) {
-    // The folder's lock blocks all other writers, so take it only if there is work to do.
-    if (unfinished !== undefined || pending?.receipts !== undefined)
-      await folder.alone(() => completePending(access, name));
-    if (record?.plan.mandate === undefined || !isCustomerOf(access, record)) continue;
-    // The mandate's `isListed` is false for keys created before the client had a mesh. If it has one now, list those
-    // keys too.
-    if (!record.plan.mandate.isListed && directory === undefined) continue;
-    // Look for a newer version even while an erasure is outstanding: a replaced custodian may never answer again.
-    const isBehind = (await custodians.successor(record)) !== undefined;
-    if (!isBehind && (pending !== undefined || unfinished !== undefined || !(await isToList(access, record)))) continue;
-    await folder.alone(async () => {
-      const newest = await followed(access, name, await storedRecord(folder, name), { ifLost: false });
-      if (!(await isToList(access, newest))) return;
-      await noteUnlisted(access, name);
-      await completePending(access, name);
-    });
-  }
 }
 
 async function completedRecord(access: KeyAccess, name: string): Promise<KeyRecord> {

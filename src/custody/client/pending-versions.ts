@@ -2,6 +2,8 @@
  * Completes a key version that custodians have agreed on: they store it, the client lists it on the ledger, and they
  * then erase the older shares. A repair is a resharing in which custodians replace a failed peer with one on standby.
  */
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { storeKey } from "../core/ceremony.js";
 import { hasCustomerNonce, positionOf, supersedes } from "../core/plan.js";
 import type { CompleteRecord } from "../core/succession.js";
@@ -15,11 +17,13 @@ import { forgetAttempt } from "./recovery-files.js";
 /**
  * Runs a key's outstanding steps, including those of an interrupted command. The next call retries the erasure at
  * custodians that were unreachable.
- * @throws SwarmkeepError from `storeKey`, in which case the previous version remains usable
+ * @throws SwarmkeepError from `storeKey`, in which case the previous version remains usable; `custody-overtaken`
+ *   or `custody-undone` after the version is taken into use
  */
 export async function completePending(access: Access, name: string): Promise<StoredKey> {
   const { folder, custodians, directory } = access;
   let stored = await withoutSuperseded(access, name);
+  const isNew = stored.pending !== undefined;
   if (stored.pending !== undefined) {
     const { record } = stored.pending;
     const receipts = stored.pending.receipts ?? (await storeKey(stored.pending, custodians.coordination(record.plan)));
@@ -28,11 +32,11 @@ export async function completePending(access: Access, name: string): Promise<Sto
       await list(access, { record, receipts }, { previous: stored.record });
     }
     const previous = directory === undefined || stored.record === undefined ? {} : { previous: stored.record };
-    stored = {
-      record,
-      pending: undefined,
-      unfinished: { receipts, custodians: custodiansToNotify(record, stored.record), ...previous },
-    };
+    const named = custodiansToNotify(record, stored.record);
+    const earlier = (stored.unfinished?.custodians ?? []).filter(
+      ({ pin }) => !named.some((one) => equalBytes(one.pin, pin)),
+    );
+    stored = { record, pending: undefined, unfinished: { receipts, custodians: [...named, ...earlier], ...previous } };
     await folder.write(name, stored);
     await forgetAttempt(folder, name, record);
     // Ignore failures: `learnKeys` uploads missing labels later.
@@ -74,7 +78,49 @@ export async function completePending(access: Access, name: string): Promise<Sto
   const missing = unfinished.custodians.filter((_, i) => told[i]?.status === "rejected");
   const settled = { ...stored, unfinished: missing.length === 0 ? undefined : { receipts, custodians: missing } };
   if (missing.length < unfinished.custodians.length) await folder.write(name, settled);
+  if (record.plan.previous === null || !hasCustomerNonce(record.plan)) return settled;
+  // Unless the ledger lists the key, custodians erase a version once they have refreshed it.
+  const isExpected = isNew || record.plan.mandate?.isListed === true;
+  for (const [i, { pin, endpoint }] of unfinished.custodians.entries())
+    expectInForce(name, endpoint, told[i], isExpected && positionOf(record.plan, pin) !== undefined);
   return settled;
+}
+
+/**
+ * Checks a custodian's answer to the receipts of a new version, for signs that former settings still apply.
+ * @param isExpected whether the custodian should hold the version
+ * @throws SwarmkeepError `custody-overtaken` if it holds a version with other settings that takes precedence;
+ *   `custody-undone` if it has already erased the new version
+ */
+function expectInForce(
+  name: string,
+  endpoint: string,
+  answer: PromiseSettledResult<void> | undefined,
+  isExpected: boolean,
+): void {
+  const cause: unknown = answer?.status === "rejected" ? answer.reason : undefined;
+  if (!(cause instanceof SwarmkeepError)) return;
+  const shared = { details: { name, custodian: endpoint }, cause };
+  if (cause.code === "custody-overtaken") {
+    throw new SwarmkeepError(
+      `custodian ${endpoint} holds a version of ${name} with other settings that takes precedence`,
+      {
+        kind: "refused",
+        code: "custody-overtaken",
+        advice:
+          "Run `swarmkeep keys rotate NAME` again. If the client may be stolen, have the approvers replace it with `--customer PIN`; otherwise remove that custodian.",
+        ...shared,
+      },
+    );
+  }
+  if (cause.code !== "custody-version" || !isExpected) return;
+  throw new SwarmkeepError(`custodian ${endpoint} has already erased the new version of ${name}`, {
+    kind: "refused",
+    code: "custody-undone",
+    advice:
+      "Check the settings with `swarmkeep keys show NAME`, and repeat the command. If the client may be stolen, have the approvers replace it with `--customer PIN`.",
+    ...shared,
+  });
 }
 
 /**

@@ -9,7 +9,7 @@ import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { missingApprovals, requestedChange } from "../core/approval.js";
 import { checkReceipts } from "../core/ceremony.js";
-import { type KeyPlan, needsApproval, positionOf, shareCount, supersedes } from "../core/plan.js";
+import { type KeyPlan, hasCustomerNonce, needsApproval, positionOf, shareCount, supersedes } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
 import { type CompleteRecord, descendsByMandate, isSuccessor } from "../core/succession.js";
@@ -17,6 +17,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type KeptKey, isComplete, newestComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
 import { expectCustomer, expectStaying, isBeside, isSameKey, keyExists, versionUnknown } from "./key-versions.js";
 import type { Mandates } from "./mandates.js";
+import { expectNotOvertaken, isDispensable } from "./overtaking.js";
 import type { ShareOperations } from "./share-operations.js";
 import type { ShareVault } from "./share-vault.js";
 
@@ -37,7 +38,7 @@ export interface CompletionOptions {
  * Erases older shares once every custodian of the record has signed that it stored its own. A custodian that is not in
  * the record erases the key, and one on standby keeps the record.
  * @throws SwarmkeepError `custody-customer`, `custody-handover`, `custody-key-exists`, `custody-stranger`,
- *   `custody-version`
+ *   `custody-version`; `custody-overtaken` after the version is completed
  */
 export function complete(options: CompletionOptions, next: CompleteRecord, user: Uint8Array): Promise<void> {
   const { vault, mandates, operations, pin, customers, signatures } = options;
@@ -51,7 +52,8 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
   const isOwn = positionOf(plan, pin) !== undefined;
   const follow = (): Promise<void> =>
     mandates.follow(next, pin, isOfCustomer && customers.includes(bytesToHex(user)), options.assertBelowKeyLimit);
-  return vault.inTurn(id, async () => {
+  const isCustomersOwn = isOfCustomer && hasCustomerNonce(plan);
+  const apply = async (): Promise<void> => {
     const kept = await vault.key(id);
     if (kept === undefined) {
       if (isOwn) throw versionUnknown(plan.version);
@@ -98,7 +100,11 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
     });
     const earlier = kept.versions.filter(isComplete) as readonly CompleteRecord[];
     await mandates.keepSteps(earlier, next, !isOwn);
-    const stays = afterCompletion(kept, record, own && { ...own, receipts }, isOfCustomer || !isListed);
+    // A thief of the client can have a later version stored only at the custodians that a change leaves out.
+    const stays =
+      !isOwn && isCustomersOwn && isDispensable(plan, kept)
+        ? { ...kept, versions: [] }
+        : afterCompletion(kept, record, own && { ...own, receipts }, isOfCustomer || !isListed);
     const after = isChoice ? { ...stays, chosen: record } : stays;
     const erased = kept.versions.filter((one) => versionOf(after, recordDigest(one.record)) === undefined);
     if (after.versions.length === 0) {
@@ -117,6 +123,10 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
     for (const { record: one } of erased) {
       if (needsApproval(plan, one.plan) && !descendsByMandate(plan, one.plan)) operations.withdraw(one);
     }
+  };
+  return vault.inTurn(id, async () => {
+    await apply();
+    if (isCustomersOwn) expectNotOvertaken(plan, await vault.key(id), pin);
   });
 }
 

@@ -74,6 +74,7 @@ import {
 } from "./key-versions.js";
 import { type Mandates, notPermitted, stranger } from "./mandates.js";
 import { approvedUse } from "./operation-approvals.js";
+import { overtakesChange } from "./overtaking.js";
 import { DelegatedRequests, type DelegatedRequestsOptions } from "./delegated-requests.js";
 import { type KnownRun, isGivenUp } from "./run-files.js";
 import { ShareOperations } from "./share-operations.js";
@@ -234,7 +235,9 @@ export class Custodian {
       throw notPermitted();
     }
     const { record, stored = 0, receipts = [] } = held;
-    const canFollow = !plan.mandate?.isListed || canFollowListed(plan, record, kept);
+    // A custodian could otherwise undo its own removal by a refresh. A repair cannot wait for the customer.
+    const isUndoing = !needsApproval(plan, record.plan) && overtakesChange(plan, kept);
+    const canFollow = !isUndoing && (!plan.mandate?.isListed || canFollowListed(plan, record, kept));
     if (receipts.length > 0 && canFollow && (await mandates.permits(plan, { record, stored, receipts }))) return;
     if (!isOfCustomer) throw notPermitted();
     expectApproved(kept?.changes ?? [], plan, record.plan, this.nowSeconds());

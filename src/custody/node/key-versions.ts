@@ -89,7 +89,8 @@ export function expectStaying(plan: KeyPlan, kept: KeptKey | undefined, isOfCust
   });
 }
 
-function parentOf({ previous }: KeyPlan, kept: KeptKey | undefined): KeyPlan | undefined {
+/** Returns the plan of the stored version that a plan follows. */
+export function parentOf({ previous }: KeyPlan, kept: KeptKey | undefined): KeyPlan | undefined {
   return previous === null || kept === undefined ? undefined : versionOf(kept, previous)?.record.plan;
 }
 

@@ -4,7 +4,7 @@
  */
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { readLimited } from "../../base/runtime/atomic-file.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
 import { type Sealer, openSealer } from "../../base/runtime/sealed-file.js";
 import { validatorPreSharedKey } from "../../ca/core/pre-shared-key.js";
 import { readPreSharedKey } from "../../ca/client/provisioning/keystore.js";
@@ -28,8 +28,6 @@ export interface KeySecrets {
   /** Passphrases that may open the deliveries. */
   readonly passphrases: readonly string[];
 }
-
-const hasCode = (error: unknown, code: string): boolean => error instanceof SwarmkeepError && error.code === code;
 
 /** Reads a validator's stored keys. Returns undefined if decryption fails, as for another registrar's file. */
 export function storedKeys(

@@ -14,12 +14,12 @@ import { CustodianClient } from "../../../src/custody/client/custodian-client.js
 import {
   type KeyAccess,
   createKey,
-  keepUp,
   rotateKey,
   completePending,
   storedRecord,
   usableRecord,
 } from "../../../src/custody/client/custody-keys.js";
+import { keepUp } from "../../../src/custody/client/keeping-up.js";
 import type { DirectoryClient } from "../../../src/custody/client/directory-client.js";
 import { storeSuccessors, custodiansToNotify } from "../../../src/custody/client/following.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";

@@ -21,11 +21,11 @@ import {
   type KeyAccess,
   approveRotation,
   createKey,
-  keepUp,
   rotateKey,
   completePending,
   usableRecord,
 } from "../../../src/custody/client/custody-keys.js";
+import { keepUp } from "../../../src/custody/client/keeping-up.js";
 import { type Successor, storeSuccessor } from "../../../src/custody/client/following.js";
 import type { DirectoryMesh } from "../../../src/custody/client/key-folder.js";
 import { CUSTODY_PATH } from "../../../src/custody/core/paths.js";

@@ -1,23 +1,35 @@
-/** Several versions of a key with the same number, which a thief of the client or a dishonest custodian has had stored. */
+/** Competing versions of a key, which a thief of the client or a dishonest custodian has had stored. */
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 
 import { expect } from "chai";
 
 import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
-import { type KeyPlan, customerNonce, encodePlan } from "../../../src/custody/core/plan.js";
+import type { Target } from "../../../src/custody/core/mandate.js";
+import { STEP } from "../../../src/custody/core/message.js";
+import { type KeyPlan, custodianNonce, customerNonce, encodePlan } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
 import { encodeRunRequest } from "../../../src/custody/core/requests.js";
 import { type CompleteRecord, mandatedPlan } from "../../../src/custody/core/succession.js";
 import { CustodianClient } from "../../../src/custody/client/custodian-client.js";
-import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
+import {
+  type Rotation,
+  approveRotation,
+  createKey,
+  rotateKey,
+  storedRecord,
+} from "../../../src/custody/client/custody-keys.js";
+import { WholeKey } from "../../../src/custody/client/whole-key/whole-key.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { announce, refreshOf } from "../node/custody-world.js";
 import { permit } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
 const REFRESH = 7_200;
+const LAST_NONCE = customerNonce(2 ** 48 - 1, randomBytes);
+const WITHOUT_OTHER = { without: [], policy: { users: [] } };
 
 async function complete(by: CustodianClient, plan: KeyPlan, previous: KeyRecord): Promise<CompleteRecord> {
   const coordination = by.coordination(plan, previous);
@@ -31,17 +43,19 @@ describe("rival versions of a key", () => {
   let other: typeof client;
   let liar: CustodianClient;
   let servers: CustodianServer[] = [];
+  let spare: CustodianServer[] = [];
 
   before(async () => {
     const path = await scratchFolder();
     client = await keysClient(join(path, "client"));
     other = await keysClient(join(path, "other"));
     servers = await startCustodians(path, 3, [client.pin], clock);
+    spare = await startCustodians(join(path, "spare"), 3, [client.pin], clock);
     liar = new CustodianClient((servers[0] as CustodianServer).identity);
   });
   after(async () => {
     for (const one of [client, other, liar]) one?.close();
-    for (const one of servers) await one.stop();
+    for (const one of [...servers, ...spare]) await one.stop();
     await removeScratchFolders();
   });
 
@@ -76,9 +90,8 @@ describe("rival versions of a key", () => {
     const refresh = mandatedPlan(first, new Map(), new Uint8Array(16).fill(0x7f));
     const withheld = await complete(liar, refresh, first);
 
-    const withoutOther = { without: [], policy: { users: [] } };
-    await permit(client, "kept", withoutOther, clock);
-    const second = await rotateKey(client, "kept", withoutOther);
+    await permit(client, "kept", WITHOUT_OTHER, clock);
+    const second = await rotateKey(client, "kept", WITHOUT_OTHER);
     expect(second.plan.version).to.equal(withheld.record.plan.version);
     expect(await codeOf(other.custodians.sign(withheld.record, MESSAGE))).to.equal("custody-version");
     // A client that has followed the refresh finds the customer's version.
@@ -89,5 +102,157 @@ describe("rival versions of a key", () => {
     const body = encodeRunRequest({ plan: encodePlan(asCustomer), step: 0, messages: [] });
     const [one, two] = servers as [CustodianServer, CustodianServer];
     expect(await codeOf(two.custodian?.run(body, one.identity.pin) as Promise<unknown>)).to.equal("custody-mandate");
+  });
+
+  /** Creates a key with a second user, whose removal is approved and due. */
+  async function keyToChange(name: string): Promise<KeyRecord> {
+    const users = [client, other].map(({ folder }) => folder.identity.pin);
+    const key = newKey(servers, 2, client.folder.identity.pin, { users });
+    const first = await createKey(client, name, {
+      ...key,
+      mandate: { standby: [], silence: 86_400, refresh: REFRESH },
+    });
+    await permit(client, name, WITHOUT_OTHER, clock);
+    return first;
+  }
+
+  /** Runs the change, and calls `meanwhile` after all custodians have stored it and before the client has every receipt. */
+  async function changeDelayed(
+    name: string,
+    meanwhile: () => Promise<unknown>,
+    rotation: Rotation = WITHOUT_OTHER,
+  ): Promise<string> {
+    const { custodians } = client;
+    const coordination = custodians.coordination.bind(custodians);
+    let stored = 0;
+    custodians.coordination = (...given) => {
+      const real = coordination(...given);
+      return {
+        ...real,
+        async ask(position, step, messages) {
+          const answer = await real.ask(position, step, messages);
+          if (step === STEP.store && ++stored === given[0].custodians.length) await meanwhile();
+          return answer;
+        },
+      };
+    };
+    return codeOf(rotateKey(client, name, rotation)).finally(() => (custodians.coordination = coordination));
+  }
+
+  async function expectChanged(name: string, withheld: CompleteRecord): Promise<void> {
+    expect(await codeOf(other.custodians.sign(withheld.record, MESSAGE))).not.to.equal("it worked");
+    expect(await codeOf(announce(client.custodians, withheld))).to.equal("custody-version");
+    const current = await storedRecord(client.folder, name);
+    expect(current.plan.policy.users).to.have.length(1);
+    expect(await codeOf(client.custodians.sign(current, MESSAGE))).to.equal("it worked");
+  }
+
+  /** Has a chain of refreshes stored, and returns the last one. */
+  async function withheldUpTo(version: number, first: KeyRecord): Promise<CompleteRecord> {
+    const next = await complete(client.custodians, refreshOf(first, LAST_NONCE), first);
+    return next.record.plan.version === version ? next : withheldUpTo(version, next.record);
+  }
+
+  for (const [by, version] of [
+    ["nonce", 2],
+    ["number", 4],
+  ] as const) {
+    it(`do not let a thief outlast an approved change by a withheld refresh with a higher ${by}`, async () => {
+      const withheld = await withheldUpTo(version, await keyToChange(by));
+      expect((await rotateKey(client, by, WITHOUT_OTHER)).plan.version).to.equal(version + 1);
+      await expectChanged(by, withheld);
+    });
+  }
+
+  it("make a change fail if a thief has finished such a refresh in the middle of it", async () => {
+    const withheld = await withheldUpTo(2, await keyToChange("raced"));
+    expect(await changeDelayed("raced", () => announce(client.custodians, withheld))).to.equal("custody-undone");
+    expect(await codeOf(client.custodians.sign(withheld.record, MESSAGE))).to.equal("it worked");
+  });
+
+  it("do not let a custodian undo an approved change by two refreshes", async () => {
+    const first = await keyToChange("twice");
+    const refresh = (record: KeyRecord): Promise<CompleteRecord> =>
+      complete(liar, mandatedPlan(record, new Map(), custodianNonce(randomBytes)), record);
+    await clock.advance(1_000 * REFRESH);
+    const second = await refresh(first);
+    await clock.advance(1_000 * REFRESH);
+    const outcome = await changeDelayed("twice", async () => {
+      await announce(liar, second);
+      await refresh(second.record).then(
+        (third) => announce(liar, third),
+        () => undefined,
+      );
+    });
+    expect(outcome).to.equal("it worked");
+    await expectChanged("twice", second);
+  });
+
+  describe("at custodians that a change removes", () => {
+    const targetsOf = (some: readonly CustodianServer[]) => newKey(some, 2, client.folder.identity.pin).custodians;
+    const replacing = (place: number, count: number): Rotation => ({
+      without: [servers, spare]
+        .flat()
+        .slice(place, place + count)
+        .map(({ identity }) => identity.pin),
+      custodians: targetsOf(spare.slice(1, 1 + count)),
+    });
+    const create = (name: string): Promise<KeyRecord> =>
+      createKey(client, name, newKey([...servers, ...spare.slice(0, 1)], 2, client.folder.identity.pin));
+    const heldAt = async ({ plan }: KeyRecord, place: number): Promise<number> =>
+      (await client.custodians.status(plan.custodians[place] as Target, plan.keyId)).records.length;
+
+    it("are erased, even if a thief has had them stored nowhere else", async () => {
+      const first = await create("hidden");
+      const plan = refreshOf(first, LAST_NONCE);
+      const coordination = client.custodians.coordination(plan, first);
+      const { record, verdicts } = await dealKey({ plan, previous: first }, coordination);
+      for (const place of [2, 3]) await coordination.ask(place, STEP.store, verdicts);
+      await permit(client, "hidden", replacing(2, 2), clock);
+      await rotateKey(client, "hidden", replacing(2, 2));
+      expect(await codeOf(client.custodians.sign(record, MESSAGE))).not.to.equal("it worked");
+      expect([await heldAt(first, 2), await heldAt(first, 3)]).to.deep.equal([0, 0]);
+    });
+
+    it("are erased, even if a thief has finished one only there", async () => {
+      const first = await create("finished");
+      await permit(client, "finished", replacing(2, 2), clock);
+      const withheld = await withheldUpTo(2, first);
+      const removed = first.plan.custodians.slice(2);
+      const outcome = await changeDelayed(
+        "finished",
+        () => announce(client.custodians, withheld, removed),
+        replacing(2, 2),
+      );
+      expect([outcome, await heldAt(first, 2), await heldAt(first, 3)]).to.deep.equal(["it worked", 0, 0]);
+    });
+
+    it("do not let a thief destroy the key with two approved changes that remove different custodians", async () => {
+      const first = await create("two");
+      const changes: CompleteRecord[] = [];
+      for (const [time, rotation] of [replacing(2, 2), { without: replacing(1, 1).without }].entries()) {
+        await permit(client, "two", rotation, clock);
+        const plan = await approveRotation(client, first, rotation);
+        changes.push(await complete(client.custodians, { ...plan, nonce: customerNonce(time, randomBytes) }, first));
+      }
+      const refresh = await withheldUpTo(2, first);
+      const [ofTwo, ofOne] = changes as [CompleteRecord, CompleteRecord];
+      for (const [place, version] of [refresh, ofOne, ofTwo, ofTwo].entries())
+        await announce(client.custodians, version, first.plan.custodians.slice(place, place + 1)).catch(
+          () => undefined,
+        );
+      expect(await codeOf(client.custodians.sign(refresh.record, MESSAGE))).to.equal("it worked");
+    });
+
+    it("are reported as long as a removed custodian has not confirmed the erasure", async () => {
+      await create("away");
+      const key = new WholeKey(client, "away");
+      const removal = { without: replacing(3, 1).without };
+      await permit(client, "away", removal, clock);
+      const [away] = spare as [CustodianServer];
+      await away.stop();
+      await key.rotate(removal);
+      expect(key.warnings.join()).to.include(`${away.endpoint} may still hold older shares of away`);
+    });
   });
 });

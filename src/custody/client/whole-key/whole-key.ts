@@ -10,7 +10,7 @@ import type { OperationRequest } from "../../core/operation-approval.js";
 import { type KeyPlan, needsApproval, positionOf } from "../../core/plan.js";
 import { type KeyRecord, recordDigest } from "../../core/record.js";
 import { roleOf } from "../../core/subkeys.js";
-import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { SwarmkeepError, hasCode } from "../../../base/runtime/errors.js";
 import { approveOperation, requestedOperations } from "../approvals.js";
 import {
   type PendingChange,
@@ -89,7 +89,7 @@ export class WholeKey {
     };
     this.#search = undefined;
     const [aligned] = await Promise.allSettled([this.#forSubkeys(align)]);
-    this.warnings = [...this.warnings, ...behind];
+    this.warnings = [...this.warnings, ...behind, ...(await this.#unerased())];
     // Add the fresh version even if a subkey has failed, since a thief may have made one that cannot be taken from it.
     const [renewed] = await Promise.allSettled([isHandover && folder.alone(() => this.#leaveInherited())]);
     for (const one of [aligned, renewed]) if (one.status === "rejected") throw one.reason;
@@ -217,6 +217,19 @@ export class WholeKey {
       advice: "Cancel the deletion again when they can be reached, or replace them.",
       details: { missing: [...missing] },
     });
+  }
+
+  /** Returns a warning for each key of the last rotation whose older shares some custodian may still hold. */
+  async #unerased(): Promise<string[]> {
+    const warnings: string[] = [];
+    for (const name of [this.name, ...this.covered]) {
+      const endpoints = (await this.#access.folder.find(name))?.unfinished?.custodians.map(({ endpoint }) => endpoint);
+      if (endpoints === undefined) continue;
+      warnings.push(
+        `${endpoints.join(", ")} may still hold older shares of ${name}: \`swarmkeep keys run\` has them erased`,
+      );
+    }
+    return warnings;
   }
 
   /**
@@ -398,10 +411,6 @@ async function changeOf(access: KeyAccess, before: KeyRecord, plan: KeyPlan): Pr
 
 function slowest(changes: readonly (PendingChange | undefined)[]): PendingChange | undefined {
   return changes.filter((one) => one !== undefined).toSorted((a, b) => b.missing - a.missing || b.due - a.due)[0];
-}
-
-function hasCode(error: unknown, code: string): error is SwarmkeepError {
-  return error instanceof SwarmkeepError && error.code === code;
 }
 
 /** Prefixes an error's message with its subject. */

@@ -62,6 +62,13 @@ export async function deal(world: World, { by, values }: Step<"deal">): Promise<
     if (agreed === undefined) continue;
     const { record } = agreed;
     world.note(record);
+    if (values.stored !== "all") {
+      for (const { target } of world.reached({ to: values.stored, place: values.place })) {
+        const position = positionOf(plan, target.pin);
+        if (position !== undefined) await coordination.ask(position, STEP.store, agreed.verdicts).catch(ignore);
+      }
+      continue;
+    }
     const receipts = await storeKey(agreed, coordination).catch(ignore);
     if (receipts === undefined) continue;
     dealt.push({ record, receipts, by: identity });

@@ -11,13 +11,8 @@ import { positionOf } from "../../../../src/custody/core/plan.js";
 import type { KeyRecord } from "../../../../src/custody/core/record.js";
 import type { PendingChange } from "../../../../src/custody/client/changes.js";
 import { withCustodians } from "../../../../src/custody/client/choosing.js";
-import {
-  type KeyAccess,
-  type Rotation,
-  createKey,
-  keepUp,
-  newestRecord,
-} from "../../../../src/custody/client/custody-keys.js";
+import { type KeyAccess, type Rotation, createKey, newestRecord } from "../../../../src/custody/client/custody-keys.js";
+import { keepUp } from "../../../../src/custody/client/keeping-up.js";
 import { addRecord } from "../../../../src/custody/client/exported-keys.js";
 import { type KeySettings, custodianText } from "../../../../src/custody/client/new-key.js";
 import { readRecoveryFile } from "../../../../src/custody/client/recovery-files.js";
@@ -233,6 +228,11 @@ export async function complete(world: World, killed: Kill, meanwhile?: () => Pro
   if (rotation.customer !== undefined) world.handOver();
   world.approved = undefined;
   await agent(world);
+  // The agent reports a withheld version that overtakes a listed change, and advises a refresh.
+  while ((await codeOf(client.command(keepUp))) === "custody-overtaken") {
+    await rotate(client);
+    await agent(world);
+  }
   expectChanged(await newestOf(client), rotation);
 }
 

@@ -8,7 +8,7 @@ import { keyIdOf } from "../../../../src/base/crypto/ecdsa/term.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { missingApprovals } from "../../../../src/custody/core/approval.js";
 import { digestOf, ecdsaKey, encodeEcdsaInput, encodeShareStep } from "../../../../src/custody/core/ecdsa-requests.js";
-import { decodePlan, isEcdsa, seatsOf, signersOf } from "../../../../src/custody/core/plan.js";
+import { decodePlan, isEcdsa, needsApproval, seatsOf, signersOf } from "../../../../src/custody/core/plan.js";
 import { type KeyRecord, publicKeysOf, recordDigest } from "../../../../src/custody/core/record.js";
 import { encodeCommitRequest } from "../../../../src/custody/core/requests.js";
 import { newestRecord, usableRecord } from "../../../../src/custody/client/custody-keys.js";
@@ -93,6 +93,16 @@ export async function expectNobodyElseUses(world: World, state: State): Promise<
       const { version, threshold } = record.plan;
       expect(await sharesFor(world, record, pin), `shares of version ${version} for ${name}`).to.be.below(threshold);
     }
+  }
+}
+
+/** After a change, no honest custodian serves a version with the former settings, even one that the change has removed. */
+export async function expectFormerSettingsEnded(world: World): Promise<void> {
+  for (const record of world.versions.values()) {
+    if (!needsApproval(world.record.plan, record.plan)) continue;
+    const ofLiars = record.plan.custodians.filter((one) => world.liars.includes(world.machineOf(one))).length;
+    const shares = await sharesFor(world, record, world.owner.identity.pin);
+    expect(shares - ofLiars, `honest shares of version ${record.plan.version}`).to.equal(0);
   }
 }
 

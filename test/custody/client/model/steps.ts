@@ -54,6 +54,9 @@ export const PARAMETERS = {
     nonce: ["customer", "custodian"],
     /** Whether the first version is finished at once. */
     first: ["withheld", "withheld", "finished"],
+    /** The custodians that are asked to store a version. */
+    stored: ["all", "all", "all", "one", "half"],
+    place: INDEXES,
   },
   finish: { which: ["oldest", "oldest", "newest"], to: ["all", "all", "all", "one", "all-but-one"], place: INDEXES },
   forge: {

@@ -8,7 +8,8 @@ import { expect } from "chai";
 
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import { SwarmkeepError } from "../../../../src/base/runtime/errors.js";
-import { type KeyAccess, createKey, keepUp, storedRecord } from "../../../../src/custody/client/custody-keys.js";
+import { type KeyAccess, createKey, storedRecord } from "../../../../src/custody/client/custody-keys.js";
+import { keepUp } from "../../../../src/custody/client/keeping-up.js";
 import { releaseId } from "../../../../src/custody/client/deleted-keys.js";
 import { CustodyKeys } from "../../../../src/custody/client/library.js";
 import { custodianText } from "../../../../src/custody/client/new-key.js";
