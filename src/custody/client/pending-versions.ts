@@ -79,10 +79,14 @@ export async function completePending(access: Access, name: string): Promise<Sto
   const settled = { ...stored, unfinished: missing.length === 0 ? undefined : { receipts, custodians: missing } };
   if (missing.length < unfinished.custodians.length) await folder.write(name, settled);
   if (record.plan.previous === null || !hasCustomerNonce(record.plan)) return settled;
-  // Unless the ledger lists the key, custodians erase a version once they have refreshed it.
-  const isExpected = isNew || record.plan.mandate?.isListed === true;
-  for (const [i, { pin, endpoint }] of unfinished.custodians.entries())
+  const { mandate } = record.plan;
+  // Under the mandate of an unlisted key, custodians erase a version once they have refreshed it.
+  const isExpected = isNew || mandate?.isListed !== false;
+  for (const [i, { pin, endpoint }] of unfinished.custodians.entries()) {
+    // A custodian on standby must not be able to make rotations fail.
+    if (mandate?.standby.some((one) => equalBytes(one.pin, pin))) continue;
     expectInForce(name, endpoint, told[i], isExpected && positionOf(record.plan, pin) !== undefined);
+  }
   return settled;
 }
 

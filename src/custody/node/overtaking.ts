@@ -13,7 +13,7 @@ import { parentOf } from "./key-versions.js";
 const plansOf = (kept: KeptKey | undefined): readonly KeyPlan[] =>
   (kept?.versions ?? []).map(({ record }) => record.plan);
 
-/** Whether a plan would supersede the stored version of a change that is still requested, without following it. */
+/** Whether a plan would overtake the stored version of a change that is still requested. */
 export function overtakesChange(plan: KeyPlan, kept: KeptKey | undefined): boolean {
   const isRequested = (one: KeyPlan): boolean => requestedChange(kept?.changes ?? [], one) !== undefined;
   return plansOf(kept).some((one) => isRequested(one) && overtakes(plan, one, kept));
@@ -21,17 +21,17 @@ export function overtakesChange(plan: KeyPlan, kept: KeptKey | undefined): boole
 
 /**
  * Whether a custodian that a customer's complete version leaves out can erase its later versions too. The custodians
- * that stay must be able to use each of those alone. A later version that leaves out one of them prevents the erasure,
- * because its completion could make that custodian erase its shares for the same reason.
+ * that stay must be able to use each stored version alone, and must not have erased it for the same reason. A change
+ * that removed one of them would be stored here, provided that all versions descend from one stored version.
  */
 export function isDispensable(plan: KeyPlan, kept: KeptKey): boolean {
   const plans = plansOf(kept);
-  const staying = plan.custodians.filter(({ pin }) => plans.some((one) => positionOf(one, pin) !== undefined));
+  const before = parentOf(plan, kept);
+  if (before === undefined || plans.filter((one) => parentOf(one, kept) === undefined).length > 1) return false;
+  const staying = before.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
   return plans.every((one) => {
-    const custodians = one.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
-    return (
-      supersedes(plan, one) || (custodians.length === staying.length && shareCount({ custodians }) >= one.threshold)
-    );
+    const custodians = one.custodians.filter(({ pin }) => positionOf({ custodians: staying }, pin) !== undefined);
+    return custodians.length === staying.length && shareCount({ custodians }) >= one.threshold;
   });
 }
 
@@ -52,10 +52,13 @@ export function expectNotOvertaken(plan: KeyPlan, kept: KeptKey | undefined, pin
   });
 }
 
-/** Whether `plan` has the customer of `other` but other terms, and supersedes it without descending from it. */
+/**
+ * Whether `plan` has the customer of `other` but other terms, and would outlast it without descending from it. A plan
+ * with the same number and nonce does.
+ */
 function overtakes(plan: KeyPlan, other: KeyPlan, kept: KeptKey | undefined): boolean {
   const descends = (one: KeyPlan | undefined): boolean =>
     one !== undefined && (equalBytes(planId(one), planId(other)) || descends(parentOf(one, kept)));
   const isRival = equalBytes(plan.customer, other.customer) && needsApproval(plan, other);
-  return isRival && supersedes(plan, other) && !descends(plan);
+  return isRival && !supersedes(other, plan) && !descends(plan);
 }

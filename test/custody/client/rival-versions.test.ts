@@ -119,7 +119,7 @@ describe("rival versions of a key", () => {
   /** Runs the change, and calls `meanwhile` after all custodians have stored it and before the client has every receipt. */
   async function changeDelayed(
     name: string,
-    meanwhile: () => Promise<unknown>,
+    meanwhile: (plan: KeyPlan) => Promise<unknown>,
     rotation: Rotation = WITHOUT_OTHER,
   ): Promise<string> {
     const { custodians } = client;
@@ -131,7 +131,7 @@ describe("rival versions of a key", () => {
         ...real,
         async ask(position, step, messages) {
           const answer = await real.ask(position, step, messages);
-          if (step === STEP.store && ++stored === given[0].custodians.length) await meanwhile();
+          if (step === STEP.store && ++stored === given[0].custodians.length) await meanwhile(given[0]);
           return answer;
         },
       };
@@ -163,6 +163,16 @@ describe("rival versions of a key", () => {
       await expectChanged(by, withheld);
     });
   }
+
+  it("do not let a thief outlast an approved change by a refresh with its nonce", async () => {
+    const first = await keyToChange("twin");
+    let twin: CompleteRecord | undefined;
+    const outcome = await changeDelayed("twin", async ({ nonce }) => {
+      twin = await complete(client.custodians, refreshOf(first, nonce), first);
+    });
+    expect(outcome).to.equal("it worked");
+    await expectChanged("twin", twin as CompleteRecord);
+  });
 
   it("make a change fail if a thief has finished such a refresh in the middle of it", async () => {
     const withheld = await withheldUpTo(2, await keyToChange("raced"));
