@@ -4,6 +4,8 @@
  */
 import { randomBytes } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { equalBytes } from "../../../../src/base/crypto/bytes.js";
 import { dealKey, storeKey } from "../../../../src/custody/core/ceremony.js";
 import type { Target } from "../../../../src/custody/core/mandate.js";
@@ -13,6 +15,7 @@ import { type KeyRecord, recordDigest } from "../../../../src/custody/core/recor
 import { mandatedPlan } from "../../../../src/custody/core/succession.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { messageSigner } from "../../../../src/custody/node/custodian.js";
+import { withhold } from "../../node/custody-world.js";
 import { ignore } from "./commands.js";
 import type { Machine } from "./machine.js";
 import type { Actor, Attacker, Step, Values } from "./steps.js";
@@ -77,6 +80,14 @@ export async function deal(world: World, { by, values }: Step<"deal">): Promise<
   const first = values.first === "finished" ? dealt.shift() : undefined;
   if (first !== undefined) await send(world, first, world.machines);
   world.withheld.push(...dealt);
+}
+
+/** A thief has a refresh stored that ties with a change in the order of versions. */
+export async function copyNonce(world: World, { plan: change }: KeyRecord): Promise<void> {
+  const before = world.versions.get(bytesToHex(change.previous as Uint8Array));
+  if (world.stolen === undefined || before === undefined) return;
+  const twin = await withhold(world.as(world.stolen.identity), refreshOf(before, change.nonce), before).catch(ignore);
+  if (twin !== undefined) world.note(twin.record);
 }
 
 function planOf(world: World, before: KeyRecord, by: TlsIdentity, values: Values<"deal">, rival: number): KeyPlan {

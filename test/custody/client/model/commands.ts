@@ -7,7 +7,7 @@ import { expect } from "chai";
 
 import { equalBytes } from "../../../../src/base/crypto/bytes.js";
 import type { Target } from "../../../../src/custody/core/mandate.js";
-import { positionOf } from "../../../../src/custody/core/plan.js";
+import { needsApproval, positionOf } from "../../../../src/custody/core/plan.js";
 import type { KeyRecord } from "../../../../src/custody/core/record.js";
 import type { PendingChange } from "../../../../src/custody/client/changes.js";
 import { withCustodians } from "../../../../src/custody/client/choosing.js";
@@ -200,8 +200,12 @@ function awaited(client: Client, rotation: Rotation): Promise<number> {
   );
 }
 
-/** @param meanwhile runs once, before a new client first asks a custodian to finish its version */
-export async function complete(world: World, killed: Kill, meanwhile?: () => Promise<void>): Promise<void> {
+/** @param meanwhile runs once, before the client first asks a custodian to finish the change */
+export async function complete(
+  world: World,
+  killed: Kill,
+  meanwhile?: (change: KeyRecord) => Promise<void>,
+): Promise<void> {
   const rotation = world.approved as Rotation;
   const client = rotation.customer === undefined ? world.owner : world.heir;
   let interference: Promise<void> | undefined;
@@ -209,7 +213,11 @@ export async function complete(world: World, killed: Kill, meanwhile?: () => Pro
     client.command((access) => {
       const finish = access.custodians.finish.bind(access.custodians);
       access.custodians.finish = async (target, record, receipts) => {
-        if (!equalBytes(record.plan.customer, world.owner.identity.pin)) await (interference ??= meanwhile?.());
+        const isChange =
+          rotation.customer === undefined
+            ? needsApproval(record.plan, world.record.plan)
+            : !equalBytes(record.plan.customer, world.owner.identity.pin);
+        if (isChange) await (interference ??= meanwhile?.(record));
         return finish(target, record, receipts);
       };
       return new WholeKey(access, NAME).rotate(rotation);

@@ -41,6 +41,13 @@ const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: s
     "owner approve-handover .* with=client",
     "owner complete killed=never first=demand second=finish to=half",
   ],
+  [
+    22032,
+    "a withheld refresh outlasts a change",
+    "owner approve-change of=custodian",
+    "thief deal .* nonce=customer first=withheld stored=half",
+    "owner complete",
+  ],
 ];
 /** The last two add the remaining events. */
 const FIXED_SEEDS = [...REGRESSIONS.map(([seed]) => seed), 346, 84];

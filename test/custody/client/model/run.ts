@@ -25,7 +25,10 @@ const ACTIONS: { readonly [E in Event]: (world: World, step: Step<E>) => Promise
   "add-version": addVersion,
   "approve-change": commands.approveChange,
   "approve-handover": commands.approveHandover,
-  complete: (world, { values }) => commands.complete(world, values.killed, () => attacks.interfere(world, values)),
+  complete: (world, { values, before }) =>
+    commands.complete(world, values.killed, (change) =>
+      before === "handover" ? attacks.interfere(world, values) : attacks.copyNonce(world, change),
+    ),
   "approve-deletion": commands.approveDeletion,
   async cancel(world, step) {
     if (step.by !== "owner" && step.by !== "thief") return attacks.cancelAsOutsider(world, step);

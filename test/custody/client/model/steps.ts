@@ -29,7 +29,8 @@ export const PARAMETERS = {
     with: ["file", "client", "client", "thief"],
     to: REACH,
   },
-  /** A thief makes two moves after the new client's version is stored, and before it is finished. */
+  /** A thief makes two moves after the new client's version is stored, and before it is finished. At that point of any
+   * other change, it has a refresh stored that has the change's number and nonce. */
   complete: { killed: KILLS, first: MOVES, second: MOVES, to: REACH, place: INDEXES },
   "approve-deletion": {},
   cancel: {},
@@ -75,6 +76,7 @@ export const DEALS_OF_LIARS = {
   terms: ["mandated", "mandated", "mandated", "mandated", "same", "own"],
   nonce: ["custodian", "custodian", "custodian", "custodian", "custodian", "customer"],
   first: ["withheld", "finished"],
+  stored: ["all"],
 } as const;
 
 export type Event = keyof typeof PARAMETERS;
