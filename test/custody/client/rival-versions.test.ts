@@ -121,7 +121,7 @@ describe("rival versions of a key", () => {
     name: string,
     meanwhile: (plan: KeyPlan) => Promise<unknown>,
     rotation: Rotation = WITHOUT_OTHER,
-  ): Promise<string> {
+  ): Promise<unknown> {
     const { custodians } = client;
     const coordination = custodians.coordination.bind(custodians);
     let stored = 0;

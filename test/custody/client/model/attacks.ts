@@ -176,6 +176,14 @@ export async function cancelAsOutsider(world: World, { by }: Step<"cancel">): Pr
 
 /** Tries a whole refresh, without being the client. */
 export function refreshAsOutsider(world: World, step: Step<"refresh">): Promise<void> {
-  const values = { versions: 1, as: "chain", terms: "same", nonce: "customer", first: "finished" } as const;
+  const values = {
+    versions: 1,
+    as: "chain",
+    terms: "same",
+    nonce: "customer",
+    first: "finished",
+    stored: "all",
+    place: 0,
+  } as const;
   return deal(world, { ...step, event: "deal", values });
 }
