@@ -159,8 +159,14 @@ function endsFormerCustomer(kept: KeptKey, next: KeyRecord): boolean {
   };
   const inForce = newestComplete(kept);
   // With no complete version, this custodian joined from standby for a repair whose receipts were never sent, or that
-  // lost to a competing repair.
-  if (inForce === undefined) return kept.versions.every((one) => one.record.plan.previous !== null && isReplaced(one));
+  // lost to a competing repair. The plan must follow that repair or its previous version: a former customer could
+  // otherwise pass its own withheld version off as a handover.
+  const isFollowedRepair = ({ record }: HeldKey): boolean =>
+    !hasCustomerNonce(record.plan) &&
+    [record.plan.previous, recordDigest(record)].some(
+      (digest) => digest !== null && plan.previous !== null && equalBytes(digest, plan.previous),
+    );
+  if (inForce === undefined) return kept.versions.every(isReplaced) && kept.versions.some(isFollowedRepair);
   const change = requestedChange(kept.changes ?? [], plan);
   if (change === undefined) return false;
   const { plan: before } = inForce.record;

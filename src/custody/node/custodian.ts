@@ -191,7 +191,7 @@ export class Custodian {
       if (keep !== undefined) {
         // Another run may have stored a key under this id since this one was admitted.
         if (kept !== undefined && !mayFollow(keep.record, kept)) throw keyExists();
-        if (changesCustomer(plan, kept))
+        if (changesCustomer(plan, kept) || !equalBytes((run?.before ?? plan).customer, plan.customer))
           await vault.runs.erase(id, (one) => one.isOpen && !equalBytes(one.plan.customer, plan.customer));
         await vault.keep(id, withVersion(kept, { ...keep, stored: this.nowSeconds() }, isOfCustomer));
         await this.#record("store-shares", user, plan, recordDigest(keep.record));

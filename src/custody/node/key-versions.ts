@@ -109,8 +109,10 @@ function isHandedOn(plan: KeyPlan, kept: KeptKey): boolean {
   const isOwn = (one: KeyPlan): boolean => equalBytes(one.customer, plan.customer);
   const descends = (one: KeyPlan | undefined, from: KeyPlan): boolean =>
     one !== undefined && (one === from || descends(parentOf(one, kept), from));
+  // A newcomer lacks the previous version, and knows a handover only by its place after another customer's version.
+  const mayHandOver = (one: KeyPlan): boolean => changesCustomer(one, kept) || parentOf(one, kept) === undefined;
   return plans.some(
-    (one, i) => !isOwn(one) && changesCustomer(one, kept) && plans.slice(0, i).some(isOwn) && !descends(plan, one),
+    (one, i) => !isOwn(one) && mayHandOver(one) && plans.slice(0, i).some(isOwn) && !descends(plan, one),
   );
 }
 

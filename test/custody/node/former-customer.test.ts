@@ -6,17 +6,20 @@ import { expect } from "chai";
 
 import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
 import { STEP, signMessage } from "../../../src/custody/core/message.js";
-import { custodianNonce, customerNonce, encodePlan, planId } from "../../../src/custody/core/plan.js";
+import { type KeyPlan, custodianNonce, customerNonce, encodePlan, planId } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
 import { encodeCommitRequest, encodeSession } from "../../../src/custody/core/requests.js";
 import type { HeldKey } from "../../../src/custody/core/run.js";
 import { type CompleteRecord, mandatedPlan } from "../../../src/custody/core/succession.js";
-import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
+import { type Rotation, approveRotation, createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
 import { messageSigner } from "../../../src/custody/node/custodian.js";
 import type { KeptKey } from "../../../src/custody/node/kept-key.js";
 import type { ShareOperations } from "../../../src/custody/node/share-operations.js";
+import { permit } from "../client/approving.js";
 import { codeOf, newKey, revokedPins } from "../client/custodian-servers.js";
 import { HOUR, MESSAGE, type World, announce, invented, openWorld, refreshOf, withhold } from "./custody-world.js";
+
+const LAST_NONCE = customerNonce(2 ** 48 - 1, randomBytes);
 
 describe("a client that approvers replace as the customer of a key", () => {
   let world: World;
@@ -68,33 +71,93 @@ describe("a client that approvers replace as the customer of a key", () => {
     expect(await world.foldersWith(0, first)).to.deep.equal(["keys"]);
   });
 
-  it("cannot erase a joining custodian's shares by a run from an invented record that it has kept open", async () => {
-    const { owner, other, target } = world;
-    const first = await createKey(owner, "prepared", world.key());
-    const id = bytesToHex(first.plan.keyId);
-    const custodiansAt = (...numbers: number[]) => numbers.map((i) => ({ ...target(i), shares: 1 }));
-    const plan = { ...refreshOf(first), version: 999, custodians: custodiansAt(4, 5, 2) };
-    const record = { ...first, plan };
-    const next = { ...refreshOf(record), custodians: custodiansAt(4, 5, 3) };
-    const changes = [{ plan: encodePlan(next), users: plan.policy.approvers ?? [], due: 1 }];
-    // Machines 4 and 5 are the thief's. Copied shares stand for dealings that are computed from the public keys, which a
-    // newcomer cannot tell from real ones.
-    for (const i of [0, 1]) {
-      const { shares } = ((await world.withFiles(i, (vault) => vault.key(id))) as KeptKey).versions[0] as HeldKey;
-      await world.withFiles(4 + i, (vault) => vault.keep(id, { deletion: 0, changes, versions: [{ record, shares }] }));
-    }
-    const coordination = owner.custodians.coordination(next, record);
-    const agreed = await dealKey({ plan: next, previous: record }, coordination);
+  for (const [by, refusal] of [
+    ["handover", "does not know the run"],
+    ["change", "has a key under that id"],
+  ] as const) {
+    it(`cannot erase the shares of a custodian that joins by a ${by}, with an open run from an invented record`, async () => {
+      const { owner, other, target } = world;
+      const first = await createKey(owner, by, world.key());
+      const id = bytesToHex(first.plan.keyId);
+      const custodiansAt = (...numbers: number[]) => numbers.map((i) => ({ ...target(i), shares: 1 }));
+      const plan = { ...refreshOf(first), version: 999, custodians: custodiansAt(4, 5, 2) };
+      const record = { ...first, plan };
+      const next = { ...refreshOf(record), custodians: custodiansAt(4, 5, 3) };
+      const changes = [{ plan: encodePlan(next), users: plan.policy.approvers ?? [], due: 1 }];
+      // Machines 4 and 5 are the thief's. Copied shares stand for dealings that are computed from the public keys, which a
+      // newcomer cannot tell from real ones.
+      for (const i of [0, 1]) {
+        const { shares } = ((await world.withFiles(i, (vault) => vault.key(id))) as KeptKey).versions[0] as HeldKey;
+        await world.withFiles(4 + i, (vault) =>
+          vault.keep(id, { deletion: 0, changes, versions: [{ record, shares }] }),
+        );
+      }
+      const coordination = owner.custodians.coordination(next, record);
+      const agreed = await dealKey({ plan: next, previous: record }, coordination);
 
-    const joining = { without: [target(2).pin], custodians: custodiansAt(3) };
-    const current = await rotateKey(other, "prepared", await world.approveHandover("prepared", joining));
-    const erase = async () => {
-      const receipts = await storeKey(agreed, coordination);
-      await announce(owner.custodians, { record: agreed.record, receipts }, [target(3)]);
-    };
-    expect(await erase().then(() => "it worked", String)).to.include("has a key under that id");
-    const { records } = await other.custodians.status(target(3), first.plan.keyId);
-    expect(records).to.deep.equal([recordDigest(current)]);
+      const joining = { without: [target(2).pin], custodians: custodiansAt(3) };
+      const client = by === "handover" ? other : owner;
+      if (by === "change") await permit(owner, by, joining, world.clock);
+      const current = await rotateKey(client, by, by === "change" ? joining : await world.approveHandover(by, joining));
+      const erase = async () => {
+        const receipts = await storeKey(agreed, coordination);
+        await announce(owner.custodians, { record: agreed.record, receipts }, [target(3)]);
+      };
+      expect(await erase().then(() => "it worked", String)).to.include(refusal);
+      const { records } = await client.custodians.status(target(3), first.plan.keyId);
+      expect(records).to.deep.equal([recordDigest(current)]);
+    });
+  }
+
+  describe("at a custodian that joins by the handover", () => {
+    const joining = (): Rotation => ({
+      without: [world.target(2).pin],
+      custodians: [{ ...world.target(3), shares: 1 }],
+    });
+
+    /** Has the handover stored, lets the former client act, and expects the newcomer to complete the handover. */
+    async function expectJoined(name: string, first: KeyRecord, attack: () => Promise<unknown>): Promise<void> {
+      const { other, target } = world;
+      const plan = await approveRotation(other, first, await world.approveHandover(name, joining()));
+      const handover = await withhold(other.custodians, plan, first);
+      await codeOf(attack());
+      await announce(other.custodians, handover);
+      const { records } = await other.custodians.status(target(3), plan.keyId);
+      expect(records).to.deep.equal([recordDigest(handover.record)]);
+    }
+
+    /** Returns the plan of an approved change of the former client that names the same newcomer. */
+    async function approvedChange(name: string, first: KeyRecord): Promise<KeyPlan> {
+      await permit(world.owner, name, joining(), world.clock);
+      return { ...(await approveRotation(world.owner, first, joining())), nonce: LAST_NONCE };
+    }
+
+    it("cannot pass a withheld refresh off as a handover to itself", async () => {
+      const { owner, target } = world;
+      const first = await createKey(owner, "reversed", world.key());
+      const withheld = await withhold(owner.custodians, refreshOf(first, LAST_NONCE), first);
+      await expectJoined("reversed", first, () => announce(owner.custodians, withheld, [target(3)]));
+    });
+
+    it("cannot finish a change that it has had stored there earlier", async () => {
+      const { owner, target } = world;
+      const first = await createKey(owner, "earlier", world.key());
+      const withheld = await withhold(owner.custodians, await approvedChange("earlier", first), first);
+      await expectJoined("earlier", first, () => announce(owner.custodians, withheld, [target(3)]));
+    });
+
+    it("cannot store a change there afterwards that the others have stored", async () => {
+      const { owner, target } = world;
+      const first = await createKey(owner, "afterwards", world.key());
+      const plan = await approvedChange("afterwards", first);
+      const coordination = owner.custodians.coordination(plan, first);
+      const agreed = await dealKey({ plan, previous: first }, coordination);
+      const store = (place: number): Promise<Uint8Array> => coordination.ask(place, STEP.store, agreed.verdicts);
+      const receipts = [await store(0), await store(1)];
+      await expectJoined("afterwards", first, async () =>
+        announce(owner.custodians, { record: agreed.record, receipts: [...receipts, await store(2)] }, [target(3)]),
+      );
+    });
   });
 
   it("cannot evict a custodian with receipts that others gave for an invented record before they joined", async () => {

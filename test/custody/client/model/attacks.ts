@@ -150,14 +150,17 @@ async function demandAt(world: World, identity: TlsIdentity, machines: readonly 
 }
 
 /** The moves of a thief, if there is one, just before the new client finishes a handover. */
-export async function interfere(world: World, values: Values<"complete">): Promise<void> {
+export async function interfere(world: World, values: Values<"complete">, { plan }: KeyRecord): Promise<void> {
   if (world.stolen === undefined) return;
   const { identity } = world.stolen;
   const machines = world.reached(values);
+  const joining = plan.custodians
+    .filter(({ pin }) => positionOf(world.record.plan, pin) === undefined)
+    .map((one) => world.machineOf(one));
   const version = world.withheld.findLast(({ by }) => equalBytes(by.pin, identity.pin));
   for (const move of [values.first, values.second]) {
     if (move === "demand") await demandAt(world, identity, machines);
-    if (move === "finish" && version !== undefined) await send(world, version, machines);
+    if (move === "finish" && version !== undefined) await send(world, version, [...machines, ...joining]);
     for (const { target } of move === "cancel" ? machines : []) {
       await world.as(identity).change(target, world.record.plan.keyId, undefined).catch(ignore);
     }

@@ -27,7 +27,7 @@ const ACTIONS: { readonly [E in Event]: (world: World, step: Step<E>) => Promise
   "approve-handover": commands.approveHandover,
   complete: (world, { values, before }) =>
     commands.complete(world, values.killed, (change) =>
-      before === "handover" ? attacks.interfere(world, values) : attacks.copyNonce(world, change),
+      before === "handover" ? attacks.interfere(world, values, change) : attacks.copyNonce(world, change),
     ),
   "approve-deletion": commands.approveDeletion,
   async cancel(world, step) {
