@@ -11,7 +11,13 @@ import { needsApproval, positionOf } from "../../../../src/custody/core/plan.js"
 import type { KeyRecord } from "../../../../src/custody/core/record.js";
 import type { PendingChange } from "../../../../src/custody/client/changes.js";
 import { withCustodians } from "../../../../src/custody/client/choosing.js";
-import { type KeyAccess, type Rotation, createKey, newestRecord } from "../../../../src/custody/client/custody-keys.js";
+import {
+  type KeyAccess,
+  type Rotation,
+  createKey,
+  newestRecord,
+  storedRecord,
+} from "../../../../src/custody/client/custody-keys.js";
 import { keepUp } from "../../../../src/custody/client/keeping-up.js";
 import { addRecord } from "../../../../src/custody/client/exported-keys.js";
 import { type KeySettings, custodianText } from "../../../../src/custody/client/new-key.js";
@@ -233,6 +239,8 @@ export async function complete(
     // The first command got far enough: the custodian to leave out is gone already.
     if (killed === "never" || error.code !== "custodian-unknown") throw error;
   });
+  // The agent finishes a listed version, once its block is final.
+  await (interference ??= meanwhile?.(await client.command(({ folder }) => storedRecord(folder, NAME))));
   if (rotation.customer !== undefined) world.handOver();
   world.approved = undefined;
   await agent(world);

@@ -42,6 +42,13 @@ const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: s
     "owner complete killed=never first=demand second=finish to=half",
   ],
   [
+    5051,
+    "a thief erases the shares of a custodian that joins by a handover",
+    "thief deal .* nonce=customer first=withheld stored=all",
+    "owner approve-handover of=custodian",
+    "owner complete killed=never first=finish",
+  ],
+  [
     22032,
     "a withheld refresh outlasts a change",
     "owner approve-change of=custodian",
