@@ -3,6 +3,7 @@
  * Approvers and the customer compute it independently, and must get the same result.
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { isAmong } from "../../core/approval.js";
 import { type KeyPlan, positionOf, shareCount } from "../../core/plan.js";
 import { termsForSlot } from "../../core/subkeys.js";
@@ -40,6 +41,29 @@ export function rotationTowards(main: KeyPlan, subkey: Subkey): Rotation {
     },
     mandate: mandate && { standby: mandate.standby, silence: mandate.silence, refresh: mandate.refresh },
   };
+}
+
+/**
+ * Checks that new custodians will admit the subkeys after a handover of their main key. If too few custodians stay to
+ * vouch for a subkey, it needs the main key's approvers, which a handover does not give it.
+ * @throws SwarmkeepError `custody-subkey`
+ */
+export function expectSubkeysFollow(main: KeyPlan, rotation: Rotation): void {
+  const { customer = main.customer, threshold = main.threshold, without, custodians: given = [], policy } = rotation;
+  const custodians = main.custodians
+    .filter(({ pin }) => !isAmong(without, pin))
+    .map((one) => given.find(({ pin }) => equalBytes(pin, one.pin)) ?? one);
+  const isRaised = threshold > main.threshold && threshold > shareCount({ custodians });
+  if (equalBytes(customer, main.customer) || policy?.approvers === undefined || !isRaised) return;
+  throw new SwarmkeepError(
+    `a handover that names approvers and raises the threshold to ${threshold} would leave the key's versions with the previous client`,
+    {
+      kind: "usage",
+      code: "custody-subkey",
+      advice: "Hand the key over without `--approver`, and change the approvers afterwards.",
+      details: { threshold },
+    },
+  );
 }
 
 function has(plan: KeyPlan, pin: Uint8Array): boolean {

@@ -30,7 +30,7 @@ import { addVersion } from "./adding.js";
 import { type Search, findSubkeys } from "./finding.js";
 import { hasInferredKey, noteInferred } from "./inferred.js";
 import { type Subkey, latestSubkey, slotName, subkeysIn } from "./names.js";
-import { rotationTowards } from "./terms.js";
+import { expectSubkeysFollow, rotationTowards } from "./terms.js";
 
 export class WholeKey {
   readonly name: string;
@@ -249,13 +249,15 @@ export class WholeKey {
    * Stores the subkeys before the main key's custodians, shares or threshold change. Afterwards the custodians that hold
    * them may be too few to confirm them, and they would silently keep their previous customer and custodians.
    */
-  async #findBeforeMove({ without, custodians = [], shares, threshold }: Rotation): Promise<void> {
+  async #findBeforeMove(rotation: Rotation): Promise<void> {
+    const { without, custodians = [], shares, threshold } = rotation;
     if (without.length + custodians.length === 0 && (shares ?? threshold) === undefined) return;
     // `rotateKey` completes an interrupted creation. Such a key has no subkeys.
     if ((await this.#access.folder.find(this.name))?.record === undefined) return;
     const main = await newestRecord(this.#access, this.name);
     const search = await findSubkeys(this.#access, this.name, main, { files: this.#files, isExhaustive: true });
     if (search.isInterrupted) throw unlisted(this.name);
+    if ((await subkeysIn(this.#access.folder, this.name)).length > 0) expectSubkeysFollow(main.plan, rotation);
   }
 
   /**

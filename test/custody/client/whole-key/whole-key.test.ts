@@ -168,6 +168,8 @@ describe("a transit key as one key", () => {
       await byFile(approver, "resized", recoveryFile(owner, "resized", number), (key) => key.request(change));
     await clock.advance(DELAY);
     await next.folder.write("resized", { record, pending: undefined, unfinished: undefined });
+    const withApprovers = { ...change, policy: { approvers: [1, 2].map((byte) => new Uint8Array(32).fill(byte)) } };
+    expect(await codeOf(whole(next, "resized").rotate(withApprovers))).to.equal("custody-subkey");
     await whole(next, "resized").rotate(change);
     expect(await nextApp.decrypt("resized", encrypted)).to.equal(PLAINTEXT);
     expect(await (await application(approver)).decrypt("resized", encrypted)).not.to.equal(PLAINTEXT);
