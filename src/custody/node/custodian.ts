@@ -49,7 +49,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type About, Beacons } from "./beacons.js";
 import { HeldSubkeys } from "./held-subkeys.js";
 import { complete } from "./completion.js";
-import { type KeptKey, currentOf, newestComplete, versionOf, withoutRivals } from "./kept-key.js";
+import { type KeptKey, currentOf, livePlans, newestComplete, versionOf, withoutRivals } from "./kept-key.js";
 import {
   canFollowListed,
   changesCustomer,
@@ -65,6 +65,7 @@ import {
   isUser,
   isWithoutShares,
   mayFollow,
+  parentOf,
   keyExists,
   ownRemoval,
   reportedRecord,
@@ -348,10 +349,18 @@ export class Custodian {
     const { vault } = this.#options;
     const { plan } = (kept.versions[0] as HeldKey).record;
     const { changes: known = [] } = kept;
-    const changes = known.flatMap((change) => afterCancelling(change, caller, plan) ?? []);
+    // A thief of the client can leave a version with other approvers unfinished here, and a handover may follow it.
+    const changes = known.flatMap((change) =>
+      livePlans(kept)
+        .flatMap((before) => afterCancelling(change, caller, before) ?? [])
+        .slice(0, 1),
+    );
     if (known.some((change) => !changes.includes(change))) await vault.keep(id, { ...kept, changes });
     if (changes.length < known.length) await this.#record("cancel-changes", caller.user, plan);
-    await vault.runs.erase(id, (run) => run.isOpen && requestedChange(changes, run.plan) === undefined);
+    // A newcomer has no requests, so it leaves the cancellation of its runs to the custodians that stay.
+    const isCancelled = (run: KnownRun): boolean =>
+      run.isOpen && parentOf(run.plan, kept) !== undefined && requestedChange(changes, run.plan) === undefined;
+    await vault.runs.erase(id, isCancelled);
     if (changes.length > 0) throw ownRemoval();
     return 0;
   }

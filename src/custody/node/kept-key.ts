@@ -63,6 +63,12 @@ export function currentOf(kept: Versions): HeldKey {
   return newestComplete(kept) ?? (kept.versions[0] as HeldKey);
 }
 
+/** Returns the plans of the current version and the later ones, any of which other custodians may have completed. */
+export function livePlans(kept: Versions): readonly KeyPlan[] {
+  const { plan: current } = currentOf(kept).record;
+  return kept.versions.map(({ record }) => record.plan).filter((plan) => !supersedes(current, plan));
+}
+
 /**
  * Drops versions that a former customer had custodians store without ever sending the receipts, and could use to take
  * the key back. These name another customer and would supersede the current version without descending from its

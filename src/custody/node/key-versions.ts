@@ -5,21 +5,13 @@
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { approvedCustomers, isAmong, isBound, membersOf, requestedChange } from "../core/approval.js";
-import {
-  type KeyPlan,
-  checkSuccessor,
-  decodePlan,
-  hasCustomerNonce,
-  planId,
-  positionOf,
-  supersedes,
-} from "../core/plan.js";
+import { type KeyPlan, checkSuccessor, decodePlan, hasCustomerNonce, planId, positionOf } from "../core/plan.js";
 import { type KeyRecord, haveSameKeys, recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
 import type { Report } from "../core/signed-part.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
-import { type KeptKey, currentOf, newestComplete, rivalsOf, versionOf, withoutRivals } from "./kept-key.js";
+import { type KeptKey, currentOf, livePlans, newestComplete, rivalsOf, versionOf, withoutRivals } from "./kept-key.js";
 import { HANDOVER_VERSIONS, MAXIMUM_VERSIONS } from "./share-vault.js";
 
 /**
@@ -30,8 +22,7 @@ const MAXIMUM_MANDATED = 3;
 
 /** Whether a client is the customer, a user or an approver in the key's current version or in a pending later one. */
 export function isUser(kept: KeptKey, user: Uint8Array): boolean {
-  const { plan: current } = currentOf(kept).record;
-  return kept.versions.some(({ record: { plan } }) => !supersedes(current, plan) && isAmong(membersOf(plan), user));
+  return livePlans(kept).some((plan) => isAmong(membersOf(plan), user));
 }
 
 /** Whether an approver has requested that a client become the customer of a key. */
@@ -79,7 +70,7 @@ export function expectStaying(plan: KeyPlan, kept: KeptKey | undefined, isOfCust
   const before = kept?.versions[0]?.record.plan;
   if (kept === undefined || before === undefined) return;
   if (isHandedOn(plan, kept)) throw handoverStored();
-  const approved = approvedCustomers(kept.changes ?? [], before);
+  const approved = livePlans(kept).flatMap((one) => approvedCustomers(kept.changes ?? [], one));
   if (approved.length === 0 || isAmong(approved, plan.customer)) return;
   if (!isOfCustomer && !hasCustomerNonce(plan) && equalBytes(plan.customer, before.customer)) return;
   throw new SwarmkeepError("the approvers of the key are replacing this client as its customer", {
@@ -110,7 +101,8 @@ function isHandedOn(plan: KeyPlan, kept: KeptKey): boolean {
   const descends = (one: KeyPlan | undefined, from: KeyPlan): boolean =>
     one !== undefined && (one === from || descends(parentOf(one, kept), from));
   // A newcomer lacks the previous version, and knows a handover only by its place after another customer's version.
-  const mayHandOver = (one: KeyPlan): boolean => changesCustomer(one, kept) || parentOf(one, kept) === undefined;
+  const mayHandOver = (one: KeyPlan): boolean =>
+    changesCustomer(one, kept) || (parentOf(one, kept) === undefined && hasCustomerNonce(one));
   return plans.some(
     (one, i) => !isOwn(one) && mayHandOver(one) && plans.slice(0, i).some(isOwn) && !descends(plan, one),
   );

@@ -146,6 +146,17 @@ describe("a client that approvers replace as the customer of a key", () => {
       await expectJoined("earlier", first, () => announce(owner.custodians, withheld, [target(3)]));
     });
 
+    it("cannot cancel the handover's run there", async () => {
+      const { owner, other, target } = world;
+      const first = await createKey(owner, "cancelled", world.key());
+      await withhold(owner.custodians, await approvedChange("cancelled", first), first);
+      const plan = await approveRotation(other, first, await world.approveHandover("cancelled", joining()));
+      const coordination = other.custodians.coordination(plan, first);
+      const agreed = await dealKey({ plan, previous: first }, coordination);
+      await owner.custodians.change(target(3), plan.keyId, undefined);
+      expect(await codeOf(storeKey(agreed, coordination))).to.equal("it worked");
+    });
+
     it("cannot store a change there afterwards that the others have stored", async () => {
       const { owner, target } = world;
       const first = await createKey(owner, "afterwards", world.key());

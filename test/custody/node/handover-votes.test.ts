@@ -6,6 +6,7 @@ import { expect } from "chai";
 import { isBound } from "../../../src/custody/core/approval.js";
 import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
 import type { Target } from "../../../src/custody/core/mandate.js";
+import { STEP } from "../../../src/custody/core/message.js";
 import { type KeyPlan, customerNonce, encodePlan } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
 import type { CompleteRecord } from "../../../src/custody/core/succession.js";
@@ -86,6 +87,27 @@ describe("the votes for a handover", () => {
     await approve("bound", handoverOf(first), first);
     expect(await withdraw(record, target(0))).to.equal("custody-own-removal");
     expect(await vote(handoverOf(first), target(0)), "the same vote again").to.equal("it worked");
+  });
+
+  it("count by the approvers of a version that the stolen client has finished at only some custodians", async () => {
+    const { owner, other, target } = world;
+    const first = await create("half");
+    const approvers = [first.plan.policy.approvers?.[0] as Uint8Array, target(4).pin];
+    const replacing = withPolicy(refreshOf(first), { approvers });
+    await approve("half", replacing, first);
+    const second = await withhold(owner.custodians, replacing, first);
+    await announce(owner.custodians, second, [target(0)]);
+
+    const plan = handoverOf(second.record);
+    await byFile("half", 1, (access) => requestChange(access, plan, second.record));
+    for (const one of plan.custodians) await world.as(4).change(one, plan.keyId, plan);
+    await world.clock.advance(HOUR);
+    expect(await codeOf(owner.custodians.change(target(1), plan.keyId, undefined))).to.equal("custody-own-removal");
+    const refresh = owner.custodians.coordination(refreshOf(second.record), second.record);
+    expect(await codeOf(refresh.ask(1, STEP.join, []))).to.equal("custody-handover");
+    const next = await withhold(other.custodians, plan, second.record);
+    await announce(other.custodians, next);
+    expect(await codeOf(other.custodians.sign(next.record, MESSAGE))).to.equal("it worked");
   });
 
   it("no longer matter once the new customer's version is stored", async () => {
