@@ -352,6 +352,7 @@ export class Custodian {
     // A thief of the client can leave a version with other approvers unfinished here, and a handover may follow it.
     const changes = known.flatMap((change) =>
       livePlans(kept)
+        .filter((before) => needsApproval(decodePlan(change.plan), before))
         .flatMap((before) => afterCancelling(change, caller, before) ?? [])
         .slice(0, 1),
     );
