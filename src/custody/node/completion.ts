@@ -154,6 +154,7 @@ function endsFormerCustomer(kept: KeptKey, next: KeyRecord): boolean {
       !equalBytes(record.plan.customer, plan.customer) &&
       isSameKey(record, next) &&
       supersedes(plan, record.plan) &&
+      isDealtFromKey(plan, record) &&
       shareCount({ custodians: staying }) >= record.plan.threshold
     );
   };

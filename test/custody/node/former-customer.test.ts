@@ -195,6 +195,36 @@ describe("a client that approvers replace as the customer of a key", () => {
     ]);
   });
 
+  it("is not replaced by an approver's thief with such receipts, who would have the other custodians erase the key", async () => {
+    const { owner, other, target } = world;
+    const customer = other.folder.identity.pin;
+    const approvers = [customer, randomBytes(32)];
+    const first = await createKey(
+      owner,
+      "approver",
+      newKey(world.servers.slice(0, 4), 2, owner.folder.identity.pin, { approvers }),
+    );
+    const custodians = [1, 2, 4, 5].map((i) => ({ ...target(i), shares: 1 }));
+    const terms = {
+      ...refreshOf(first),
+      customer,
+      custodians,
+      threshold: 3,
+      policy: { ...first.plan.policy, users: [customer], approvers: [randomBytes(32), randomBytes(32)] },
+    };
+    await other.custodians.change(target(0), terms.keyId, terms);
+    const record = { ...first, plan: { ...terms, version: 1_000, previous: new Uint8Array(32) } };
+    const content = {
+      plan: planId(record.plan),
+      step: STEP.store,
+      transcript: new Uint8Array(32),
+      body: recordDigest(record),
+    };
+    const receipts = [1, 2, 4, 5].map((i) => signMessage(content, messageSigner(world.server(i).identity)));
+    const code = await codeOf(announce(other.custodians, { record, receipts }, [target(0)]));
+    expect([code, await world.foldersWith(0, first)]).to.deep.equal(["custody-version", ["keys"]]);
+  });
+
   it("cannot end an operation that it has begun", async () => {
     const { owner, other } = world;
     const first = await createKey(owner, "begun", { ...world.key(), kind: "bls" });
