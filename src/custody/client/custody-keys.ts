@@ -336,6 +336,10 @@ function nextPlan(
   const next = nextCustodians(before.plan, without, custodians);
   const kept = before.plan.policy.users.map((one) => (equalBytes(one, before.plan.customer) ? customer : one));
   const users = policy?.users === undefined ? kept : [customer, ...policy.users];
+  // A former customer that stayed an approver could cancel its own replacement.
+  const approvers = before.plan.policy.approvers?.filter(
+    (one) => equalBytes(one, customer) || !equalBytes(one, before.plan.customer),
+  );
   const standby = (mandate?.standby ?? before.plan.mandate?.standby ?? []).filter(
     ({ pin }) => !next.some((one) => equalBytes(one.pin, pin)),
   );
@@ -348,7 +352,7 @@ function nextPlan(
     threshold: threshold ?? before.plan.threshold,
     custodians: next,
     customer,
-    policy: { ...before.plan.policy, ...policy, users },
+    policy: { ...before.plan.policy, ...(approvers && { approvers }), ...policy, users },
     ...mandateOf(access, isMandated ? { ...before.plan.mandate, ...mandate, standby } : undefined),
   };
   try {

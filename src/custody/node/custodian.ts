@@ -49,7 +49,15 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type About, Beacons } from "./beacons.js";
 import { HeldSubkeys } from "./held-subkeys.js";
 import { complete } from "./completion.js";
-import { type KeptKey, currentOf, livePlans, newestComplete, versionOf, withoutRivals } from "./kept-key.js";
+import {
+  type KeptKey,
+  currentOf,
+  isLessRepaired,
+  livePlans,
+  newestComplete,
+  versionOf,
+  withoutRivals,
+} from "./kept-key.js";
 import {
   canFollowListed,
   changesCustomer,
@@ -236,8 +244,10 @@ export class Custodian {
       throw notPermitted();
     }
     const { record, stored = 0, receipts = [] } = held;
-    // A custodian could otherwise undo its own removal by a refresh. A repair cannot wait for the customer.
-    const isUndoing = !needsApproval(plan, record.plan) && overtakesChange(plan, kept);
+    // A custodian could otherwise undo its own removal. A repair may overtake a change: it cannot wait for the customer.
+    const isUndoing =
+      (!needsApproval(plan, record.plan) && overtakesChange(plan, kept)) ||
+      (kept !== undefined && isLessRepaired(record.plan, kept));
     const canFollow = !isUndoing && (!plan.mandate?.isListed || canFollowListed(plan, record, kept));
     if (receipts.length > 0 && canFollow && (await mandates.permits(plan, { record, stored, receipts }))) return;
     if (!isOfCustomer) throw notPermitted();

@@ -49,9 +49,22 @@ export function isComplete({ receipts }: HeldKey): boolean {
   return receipts?.[0] !== undefined;
 }
 
+/**
+ * Whether a custodian-made version of an unlisted key has a complete rival that replaces more custodians. Continuing
+ * from it would bring those back. For a listed key, the customer chooses.
+ */
+export function isLessRepaired(plan: KeyPlan, { versions }: Versions): boolean {
+  const { mandate } = plan;
+  if (mandate === undefined || mandate.isListed || hasCustomerNonce(plan)) return false;
+  return versions.filter(isComplete).some(({ record: { plan: other } }) => {
+    const isRival = other.version === plan.version && !hasCustomerNonce(other);
+    return isRival && (other.mandate?.standby.length ?? Infinity) < mandate.standby.length;
+  });
+}
+
 /** Returns the newest version for which this custodian holds every custodian's receipt. */
 export function newestComplete(kept: Versions): HeldKey | undefined {
-  const complete = withoutRivals(kept).filter(isComplete);
+  const complete = withoutRivals(kept).filter((one) => isComplete(one) && !isLessRepaired(one.record.plan, kept));
   return complete.findLast(({ record }) => !complete.some((other) => supersedes(other.record.plan, record.plan)));
 }
 

@@ -2,12 +2,19 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
 import type { Target } from "../../../src/custody/core/mandate.js";
 import { STEP } from "../../../src/custody/core/message.js";
-import { type KeyPlan, custodianNonce, customerNonce, encodePlan } from "../../../src/custody/core/plan.js";
+import {
+  type Custodian,
+  type KeyPlan,
+  custodianNonce,
+  customerNonce,
+  encodePlan,
+} from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
 import { encodeRunRequest } from "../../../src/custody/core/requests.js";
 import { type CompleteRecord, mandatedPlan } from "../../../src/custody/core/succession.js";
@@ -24,7 +31,7 @@ import { FakeClock } from "../../../src/base/runtime/clock.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { announce, refreshOf } from "../node/custody-world.js";
 import { permit } from "./approving.js";
-import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
+import { type CustodianServer, codeOf, keysClient, newKey, revokedPins, startCustodians } from "./custodian-servers.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
 const REFRESH = 7_200;
@@ -196,6 +203,31 @@ describe("rival versions of a key", () => {
     });
     expect(outcome).to.equal("it worked");
     await expectChanged("twice", second);
+  });
+
+  it("do not let a replaced custodian return by a refresh that it has withheld", async () => {
+    const [{ identity, endpoint }] = spare as [CustodianServer];
+    const standby = { pin: identity.pin, endpoint };
+    const first = await createKey(client, "return", {
+      ...newKey(servers, 2, client.folder.identity.pin),
+      mandate: { standby: [standby], silence: 86_400, refresh: REFRESH },
+    });
+    const [dishonest, honest] = first.plan.custodians as [Custodian, Custodian];
+    const next = (record: KeyRecord, replaced = new Map<number, Target>()): KeyPlan =>
+      mandatedPlan(record, replaced, custodianNonce(randomBytes));
+    await clock.advance(1_000 * REFRESH);
+    const refresh = await complete(liar, next(first), first);
+
+    const peer = new CustodianClient((servers[1] as CustodianServer).identity);
+    revokedPins.add(bytesToHex(dishonest.pin));
+    const repair = await complete(peer, next(first, new Map([[0, standby]])), first).finally(() => revokedPins.clear());
+    await announce(peer, repair);
+    await announce(liar, refresh, refresh.record.plan.custodians);
+    await clock.advance(1_000 * REFRESH);
+    const joining = liar.coordination(next(refresh.record), refresh.record).ask(1, STEP.join, []);
+    expect(await codeOf(joining)).to.equal("custody-mandate");
+    expect((await client.custodians.newest(honest, first.plan.keyId))?.record).to.deep.equal(repair.record);
+    await complete(peer, next(repair.record), repair.record).finally(() => peer.close());
   });
 
   describe("at custodians that a change removes", () => {

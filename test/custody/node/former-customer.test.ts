@@ -331,6 +331,18 @@ describe("a client that approvers replace as the customer of a key", () => {
     expect(await world.foldersWith(3, first)).to.deep.equal(["standby"]);
   });
 
+  it("does not stay an approver if the policy has named it as one", async () => {
+    const { owner, other } = world;
+    const [former, approvers] = [owner.folder.identity.pin, [4, 5].map((i) => world.target(i).pin)];
+    const key = newKey(world.servers.slice(0, 3), 2, former, { approvers: [former, ...approvers] });
+    const first = await createKey(owner, "named", key);
+    const handover = { without: [], customer: other.folder.identity.pin };
+    for (const i of [4, 5]) await approveRotation({ ...other, custodians: world.as(i) }, first, handover);
+    expect(await codeOf(owner.custodians.change(world.target(0), first.plan.keyId, undefined))).to.equal(
+      "custody-own-removal",
+    );
+  });
+
   it("cannot keep the custodian on standby out of the handover by invented records", async () => {
     const { owner, other, target } = world;
     const mandate = { standby: [target(3)], silence: 30 * 86_400, refresh: 0 };
