@@ -166,9 +166,10 @@ export function expectApprover(plan: KeyPlan, user: Uint8Array): void {
  */
 export function afterCancelling(change: KeptChange, caller: Caller, before: KeyPlan): KeptChange | undefined {
   const next = decodePlan(change.plan);
-  const { user } = caller;
-  if (!isAmong(approversOf(before), user)) return isAmong(membersOf(next), user) ? undefined : change;
   const removed = approversOf(before).filter((one) => !isAmong(approversOf(next), one));
+  // A removed client may have the grant of an account that stays.
+  const user = idsOf(caller).find((id) => isPin(id) && isAmong(removed, id)) ?? caller.user;
+  if (!isAmong(approversOf(before), user)) return isAmong(membersOf(next), user) ? undefined : change;
   if (!isAmong(removed, user)) return undefined;
   const objectors = (change.objectors ?? []).filter((one) => !equalBytes(one.user, user));
   const hasOtherPin = removed.some((one) => isPin(one) && !isAmong(idsOf(caller), one));

@@ -17,7 +17,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type KeptKey, isComplete, newestComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
 import { expectCustomer, expectStaying, isBeside, isSameKey, keyExists, versionUnknown } from "./key-versions.js";
 import type { Mandates } from "./mandates.js";
-import { expectNotOvertaken, isDispensable } from "./overtaking.js";
+import { expectNotOvertaken, isDispensable, undoesRepairs } from "./overtaking.js";
 import type { ShareOperations } from "./share-operations.js";
 import type { ShareVault } from "./share-vault.js";
 
@@ -69,6 +69,7 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
       if (isOfCustomer) throw versionUnknown(plan.version);
       return;
     }
+    if (own !== undefined && undoesRepairs(plan, kept)) throw versionUnknown(plan.version);
     const isHandedOver = !isOwn && isOfCustomer && endsFormerCustomer(kept, record);
     const isKnown = isOwn
       ? own !== undefined

@@ -7,7 +7,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { requestedChange } from "../core/approval.js";
 import { type KeyPlan, needsApproval, planId, positionOf, shareCount, supersedes } from "../core/plan.js";
 import { descendsByMandate } from "../core/succession.js";
-import type { KeptKey } from "./kept-key.js";
+import { type KeptKey, isComplete } from "./kept-key.js";
 import { parentOf } from "./key-versions.js";
 
 const plansOf = (kept: KeptKey | undefined): readonly KeyPlan[] =>
@@ -32,6 +32,17 @@ export function isDispensable(plan: KeyPlan, kept: KeptKey): boolean {
   return plans.every((one) => {
     const custodians = one.custodians.filter(({ pin }) => positionOf({ custodians: staying }, pin) !== undefined);
     return custodians.length === staying.length && shareCount({ custodians }) >= one.threshold;
+  });
+}
+
+/**
+ * Whether completing a plan would erase a complete repair, although repairs have replaced so many of the plan's
+ * custodians that the rest cannot use the key. Refusing it only keeps shares, so it cannot lose the key.
+ */
+export function undoesRepairs(plan: KeyPlan, { versions }: KeptKey): boolean {
+  return versions.filter(isComplete).some(({ record: { plan: repair } }) => {
+    const custodians = plan.custodians.filter(({ pin }) => positionOf(repair, pin) !== undefined);
+    return supersedes(plan, repair) && descendsByMandate(repair, plan) && shareCount({ custodians }) < plan.threshold;
   });
 }
 

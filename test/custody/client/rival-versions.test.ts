@@ -230,6 +230,29 @@ describe("rival versions of a key", () => {
     await complete(peer, next(repair.record), repair.record).finally(() => peer.close());
   });
 
+  it("do not let a thief destroy the key by a refresh whose custodians two repairs have replaced", async () => {
+    const all = [...servers, ...spare];
+    const standby = all.slice(4).map(({ identity, endpoint }) => ({ pin: identity.pin, endpoint }));
+    let current = await createKey(client, "repaired", {
+      ...newKey(all.slice(0, 4), 3, client.folder.identity.pin),
+      mandate: { standby, silence: 86_400, refresh: 0 },
+    });
+    const withheld = await withheldUpTo(3, current);
+    for (const [i, target] of standby.entries()) {
+      revokedPins.add(bytesToHex((current.plan.custodians[2 + i] as Custodian).pin));
+      const plan = mandatedPlan(current, new Map([[2 + i, target]]), custodianNonce(randomBytes));
+      const repair = await complete(liar, plan, current).finally(() => revokedPins.clear());
+      await announce(liar, repair);
+      current = repair.record;
+    }
+    for (const target of current.plan.custodians.slice(0, 2))
+      await codeOf(announce(client.custodians, withheld, [target]));
+    for (const target of current.plan.custodians) {
+      const { records } = await client.custodians.status(target, current.plan.keyId);
+      expect(records).to.deep.include(recordDigest(current));
+    }
+  });
+
   describe("at custodians that a change removes", () => {
     const targetsOf = (some: readonly CustodianServer[]) => newKey(some, 2, client.folder.identity.pin).custodians;
     const replacing = (place: number, count: number): Rotation => ({

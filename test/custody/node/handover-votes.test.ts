@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 
 import { expect } from "chai";
 
-import { isBound } from "../../../src/custody/core/approval.js";
+import { afterCancelling, isBound } from "../../../src/custody/core/approval.js";
 import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
 import type { Target } from "../../../src/custody/core/mandate.js";
 import { STEP } from "../../../src/custody/core/message.js";
@@ -108,6 +108,16 @@ describe("the votes for a handover", () => {
     const next = await withhold(other.custodians, plan, second.record);
     await announce(other.custodians, next);
     expect(await codeOf(other.custodians.sign(next.record, MESSAGE))).to.equal("it worked");
+  });
+
+  it("outlast a cancellation by the stolen client as another user, for which it has a grant", async () => {
+    const first = await create("granted");
+    const [stolen, account] = [first.plan.customer, randomBytes(32)];
+    const before = withPolicy(first.plan, { users: [stolen, account] });
+    const next = withPolicy(handoverOf(first), { users: [world.other.folder.identity.pin, account] });
+    const change = { plan: encodePlan(next), users: [], due: 1 };
+    expect(afterCancelling(change, { user: account, aliases: [stolen] }, before)).to.equal(change);
+    expect(afterCancelling(change, { user: account, aliases: [randomBytes(32)] }, before)).to.equal(undefined);
   });
 
   it("no longer matter once the new customer's version is stored", async () => {
