@@ -46,6 +46,7 @@ export const NOT_IN_A_VALIDATOR = [
   "journal.before-truncate",
   "reseal.before-commit",
   "reseal.after-file",
+  "reseal.before-erase",
   "restore.before-rename",
   "store.before-sync",
   "uses.before-append",

@@ -2,17 +2,19 @@
  * Atomically replaces all secrets in a data folder when its passphrase changes. The re-encrypted files are written to a
  * draft folder, and renaming that folder commits the change. They are then copied over the old files. If that is
  * interrupted, the next process that takes the data folder's lock finishes it, without a passphrase. Until then, no
- * process may open the folder's secrets.
+ * process may open the folder's secrets. A draft is erased after use or a crash, or its copies would outlast the
+ * erasure of the secrets.
  */
 import { existsSync } from "node:fs";
 import { readFile, readdir, realpath, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { shellWord } from "../statements/shell.js";
-import { replaceErasing, syncFolder } from "./atomic-file.js";
-import { SwarmkeepError } from "./errors.js";
+import { eraseTemporary, replaceErasing, syncFolder } from "./atomic-file.js";
+import { SwarmkeepError, fileError } from "./errors.js";
 import { failpoint } from "./failpoint.js";
 import { inParallel } from "./in-parallel.js";
+import { takeLock } from "./lock.js";
 
 /**
  * The subfolder names before and after the commit. Each contains `files`, which holds the new files at their relative
@@ -30,14 +32,47 @@ export async function commitResealed(folder: string): Promise<void> {
   await completeResealed(folder);
 }
 
-/** Completes a committed change, if there is one. The caller must hold the folder's lock. */
+/** Completes a committed change, and erases any draft. The caller must hold the folder's lock. */
 export async function completeResealed(folder: string): Promise<void> {
-  const [decided, draft] = [join(folder, RESEALED.decided), join(folder, RESEALED.draft)];
-  if (!existsSync(decided)) return;
-  await replaceAll(join(decided, RESEALED.files), folder);
-  await rename(decided, draft);
+  const decided = join(folder, RESEALED.decided);
+  if (existsSync(decided)) {
+    await replaceAll(join(decided, RESEALED.files), folder);
+    await rename(decided, join(folder, RESEALED.draft));
+    failpoint("reseal.before-erase");
+  }
+  await eraseDraft(folder);
+}
+
+/** Overwrites and removes the draft, if there is one. The caller must hold the folder's lock. */
+export async function eraseDraft(folder: string): Promise<void> {
+  const draft = join(folder, RESEALED.draft);
+  if (!existsSync(draft)) return;
+  // If a power failure undid the rename to a draft, the zeros would be copied over the secrets.
   await syncFolder(folder);
+  await eraseAll(draft);
   await rm(draft, { recursive: true, force: true });
+}
+
+/**
+ * Same as `eraseDraft`, for a process without the folder's lock. Does nothing while another process has the lock: that
+ * one erases an earlier draft itself, and may be writing a new one.
+ */
+export async function eraseAbandonedDraft(folder: string): Promise<void> {
+  if (!existsSync(join(folder, RESEALED.draft))) return;
+  try {
+    const lock = await takeLock(folder);
+    await eraseDraft(folder).finally(() => lock.release());
+  } catch (error) {
+    if (!(error instanceof SwarmkeepError && error.code === "folder-locked")) throw fileError(folder, error);
+  }
+}
+
+/** Follows no symbolic link, and overwrites no file that has another name. */
+async function eraseAll(folder: string): Promise<void> {
+  const entries = await readdir(folder, { withFileTypes: true });
+  const files = entries.filter((entry) => entry.isFile());
+  await inParallel(files, IN_PARALLEL, ({ name }) => eraseTemporary(join(folder, name)));
+  for (const entry of entries) if (entry.isDirectory()) await eraseAll(join(folder, entry.name));
 }
 
 async function replaceAll(from: string, to: string): Promise<void> {

@@ -3,17 +3,17 @@
  * copy of the folder open nothing that is stored from then on. Secrets are found by their content, whatever their names.
  */
 import { closeSync, existsSync, openSync, readSync } from "node:fs";
-import { readFile, rm } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join, posix } from "node:path";
 
 import * as v from "../../base/encoding/schema.js";
-import { makeFolder, replaceErasing, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { eraseFile, makeFolder, replaceErasing, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { openDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { type FolderContent, writeTogether } from "../../base/runtime/file-group.js";
 import { type Lock, isLockEntry, takeLock } from "../../base/runtime/lock.js";
 import { sealOf } from "../../base/runtime/passphrase.js";
-import { RESEALED, commitResealed } from "../../base/runtime/resealed.js";
+import { RESEALED, commitResealed, eraseDraft } from "../../base/runtime/resealed.js";
 import { type Sealer, openSealer } from "../../base/runtime/sealed-file.js";
 import { loaded } from "../../terminal/command.js";
 import { rolesWithin } from "./backup.js";
@@ -129,7 +129,6 @@ async function changeFolder(
   next: string,
 ): Promise<PassphraseChange> {
   const draft = join(folder, RESEALED.draft);
-  await rm(draft, { recursive: true, force: true });
   await makeFolder(draft);
   const secrets = entries
     .filter(({ stats }) => stats?.isFile())
@@ -187,7 +186,7 @@ async function changeFolder(
     throw fileError(folder, error);
   } finally {
     for (const keys of derived.values()) for (const sealer of keys ? [keys.old, keys.next] : []) sealer.wipe();
-    await rm(draft, { recursive: true, force: true });
+    await eraseDraft(folder);
   }
 }
 
@@ -259,7 +258,7 @@ async function keystoreAgain(path: string, scratch: string, old: string, next: s
 
 async function taken(path: string): Promise<Uint8Array> {
   const content = await readFile(path);
-  await rm(path);
+  await eraseFile(path);
   return content;
 }
 

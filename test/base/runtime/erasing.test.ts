@@ -1,9 +1,10 @@
-import { type FileHandle, link, open, readFile, readdir, writeFile } from "node:fs/promises";
+import { type FileHandle, link, mkdir, open, readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
 
 import { eraseFile, replaceErasing, sweepTemporaries, writeAtomically } from "../../../src/base/runtime/atomic-file.js";
+import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
 import { codeOf } from "../../errors.js";
 import { removeScratchFolders, scratchFolder } from "./scratch.js";
 
@@ -47,6 +48,33 @@ describe("erased secrets", () => {
     expect(await codeOf(writeAtomically(join(folder, "3.sealed"), failing()))).to.equal("disk-full");
     expect(new Set(await blocks?.readFile().finally(() => blocks?.close()))).to.deep.equal(new Set([0]));
     expect(await readdir(folder)).to.deep.equal([]);
+  });
+
+  it("overwrites the copies that a change of the passphrase has made, whether or not it took effect", async () => {
+    for (const [left, kept] of [
+      ["resealed.draft", "old share"],
+      ["resealed", "new share"],
+    ] as const) {
+      const folder = await scratchFolder();
+      for (const path of ["shares", `${left}/files/shares`]) await mkdir(join(folder, path), { recursive: true });
+      await writeFile(join(folder, "shares/3.sealed"), "old share");
+      await writeFile(join(folder, left, "files/shares/3.sealed"), "new share");
+      const blocks = await open(join(folder, left, "files/shares/3.sealed"));
+      await (await openDataFolder(folder, "validator")).close();
+      expect(new Set(await blocks.readFile().finally(() => blocks.close())), left).to.deep.equal(new Set([0]));
+      expect(await readFile(join(folder, "shares/3.sealed"), "utf8")).to.equal(kept);
+      expect((await readdir(folder)).filter((name) => name.startsWith("resealed"))).to.deep.equal([]);
+    }
+  });
+
+  it("keeps a key that is linked to such a copy", async () => {
+    const folder = await scratchFolder();
+    await mkdir(join(folder, "resealed.draft"));
+    await writeFile(join(folder, "key"), "the key");
+    await link(join(folder, "key"), join(folder, "resealed.draft/key"));
+    await (await openDataFolder(folder, "validator")).close();
+    expect(await readFile(join(folder, "key"), "utf8")).to.equal("the key");
+    expect(await readdir(folder)).to.not.include("resealed.draft");
   });
 
   it("keeps a key to which a killed process has left a temporary link", async () => {

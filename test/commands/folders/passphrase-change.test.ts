@@ -110,19 +110,21 @@ describe("passphrase change", () => {
   for (const [failpoint, valid] of [
     ["reseal.before-commit", PASSPHRASE],
     ["reseal.after-file", NEXT],
+    ["reseal.before-erase", NEXT],
   ] as const) {
     it(`leaves one valid passphrase after a crash at ${failpoint}, and can be repeated`, async () => {
       await validator.make(folder);
       const [before, names] = [await validator.use(folder, PASSPHRASE), Object.keys(await filesOf(folder))];
       const killed = await swarmkeep(words, { SWARMKEEP_PASSPHRASE: PASSPHRASE, SWARMKEEP_FAILPOINT: failpoint });
       expect(killed.code, killed.stderr).to.equal(null);
-      if (valid === NEXT) {
+      if (failpoint === "reseal.after-file") {
         expect(await codeOf(openSealer(join(folder, "kdf.json"), NEXT))).to.equal("passphrase-change-unfinished");
         const backup = await swarmkeepInProcess(["backup", "--data", folder, "--out", join(top, "backup")]);
         expectSentence(backup, "environment", "passphrase-change-unfinished");
       }
       await cp(folder, join(top, "started"), { recursive: true, filter: (path) => !path.endsWith(".live") });
       expect(await validator.use(join(top, "started"), valid)).to.deep.equal(before);
+      expect(await filesOf(join(top, "started"))).to.have.all.keys(names);
       await json(words);
       expect(await validator.use(folder, NEXT)).to.deep.equal(before);
       expect(await filesOf(folder)).to.have.all.keys(names);

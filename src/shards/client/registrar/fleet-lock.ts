@@ -2,10 +2,11 @@
  * Locks the generator's files of one fleet, so that daemons of several fleets and other commands share a registrar's
  * folder. The locks are in `shards/locks/FLEET`.
  */
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 
 import { makeFolder, sweepTemporaries } from "../../../base/runtime/atomic-file.js";
 import { lockHolder, waitForLock } from "../../../base/runtime/lock.js";
+import { eraseAbandonedDraft } from "../../../base/runtime/resealed.js";
 import { fleetOfFile } from "../../../fleet/registrar-folder.js";
 
 /**
@@ -40,6 +41,8 @@ export async function withFleetLock<T>(
   const lock = await waitForLock(path, PATIENCE_MILLISECONDS, signal);
   try {
     await sweepTemporaries(folder, ([name = ""]) => fleetOfFile(name) === fleetId);
+    // A draft has copies of the keys that `work` may erase, and `shards run` does not lock the whole folder.
+    await eraseAbandonedDraft(dirname(folder));
     return await work();
   } finally {
     await lock.release();
