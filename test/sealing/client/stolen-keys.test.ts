@@ -1,6 +1,6 @@
 /** Thieves of each secret of shards and sealing, with everything that the holders ever stored unless a test says otherwise. */
-import { createReadStream } from "node:fs";
-import { readFile, rm, writeFile } from "node:fs/promises";
+import { createReadStream, existsSync } from "node:fs";
+import { copyFile, cp, mkdir, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -9,7 +9,9 @@ import { getBytes, hexlify } from "ethers";
 import { backUp } from "../../../src/commands/folders/backup.js";
 import { restore } from "../../../src/commands/folders/restore.js";
 import { hmac } from "../../../src/base/runtime/kdf.js";
+import { takeLock } from "../../../src/base/runtime/lock.js";
 import { writeMeshFile } from "../../../src/base/runtime/mesh-file.js";
+import { copyRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
 import { openDeviceKeys } from "../../../src/sealing/keys/device-keys.js";
 import { openWithFleetKey } from "../../../src/sealing/keys/fleet-opening.js";
 import { contextAt, openSealed, openWith } from "../../../src/sealing/keys/sealed-data.js";
@@ -235,6 +237,18 @@ describe("stolen secrets of shards and sealing", () => {
     }
   });
 
+  it("erases the keys that a killed change of the passphrase has copied, but not those of a running one", async () => {
+    await world.generate();
+    const draft = join(world.registrar, "resealed.draft");
+    const running = await takeLock(world.registrar);
+    await cp(join(world.registrar, "shards"), join(draft, "files", "shards"), { recursive: true });
+    await daemonStep();
+    expect(existsSync(draft)).to.equal(true);
+    await running.release();
+    await daemonStep();
+    expect(existsSync(draft)).to.equal(false);
+  });
+
   it("erases the key of a version without retention when a command invalidates it, and no other key", async () => {
     await world.generate();
     const lasting = await world.seal("lasting");
@@ -269,6 +283,14 @@ describe("stolen secrets of shards and sealing", () => {
       const file = join(await scratchFolder(), "backup");
       await backUp(world.registrar, file, false);
       return () => restore(createReadStream(file), world.registrar, { name: file, replace: true });
+    }
+
+    /** Replaces the folder by its copy from `fleet init --copy-of`. The account is kept, in place of a transfer. */
+    async function moveToCopy(): Promise<void> {
+      const source = await world.backUp();
+      await rm(world.registrar, { recursive: true });
+      await copyRegistrarFolder(source, world.registrar, PASSPHRASE);
+      for (const name of ["account.json", "mesh.json"]) await copyFile(join(source, name), join(world.registrar, name));
     }
 
     /** Replaces the key under the chain's own mesh file, since a restored folder reads the ledger for that. */
@@ -350,6 +372,46 @@ describe("stolen secrets of shards and sealing", () => {
       const { data, version } = await world.seal("later");
       await expectFailure(openedBy(secretsIn(stolen, version), data), "not-sealed");
       expect(await textOf(openWithFleetKey(next, [data]))).to.equal("later");
+    });
+
+    it("opens no later version with a replaced delegated key in a new account's copy of the folder", async () => {
+      await world.generate();
+      const [stolen, goBack] = [await delegate(), await backedUp()];
+      await delegate(true);
+      await world.generate();
+      await goBack();
+      await moveToCopy();
+      await expectFailure(world.generate(), "delegated-key-outdated");
+      await replaced();
+      // A copy of a folder whose key was replaced after its restore needs no further replacement.
+      await moveToCopy();
+      await world.generate();
+      const { data, version } = await world.seal("later");
+      await expectFailure(openedBy(secretsIn(stolen, version), data), "not-sealed");
+    });
+
+    it("keeps the versions since the backup readable when the key is replaced in a new account's copy", async () => {
+      await world.generate();
+      const goBack = await backedUp();
+      await world.generate();
+      const { data } = await world.seal("between");
+      await goBack();
+      await moveToCopy();
+      await replaced();
+      expect(await byMaster(data)).to.equal("between");
+    });
+
+    it("copies no batch or shard for a new account before the mark of the restore", async () => {
+      await world.generate();
+      await (
+        await backedUp()
+      )();
+      const copy = await scratchFolder();
+      await mkdir(join(copy, "restored.json"));
+      await expectFailure(copyRegistrarFolder(world.registrar, copy, PASSPHRASE), "not-a-file");
+      expect(await readdir(copy))
+        .to.not.include("shards")
+        .and.not.include("batches");
     });
 
     it("goes on refusing after the holders have deleted the version that showed the replacement", async () => {
