@@ -113,7 +113,7 @@ export class Projection {
   /** Batches of all fleets, sorted by their first device index. */
   #batches: Batch[] = [];
   #nextIndex = new History<bigint>();
-  /** The fleets as they were just before the last move. */
+  /** The fleets as they were just before the last move, followed by the batches that earlier moves did not copy. */
   #formerFleets: ReadonlyMap<bigint, Fleet> = new Map();
   /** The registered feature states, keyed by their constructor. */
   readonly #parts = new Map<new () => PartState, PartState>();
@@ -459,6 +459,14 @@ export class Projection {
     return batch !== undefined && index < batch.base + batch.count ? batch : undefined;
   }
 
+  /** Returns the batches that a move did not copy, with their fleets. Their devices may have unexpired certificates. */
+  uncopiedFleets(): Fleet[] {
+    return [...this.#formerFleets.values()].flatMap((fleet) => {
+      const batches = fleet.batches.filter(({ base }) => this.batchOf(base) === undefined);
+      return batches.length === 0 ? [] : [{ ...fleet, batches }];
+    });
+  }
+
   /** Number of words of the revocation list in a head at `block`: max(1, ceil(nextIndex / 256)). */
   wordCountAt(block: number): number {
     return Math.max(1, Math.ceil(Number(this.nextIndexAt(block)) / 256));
@@ -481,7 +489,13 @@ export class Projection {
     this.successor = undefined;
     this.successorNamedIn = undefined;
     this.#registries.begin(block);
-    this.#formerFleets = new Map(this.fleets);
+    const former = new Map(this.fleets);
+    for (const fleet of this.uncopiedFleets()) {
+      // Append, because `#applyFleet` finds a copied batch by its position.
+      const copied = former.get(fleet.fleetId);
+      former.set(fleet.fleetId, copied ? { ...copied, batches: [...copied.batches, ...fleet.batches] } : fleet);
+    }
+    this.#formerFleets = former;
     this.fleets.clear();
     this.#batches = [];
     this.missingWords.onMove(this.bitmap, block);

@@ -114,7 +114,7 @@ const UNPROVEN: Partial<Record<keyof SavedProjection, string>> = {
   certifications: "only the newest of a generation is stored, and contracts that the mesh has left accept further ones",
   rootChanges: "renewals and the end of an overlap are not stored; a renewal changes no key",
   registrarSince: "the times of transfers are not stored; they only void messages of the proven registrar",
-  formerFleets: "they only fill fleets after a move, which are proven",
+  formerFleets: "they fill fleets after a move, which are proven, and give CRLs the policies of uncopied batches",
   ceremonies: "the contract verifies each step, and the keys that result are proven",
   slashes: "they are only reported; stakes and jail terms are proven",
   latestHead: "it only decides whether to post a head or to rotate, which the contracts check",

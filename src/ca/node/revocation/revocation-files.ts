@@ -12,12 +12,12 @@ import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import type { DrlHead } from "../../core/drl.js";
 import { type CrlEntry, crlEntryPieces, crlOfPieces } from "../../core/x509/x509-crl.js";
 import type { ListedBit } from "../../../ledger/bitmap.js";
-import type { Projection } from "../../../ledger/projection.js";
+import type { Fleet, Projection } from "../../../ledger/projection.js";
 import type { TickClock } from "../../../ledger/ticks.js";
 import { type ListedDevice, crlEntries, datedEntries, isX509Offered, listChanges } from "../../core/crl.js";
+import type { Lifetimes } from "../../core/periods.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
 import { neededAuthority } from "../issuing/authority.js";
-import { registeredDevice } from "../issuing/issuing.js";
 import type { FinalisedBlock } from "../../../committee/node/published.js";
 import type { Listed } from "./list-agreement.js";
 import { crlTimesOf } from "../issuing/fleet-periods.js";
@@ -114,20 +114,35 @@ export class RevocationFiles {
   async #devices(bitsOf: (word: number) => readonly ListedBit[]): Promise<ListedDevice[]> {
     const { projection } = this.#options;
     const times = crlTimesOf(projection);
+    const lifetimesOf = lifetimesByIndex(projection);
     const [devices, pace] = [[] as ListedDevice[], new Pace("urgent")];
     for (const word of projection.bitmap.touchedWords()) {
       await pace.step();
       for (const { bit, since, held } of bitsOf(word)) {
         const index = 256 * word + bit;
-        const policy = registeredDevice(projection, index)?.policy;
+        const policy = lifetimesOf(index);
         // Skip fleets without X.509, and bits without a device at the end of a batch's last word.
         if (policy === undefined || !isX509Offered(policy, times)) continue;
-        const { maximumLifetime, quota } = policy;
-        devices.push({ index, since: await this.#options.timeOf(since), held, maximumLifetime, quota });
+        devices.push({ index, since: await this.#options.timeOf(since), held, ...policy });
       }
     }
     return devices;
   }
+}
+
+/** Returns a function that finds the limits of a device's certificates, also if a move did not copy its batch. */
+function lifetimesByIndex(projection: Projection): (index: number) => Lifetimes | undefined {
+  let uncopied: readonly Fleet[] | undefined;
+  const fleetOf = (index: bigint): Fleet | undefined => {
+    const batch = projection.batchOf(index);
+    if (batch !== undefined) return projection.fleets.get(batch.fleetId);
+    uncopied ??= projection.uncopiedFleets();
+    return uncopied.find(({ batches }) => batches.some(({ base, count }) => base <= index && index < base + count));
+  };
+  return (index) => {
+    const policy = fleetOf(BigInt(index))?.policy;
+    return policy && { maximumLifetime: Number(policy.maximumLifetime), quota: Number(policy.quota) };
+  };
 }
 
 /**

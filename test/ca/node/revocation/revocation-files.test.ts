@@ -111,6 +111,56 @@ describe("certificate revocation lists of a validator", () => {
   });
 });
 
+describe("certificate revocation lists after a move", () => {
+  /** Applies a move that copies the batches below the index `end`, and revokes `revoked` at the new contracts. */
+  function move(projection: Projection, end: bigint, revoked: readonly number[]): void {
+    const [apply, fleets] = [applierTo(projection), [...projection.fleets.values()]];
+    apply("anchor", "GenesisAccepted", { ...projection.genesis });
+    for (const { fleetId, grantId, batches } of fleets) {
+      for (const batch of batches.filter(({ base }) => base < end)) {
+        if (batch.batch === 0n) apply("fleets", "FleetAdopted", { fleetId, grantId });
+        apply("fleets", "BatchAppended", batch);
+      }
+    }
+    for (const index of revoked) revoke(projection, index);
+  }
+
+  it("lists the devices of batches that a move did not copy, also from a snapshot and after further moves", async () => {
+    const projection = await projectionOf([8n]);
+    const append = (base: bigint): void => {
+      const batch = { fleetId: 1n, batch: 1n, manifestRoot: toBeHex(base, 32), base, count: 2n };
+      applierTo(projection)("fleets", "BatchAppended", batch);
+    };
+    append(256n);
+    registerFleet(projection, { fleetId: 2, base: 512, count: 300, policy: { maximumLifetime: 7_200, quota: 2 } });
+    // The last index is beyond its batch, and has no device.
+    const revoked = [3, 256, 257, 512, 811, 812];
+    for (const index of revoked) revoke(projection, index);
+    const expected = await listOf(projection);
+
+    move(projection, 256n, revoked);
+    expect(await listOf(projection)).to.deep.equal(expected);
+    // The new contracts give the number of the lost batch to another one.
+    append(1_024n);
+    for (let moves = 0; moves < 2; moves++) {
+      move(projection, 2_048n, revoked);
+      const restored = new Projection();
+      restored.restore(projection.save());
+      [restored.identity, restored.time] = [projection.identity, projection.time];
+      for (const member of [projection, restored]) expect(await listOf(member)).to.deep.equal(expected);
+      expect(issuanceLedger(restored, { number: 1, timestamp: NOW }).deviceAt(256)).to.equal(undefined);
+    }
+  });
+
+  it("saves only the last contracts' fleets if every batch was copied, as earlier versions do", async () => {
+    const projection = await projectionOf([8n, 4n]);
+    move(projection, 512n, []);
+    const fleets = [...projection.fleets];
+    move(projection, 512n, []);
+    expect([...projection.save().formerFleets]).to.deep.equal(fleets);
+  });
+});
+
 describe("the second format of revocation lists", () => {
   it("switches to the second CRL format for good once the root announces it", async () => {
     const projection = await projectionOf([4n]);
