@@ -59,6 +59,7 @@ const PURPOSES = {
   account: 11,
   proof: 12,
   opening: 13,
+  weights: 14,
 } as const;
 type Purpose = keyof typeof PURPOSES;
 

@@ -2,11 +2,12 @@
  * The checks and computations of key generation and resharing that need no secret. Members and the coordinator use
  * them.
  */
+import { sumsDealings } from "../../compat/summed-keys.js";
 import { malformed } from "../../encoding/refusal.js";
 import { lagrangeAtZero } from "../lagrange.js";
 import { CURVES, type Point, sumOfCommitments } from "./curve.js";
 import { commitmentsOfDealing, dealingDigest } from "./dealing.js";
-import { hash, type PublicEngine } from "./engine.js";
+import { expand, hash, type PublicEngine } from "./engine.js";
 import type { Dealing, KeyDealing, SharingRequest } from "./messages.js";
 import { isSignedWith, type TermKey } from "./term-keys.js";
 import { commitmentsOf } from "./term.js";
@@ -16,6 +17,12 @@ export interface CheckedDealing {
   readonly dealer: TermKey;
   readonly dealing: Dealing;
   readonly commitments: readonly Point[];
+}
+
+interface Combination {
+  readonly commitments: readonly Point[];
+  /** The factor of each dealing. */
+  readonly weights: readonly bigint[];
 }
 
 export function keyOrderDigest(engine: PublicEngine, to: Term, order: SharingRequest): Uint8Array {
@@ -55,18 +62,35 @@ export class Sharing {
   }
 
   /**
-   * Returns the key that f + 1 dealings make, and their weights in it: a sum for a new key, an interpolation for a
-   * handover.
+   * Returns the key that f + 1 dealings make, and their weights in it.
    * @throws Refusal `malformed` if a commitment of the key is infinity
    */
-  combine(dealings: readonly CheckedDealing[]): { key: SharedKey; commitments: readonly Point[]; weights: bigint[] } {
+  combine(dealings: readonly CheckedDealing[]): Combination & { readonly key: SharedKey } {
     const curve = CURVES[this.#to.curve];
-    const seats = dealings.map(({ dealer }) => dealer.seat);
-    const weights = this.#previous === undefined ? seats.map(() => 1n) : lagrangeAtZero(seats, curve.order);
-    const all = dealings.map(({ commitments }) => commitments);
-    const commitments =
-      this.#previous === undefined ? sumOfCommitments(all) : curve.interpolate(this.#engine, seats, all);
+    const { commitments, weights } = this.#previous === undefined ? this.#mix(dealings) : this.#interpolate(dealings);
     if (commitments.some((point) => point.is0())) throw malformed("dealings", "add up to infinity");
     return { key: { term: this.#to, commitments: curve.encode(...commitments) }, commitments, weights };
+  }
+
+  /**
+   * Combines the dealings of a new key, with weights that are hashed from all of them. A vote names only the result, so
+   * with a plain sum a proposer could show each receiver other dealings, in which the honest secrets cancel.
+   */
+  #mix(dealings: readonly CheckedDealing[]): Combination {
+    const [engine, curve] = [this.#engine, CURVES[this.#to.curve]];
+    const all = dealings.map(({ commitments }) => commitments);
+    if (sumsDealings(this.#to.f)) return { commitments: sumOfCommitments(all), weights: all.map(() => 1n) };
+    const items = dealings.flatMap(({ dealer, dealing }) => [dealer.digest, dealing.commitments]);
+    const weights = expand(engine, "weights", all.length, this.digest, ...items).map((wide) => curve.reduce(wide));
+    const columns = Array.from({ length: this.#to.f + 1 }, (_, k) => all.map((points) => points[k] as Point));
+    return { commitments: columns.map((column) => curve.weightedSum(engine, column, weights)), weights };
+  }
+
+  /** Combines the dealings of a handover. */
+  #interpolate(dealings: readonly CheckedDealing[]): Combination {
+    const curve = CURVES[this.#to.curve];
+    const seats = dealings.map(({ dealer }) => dealer.seat);
+    const all = dealings.map(({ commitments }) => commitments);
+    return { commitments: curve.interpolate(this.#engine, seats, all), weights: lagrangeAtZero(seats, curve.order) };
   }
 }
