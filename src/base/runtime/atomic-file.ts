@@ -34,9 +34,9 @@ export const PRIVATE_FOLDER = 0o700;
 export const PUBLIC_FOLDER = 0o755;
 
 /**
- * Creates a folder and its parents, like `mkdir -p`; an existing folder stays unchanged. Node's recursive mkdir is not
- * used because it never returns if a file system reports that the parent exists but mkdir in it fails with ENOENT, as
- * /proc does (Node 20 and 22).
+ * Creates a folder and its parents, like `mkdir -p`, so that they survive a power failure; an existing folder stays
+ * unchanged. Node's recursive mkdir is not used because it never returns if a file system reports that the parent
+ * exists but mkdir in it fails with ENOENT, as /proc does (Node 20 and 22).
  * @returns the outermost folder that was created, if any
  * @throws SwarmkeepError
  */
@@ -52,7 +52,6 @@ async function madeFolder(path: string, mode: number, hasParent = false): Promis
   try {
     await mkdir(path, { mode });
     await openToOthers(mode, () => chmod(path, mode));
-    return path;
   } catch (error) {
     const isFolder = (of: string): Promise<boolean> =>
       stat(of).then(
@@ -75,6 +74,11 @@ async function madeFolder(path: string, mode: number, hasParent = false): Promis
     const first = await madeFolder(parent, mode);
     return (await madeFolder(path, mode, true)) === undefined ? first : (first ?? path);
   }
+  await syncFolder(dirname(path)).catch((error: unknown) => {
+    // A user may be allowed to create folders in a parent that it cannot open.
+    if (systemCode(error) !== "EACCES") throw error;
+  });
+  return path;
 }
 
 /**

@@ -47,7 +47,7 @@ export async function openDataFolder(
   isLocked?: (names: readonly string[]) => boolean,
 ): Promise<DataFolder> {
   const root = resolve(path);
-  await makeLastingFolder(root);
+  await makeFolder(root);
   const lock = await takeLock(root);
   try {
     await chmod(root, PRIVATE_FOLDER);
@@ -78,7 +78,7 @@ function folderAt(root: string, lock: Lock): DataFolder {
     path: root,
     file,
     async folder(...names) {
-      await makeLastingFolder(file(...names));
+      await makeFolder(file(...names));
       return file(...names);
     },
     close: () => lock.release(),
@@ -159,15 +159,6 @@ export async function setAside(path: string, now: Date = new Date()): Promise<st
   } catch (error) {
     throw fileError(root, error);
   }
-}
-
-/** Creates a folder that survives a power failure. */
-async function makeLastingFolder(path: string): Promise<void> {
-  const first = await makeFolder(path);
-  if (first === undefined) return;
-  await syncFolder(dirname(first)).catch((error: unknown) => {
-    throw fileError(path, error);
-  });
 }
 
 async function checkVersion(root: string, role: string): Promise<void> {

@@ -8,7 +8,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { rename, statfs } from "node:fs/promises";
 import { release } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -40,18 +40,17 @@ const WORTH_ALL = 32;
  * error. @throws SwarmkeepError
  */
 export async function writeTogether(contents: Contents): Promise<void> {
-  const written: string[] = [];
+  const written = new Set<string>();
   for await (const { folder, files } of contents) {
-    await ensureFolder(folder);
-    written.push(folder);
+    for (const changed of await ensureFolder(folder)) written.add(changed);
     for (const { name, content } of files) {
       const path = join(folder, name);
       writeNew(path, content);
-      written.push(path);
+      written.add(path);
     }
     failpoint("file-group.after-write");
   }
-  await syncAll(written);
+  await syncAll([...written]);
   failpoint("file-group.after-sync");
 }
 
@@ -60,12 +59,11 @@ export async function writeTogether(contents: Contents): Promise<void> {
  * with the new one; the caller repeats the call then. @throws SwarmkeepError
  */
 export async function replaceTogether(contents: Contents): Promise<void> {
-  const folders: string[] = [];
+  const folders = new Set<string>();
   const pending = new Map<string, string>();
   try {
     for await (const { folder, files } of contents) {
-      await ensureFolder(folder);
-      folders.push(folder);
+      for (const changed of await ensureFolder(folder)) folders.add(changed);
       for (const { name, content } of files) {
         const temporary = join(folder, `.${name}.${bytesToHex(randomBytes(6))}.tmp`);
         pending.set(temporary, join(folder, name));
@@ -81,20 +79,22 @@ export async function replaceTogether(contents: Contents): Promise<void> {
       pending.delete(temporary);
       failpoint("file-group.after-rename");
     });
-    await syncAll(folders);
+    await syncAll([...folders]);
   } finally {
     // The first error is reported; remaining temporary files are removed when the data folder is next opened.
     await inParallel(pending.keys(), IN_PARALLEL, (path) => eraseTemporary(path).catch(() => undefined));
   }
 }
 
-async function ensureFolder(path: string): Promise<void> {
-  if (existsSync(path)) return;
+/** @returns the folders to synchronise: this one, and its parent if it is new */
+async function ensureFolder(path: string): Promise<readonly string[]> {
+  if (existsSync(path)) return [path];
   try {
     mkdirSync(path, { mode: PRIVATE_FOLDER });
   } catch {
     await makeFolder(path);
   }
+  return [path, dirname(path)];
 }
 
 /**

@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { replaceErasing, writeAtomically } from "../../../src/base/runtime/atomic-file.js";
+import { makeFolder, replaceErasing, writeAtomically } from "../../../src/base/runtime/atomic-file.js";
 import { setAside } from "../../../src/base/runtime/data-folder.js";
 import { replaceTogether, syncAll } from "../../../src/base/runtime/file-group.js";
 import { takeLock } from "../../../src/base/runtime/lock.js";
@@ -40,6 +40,14 @@ describe("files under the rules of Windows", () => {
       expect(windows.synchronised).to.include(folder);
     });
   }
+
+  it("have each new folder synchronised in its parent", async () => {
+    await makeFolder(join(folder, "keys", "1"));
+    await makeFolder(join(folder, "keys", "1"));
+    expect(windows.synchronised).to.deep.equal([folder, join(folder, "keys")]);
+    await replaceTogether([{ folder: join(folder, "keys", "1", "2"), files: [{ name: "file", content: "new" }] }]);
+    expect(windows.synchronised).to.include(join(folder, "keys", "1"));
+  });
 
   it("must be synchronised, while a folder may decline", async () => {
     windows.readOnly.add(folder).add(file);
