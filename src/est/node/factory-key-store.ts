@@ -21,7 +21,7 @@ import {
 } from "../../ca/core/names/device-page.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import type { Replication } from "../../ca/node/replication/replication.js";
-import type { RuleStore } from "../../ca/node/names/rule-store.js";
+import type { RuleStore, StoredRule } from "../../ca/node/names/rule-store.js";
 
 /** Rate limit for uploads from one address. */
 const DELIVERIES = { perSecond: 0.2, burst: 20 } as const;
@@ -36,18 +36,18 @@ export class FactoryKeyStore {
   readonly #devices = new Map<string, number | Set<number>>();
   /**
    * Pages by number, including a former registrar's: a fleet's keys stay reserved while its new registrar re-signs
-   * them.
+   * them, unless the former registrar's grants are all cancelled.
    */
-  readonly #stored = new Map<number, FactoryPage>();
+  readonly #stored = new Map<number, StoredRule<FactoryPage>>();
   readonly #replication: Pick<Replication, "expectReady">;
 
   constructor(pages: RuleStore<FactoryPage>, replication: Pick<Replication, "expectReady">) {
     this.#replication = replication;
     this.pages = pages;
-    for (const { record } of pages.store.all()) this.#note(record.rule, "add");
+    for (const { record } of pages.store.all()) this.#note(record, "add");
     pages.store.onChange((added, removed) => {
-      if (removed !== undefined) this.#note(removed.rule, "delete");
-      if (added !== undefined) this.#note(added.rule, "add");
+      if (removed !== undefined) this.#note(removed, "delete");
+      if (added !== undefined) this.#note(added, "add");
     });
   }
 
@@ -123,8 +123,9 @@ export class FactoryKeyStore {
     for (const [position, keyHash] of keyHashes.entries()) {
       if (keyHash === null || needsLabel) continue;
       const fleets = [...this.#indexesOf(nameOf(keyHash))]
-        .map((index) => this.#stored.get(pageOf(index)))
-        .flatMap((other) => (other?.needsLabel === false ? [other.fleetId] : []));
+        .flatMap((index) => this.#stored.get(pageOf(index)) ?? [])
+        .filter((other) => !other.rule.needsLabel && (other.rule.fleetId === fleetId || this.pages.isOfGrantee(other)))
+        .map(({ rule }) => rule.fleetId);
       if (fleets.length === 0 || fleets.includes(fleetId)) continue;
       throw refused(
         "factory-key-taken",
@@ -139,16 +140,16 @@ export class FactoryKeyStore {
     return typeof known === "number" ? new Set([known]) : (known ?? new Set());
   }
 
-  #note(rule: FactoryPage, change: "add" | "delete"): void {
-    const { fleetId, page, keyHashes } = rule;
-    if (change === "add") this.#stored.set(page, rule);
+  #note(record: StoredRule<FactoryPage>, change: "add" | "delete"): void {
+    const { fleetId, page, keyHashes } = record.rule;
+    if (change === "add") this.#stored.set(page, record);
     else this.#stored.delete(page);
     for (const [position, keyHash] of keyHashes.entries()) {
       if (keyHash === null) continue;
       const name = nameOf(keyHash);
       const indexes = this.#indexesOf(name);
       indexes[change](page * PAGE_DEVICES + position);
-      const own = [...indexes].filter((index) => this.#stored.get(pageOf(index))?.fleetId === fleetId);
+      const own = [...indexes].filter((index) => this.#stored.get(pageOf(index))?.rule.fleetId === fleetId);
       if (own.length > REPETITIONS) indexes.delete(Math.min(...own));
       const [first] = indexes;
       // Nearly every key has one device, and a set takes much more memory than a number.

@@ -10,11 +10,12 @@ import type { ConnectionOptions } from "node:tls";
 
 import { p384 } from "@noble/curves/nist.js";
 import { expect } from "chai";
+import { Wallet } from "ethers";
 
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
 import type { DeviceKey } from "../../../src/base/encoding/cose-key.js";
 import { giveFactoryKeys, keysOfCertificates } from "../../../src/fleet/factory-keys.js";
-import { registerFleet, transferFleet } from "../../ledger/support/events.js";
+import { applierTo, registerFleet, transferFleet } from "../../ledger/support/events.js";
 import { CERTIFIES } from "../../../src/ca/core/names/factory-keys.js";
 import { derBitString, derSequence, readSequence } from "../../../src/base/encoding/der.js";
 import { pem } from "../../../src/base/encoding/pem.js";
@@ -231,14 +232,14 @@ describe("keys of EST clients", () => {
         expect(await codeOf(give(NOW, 1_024, { fleetId: 2 }))).to.equal("factory-key-taken");
       });
 
-      function registerRival(): void {
+      function registerRival(account = registrar.address): void {
         const policy = { scopes: [SCOPE], maximumLifetime: 60, quota: 1, joinMethods: 0xff, graceSeconds: 1 };
         const batch = { base: 1_024, count: 1, manifestRoot: new Uint8Array(32) };
         registerFleet(world.signingStatus.projection, {
           fleetId: 2,
           policy,
           ...batch,
-          registrar: registrar.address,
+          registrar: account,
           expiry: 1n << 40n,
         });
       }
@@ -259,6 +260,21 @@ describe("keys of EST clients", () => {
         }
         transferFleet(world.signingStatus.projection, 1, `0x${"11".repeat(20)}`);
         expect(await codeOf(deliver({ ...rival, issued: NOW + 1 }))).to.equal("factory-key-taken");
+      });
+
+      it("is free for another fleet once the grant of the account that listed it is cancelled", async () => {
+        const { projection } = world.signingStatus;
+        const [apply, other] = [applierTo(projection), new Wallet(`0x${"22".repeat(32)}`)];
+        const rival = async () =>
+          post(encodeCbor([factoryMessage([await keyOf("p256")], { fleetId: 2, page: 8 }, other)]));
+        registerRival(other.address);
+        await deliver();
+        expect(await codeOf(rival())).to.equal("factory-key-taken");
+        apply("fleets", "GrantCancelled", { grantId: 1n });
+        transferFleet(projection, 1, `0x${"11".repeat(20)}`);
+        await rival();
+        const { raw } = new X509Certificate((await factory("p256")).cert);
+        expect(world.service.factory.proofOf(Uint8Array.from(raw))?.index).to.equal(1_024);
       });
 
       it("is free for another fleet after a withdrawal", async () => {

@@ -23,6 +23,7 @@ import {
   type SignerCheck,
   canonicalSignature,
   expectOfRegistrar,
+  recover,
   signerCheck,
 } from "../../../committee/node/published.js";
 import { filePerRecord } from "../replication/record-files.js";
@@ -77,7 +78,7 @@ export interface SignedRule<Rule> {
   readonly encoded: Uint8Array;
 }
 
-interface StoredRule<Rule> extends SignedRule<Rule> {
+export interface StoredRule<Rule> extends SignedRule<Rule> {
   /** The digest that the registrar has signed. */
   readonly digest: Uint8Array;
   readonly isOfRegistrar: SignerCheck;
@@ -93,9 +94,11 @@ export interface RuleStoreOptions {
 export class RuleStore<Rule extends Signed> {
   readonly store: RecordStore<StoredRule<Rule>>;
   readonly #kind: RuleKind<Rule>;
+  readonly #projection: Projection;
 
   private constructor(kind: RuleKind<Rule>, options: RuleStoreOptions) {
     this.#kind = kind;
+    this.#projection = options.projection;
     this.store = new RecordStore(recordKindOf(kind, options), filePerRecord(options.folder, `.${kind.name}.cbor`));
   }
 
@@ -126,6 +129,13 @@ export class RuleStore<Rule extends Signed> {
   /** Returns the newest rule, unless a former registrar of its fleet has signed it. */
   find(key: number): SignedRule<Rule> | undefined {
     return this.store.find(String(key))?.record;
+  }
+
+  /** Whether a rule's signer has a grant that is not cancelled, even if the rule's fleet has since left it. */
+  isOfGrantee({ rule, digest, isOfRegistrar }: StoredRule<Rule>): boolean {
+    if (isOfRegistrar(this.#projection)) return true;
+    const signer = recover(digest, canonicalSignature(rule.signature));
+    return [...this.#projection.grants.values()].some(({ registrar }) => registrar.toLowerCase() === signer);
   }
 
   /**
