@@ -22,6 +22,8 @@ import { type Run, readEntries, runFolder } from "./shard-folder.js";
 import { type HolderAccess, openHolders } from "./shard-holders.js";
 import { type RetentionAccess, readRetention } from "./shard-retention.js";
 
+type MasterAccess = Pick<RetentionAccess, "source" | "meshId"> & HolderAccess;
+
 /** Names the restore after which a fleet's key was last replaced. A later restore makes the note meaningless. */
 const notePath = (folder: string, fleetId: number): string => join(folder, `replaced-${fleetId}.txt`);
 
@@ -68,9 +70,17 @@ export async function expectCurrentKey(
   }
 }
 
+/**
+ * Returns whether a holder shows that an entry's salt, and so its retention, was chosen with this master: the opening
+ * key of the entry's device is encrypted under a key that derives from both.
+ */
+export async function isOfMaster(access: MasterAccess, run: Run, entry: ShardEntry): Promise<boolean> {
+  return (await compareCopies(access, run, entry, new Uint8Array())).length > 0;
+}
+
 /** Returns, for each authentic copy of the opening key of the entry's device, whether it equals `own`. */
 async function compareCopies(
-  access: RetentionAccess & HolderAccess,
+  access: MasterAccess,
   run: Run,
   { device, version, salt }: ShardEntry,
   own: Uint8Array,

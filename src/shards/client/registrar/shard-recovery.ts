@@ -11,11 +11,12 @@ import { decodeHolders } from "../../core/shard-map.js";
 import { LedgerError } from "../../../ledger/errors.js";
 import { type MapName, MAXIMUM_IDS } from "../../core/messages.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import { type PlacedEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../../keys/entry.js";
+import { type PlacedEntry, type ShardEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../../keys/entry.js";
 import { holdersOf } from "../../keys/placement.js";
 import { DEFAULT_RETAIN_SECONDS, retentionOf } from "../../keys/retention.js";
 import type { Scheme } from "../../keys/splitting.js";
 import { newestVersion } from "./newest-version.js";
+import { isOfMaster } from "./restored-key.js";
 import {
   type Run,
   type ShardSettings,
@@ -129,11 +130,12 @@ async function recovered(generator: Generator, posted: Run): Promise<Run> {
   let run = posted;
   try {
     const [first] = (await fetchEntries(generator, run, 0, 1)) as [PlacedEntry];
-    const { oneTime, salt } = decodeEntry(first.entry);
+    const entry = decodeEntry(first.entry);
+    const [{ oneTime }, retention] = [entry, await fetchedRetention(generator, posted, entry)];
     // A batch that was registered while the version was generated is not in it.
     let before = 0;
     const devices = run.devices.filter(([, count]) => (before += count) <= first.count);
-    run = { ...run, oneTimeKeys: oneTime.count, oneTimeType: oneTime.type, ...fetchedRetention(posted, salt), devices };
+    run = { ...run, oneTimeKeys: oneTime.count, oneTimeType: oneTime.type, ...retention, devices };
     await storeEntries(generator, run);
   } catch (error) {
     // Treat a malformed holder list as unrecoverable. The ledger accepts any bytes there, even from a thief of a
@@ -148,11 +150,19 @@ async function recovered(generator: Generator, posted: Run): Promise<Run> {
 
 /**
  * Reads a fetched version's retention. Later versions do not inherit one that is shorter than the folder's, since a
- * thief of the group keys can have written the version.
+ * thief of the group keys or of the registrar's account can have written the version. They inherit a longer one only
+ * if the version came from this master, as from another copy of the folder.
  */
-function fetchedRetention(posted: Run, salt: Uint8Array): Pick<Run, "retainSeconds" | "nextRetainSeconds"> {
-  const [own, retainSeconds] = [posted.retainSeconds ?? DEFAULT_RETAIN_SECONDS, retentionOf(salt)];
-  return { retainSeconds, ...((retainSeconds ?? DEFAULT_RETAIN_SECONDS) < own && { nextRetainSeconds: own }) };
+async function fetchedRetention(
+  generator: Generator,
+  posted: Run,
+  entry: ShardEntry,
+): Promise<Pick<Run, "retainSeconds" | "nextRetainSeconds">> {
+  const [own, retainSeconds] = [posted.retainSeconds ?? DEFAULT_RETAIN_SECONDS, retentionOf(entry.salt)];
+  const fetched = retainSeconds ?? DEFAULT_RETAIN_SECONDS;
+  const access = { ...generator, meshId: generator.ledger.mesh.meshId };
+  const isInherited = fetched === own || (fetched > own && (await isOfMaster(access, posted, entry)));
+  return { retainSeconds, ...(!isInherited && { nextRetainSeconds: own }) };
 }
 
 async function storeEntries(generator: Generator, run: Run): Promise<void> {

@@ -1,14 +1,17 @@
 /** The daemon of a fleet's shards on a real chain: its settings, other commands beside it, and old backups. */
-import { cp, readdir, writeFile } from "node:fs/promises";
+import { cp, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
+import { hexlify } from "ethers";
 
 import type { Call, TransactionSender } from "../../../../src/ledger/sender.js";
 import { SharedSender } from "../../../../src/ledger/shared-sender.js";
 import { openRegistrarFolder } from "../../../../src/fleet/registrar-folder.js";
 import { withLedger, withSender } from "../../../../src/committee/client/ledger.js";
 import { type Run, readRun, saveRun } from "../../../../src/shards/client/registrar/shard-folder.js";
+import { createMaster } from "../../../../src/shards/client/registrar/shard-master.js";
+import { entryIdOf } from "../../../../src/shards/client/registrar/shard-runs.js";
 import {
   type GeneratorTurn,
   type ShardEvent,
@@ -162,6 +165,30 @@ describe("the daemon of a fleet's shards", () => {
     await shards().invalidate(1, 0, 4);
     const told = await serve(turn, 1, { fleetId: 1, retainSeconds: 0 });
     expect(settingsOfRun(lastRun(told))).to.include({ retainSeconds: 0 });
+  });
+
+  it("keeps its retention after a version with a longer one by a thief of its account", async () => {
+    const [own, stolen] = [86_400, YEAR.retainSeconds];
+    await world.generate({ ...SMALL, retainSeconds: own });
+    const path = await backup();
+    for (const name of await readdir(join(path, "shards"))) await rm(join(path, "shards", name), { recursive: true });
+    const folder = await openRegistrarFolder(path, PASSPHRASE);
+    await createMaster(folder).finally(() => folder.close());
+    const [thief, turn] = [await world.turns(1, path), await world.turns(1)];
+    await shards().invalidate(1, 0, 1);
+    await serve(thief, 1, { ...SMALL, retainSeconds: stolen });
+    // The thief's own holders serve its entries under whatever id the registrar asks for.
+    for (const device of [0, 1, 2]) {
+      const idOf = (by: GeneratorTurn) =>
+        by(({ source }) => entryIdOf(source, world.file.meshId, device, 2).then(hexlify));
+      const [given, wanted] = [await idOf(thief), await idOf(turn)];
+      const entry = world.stores.map((store) => store.get(given)).find(Boolean) as Uint8Array;
+      for (const store of world.stores) store.set(wanted, entry);
+    }
+    await shards().invalidate(1, 0, 2);
+    const events = await serve(turn);
+    expect(events[0]).to.nested.include({ event: "version-recovered", "run.retainSeconds": stolen });
+    expect(lastRun(events)).to.include({ version: 3, retainSeconds: own });
   });
 
   it("does not judge holders by another attempt at the version in force", async () => {
