@@ -23,6 +23,7 @@ import {
 } from "../terminal/contexts.js";
 import { progressOf } from "../terminal/progress.js";
 import { withSharedRegistrar } from "../commands/shared/sessions.js";
+import { expectUndissolved } from "../committee/client/key-standing.js";
 import { withLedger } from "../committee/client/ledger.js";
 import { programWords } from "./program-words.js";
 
@@ -58,8 +59,11 @@ export async function newDevice(
   const batch = `single.${name}`;
   const progress = progressOf(globals, process.stderr);
   const delivery = await deliveryOf(registrar, batch);
-  if (!existsSync(delivery)) {
-    if (await hasDataFolder(folder)) throw taken(`${folder} is in use`);
+  const isNew = !existsSync(delivery);
+  if (isNew && (await hasDataFolder(folder))) throw taken(`${folder} is in use`);
+  // The contracts of a dissolved mesh still register devices, although none can enrol.
+  await withSharedRegistrar(registrar, ({ mesh }) => withLedger(mesh, expectUndissolved));
+  if (isNew) {
     await progress.step("provision", async () => {
       const granted = await provisionOne(registrar, batch, scope);
       return { detail: `a key for ${granted}, in the batch ${batch}`, value: undefined };

@@ -5,8 +5,9 @@ import { conditionsOf } from "../../src/explorer/alerts/rules.js";
 import { Database } from "../../src/explorer/database.js";
 import { Follower } from "../../src/explorer/follower.js";
 import { loadViews } from "../../src/explorer/views/index.js";
-import { factsOf } from "../../src/explorer/views/overview/facts.js";
+import { type Facts, factsOf } from "../../src/explorer/views/overview/facts.js";
 import { findingsOf } from "../../src/explorer/views/overview/findings.js";
+import { deadlinesOf, healthOf } from "../../src/explorer/views/overview/health.js";
 import { poolNow, ratingOf } from "../../src/explorer/views/service/table.js";
 import { validatorNow } from "../../src/explorer/views/validators/table.js";
 import { REQUEST_LIFETIME } from "../../src/ledger/compat/release.js";
@@ -74,6 +75,14 @@ describe("the explorer of a mesh whose keys are disabled", () => {
     expect(briefs()).to.include("keys declared stolen");
     await emit(["anchor", "Dissolved", { beneficiary: mesh.operator }]);
     expect(briefs().filter(Boolean)).to.deep.equal(["dissolved"]);
+  });
+
+  it("says that a mesh is dissolved, and expects no further head", async () => {
+    const facts = () => ({ ...factsOf(stage.context), head: { number: 1, issued: T, expires: T + 60 } }) as Facts;
+    expect(deadlinesOf(facts()).map(({ title }) => title)).to.include("next scheduled revocation head");
+    await emit(["anchor", "Dissolved", { beneficiary: mesh.operator }]);
+    expect(deadlinesOf(facts())).to.deep.equal([]);
+    expect(healthOf(facts()).title).to.equal("The mesh is dissolved");
   });
 
   it("follows reinstated validators, reset scores and a closed pool", async () => {

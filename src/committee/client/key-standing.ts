@@ -27,3 +27,8 @@ export async function expectGoverning(ledger: MeshLedger): Promise<void> {
   if (beneficiary !== undefined) throw meshDissolved();
   if (areStolen) throw keysDisabled();
 }
+
+/** @throws SwarmkeepError `mesh-dissolved` */
+export async function expectUndissolved(ledger: MeshLedger): Promise<void> {
+  if ((await keyStanding(ledger)).beneficiary !== undefined) throw meshDissolved();
+}

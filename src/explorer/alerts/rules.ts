@@ -80,7 +80,7 @@ const LEDGER_RULES = {
     patience: 0,
     check(facts) {
       const { head, now, postedEvery } = facts;
-      if (head === undefined || now <= overdueFrom(facts, head.issued)) return [];
+      if (head === undefined || facts.isDissolved === true || now <= overdueFrom(facts, head.issued)) return [];
       const age = `The newest revocation head is ${span(now - head.issued)} old, although one is due every ${span(postedEvery)}`;
       const end = now > head.expires ? "it has expired" : `it expires in ${span(head.expires - now)}`;
       return [{ summary: `${age}; ${end}.`, path: "/revocation" }];

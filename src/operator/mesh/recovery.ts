@@ -13,8 +13,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { retry } from "../../base/runtime/retry.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import { when } from "../../base/statements/time.js";
-import { keyStanding } from "../../committee/client/key-standing.js";
-import { meshDissolved } from "../../committee/core/disabled-keys.js";
+import { expectUndissolved } from "../../committee/client/key-standing.js";
 import { RELEASES } from "../../ledger/compat/release.js";
 import { type AttestedFleet, restoreAttestedFleet } from "./attested-fleet.js";
 import { type RecentGrants, recentGrants } from "./recent-grants.js";
@@ -178,10 +177,6 @@ async function eventsOf({ endpoint, addresses }: MeshLedger, hash: string): Prom
   if (receipt === null) throw new LedgerError("behind", `the node has no receipt of the transaction ${hash}`, { hash });
   const decode = eventDecoder(addresses);
   return receipt.logs.map((log) => decode({ ...log, address: log.address.toLowerCase(), logIndex: log.index }));
-}
-
-async function expectUndissolved(ledger: MeshLedger): Promise<void> {
-  if ((await keyStanding(ledger)).beneficiary !== undefined) throw meshDissolved();
 }
 
 /**

@@ -1,10 +1,17 @@
 /** `mesh dissolve` on the real contracts, and what validators and the beneficiary do afterwards. */
+import { existsSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
 import { expect } from "chai";
 import { ZeroAddress, getAddress, parseEther } from "ethers";
 
+import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { keyStanding } from "../../../src/committee/client/key-standing.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
+import { createRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
 import { Projection } from "../../../src/ledger/projection.js";
+import { deliveryOf, newDevice } from "../../../src/local/new-device.js";
 import { continueRecovery } from "../../../src/operator/mesh/recovery.js";
 import type { RootAuthority } from "../../../src/operator/mesh/root-ca.js";
 import { DISSOLUTION } from "../../../src/operator/proposals/kinds/dissolution.js";
@@ -12,6 +19,10 @@ import { REKEY } from "../../../src/operator/proposals/kinds/rekey.js";
 import type { AnyProposalKind } from "../../../src/operator/proposals/proposal-kind.js";
 import { claimRest, payIntoPool } from "../../../src/operator/validators/rewards.js";
 import { exitInWords, startExit, withdrawStake } from "../../../src/operator/validators/stake.js";
+import { contextOf } from "../../../src/terminal/command.js";
+import { chosen } from "../../../src/terminal/contexts.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 import { walletOf } from "../../committee/client/mesh-ledger.js";
 import { PARAMETERS, secretOf } from "../../contracts/mesh.js";
 import { release4 } from "../../contracts/releases.js";
@@ -27,6 +38,7 @@ describe("the dissolution of a mesh", () => {
   before(() => world.found());
   beforeEach(() => world.reset());
   after(() => world.close());
+  after(removeScratchFolders);
 
   async function dissolve(root: RootAuthority = world.root): Promise<void> {
     const kind: AnyProposalKind = DISSOLUTION;
@@ -75,6 +87,22 @@ describe("the dissolution of a mesh", () => {
     expect(() => status.inOffice())
       .to.throw()
       .with.property("code", "mesh-dissolved");
+  });
+
+  it("is named as the reason by `device new`, before it creates a batch", async () => {
+    const [folder, passphrase] = [await scratchFolder(), "a passphrase of a test"];
+    const [registrar, passphraseFile] = [join(folder, "registrar"), join(folder, "passphrase")];
+    await writeFile(passphraseFile, passphrase, { mode: 0o600 });
+    const { rpc, chainId, meshId, anchor } = world.ledger.mesh;
+    const file = { ...TEST_MESH, rpc, chainId, meshId, anchor, deployedBlock: 0, ownNode: true };
+    await (await createRegistrarFolder(registrar, passphrase, file, LIGHT_KDF)).close();
+    await dissolve();
+    const named = chosen({ name: "ended", folders: { registrar } });
+    const caller = contextOf({ named, passphraseFile, data: join(folder, "device") });
+    expect(await codeOf(newDevice(caller, {}, "after-the-end"))).to.equal("mesh-dissolved");
+    expect(existsSync(await deliveryOf({ ...caller, dataFolder: () => registrar }, "single.after-the-end"))).to.equal(
+      false,
+    );
   });
 
   it("needs a beneficiary, the root key in force, and the committee", async () => {

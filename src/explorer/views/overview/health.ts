@@ -58,7 +58,8 @@ function isProblem({ level }: Finding): boolean {
   return level === "bad" || level === "warning";
 }
 
-function titleOf({ status, began, office }: Facts, level: Level): string {
+function titleOf({ status, began, office, isDissolved }: Facts, level: Level): string {
+  if (isDissolved === true) return "The mesh is dissolved";
   if (status.problem !== undefined) return "The state of the mesh is unknown";
   if (began === undefined) return "The mesh has not started";
   if (office === undefined && (level === "good" || level === "note")) return "The mesh is being set up";
@@ -100,6 +101,7 @@ function nextOf({ status: { phase, chainId }, headLifetimeSeconds }: Facts): str
 
 /** Returns the mesh's deadlines. Each overdue deadline also has a finding of at least warning level. */
 export function deadlinesOf(given: Facts): Deadline[] {
+  if (given.isDissolved === true) return [];
   const facts = asKnown(given);
   const { ceremony, office, head, headLifetimeSeconds, postedEvery, shards, now, labels } = facts;
   const list: Deadline[] = [];
