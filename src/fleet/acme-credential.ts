@@ -1,15 +1,14 @@
 /** Credentials with which ACME clients create accounts (docs/protocol/acme.md, section 1). */
 import { randomBytes } from "node:crypto";
 
-import { keccak_256 } from "@noble/hashes/sha3.js";
-
 import type { Randomness } from "../base/crypto/bytes.js";
 import type { Account } from "../ledger/account.js";
 import { blsPublicKey } from "../ledger/points.js";
 import { CREDENTIAL_FORM, bind, encapsulate, encodeAcmeKeyId, publicKeyOf } from "../acme/core/credential.js";
-import { type EnrolmentCode, encodeCodeList, encodeEnrolmentCodes } from "../ca/core/enrolment-codes.js";
+import { type EnrolmentCode, encodeEnrolmentCodes, hashOfCodeList } from "../ca/core/enrolment-codes.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
+import { registrarSince } from "../committee/client/mesh-state.js";
 import type { BatchFolder } from "./batch-folder.js";
 import { type CodeRequest, expectX509Device } from "./enrolment-code.js";
 import { signByAccount } from "./registrar.js";
@@ -35,6 +34,7 @@ export async function makeAcmeCredential(
   order: Pick<CodeRequest, "index" | "scope" | "lifetimeSeconds">,
 ): Promise<AcmeCredential> {
   const { fleetId, scope } = await expectX509Device(ledger, batch, order);
+  const since = await registrarSince(ledger, fleetId);
   const expiry = Math.floor(Date.now() / 1000) + order.lifetimeSeconds;
   const office = await ledger.contracts.groupKeys.office();
   if (office.generation === 0n) {
@@ -50,7 +50,7 @@ export async function makeAcmeCredential(
   // cannot also be used as an EST code.
   const code = { codeHash: publicKeyOf(secret), keyHash: new Uint8Array(32) };
   const codes: readonly EnrolmentCode[] = [{ index: order.index, ...code, deviceClass: CREDENTIAL_FORM.bound, scope }];
-  const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
+  const values = { fleetId, codesHash: hashOfCodeList(codes, since), expiry };
   const signature = await signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
   const credential = encodeEnrolmentCodes({ fleetId, expiry, codes, signature });
   const keyId = encodeAcmeKeyId({ credential, capsule, signature: bind(secret, { capsule }) });

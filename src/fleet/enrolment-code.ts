@@ -4,8 +4,6 @@
  */
 import { randomBytes } from "node:crypto";
 
-import { keccak_256 } from "@noble/hashes/sha3.js";
-
 import type { CertifiedKey } from "../base/encoding/certified-key.js";
 import { firstBootCode, firstBootKeyHash } from "../ca/core/first-boot.js";
 import { proofOfCode } from "../ca/client/provisioning/code-proof.js";
@@ -16,9 +14,9 @@ import {
   type EnrolmentCode,
   MAXIMUM_CODES,
   MAXIMUM_CODE_LIFETIME,
-  encodeCodeList,
   encodeEnrolmentCodes,
   hashOfCode,
+  hashOfCodeList,
   hashOfKey,
 } from "../ca/core/enrolment-codes.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
@@ -28,6 +26,7 @@ import { type BatchFolder, decodeRecord } from "./batch-folder.js";
 import { type Delivery, deliver, deliverPatiently } from "./deliveries.js";
 import { expectX509, policyOf } from "./fleet-policy.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
+import { registrarSince } from "../committee/client/mesh-state.js";
 import { signByAccount } from "./registrar.js";
 import type { Validators } from "../ca/client/swarm-signature.js";
 
@@ -141,6 +140,7 @@ export async function giveCodes(
   }
   const client = order.key === undefined ? firstBoot : undefined;
   const { fleetId, scope } = await expectDevices(ledger, batch, order, client !== "agent");
+  const since = await registrarSince(ledger, fleetId);
   const records = await batch.records();
   const now = Math.floor(Date.now() / 1000);
   // A new first-boot code cancels the device's earlier codes only while its signed message lasts. The message therefore
@@ -163,7 +163,7 @@ export async function giveCodes(
   for (let from = first; from < end; from += MAXIMUM_CODES) {
     const indexes = Array.from({ length: Math.min(MAXIMUM_CODES, end - from) }, (_, i) => from + i);
     const codes = indexes.map((index) => ({ index, deviceClass, scope, ...codeFor(index) }));
-    const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
+    const values = { fleetId, codesHash: hashOfCodeList(codes, since), expiry };
     const signature = await signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
     const body = encodeEnrolmentCodes({ fleetId, expiry, codes, signature });
     const deliveries = await send(ledger, validators, CA_PATH.enrolmentCodes, body, "code");

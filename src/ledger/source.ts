@@ -257,7 +257,7 @@ async function newestFinal(endpoint: Endpoint, finalityBlocks: number): Promise<
   return blockOf(endpoint, Math.max(0, head - finalityBlocks));
 }
 
-async function blockOf(endpoint: Endpoint, number: number): Promise<ChainHeader> {
+export async function blockOf(endpoint: Endpoint, number: number): Promise<ChainHeader> {
   const header = await headerOf(endpoint, hexNumber(number));
   if (header.number === number) return header;
   throw new LedgerError("bad-answer", `${endpoint.label} returned block ${header.number} instead of block ${number}`);

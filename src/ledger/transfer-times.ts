@@ -1,7 +1,16 @@
 /** Reads when fleets were transferred, which their events do not say (docs/protocol/ledger.md, section 1.4). */
 import { RELEASES, releaseOf } from "./compat/release.js";
 import type { LedgerEvent } from "./events.js";
-import type { MeshHistoryOptions } from "./mesh-history.js";
+import type { Places } from "./places.js";
+import type { Endpoint } from "./endpoint.js";
+
+interface TransferReader {
+  readonly source: {
+    readonly endpoint: Pick<Endpoint, "provider">;
+    knownBlock(number: number): Promise<{ readonly timestamp: number }>;
+  };
+  readonly places: Places;
+}
 
 /**
  * Returns the time of each transfer among the events of whole blocks, in seconds since 1970. Omits the transfers that a
@@ -9,7 +18,7 @@ import type { MeshHistoryOptions } from "./mesh-history.js";
  * @throws LedgerError
  */
 export async function transferTimes(
-  { source, places }: MeshHistoryOptions,
+  { source, places }: TransferReader,
   events: readonly LedgerEvent[],
 ): Promise<ReadonlyMap<LedgerEvent, number>> {
   const times = new Map<LedgerEvent, number>();

@@ -8,6 +8,7 @@ import { Wallet, ZeroHash, getBytes, keccak256, toQuantity } from "ethers";
 import { network } from "hardhat";
 
 import { AttestationLogState } from "../../src/attestation/ledger/attestation-log-state.js";
+import { registrarSince } from "../../src/committee/client/mesh-state.js";
 import { placesOf } from "../../src/ledger/places.js";
 import { Projection, type SavedProjection } from "../../src/ledger/projection.js";
 import { provenPlaces } from "../../src/ledger/proven-places.js";
@@ -53,6 +54,7 @@ import {
   transferFleet,
   use,
 } from "../contracts/move-fixture.js";
+import { openLedger } from "../committee/client/mesh-ledger.js";
 import { release1 } from "../contracts/releases.js";
 import { errorOf } from "../errors.js";
 import { endpointOf } from "./support/chain.js";
@@ -278,6 +280,12 @@ describe("the start of a reader of the ledger", function () {
     /** Returns whether a member accepts, and keeps in force, a message of the account's first period and of its last. */
     const verdicts = async (): Promise<boolean[]> => {
       const { projection } = await start();
+      const ledger = await openLedger(mesh, [served.url]);
+      const ofCommand = await registrarSince(ledger, 2).finally(() => ledger.close());
+      expect([ofCommand, projection.registrarSince.get(2n)], "the time that codes name").to.deep.equal([
+        returned,
+        returned,
+      ]);
       return [first, returned].flatMap((issued) => {
         const digest = getBytes(word(issued));
         const signature = getBytes(owner.signingKey.sign(digest).serialized);

@@ -4,8 +4,6 @@
  */
 import { createHash } from "node:crypto";
 
-import { keccak_256 } from "@noble/hashes/sha3.js";
-
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import type { Projection } from "../../ledger/projection.js";
 import { statementDigest } from "../../base/statements/eip712.js";
@@ -20,7 +18,7 @@ import {
 } from "../../committee/node/published.js";
 import type { AcmeAccount } from "../core/acme.js";
 import { CREDENTIAL_FORM, decodeAcmeKeyId, isAcmeKeyId, isBound } from "../core/credential.js";
-import { decodeEnrolmentCodes, encodeCodeList } from "../../ca/core/enrolment-codes.js";
+import { decodeEnrolmentCodes, hashOfCodeList } from "../../ca/core/enrolment-codes.js";
 import { type Jws, canonicalKey, parseJson, unknownAccount } from "./jws.js";
 
 /** The content of a credential. */
@@ -85,9 +83,13 @@ export function isOfFormerRegistrar(grant: Grant, { context, projection }: Grant
 
 function messageOf(credential: Uint8Array, context: MeshContext) {
   const { fleetId, expiry, codes, signature } = decodeEnrolmentCodes(credential);
-  const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
-  const digest = statementDigest(context.separators.fleets, "EnrolmentCodes", values);
-  return { fleetId, digest, signature, devices: codes };
+  const digestSince = (since?: number): Uint8Array =>
+    statementDigest(context.separators.fleets, "EnrolmentCodes", {
+      fleetId,
+      codesHash: hashOfCodeList(codes, since),
+      expiry,
+    });
+  return { fleetId, digest: digestSince(), digestSince, signature, devices: codes };
 }
 
 /**

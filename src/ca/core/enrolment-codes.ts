@@ -5,8 +5,10 @@
  * batch that was provisioned with `--first-boot est`, however, a code enrols any key.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
-import { utf8ToBytes } from "@noble/hashes/utils.js";
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
+import { toBytes } from "../../base/crypto/bytes.js";
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import type { CertifiedKey } from "../../base/encoding/certified-key.js";
 import { subjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";
@@ -64,9 +66,19 @@ const readMessage = tuple<EnrolmentCodes>({
 const codeValues = (codes: readonly EnrolmentCode[]): CborValue =>
   codes.map(({ index, codeHash, keyHash, deviceClass, scope }) => [index, codeHash, keyHash, deviceClass, scope]);
 
-/** Encodes the signed part: its keccak256 is `codesHash` of the statement EnrolmentCodes. */
+/** Encodes the signed part. */
 export function encodeCodeList(codes: readonly EnrolmentCode[]): Uint8Array {
   return encodeCbor(codeValues(codes));
+}
+
+/**
+ * Returns `codesHash` of the statement EnrolmentCodes. Codes have no time of issue, so the hash names the registrar's
+ * tenure instead: otherwise an account's earlier codes would work again when the fleet returns to it.
+ * @param since the time of the fleet's last change of registrar, if the ledger dates one
+ */
+export function hashOfCodeList(codes: readonly EnrolmentCode[], since: number | undefined): Uint8Array {
+  const list = encodeCodeList(codes);
+  return keccak_256(since === undefined ? list : concatBytes(list, toBytes(since, 8)));
 }
 
 export function encodeEnrolmentCodes({ fleetId, expiry, codes, signature }: EnrolmentCodes): Uint8Array {

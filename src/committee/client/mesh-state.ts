@@ -11,7 +11,8 @@ import { type LogReader, logsOfPlaces, placesDecoder } from "../../ledger/mesh-h
 import { MeshRecords } from "../../ledger/mesh-records.js";
 import { type Batch, type Grant, type PartState, Projection } from "../../ledger/projection.js";
 import { historyMissing, isHistoryMissing } from "../../ledger/pruning.js";
-import { logsOf, type LedgerLog } from "../../ledger/source.js";
+import { blockOf, logsOf, type LedgerLog } from "../../ledger/source.js";
+import { transferTimes } from "../../ledger/transfer-times.js";
 import type { MeshLedger } from "./ledger.js";
 import type { Places } from "../../ledger/places.js";
 import { RECENT_BLOCKS, expectLogsServed } from "../../ledger/node-history.js";
@@ -27,6 +28,8 @@ export interface StateOptions {
   readonly contracts?: readonly Contract[];
   /** States of optional parts, for `projection.stateOf`. */
   readonly parts?: readonly (new () => PartState)[];
+  /** Dates the transfers among events. Without it, `projection.registrarSince` is incomplete. */
+  readonly timesOf?: (events: readonly LedgerEvent[]) => Promise<ReadonlyMap<LedgerEvent, number>>;
 }
 
 export interface MeshState {
@@ -80,6 +83,7 @@ async function fromSnapshot(ledger: StateLedger, options: StateOptions): Promise
     projection,
     snapshot.block.number,
     await eventsSince(eventSourceOf(ledger), snapshot.block.number + 1, options),
+    options,
   );
 }
 
@@ -145,12 +149,25 @@ async function replay(source: EventSource, from: number, options: StateOptions):
   if (events.filter(({ name }) => name === "GenesisAccepted").length < source.places.all.length) {
     throw historyMissing(source, from, "it returns no event of the mesh's genesis, and no error");
   }
-  return stateAfter(newProjection(options), undefined, events);
+  return stateAfter(newProjection(options), undefined, events, options);
 }
 
 /** Returns the batches of a fleet in order; none if there is no such fleet. @throws LedgerError as `readMeshState` */
 export async function batchesOfFleet(ledger: StateLedger, fleetId: number | bigint): Promise<readonly Batch[]> {
   return (await readMeshState(ledger)).projection.fleets.get(BigInt(fleetId))?.batches ?? [];
+}
+
+/**
+ * Returns the time of a fleet's last change of registrar, as members have it; undefined if the ledger dates none.
+ * @throws LedgerError as `readMeshState`
+ */
+export async function registrarSince(ledger: StateLedger, fleetId: number): Promise<number | undefined> {
+  const { endpoint, places } = ledger;
+  const source = { endpoint, knownBlock: (number: number) => blockOf(endpoint, number) };
+  const isNeeded = (event: LedgerEvent): boolean =>
+    event.name !== "FleetTransferred" || event.args.fleetId === BigInt(fleetId);
+  const timesOf: StateOptions["timesOf"] = (events) => transferTimes({ source, places }, events.filter(isNeeded));
+  return (await readMeshState(ledger, { timesOf })).projection.registrarSince.get(BigInt(fleetId));
 }
 
 /** Returns the grants of an account, the earliest first. @throws LedgerError as `readMeshState` */
@@ -165,12 +182,18 @@ function newProjection({ parts = [] }: StateOptions): Projection {
   return projection;
 }
 
-function stateAfter(
+async function stateAfter(
   projection: Projection,
   snapshotBlock: number | undefined,
   events: readonly LedgerEvent[],
-): MeshState {
-  for (const event of events) projection.apply(event);
+  { timesOf }: StateOptions,
+): Promise<MeshState> {
+  const times = await timesOf?.(events);
+  for (const event of events) {
+    const time = times?.get(event);
+    if (time !== undefined && event.name === "FleetTransferred") projection.dateTransfer(event.args, time);
+    projection.apply(event);
+  }
   return { projection, records: projection.stateOf(MeshRecords), snapshotBlock, events };
 }
 

@@ -1,7 +1,6 @@
 /**
  * The one-time codes that registrars have issued (docs/protocol/est.md, section 3). `code-uses.ts` has their uses.
  */
-import { keccak_256 } from "@noble/hashes/sha3.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -18,8 +17,8 @@ import {
   MAXIMUM_CODES,
   MAXIMUM_CODE_LIFETIME,
   decodeEnrolmentCodes,
-  encodeCodeList,
   hashOfCode,
+  hashOfCodeList,
 } from "../../ca/core/enrolment-codes.js";
 import { firstBootEnd } from "../../ca/core/first-boot.js";
 import { filePerRecord } from "../../ca/node/replication/record-files.js";
@@ -40,6 +39,7 @@ export interface OpenCode extends EnrolmentCode {
 interface CodeList extends EnrolmentCodes {
   readonly key: string;
   readonly digest: Uint8Array;
+  readonly digestSince: (since: number) => Uint8Array;
   readonly isOfRegistrar: SignerCheck;
 }
 
@@ -209,11 +209,17 @@ export class CodeStore {
   #decode(encoded: Uint8Array): CodeList {
     const message = decodeEnrolmentCodes(encoded);
     const { fleetId, codes, expiry } = message;
-    const codesHash = keccak_256(encodeCodeList(codes));
+    const codesHash = hashOfCodeList(codes, undefined);
     const { fleets } = this.#options.context.separators;
-    const digest = statementDigest(fleets, "EnrolmentCodes", { fleetId, codesHash, expiry });
+    const digestOf = (hash: Uint8Array): Uint8Array =>
+      statementDigest(fleets, "EnrolmentCodes", { fleetId, codesHash: hash, expiry });
+    const signed = {
+      ...message,
+      digest: digestOf(codesHash),
+      digestSince: (since: number) => digestOf(hashOfCodeList(codes, since)),
+    };
     const key = `${fleetId}-${bytesToHex(codesHash.subarray(0, 16))}`;
-    return { ...message, key, digest, isOfRegistrar: signerCheck({ ...message, digest }) };
+    return { ...signed, key, isOfRegistrar: signerCheck(signed) };
   }
 
   #check(list: CodeList, tolerance: number): void {

@@ -6,7 +6,6 @@ import { X509Certificate, randomBytes } from "node:crypto";
 import { Agent } from "node:https";
 import { join } from "node:path";
 
-import { keccak_256 } from "@noble/hashes/sha3.js";
 import { getBytes } from "ethers";
 
 import { derivedSecret } from "../../../src/acme/core/compat/derived-credential.js";
@@ -23,7 +22,7 @@ import { silentLogger } from "../../../src/base/runtime/log.js";
 import { statementDigest } from "../../../src/base/statements/eip712.js";
 import { CREDENTIAL_FORM } from "../../../src/acme/core/credential.js";
 import { decodeRecordExchange, encodeRecordList } from "../../../src/acme/core/records.js";
-import { encodeCodeList, encodeEnrolmentCodes } from "../../../src/ca/core/enrolment-codes.js";
+import { hashOfCodeList, encodeEnrolmentCodes } from "../../../src/ca/core/enrolment-codes.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { accountIn } from "../../../src/acme/node/jws.js";
 import type { History } from "../../../src/acme/node/records/account-history.js";
@@ -54,13 +53,14 @@ export function binding({
   expiry = NOW + 600,
   scope = SCOPE,
   fleetId = 1,
-  by = registrar,
+  by = registrar as Pick<typeof registrar, "signingKey">,
+  since = undefined as number | undefined,
 } = {}): Binding & {
   credential: Uint8Array;
 } {
   const hashes = { codeHash: new Uint8Array(randomBytes(32)), keyHash: new Uint8Array(32) };
   const codes = [{ index, ...hashes, deviceClass: CREDENTIAL_FORM.derived, scope }];
-  const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
+  const values = { fleetId, codesHash: hashOfCodeList(codes, since), expiry };
   const signature = getBytes(
     by.signingKey.sign(statementDigest(context.separators.fleets, "EnrolmentCodes", values)).serialized,
   );

@@ -11,7 +11,7 @@ import { statementDigest } from "../../../src/base/statements/eip712.js";
 import { encodeFleetIssuer, fleetIssuerDigest } from "../../../src/ca/core/issuer/fleet-issuer.js";
 import { encodeKeyList, encodePreSharedKeys } from "../../../src/ca/core/messages.js";
 import { preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
-import { grantOf } from "../../../src/acme/node/grants.js";
+import { expectCredential, grantOf, isOfFormerRegistrar } from "../../../src/acme/node/grants.js";
 import { AccountStore } from "../../../src/acme/node/records/account-store.js";
 import type { History } from "../../../src/acme/node/records/account-history.js";
 import { CodeStore } from "../../../src/est/node/code-store.js";
@@ -112,6 +112,36 @@ describe("data of a fleet's former registrar", () => {
     expect(await codeOf(issuers.take(choice(NOW - 61)))).to.equal("not-registrar");
     await Promise.all([rules.take(rule(NOW - 60)), issuers.take(choice(NOW - 60))]);
     expect(inForce(), "clocks may differ by a minute").to.deep.equal([NOW - 60, NOW - 60]);
+  });
+
+  it("takes no earlier code or ACME credential of an account to which the fleet has returned", async () => {
+    const { key } = p256Holder("device");
+    const book = await CodeStore.open({ folder, context, projection, nowSeconds: () => NOW });
+    const ofAcme = { context, projection, now: NOW, signatures: checks.device };
+    const issue = async (name: string, since?: number) => {
+      const [codes, { credential }] = [
+        codesMessage([[BASE, name, key]], { by: thief, since }),
+        binding({ by: thief, since }),
+      ];
+      await book.take(codes);
+      const grant = expectCredential(credential, ofAcme);
+      const isValid = () => [book.find(BASE, name, NOW) !== undefined, !isOfFormerRegistrar(grant, ofAcme)];
+      expect(isValid()).to.deep.equal([true, true]);
+      return { codes, credential, isValid };
+    };
+    let earlier = await issue("first");
+    for (const since of [NOW - 2, NOW - 1]) {
+      transfer();
+      transferFleet(projection, FLEET, thief.address);
+      projection.registrarSince.set(BigInt(FLEET), since);
+      const { codes, credential, isValid } = earlier;
+      expect(isValid()).to.deep.equal([false, false]);
+      expect(await codeOf(book.take(codes))).to.equal("not-registrar");
+      expect(() => expectCredential(credential, ofAcme))
+        .to.throw()
+        .with.property("code", "not-registrar");
+      earlier = await issue(`since ${since}`, since);
+    }
   });
 
   it("frees the storage of a former registrar's ACME accounts, with few signature checks", () => {

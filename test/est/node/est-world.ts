@@ -24,7 +24,7 @@ import { TokenBuckets } from "../../../src/base/net/token-buckets.js";
 import { FROST_KIND, decodeFrostCommitRequest } from "../../../src/committee/core/member-messages.js";
 import {
   type EnrolmentCode,
-  encodeCodeList,
+  hashOfCodeList,
   encodeEnrolmentCodes,
   hashOfCode,
   hashOfKey,
@@ -85,13 +85,14 @@ export function codesMessage(
     expiry = NOW + 600,
     fleetId = FLEET,
     by = registrar,
-  }: { expiry?: number; fleetId?: number; by?: Pick<typeof registrar, "signingKey"> } = {},
+    since,
+  }: { expiry?: number; fleetId?: number; since?: number | undefined; by?: Pick<typeof registrar, "signingKey"> } = {},
 ): Uint8Array {
   const list = codes.map(([index, characters, key]): EnrolmentCode => {
     const keyHash = key === "none" ? new Uint8Array(32) : hashOfKey(key);
     return { index, codeHash: hashOfCode(characters), keyHash, deviceClass: 0, scope: SCOPE };
   });
-  const codesHash = keccak_256(encodeCodeList(list));
+  const codesHash = hashOfCodeList(list, since);
   const digest = statementDigest(context.separators.fleets, "EnrolmentCodes", { fleetId, codesHash, expiry });
   const signature = getBytes(by.signingKey.sign(digest).serialized);
   return encodeEnrolmentCodes({ fleetId, expiry, codes: list, signature });
@@ -113,7 +114,11 @@ export function hostNamesMessage(
 }
 
 /** A registrar's page of factory keys, by default for the devices from `BASE` on. */
-export function factoryMessage(keys: readonly CertifiedKey[], fields: Partial<FactoryPage> = {}): Uint8Array {
+export function factoryMessage(
+  keys: readonly CertifiedKey[],
+  fields: Partial<FactoryPage> = {},
+  by: Pick<typeof registrar, "signingKey"> = registrar,
+): Uint8Array {
   const usual = {
     fleetId: FLEET,
     issued: NOW,
@@ -126,7 +131,7 @@ export function factoryMessage(keys: readonly CertifiedKey[], fields: Partial<Fa
   const page = { ...usual, keyHashes: keys.map(hashOfKey), ...fields };
   const values = { fleetId: page.fleetId, ruleHash: keccak_256(encodeFactoryKeys(page)), issued: page.issued };
   const digest = statementDigest(context.separators.fleets, "HostNameRule", values);
-  return encodeFactoryPage({ ...page, signature: getBytes(registrar.signingKey.sign(digest).serialized) });
+  return encodeFactoryPage({ ...page, signature: getBytes(by.signingKey.sign(digest).serialized) });
 }
 
 /** A request for enrolment with a code. */

@@ -17,6 +17,8 @@ import { canonicalSignature } from "../compat/stored-signature.js";
 export interface RegistrarMessage {
   readonly fleetId: number;
   readonly digest: Uint8Array;
+  /** For a message without `issued`: its digest in a fleet whose registrar last changed at this time. */
+  readonly digestSince?: ((since: number) => Uint8Array) | undefined;
   /** 65 bytes: r, s, v. */
   readonly signature: Uint8Array;
   /** The signed time of a message that replaces earlier ones, in seconds since 1970. */
@@ -31,7 +33,8 @@ export interface RegistrarMessage {
  * @throws SwarmkeepError `not-registrar`, `unknown-device`, `bad-signature`
  */
 export function expectOfRegistrar(projection: Projection, message: RegistrarMessage, what: string): void {
-  const { fleetId, digest, signature, issued, devices } = message;
+  const { fleetId, signature, issued, devices } = message;
+  const digest = digestAt(message, message.digestSince && projection.registrarSince.get(BigInt(fleetId)));
   const fleet = projection.fleets.get(BigInt(fleetId));
   if (fleet === undefined || fleet.registrar.toLowerCase() !== recover(digest, signature)) {
     throw refused(
@@ -58,6 +61,13 @@ export function expectOfRegistrar(projection: Projection, message: RegistrarMess
   }
 }
 
+function digestAt(
+  { digest, digestSince }: Pick<RegistrarMessage, "digest" | "digestSince">,
+  since: number | undefined,
+): Uint8Array {
+  return since === undefined || digestSince === undefined ? digest : digestSince(since);
+}
+
 type Registrars = Pick<Projection, "fleets" | "registrarSince">;
 
 /**
@@ -76,15 +86,20 @@ export type SignerCheck = (projection: Registrars) => boolean;
  * cancelled or the fleet is transferred, because the message may have been signed with a stolen key. The signer is
  * recovered lazily, since many messages are loaded at startup.
  */
-export function signerCheck({ fleetId, digest, signature, issued }: Omit<RegistrarMessage, "devices">): SignerCheck {
+export function signerCheck(message: Omit<RegistrarMessage, "devices">): SignerCheck {
+  const { fleetId, digest, digestSince, signature, issued } = message;
   // A copy, since the message may be erased after use.
   const kept = Uint8Array.from(signature);
-  let signer: string | undefined;
+  let known: { readonly since: number | undefined; readonly signer: string } | undefined;
   return (projection) => {
     if (issued !== undefined && predatesRegistrar(projection, fleetId, issued)) return false;
     const registrar = projection.fleets.get(BigInt(fleetId))?.registrar.toLowerCase();
     // Nothing is issued in a fleet that this validator has not read yet, so its messages need not be dropped.
-    return registrar === undefined || registrar === (signer ??= recover(digest, canonicalSignature(kept)));
+    if (registrar === undefined) return true;
+    const since = digestSince && projection.registrarSince.get(BigInt(fleetId));
+    if (known === undefined || known.since !== since)
+      known = { since, signer: recover(digestAt({ digest, digestSince }, since), canonicalSignature(kept)) };
+    return registrar === known.signer;
   };
 }
 
