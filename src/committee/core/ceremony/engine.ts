@@ -49,7 +49,7 @@ export interface MemberSetup {
   readonly chainId: bigint;
   /** Address of the KeyCeremony contract, 20 bytes. */
   readonly contract: Uint8Array;
-  /** Generation and epoch in office when the ceremony started; zero before the first. */
+  /** Generation and epoch in office, which the activation follows; zero before the first. */
   readonly office: { readonly generation: bigint; readonly epoch: bigint };
   /** Required for a resharing. */
   readonly incumbents?: Incumbents;

@@ -126,7 +126,8 @@ export class CeremonyArchive {
     const stored = bytes === undefined ? undefined : decodeState(bytes);
     bytes?.fill(0);
     const started = signingStatus.projection.ceremonies.get(id)?.[0];
-    const office = started === undefined ? undefined : signingStatus.projection.officeAt(started.blockNumber);
+    const isResharing = started?.name === "CeremonyStarted" && shapeOf(started).kind === "resharing";
+    const office = isResharing ? signingStatus.projection.officeAt(started.blockNumber) : undefined;
     const incumbents = office === undefined ? undefined : await this.#incumbents(id, office);
     const member = new CeremonyMember(
       {
@@ -135,7 +136,10 @@ export class CeremonyArchive {
         meshId: context.meshId,
         chainId: context.chainId,
         contract: fromHex0x(context.addresses.ceremony),
-        office: { generation: office?.generation ?? 0n, epoch: office?.epoch ?? 0n },
+        // A getter, because a failed probation starts another epoch even while a recovery is running.
+        get office() {
+          return signingStatus.projection.office ?? { generation: 0n, epoch: 0n };
+        },
         ...(incumbents === undefined ? {} : { incumbents }),
         sumsDealings: await this.#sumsDealings(id),
         random: (length) => randomBytes(length),

@@ -3,10 +3,7 @@
  * executes the effects. Reports the committee in office, with a signer if this member is in it. The ledger determines
  * the committee, also when the previous one returns to office.
  */
-import { fromHex0x } from "../../../base/encoding/hex.js";
 import type { Bls } from "../../../base/crypto/bls.js";
-import { equalBytes } from "../../../base/crypto/bytes.js";
-import { verificationRoot } from "../../../base/crypto/outcome.js";
 import type { SharePair } from "../../../base/crypto/sealing.js";
 import { blockTime } from "../../../ledger/block-time.js";
 import { INTERFACES } from "../../../ledger/contracts.js";
@@ -19,19 +16,19 @@ import type { CeremonyState } from "../../core/ceremony/state.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
-import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { TlsIdentity } from "../../../base/net/tls-identity.js";
 import { type IsEligible, dealsRegardless, mayTakeStep } from "../../core/eligibility.js";
 import { Activating, type ActivationCall, type ActivationEffect, type SuccessionVote } from "./activation.js";
 import { CeremonyArchive, type Replayed } from "./ceremony-archive.js";
 import { callOf } from "./ceremony-calls.js";
-import { type Committee, committeeOf } from "./committee.js";
+import { type Committee, committeeOf, unverifiedCommittee } from "./committee.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { MemberChannel } from "../network/peers.js";
 import { declinesSeat } from "./move-pause.js";
 import { PhaseWatch } from "./phase-watch.js";
 import { RepeatedSender } from "../chain/repeated-sender.js";
 import { ceremonyUnderWay, rotationPhase } from "./rotation.js";
+import { settle } from "./settling.js";
 import { Signer } from "../signing/signer.js";
 import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
 import type { VoteRecord, Voting } from "../signing/voting.js";
@@ -66,6 +63,8 @@ export class CeremonyRunner {
   readonly #phases: PhaseWatch;
   /** The committee last passed to `onOffice`. */
   #office: Office | undefined;
+  /** Whether the dealings of its ceremony give its keys. */
+  #isVerified = false;
   #activating: Activating | undefined;
   /** Shares repaired by other members, until the next step. */
   #repaired: { readonly ceremony: bigint; readonly shares: SharePair } | undefined;
@@ -99,8 +98,14 @@ export class CeremonyRunner {
   /** Processes the projection up to its last block. */
   async advance(finalised: FinalisedBlock): Promise<void> {
     const { projection } = this.#options.signingStatus;
-    await this.#followOffice();
-    await this.#erase();
+    try {
+      await this.#followOffice();
+      if (this.#isVerified) await this.#erase();
+    } catch (error) {
+      // The committee that a recovery replaces may be a thief's, so the recovery must not depend on it.
+      if (!projection.recoveries.has(ceremonyUnderWay(projection) ?? 0n)) throw error;
+      this.#options.log.warn({ error }, "the committee in office was not followed; the recovery continues");
+    }
     const id = [...projection.ceremonies.keys()].at(-1);
     if (id === undefined) {
       await this.#startFirst(finalised);
@@ -172,30 +177,32 @@ export class CeremonyRunner {
     const isRepaired = repaired !== undefined && repaired.ceremony === office?.ceremony;
     if (office === undefined || (office === this.#office && !isRepaired)) return;
     const settled = await this.archive.replayed(office.ceremony);
-    const { state } = isRepaired ? { state: settled.member.adopt(repaired.shares) } : settled.member.step(0);
-    await this.archive.keep(settled, state);
-    const keys = settled.member.outcome();
-    if (
-      keys === undefined ||
-      !equalBytes(verificationRoot(keys.verificationKeys), fromHex0x(office.verificationRoot))
-    ) {
-      throw new SwarmkeepError(`the events of ceremony ${office.ceremony} do not match the committee in office`, {
-        kind: "environment",
-        code: "ceremony-incomplete",
-        advice: "Use another ledger endpoint; if all return the same events, report the problem.",
-      });
+    if (isRepaired) await this.archive.keep(settled, settled.member.adopt(repaired.shares));
+    const verified = settle(settled.member, office);
+    if (verified !== undefined) await this.archive.keep(settled, verified.state);
+    if (this.#activating?.ceremony !== ceremonyUnderWay(signingStatus.projection)) {
+      this.#activating?.stop("a committee is in office");
+      this.#activating = undefined;
     }
-    this.#activating?.stop("a committee is in office");
-    this.#activating = undefined;
     const names = { generation: Number(office.generation), epoch: Number(office.epoch) };
-    const committee = committeeOf(names, keys, settled.member.view.seated);
-    log.info({ ...names, seat: state.held?.seat }, "a committee is in office");
+    const state = verified?.state;
+    const committee =
+      verified === undefined
+        ? unverifiedCommittee(office)
+        : committeeOf(names, verified.keys, settled.member.view.seated);
+    if (verified === undefined) {
+      log.error(
+        { ...names, ceremony: office.ceremony.toString() },
+        "the committee in office has keys that its ceremony did not deal, so the group keys are probably stolen: confirm this at another ledger endpoint, then run `swarmkeep mesh recover --compromised`",
+      );
+    }
+    log.info({ ...names, seat: state?.held?.seat }, "a committee is in office");
     const signer = this.#signer(committee, state, () => {
       signingStatus.expectLedger();
       signingStatus.assertActiveInstance();
     });
     await onOffice(committee, signer, office);
-    this.#office = office;
+    [this.#office, this.#isVerified] = [office, verified !== undefined];
     // Clear the repaired shares only now, so that they survive a failure above.
     if (this.#repaired === repaired) this.#repaired = undefined;
   }

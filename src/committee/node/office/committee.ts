@@ -2,9 +2,13 @@
  * Describes the current committee from its key ceremony's outcome: the seats, and the public keys that verify their
  * partial signatures.
  */
+import { ZeroAddress } from "ethers";
+
 import type { SharedBlsKey } from "../../../base/crypto/threshold-bls.js";
 import type { SharedEdKey } from "../../../base/crypto/frost.js";
 import type { GroupKeys } from "../../../base/crypto/outcome.js";
+import { fromHex0x } from "../../../base/encoding/hex.js";
+import { blsPublicKey } from "../../../ledger/points.js";
 import type { Office } from "../../../ledger/projection.js";
 import { type Quorum, quorumOf } from "../../../base/statements/quorum.js";
 
@@ -40,6 +44,25 @@ export function committeeOf(
     ),
     blsKey: { groupKey: keys.bls, t: quorum.t, verificationKeys: pick("g1") },
     edKey: { groupKey: keys.ed25519, t: quorum.t, n: quorum.n, verificationKeys: pick("ed25519") },
+  };
+}
+
+/**
+ * Describes a committee by the ledger alone, if its ceremony did not deal its keys. It has no verification keys, so
+ * this validator verifies its signatures but never signs in it.
+ */
+export function unverifiedCommittee(office: Office): Committee {
+  const quorum = quorumOf(office.committee.length);
+  const keys = { bls: blsPublicKey(office.blsKey), ed25519: fromHex0x(office.edKey), verificationKeys: [] };
+  const seats = office.committee.map((account, i) => [i + 1, account.toLowerCase()] as const);
+  return {
+    generation: Number(office.generation),
+    epoch: Number(office.epoch),
+    quorum,
+    keys,
+    accounts: new Map(seats.filter(([, account]) => account !== ZeroAddress)),
+    blsKey: { groupKey: keys.bls, t: quorum.t, verificationKeys: new Map() },
+    edKey: { groupKey: keys.ed25519, t: quorum.t, n: quorum.n, verificationKeys: new Map() },
   };
 }
 

@@ -98,8 +98,9 @@ export class CommitteeTerm {
     this.leave();
     instanceLease.begin(office, committee, signer !== undefined);
     const seat = seatOf(committee.accounts, account);
-    // A member without its share cannot sign until the share is repaired.
-    if (signer === undefined && seat !== undefined) ownRepair.begin(office, committee, seat);
+    // A member without its share cannot sign until the share is repaired, which needs its verification key.
+    const isRepairable = seat !== undefined && committee.blsKey.verificationKeys.has(seat);
+    if (signer === undefined && isRepairable) ownRepair.begin(office, committee, seat);
     if (signer !== undefined) this.#takeOffice(committee, signer, start);
     else for (const part of hooks()) part.follow?.(committee);
   }

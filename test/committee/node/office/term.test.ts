@@ -31,6 +31,7 @@ describe("modules' hooks for a term of office", () => {
   let term: CommitteeTerm;
   let parts: TermHooks[];
   let steps: string[];
+  let repairs: number;
 
   const part = (kind: FrostKind): TermHooks => ({
     prepare: async ({ holdsSeat }) => void steps.push(`prepare ${holdsSeat} under ${signingStatus.committee?.epoch}`),
@@ -44,7 +45,7 @@ describe("modules' hooks for a term of office", () => {
 
   beforeEach(() => {
     signingStatus = new SigningStatus(new Projection());
-    [parts, steps] = [[part(FROST_KIND.head)], []];
+    [parts, steps, repairs] = [[part(FROST_KIND.head)], [], 0];
     term = new CommitteeTerm({
       signingStatus,
       source: { block: async () => ({ timestamp: 1 }) },
@@ -53,7 +54,7 @@ describe("modules' hooks for a term of office", () => {
       hooks: () => parts,
       instanceLease: { begin: nothing },
       repairs: { forget: nothing },
-      ownRepair: { begin: nothing, close: nothing },
+      ownRepair: { begin: () => void repairs++, close: nothing },
       clock: new FakeClock(),
       log: silentLogger,
     } as unknown as CommitteeTermOptions);
@@ -65,6 +66,14 @@ describe("modules' hooks for a term of office", () => {
     await term.change(committeeOf(2), undefined, OFFICE);
     expect(steps).to.deep.equal(["prepare false under 1", "leave", "follow 2"]);
     expect(term.office).to.equal(undefined);
+  });
+
+  it("repairs a missing share only in a committee that has verification keys", async () => {
+    const unverified = { ...committeeOf(1), blsKey: { verificationKeys: new Map() } } as unknown as Committee;
+    await term.change(unverified, undefined, OFFICE);
+    expect(repairs).to.equal(0);
+    await term.change(committeeOf(2), undefined, OFFICE);
+    expect(repairs).to.equal(1);
   });
 
   it("collects the kinds of message that a member signs from all modules", async () => {
