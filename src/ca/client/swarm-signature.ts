@@ -1,13 +1,13 @@
 /**
  * Collects a committee signature from outside the committee: requests parts from the validators and combines them. The
  * members and the keys for verification come from the trust bundle, signed by the root and the committee; the first
- * contact uses endpoints from the ledger.
+ * contact uses endpoints from the ledger. The operators' decisions use signers.ts instead, which needs no bundle.
  */
 import { ZeroAddress } from "ethers";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
-import type { MeshTrust } from "../core/bundle.js";
+import { MAXIMUM_BUNDLE_LENGTH, type MeshTrust } from "../core/bundle.js";
 import { type CommitteeMember, listedEndpoint } from "../core/committee-list.js";
 import { CryptoError } from "../../base/crypto/errors.js";
 import { type SharedBlsKey, assembleSignature, verifyPartial } from "../../base/crypto/threshold-bls.js";
@@ -17,6 +17,7 @@ import { MemberServers } from "./member-servers.js";
 import { RemoteError } from "../../base/net/error-body.js";
 import type { PartialAnswer } from "../../committee/core/api.js";
 import { WHOLE_BUNDLE } from "../core/paths.js";
+import type { GenerationTrust } from "../../committee/core/succession.js";
 import { GatherError, gather } from "../../committee/core/gather.js";
 import { blstBls } from "../../base/runtime/blst.js";
 import { pause } from "../../base/runtime/clock.js";
@@ -27,7 +28,6 @@ import { type Quorum, quorumOf } from "../../base/statements/quorum.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { keysInOffice, trustUnderLedger } from "./ledger-trust.js";
 
-const MAXIMUM_BUNDLE_BYTES = 100_000;
 /**
  * Retries after a rotation. A new committee signs its committee list together with its first revocation head. Until
  * then the bundle lists the previous members' share keys, under which the new partial signatures do not verify.
@@ -36,15 +36,18 @@ const HANDOVER = { attempts: 20, pauseMilliseconds: 1_000 } as const;
 const HANDOVER_CODES: ReadonlySet<string> = new Set(["bad-part", "not-in-office", "place-in-doubt"]);
 
 /** Access to the committee in office for clients outside it. */
-export interface Validators {
-  readonly trust: MeshTrust;
+export interface Signers<Trust extends GenerationTrust = GenerationTrust> {
+  readonly trust: Trust;
   readonly quorum: Quorum;
   readonly members: readonly CommitteeMember[];
   client(member: CommitteeMember): Client;
   /** Opens the committee that is in office now. The caller closes it. */
-  reopen?(): Promise<Validators>;
+  reopen?(): Promise<Signers<Trust>>;
   close(): void;
 }
+
+/** The committee in office, with a verified trust bundle. */
+export type Validators = Signers<MeshTrust>;
 
 type AskForPart = (client: Client, signal: AbortSignal) => Promise<PartialAnswer>;
 
@@ -82,13 +85,18 @@ export function listedMember(members: readonly CommitteeMember[], contact: Conta
  * @throws SwarmkeepError `no-committee`
  */
 export function openValidators(ledger: MeshLedger): Promise<Validators> {
+  return retryWhileBehind(() => openOnce(ledger));
+}
+
+/** Repeats `open` while the cause of its error is that validators still serve the previous generation's list. */
+export function retryWhileBehind<T>(open: () => Promise<T>): Promise<T> {
   const delayAfter = (error: unknown): number | undefined =>
     error instanceof SwarmkeepError && isBehind(error.cause) ? HANDOVER.pauseMilliseconds : undefined;
-  return retry(() => openOnce(ledger), { attempts: HANDOVER.attempts, delayAfter });
+  return retry(open, { attempts: HANDOVER.attempts, delayAfter });
 }
 
 /** Whether a bundle has the keys before those in office, as all have until a new generation signs its first list. */
-function isBehind(problem: unknown): boolean {
+export function isBehind(problem: unknown): boolean {
   return problem instanceof SwarmkeepError && problem.code === "generation-old";
 }
 
@@ -100,7 +108,7 @@ async function openOnce(ledger: MeshLedger): Promise<Validators> {
   for (const contact of contacts) {
     if (office === undefined) break;
     try {
-      const bundle = await fetchBundle(contact);
+      const bundle = await fetchFrom(contact, WHOLE_BUNDLE, MAXIMUM_BUNDLE_LENGTH);
       const trust = trustUnderLedger(bundle, ledger.mesh, office, { bls: blstBls, device: nativeSignatures });
       const members = trust.committee?.members;
       if (members === undefined) {
@@ -127,15 +135,15 @@ async function openOnce(ledger: MeshLedger): Promise<Validators> {
   });
 }
 
-async function fetchBundle({ endpoint, tlsPin }: Contact): Promise<Uint8Array> {
+/** Returns the body of a GET from the server that has the registered TLS key. */
+export async function fetchFrom(
+  { endpoint, tlsPin }: Contact,
+  path: string,
+  maximumAnswerBytes: number,
+): Promise<Uint8Array> {
   const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin: tlsPin } });
   try {
-    const { body } = await client.request({
-      method: "GET",
-      path: WHOLE_BUNDLE,
-      maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES,
-      timeoutMilliseconds: 5_000,
-    });
+    const { body } = await client.request({ method: "GET", path, maximumAnswerBytes, timeoutMilliseconds: 5_000 });
     return body;
   } finally {
     client.close();
@@ -143,15 +151,22 @@ async function fetchBundle({ endpoint, tlsPin }: Contact): Promise<Uint8Array> {
 }
 
 function validatorsOf(trust: MeshTrust, members: readonly CommitteeMember[]): Validators {
-  const clients = new Map<number, Client>();
   const servers = new MemberServers({
     trust: () => trust,
     nowSeconds: () => Math.floor(Date.now() / 1000),
     signatures: nativeSignatures,
     bareAfterEnd: false,
   });
+  return { trust, ...clientsOf(members, servers) };
+}
+
+/** @param servers checks the members' certificates in addition to their pins */
+export function clientsOf(
+  members: readonly CommitteeMember[],
+  servers?: MemberServers,
+): Omit<Signers, "trust" | "reopen"> {
+  const clients = new Map<number, Client>();
   return {
-    trust,
     quorum: quorumOf(members.length),
     members,
     client(member) {
@@ -160,7 +175,7 @@ function validatorsOf(trust: MeshTrust, members: readonly CommitteeMember[]): Va
       const endpoint = parseEndpoint(member.endpoint);
       const client = createClient({
         endpoint,
-        trust: { kind: "pin", pin: member.tlsPin, judge: servers.judgeOf(member.account) },
+        trust: { kind: "pin", pin: member.tlsPin, ...(servers && { judge: servers.judgeOf(member.account) }) },
         timeoutMilliseconds: 20_000,
         connectMilliseconds: 10_000,
       });
@@ -180,11 +195,11 @@ function validatorsOf(trust: MeshTrust, members: readonly CommitteeMember[]): Va
  * @throws SwarmkeepError `too-few-parts`, with the error of each member
  */
 export async function gatherSwarmSignature(
-  validators: Validators,
+  validators: Signers,
   digest: Uint8Array,
   ask: AskForPart,
 ): Promise<Uint8Array> {
-  let reopened: Validators | undefined;
+  let reopened: Signers | undefined;
   const delayAfter = async (error: unknown): Promise<number | undefined> => {
     if (validators.reopen === undefined || !isHandover(error, reopened ?? validators)) return undefined;
     await pause(HANDOVER.pauseMilliseconds);
@@ -200,7 +215,7 @@ export async function gatherSwarmSignature(
  * Returns whether a retry may succeed once a handover is over: a quorum must remain after subtracting the members that
  * failed with an error outside `HANDOVER_CODES`.
  */
-function isHandover(failure: unknown, { members, quorum }: Validators): boolean {
+function isHandover(failure: unknown, { members, quorum }: Signers): boolean {
   if (!(failure instanceof Error && failure.cause instanceof GatherError)) return false;
   const lasting = failure.cause.failures.filter(
     ({ error }) => !(error instanceof SwarmkeepError && HANDOVER_CODES.has(error.code)),
@@ -208,7 +223,7 @@ function isHandover(failure: unknown, { members, quorum }: Validators): boolean 
   return members.filter(({ endpoint }) => endpoint !== "").length - lasting.length >= quorum.t;
 }
 
-async function gatherOnce(validators: Validators, digest: Uint8Array, ask: AskForPart): Promise<Uint8Array> {
+async function gatherOnce(validators: Signers, digest: Uint8Array, ask: AskForPart): Promise<Uint8Array> {
   const { trust, quorum, members } = validators;
   const key: SharedBlsKey = {
     groupKey: trust.keys.bls,

@@ -46,7 +46,8 @@ import { verifyRootStep } from "./roots/root-steps.js";
 
 /** Maximum number of generations in a bundle. */
 export const MAXIMUM_GENERATIONS = 64;
-const LIMITS: CborLimits = { maximumLength: 100_000, maximumDepth: 3 };
+export const MAXIMUM_BUNDLE_LENGTH = 100_000;
+const LIMITS: CborLimits = { maximumLength: MAXIMUM_BUNDLE_LENGTH, maximumDepth: 3 };
 const KEY = { root: 1, crossCertificates: 2, committeeList: 3, successions: 4, rootHistory: 5 } as const;
 
 export interface TrustBundle {

@@ -4,6 +4,8 @@ import { announcing } from "../../base/compat/peer.js";
 
 export const CA_PATH = {
   bundle: "/v1/bundle",
+  /** The committee list alone, which does not depend on the root. */
+  committeeList: "/v1/committee-list",
   drlHead: "/v1/drl/head",
   drlProof: "/v1/drl/proof",
   issue: "/v1/issue",

@@ -14,7 +14,7 @@ import { CA_PATH } from "../core/paths.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
 import type { CalledRoute } from "../../committee/node/published.js";
 import { type RevokingOptions, coSignRevocation, submitRevocation } from "./revocation/revoking.js";
-import { bundleRoute, revocationRoutes } from "./public-routes.js";
+import { bundleRoute, committeeListRoute, revocationRoutes } from "./public-routes.js";
 import { HealthStatements } from "./issuing/transparency.js";
 import type { Stores } from "./stores.js";
 import { abilitiesRoute } from "./compat/abilities.js";
@@ -94,6 +94,7 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
       },
     },
     bundleRoute(issuing, options),
+    committeeListRoute(options),
     {
       method: "GET",
       path: `${CA_PATH.drlProof}/:index`,

@@ -4,6 +4,7 @@
  */
 import type { FileRequest, FileRoute } from "../../base/net/plain-server.js";
 import type { Route } from "../../base/net/server.js";
+import { readIfPresent } from "../../base/runtime/atomic-file.js";
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { CommitmentAnswer } from "../../committee/core/api.js";
@@ -97,6 +98,23 @@ export function bundleRoute(member: Member, stores: BundleStores): Route {
           ahead: commitmentsFor(member.signingStatus, messagesAhead(ahead)),
         }),
       };
+    },
+  };
+}
+
+/** Returns the route of the committee list, which is served even if there is no valid bundle. */
+export function committeeListRoute({ listPath }: Pick<Stores, "listPath">): Route {
+  return {
+    method: "GET",
+    path: CA_PATH.committeeList,
+    async handle() {
+      const body = await readIfPresent(listPath, 32_768);
+      if (body !== undefined) return { body };
+      throw new SwarmkeepError("the committee has not signed its list yet", {
+        kind: "network",
+        code: "no-committee",
+        advice: "Try again in a few seconds.",
+      });
     },
   };
 }

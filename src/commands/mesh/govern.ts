@@ -4,6 +4,7 @@
  */
 import type { Command } from "commander";
 
+import { withSigners } from "../../ca/client/signers.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
 import { OPERATOR_ROLE } from "../../operator/mesh/operator-folder.js";
 import { PROPOSAL_KINDS } from "../../operator/proposals/kinds.js";
@@ -13,7 +14,7 @@ import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { readReplaced, writeOutput } from "../../base/runtime/output.js";
 import { shellWord } from "../../base/statements/shell.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
-import { text, withOperator, withValidators } from "../shared/sessions.js";
+import { text, withOperator } from "../shared/sessions.js";
 import { YES, confirmPermanent } from "../shared/terminal.js";
 import { approvalHint } from "./approval-hint.js";
 
@@ -54,7 +55,7 @@ async function govern(context: CommandContext, options: GovernOptions, kind: Any
         });
       }
       const signed = await kind.signedByRoot(ledger, operator.root, statement);
-      const { receipt, outcome } = await withValidators(ledger, (validators) =>
+      const { receipt, outcome } = await withSigners(ledger, (validators) =>
         withSender(ledger.endpoint, operator.wallet, (sender) => kind.submit(ledger, validators, sender, signed)),
       );
       const transaction = receipt.transactionHash;

@@ -37,7 +37,8 @@ import { type MeshParameters, formatParameters } from "../../committee/client/pa
 import { NO_SUCCESSOR, SUCCESSOR, type SuccessorProposal } from "../proposals/kinds/successor.js";
 import { swarmSignature } from "../proposals/proposal-kind.js";
 import { lossesBy, parametersInForce, reviewSuccessor } from "./successor-review.js";
-import { type Validators, openValidators } from "../../ca/client/swarm-signature.js";
+import { withSigners } from "../../ca/client/signers.js";
+import type { Signers } from "../../ca/client/swarm-signature.js";
 
 export interface MigrationOptions extends AdoptionOptions {
   /** New parameters; by default those of the mesh. */
@@ -169,7 +170,7 @@ async function nameSuccessor(
   await expectEnoughMembers(ledger);
   const terms = { nextAnchor: addresses.anchor, nextMeshId: toHex0x(ledger.mesh.meshId), parameters };
   const proposal = await keptProposal(ledger, terms, proposalPath, isNamed ? next.anchor : undefined);
-  const submit = async (validators: Validators): Promise<unknown> => {
+  const submit = async (validators: Signers): Promise<unknown> => {
     if (!isNamed) return SUCCESSOR.submit(ledger, validators, sender, proposal);
     // Release 1 contracts accept only one naming, so its renewal is submitted to the successor instead.
     const signature = signatureStruct(await swarmSignature(validators, SUCCESSOR.proposed(proposal)));
@@ -184,19 +185,14 @@ async function nameSuccessor(
 async function untilApproved(
   ledger: MeshLedger,
   options: MigrationOptions,
-  submit: (validators: Validators) => Promise<unknown>,
+  submit: (validators: Signers) => Promise<unknown>,
   expectPossible?: () => Promise<void>,
 ): Promise<void> {
   options.onProposal?.();
   await until("enough validators' operators have approved the successor", options, async () => {
     await expectPossible?.();
     try {
-      const validators = await openValidators(ledger);
-      try {
-        await submit(validators);
-      } finally {
-        validators.close();
-      }
+      await withSigners(ledger, submit);
       return undefined;
     } catch (error) {
       // Errors of validators are temporary; ledger errors are not.

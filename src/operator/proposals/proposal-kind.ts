@@ -33,7 +33,7 @@ import {
 } from "../../committee/client/ledger.js";
 import { expectGoverning } from "../../committee/client/key-standing.js";
 import type { RootAuthority } from "../mesh/root-ca.js";
-import { type Validators, gatherSwarmSignature } from "../../ca/client/swarm-signature.js";
+import { type Signers, gatherSwarmSignature } from "../../ca/client/swarm-signature.js";
 import { ProposalFields, type ProposalDomain, badStatement } from "./proposal-fields.js";
 
 /** A proposal: the mesh, the address of the contract in whose domain it is signed, and the fields of its kind. */
@@ -152,7 +152,7 @@ export interface AnyProposalKind {
   signedByRoot(ledger: MeshLedger, root: RootAuthority, proposal: ProposalDomain): Promise<ProposalDomain>;
   submit(
     ledger: MeshLedger,
-    validators: Validators,
+    validators: Signers,
     sender: TransactionSender,
     proposal: ProposalDomain,
   ): Promise<Submitted>;
@@ -300,7 +300,7 @@ export class ProposalKind<
    */
   async submit(
     ledger: MeshLedger,
-    validators: Validators,
+    validators: Signers,
     sender: TransactionSender,
     proposal: Proposal<Name, Fields>,
   ): Promise<Submitted> {
@@ -396,7 +396,7 @@ export class ProposalKind<
 }
 
 /** Collects the committee's signature over a proposal of one statement, 96 bytes. */
-export function swarmSignature(validators: Validators, proposed: Proposed): Promise<Uint8Array> {
+export function swarmSignature(validators: Signers, proposed: Proposed): Promise<Uint8Array> {
   const body = encodeStatementRequest(proposed.request);
   return gatherSwarmSignature(validators, proposedDigest(proposed), async (client, signal) =>
     decodePartialAnswer((await client.request({ method: "POST", path: PATH.statement, body, signal })).body),

@@ -35,7 +35,7 @@ import {
 } from "../mesh/root-ca.js";
 import { expectChangeableRoot, expectInForce, readRoots, waitingRoot } from "../mesh/root-state.js";
 import { ROOT_REPLACEMENT, type ReplacementProposal, proposedRoot } from "../proposals/kinds/root-replacement.js";
-import { openValidators } from "../../ca/client/swarm-signature.js";
+import { withSigners } from "../../ca/client/signers.js";
 import {
   hasSameKey,
   isRenewal,
@@ -306,10 +306,6 @@ async function submit(
       ? await namingIn(folderOfKey(operator, root), root.certificate, ledger)
       : await signSuccession(work, await readRoots(ledger), proposedRoot(proposal), false);
   const next = await root.sign(`new-root-consent-${proposal.number}`, ROOT_REPLACEMENT.digest(proposal));
-  const validators = await openValidators(ledger);
-  try {
-    await ROOT_REPLACEMENT.submit(ledger, validators, sender, { ...proposal, signatures: { old, next } });
-  } finally {
-    validators.close();
-  }
+  const signed = { ...proposal, signatures: { old, next } };
+  await withSigners(ledger, (signers) => ROOT_REPLACEMENT.submit(ledger, signers, sender, signed));
 }

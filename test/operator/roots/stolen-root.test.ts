@@ -5,6 +5,16 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { network } from "hardhat";
 
+import { fromHex0x, toHex0x } from "../../../src/base/encoding/hex.js";
+import { formatEndpoint } from "../../../src/base/net/endpoint.js";
+import type { Route } from "../../../src/base/net/server.js";
+import { blstBls } from "../../../src/base/runtime/blst.js";
+import { encodeBundle } from "../../../src/ca/core/bundle.js";
+import { committeeListPayload, committeeListToSign, encodeCommitteeList } from "../../../src/ca/core/committee-list.js";
+import { CA_PATH } from "../../../src/ca/core/paths.js";
+import { committeeListRoute } from "../../../src/ca/node/public-routes.js";
+import { PATH, encodePartialAnswer } from "../../../src/committee/core/api.js";
+import { readRoots } from "../../../src/operator/mesh/root-state.js";
 import { Refusal } from "../../../src/base/encoding/refusal.js";
 import { decodeX509Certificate } from "../../../src/base/encoding/x509/x509.js";
 import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js";
@@ -32,6 +42,7 @@ import {
   replaceRoot,
 } from "../../../src/operator/roots/root-operator.js";
 import { p256HolderOf } from "../../../src/testing/keys.js";
+import { closeAll, serve as serveRoutes } from "../../base/net/server-fixture.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { makeRoot } from "../../ca/core/fixtures.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
@@ -50,6 +61,7 @@ describe("the founder of a mesh whose root key is stolen", function () {
   let world: Awaited<ReturnType<typeof open>>;
   before(async () => void (world = await open()));
   beforeEach(() => world.reset());
+  afterEach(closeAll);
   after(async () => {
     await world.close();
     await removeScratchFolders();
@@ -125,6 +137,67 @@ describe("the founder of a mesh whose root key is stolen", function () {
     const own = hostTexts(hosts).filter((host) => !host.endsWith(".swarm.internal"));
     return { hosts: own, names, shared: hosts.shared, crlUrl };
   }
+
+  /**
+   * Replaces the stolen root with the signature of a committee in which every share is the whole group key.
+   * @param routesOf the routes by which members serve the signed committee list
+   * @param secret the key that signs the list
+   */
+  async function replaceThrough(routesOf: (list: Uint8Array) => Promise<Route[]>, secret = GROUP_SECRET) {
+    const founder = await robbed();
+    const { ledger } = founder;
+    const { proposal } = await proposeReplacement(founder, await newKey(founder), false, 0);
+    const { committee } = officeOf(world.mesh);
+    const members = committee.map((account, position) => ({
+      seat: position + 1,
+      account: fromHex0x(account),
+      // The ledger has a newer endpoint and TLS key.
+      endpoint: "",
+      tlsPin: new Uint8Array(32),
+      scope: "",
+      blsKey: blstBls.publicKey(GROUP_SECRET),
+      ed25519Key: new Uint8Array(32),
+    }));
+    const payload = committeeListPayload({ generation: 1, epoch: 1, tick: 1, issued: 1, members });
+    const signature = blstBls.sign(secret, committeeListToSign(ledger.separator("anchor"), payload));
+    const partial = blstBls.sign(GROUP_SECRET, ROOT_REPLACEMENT.digest(proposal));
+    const routes = await routesOf(encodeCommitteeList(payload, signature));
+    const contacts = await Promise.all(
+      members.map(async ({ seat }) => {
+        const body = encodePartialAnswer({ seat, partial, evidence: new Uint8Array(64) });
+        const signing: Route = { method: "POST", path: PATH.statement, handle: () => ({ body }) };
+        const { server, identity } = await serveRoutes({ routes: [...routes, signing] });
+        return { endpoint: formatEndpoint(server), tlsPin: toHex0x(identity.pin) };
+      }),
+    );
+    const registry = { validator: async (account: string) => contacts[committee.indexOf(account)] };
+    const contracts = { ...ledger.contracts, registry } as never;
+    await replaceRoot({ ...founder, ledger: { ...ledger, contracts } }, proposal, () => Promise.resolve());
+    expect(toHex0x((await readRoots(ledger)).current.encoded)).to.equal(proposal.certificate);
+  }
+
+  const bundleRoute = (body: Uint8Array): Route => ({ method: "GET", path: CA_PATH.bundle, handle: () => ({ body }) });
+
+  async function withOversizedBundle(list: Uint8Array): Promise<Route[]> {
+    const listPath = join(await scratchFolder(), "list");
+    await writeFile(listPath, list);
+    return [committeeListRoute({ listPath }), bundleRoute(new Uint8Array(100_001))];
+  }
+
+  it("gets the committee's signature although no validator has a valid bundle", async () => {
+    await replaceThrough(withOversizedBundle);
+  });
+
+  it("takes the committee list from an invalid bundle if validators lack the list's route", async () => {
+    const root = Uint8Array.of(1);
+    await replaceThrough(async (committeeList) => [
+      bundleRoute(encodeBundle({ root, crossCertificates: [root], committeeList })),
+    ]);
+  });
+
+  it("refuses a committee list that the ledger's group key has not signed", async () => {
+    expect(await codeOf(replaceThrough(withOversizedBundle, new Uint8Array(32).fill(1)))).to.equal("no-committee");
+  });
 
   it("gives the new root and the P-256 issuer its own names, and none of the thief's", async () => {
     const founder = await robbed();

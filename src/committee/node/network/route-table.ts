@@ -65,6 +65,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
 
   // Certificates.
   "GET /v1/bundle": openOn("main", "est", "plain"),
+  "GET /v1/committee-list": ANYONE,
   "POST /v1/time": ANYONE,
   "GET /v1/names": ANYONE,
   "GET /v1/abilities": ANYONE,
