@@ -144,7 +144,9 @@ function dateProblem(
   time: number,
 ): string | undefined {
   if (notBefore > time) return `is not valid before ${when(notBefore)}`;
-  const endsWithRoot = certificates.some((one) => hasSameKey(one, root) && one.notAfter === notAfter);
+  // Any end within the key's renewals counts, since a later renewal can void the one with which a certificate ends.
+  const first = certificates.find((one) => hasSameKey(one, root)) as X509Certificate;
+  const endsWithRoot = first.notAfter <= notAfter && notAfter <= root.notAfter;
   // Earlier releases took the end from the founder's copy of the root, which an external CA may have renewed. That
   // must not leave a generation without a certificate.
   const isOnlyOne = previous === undefined && notAfter > root.notAfter;

@@ -12,7 +12,12 @@ import {
 } from "../../../base/encoding/x509/x509.js";
 import { GENERAL_NAME, NAME_CONSTRAINTS } from "../../../base/encoding/x509/x509-extensions.js";
 import { meshDomain, meshLabel } from "../../../base/encoding/x509/x509-names.js";
-import { namesExtensions, readOwnNames, readSharedNames } from "../../../base/encoding/x509/x509-own-names.js";
+import {
+  MAXIMUM_SHARED_NAMES,
+  namesExtensions,
+  readOwnNames,
+  readSharedNames,
+} from "../../../base/encoding/x509/x509-own-names.js";
 import { GROUP_KEYS } from "../../../base/encoding/x509/x509-root.js";
 import { X509_OID } from "../../../base/statements/x509.js";
 import { announcesSecondListFormat } from "../x509/list-format.js";
@@ -25,12 +30,15 @@ import { announcesSecondListFormat } from "../x509/list-format.js";
 export function hasCrossProfile(cross: X509Certificate, root: X509Certificate, meshId: Uint8Array): boolean {
   const { nameConstraints, key, extensions } = cross;
   if (nameConstraints === undefined || !permitsMesh(nameConstraints, meshDomain(meshLabel(meshId)))) return false;
+  const shared = readSharedNames(cross);
+  // Every member's certificate repeats these names, and has a limited size.
+  if (shared.length > MAXIMUM_SHARED_NAMES) return false;
   const usual = [
     ...caExtensions(key, 0, root.subjectKeyId ?? keyIdentifier(root.key)),
     extension(NAME_CONSTRAINTS, true, nameConstraints),
     extension(GROUP_KEYS, false, extensions.get(bytesToHex(GROUP_KEYS)) as Uint8Array),
     ...(announcesSecondListFormat(cross) ? [extension(derOid(X509_OID.secondListFormat), false, derSequence())] : []),
-    ...namesExtensions(readOwnNames(cross), readSharedNames(cross)),
+    ...namesExtensions(readOwnNames(cross), shared),
   ];
   return equalBytes(cross.tbs, encodeTbsCertificate({ ...cross, extensions: usual }));
 }

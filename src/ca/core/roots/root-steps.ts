@@ -57,7 +57,8 @@ export function isRenewal(next: X509Certificate, root: X509Certificate): boolean
     pathLength,
   }: X509Certificate): string => {
     const fields = [key.bytes, subject, subjectKeyId, nameConstraints, extensions.get(bytesToHex(EXTENDED_KEY_USAGE))];
-    return [pathLength, ...fields.map((field) => field && bytesToHex(field))].join();
+    // JSON keeps an absent extension distinct from an empty one.
+    return JSON.stringify([pathLength, ...fields.map((field) => field && bytesToHex(field))]);
   };
   return next.notAfter > root.notAfter && lasting(next) === lasting(root);
 }

@@ -1,5 +1,5 @@
 /** The trust bundle that this validator serves, proven by signatures of the root and the swarm. */
-import { MAXIMUM_GENERATIONS, encodeBundle } from "../../core/bundle.js";
+import { MAXIMUM_BUNDLE_LENGTH, MAXIMUM_GENERATIONS, encodeBundle } from "../../core/bundle.js";
 import { decodeCommitteeList } from "../../core/committee-list.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { readIfPresent } from "../../../base/runtime/atomic-file.js";
@@ -18,28 +18,34 @@ export async function currentBundle(
   { roots, listPath }: Pick<Stores, "roots" | "listPath">,
   history: KnownRoots | undefined,
 ): Promise<Uint8Array> {
-  const certified = [...roots.certifiedBy(history?.certificates.at(-1) ?? roots.first)].slice(-MAXIMUM_GENERATIONS);
-  const crossCertificates = certified.map(([, { encoded }]) => encoded);
-  if (crossCertificates.length === 0) throw notCertified();
+  const certified = new Map(
+    [...roots.certifiedBy(history?.certificates.at(-1) ?? roots.first)].slice(-MAXIMUM_GENERATIONS),
+  );
+  if (certified.size === 0) throw notCertified();
   const committeeList = await readIfPresent(listPath, 32_768);
   // New group keys are usable only together with a committee list that they have signed. Until that list exists, the
   // bundle omits the succession to those keys.
   const listed = committeeList === undefined ? 0 : decodeCommitteeList(committeeList).generation;
-  const known = new Set([
-    ...certified.map(([number]) => number),
-    ...(history?.earlier ?? []).map((one) => one.generation),
-  ]);
-  const links = successionsOf(projection)
+  const signed = successionsOf(projection)
     .filter(({ generation }) => generation <= listed)
-    .slice(-MAXIMUM_GENERATIONS)
+    .slice(-MAXIMUM_GENERATIONS);
+  for (;;) {
+    const known = new Set([...certified.keys(), ...(history?.earlier ?? []).map((one) => one.generation)]);
     // Verifiers reject a succession whose previous keys are not in the bundle.
-    .filter(({ generation }) => known.has(generation - 1) && known.add(generation));
-  const successions = links.length === 0 ? undefined : links;
-  return encodeBundle({
-    root: roots.first.encoded,
-    rootHistory: history?.encoded,
-    crossCertificates,
-    committeeList,
-    successions,
-  });
+    const links = signed.filter(({ generation }) => known.has(generation - 1) && known.add(generation));
+    const bundle = encodeBundle({
+      root: roots.first.encoded,
+      rootHistory: history?.encoded,
+      crossCertificates: [...certified.values()].map(({ encoded }) => encoded),
+      committeeList,
+      successions: links.length === 0 ? undefined : links,
+    });
+    if (bundle.length <= MAXIMUM_BUNDLE_LENGTH) return bundle;
+    // The root chooses the size of its certificates. Omit first those whose keys also follow from a succession, and never
+    // the newest one or that of the history's signer.
+    const older = [...certified.keys()].slice(0, -1).filter((generation) => generation !== history?.generation);
+    const omitted = older.find((number) => links.some(({ generation }) => generation === number)) ?? older[0];
+    if (omitted === undefined) return bundle;
+    certified.delete(omitted);
+  }
 }

@@ -138,6 +138,14 @@ export interface MemberCertificatesOptions {
 const RETRY_SECONDS = 20;
 const MAXIMUM_CERTIFICATE_BYTES = 4_096;
 
+/** Treats an oversized certificate as absent, so that it cannot prevent the start. The committee signs another one. */
+function readStored(path: string): Promise<Uint8Array | undefined> {
+  return readIfPresent(path, MAXIMUM_CERTIFICATE_BYTES).catch((error: unknown) => {
+    if (error instanceof SwarmkeepError && error.code === "file-too-large") return undefined;
+    throw error;
+  });
+}
+
 export class MemberCertificates {
   readonly #options: MemberCertificatesOptions;
   #current: Uint8Array | undefined;
@@ -168,7 +176,7 @@ export class MemberCertificates {
 
   /** Presents a stored certificate immediately: clients that have seen one no longer accept a self-issued one. */
   static async open(options: MemberCertificatesOptions): Promise<MemberCertificates> {
-    const own = new MemberCertificates(options, await readIfPresent(options.path, MAXIMUM_CERTIFICATE_BYTES));
+    const own = new MemberCertificates(options, await readStored(options.path));
     if (own.#current !== undefined && own.#isForOwnKey(own.#current)) own.#show([own.#current]);
     return own;
   }

@@ -18,6 +18,7 @@ import {
 } from "../../../../src/base/encoding/x509/x509.js";
 import { NAME_CONSTRAINTS, nameConstraints } from "../../../../src/base/encoding/x509/x509-extensions.js";
 import { meshDomain, meshLabel } from "../../../../src/base/encoding/x509/x509-names.js";
+import { namesExtensions } from "../../../../src/base/encoding/x509/x509-own-names.js";
 import {
   GROUP_KEYS,
   type MeshFacts,
@@ -27,7 +28,7 @@ import {
 import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { leftOutCertificates } from "../../../../src/ca/client/roots/ledger-certificates.js";
-import { decodeBundle } from "../../../../src/ca/core/bundle.js";
+import { decodeBundle, verifyBundle } from "../../../../src/ca/core/bundle.js";
 import { CHAIN_PATH, type IssuerChainFields, createIssuerChain } from "../../../../src/ca/core/issuer/chain.js";
 import { createRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
 import { openRootDocuments } from "../../../../src/ca/node/issuer/root-documents.js";
@@ -36,8 +37,9 @@ import type { RecordStore } from "../../../../src/ca/node/replication/record-sto
 import { publicKeyStruct } from "../../../../src/ledger/points.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
-import { NOW, facts, meshId, p256Holder, seed } from "../fixtures.js";
+import { NOW, checks, facts, meshId, p256Holder, seed } from "../fixtures.js";
 import { madeChain, plainKey } from "../issuer/made-chain.js";
+import { type ServedMesh, servedMesh } from "../trust/served-mesh.js";
 import { YEAR, cross, group, rootWorld, testRoot } from "./root-world.js";
 
 type World = Awaited<ReturnType<typeof rootWorld>>;
@@ -124,6 +126,14 @@ const CROSS_CERTIFICATES: Record<string, Forgery> = {
     constraints(der(0xa0, subtree(0x82, DOMAIN), subtree(0x86, "other.test"))),
   ),
   "a purpose": withExtension(6, () => extension(derOid("2.5.29.37"), false, derSequence(derOid("1.3.6.1.5.5.7.3.3")))),
+  "five shared names": withExtension(
+    6,
+    () =>
+      namesExtensions(
+        [],
+        ["a", "b", "c", "d", "e"].map((one) => `${one}.test`),
+      )[0],
+  ),
   "no certificate": () => Uint8Array.of(1),
 };
 
@@ -144,13 +154,66 @@ const RENEWALS: Record<string, Forgery> = {
   "name constraints": renewal(({ extensions }) => ({
     extensions: [...extensions, constraints(der(0xa0, subtree(0x82, "other.test")))],
   })),
+  "empty name constraints": renewal(({ extensions }) => ({
+    extensions: [...extensions, extension(NAME_CONSTRAINTS, true, new Uint8Array())],
+  })),
+  "an empty purpose": renewal(({ extensions }) => ({
+    extensions: [...extensions, extension(derOid("2.5.29.37"), false, new Uint8Array())],
+  })),
+};
+
+const post = (world: World, certificate: Uint8Array, generation = 1n): void =>
+  world.apply("anchor", "KeysCertified", { generation, certificate: toHex0x(certificate) });
+
+async function postRenewal(world: World, change: (fields: TbsFields) => Partial<TbsFields>): Promise<Uint8Array> {
+  const certificate = await renewal(change)(world);
+  world.apply("anchor", "RootRenewed", { certificate: toHex0x(certificate) });
+  return certificate;
+}
+
+/** Returns a cross-certificate of nearly 4,096 bytes. */
+function padded({ root }: World, generation: number): Promise<Uint8Array> {
+  return createCrossCertificate({
+    ...decodeX509Certificate(root.certificate, "root"),
+    root: root.certificate,
+    facts: { ...facts, generation, keys: group(generation).keys },
+    hosts: { dns: Array.from({ length: 48 }, (_, i) => `${"a".repeat(56)}.h${i}.test`), ip: [] },
+    sign: root.sign,
+  });
+}
+
+/** Sequences of valid certificates that aim at the bundle as a whole. */
+const SEQUENCES: Record<string, (mesh: ServedMesh) => Promise<unknown>> = {
+  async "void the renewal with which a generation's only certificate ends"({ world, rekey }) {
+    await postRenewal(world, () => ({ notBefore: NOW + 3_600, notAfter: NOW + 30 * YEAR }));
+    world.root = { ...world.root, certificate: await postRenewal(world, () => ({})) };
+    await rekey();
+    world.projection.time = NOW + 3_600;
+  },
+  async "renew the root beyond a generation's only certificate, which ended after the root"({ world, rekey }) {
+    await postRenewal(world, () => ({}));
+    world.root = { ...world.root, certificate: await renewal(() => ({ notAfter: NOW + 25 * YEAR }))(world) };
+    await rekey();
+    await postRenewal(world, () => ({ notAfter: NOW + 30 * YEAR }));
+  },
+  async "pad eight renewals and the certificates of many generations"({ world, rekey }) {
+    const padding = extension(derOid("1.2.3.4"), false, new Uint8Array(3_600));
+    for (let more = 1; more <= 8; more++) {
+      const certificate = await postRenewal(world, ({ extensions }) => ({
+        notAfter: NOW + 20 * YEAR + more,
+        extensions: [...extensions, padding],
+      }));
+      world.root = { ...world.root, certificate };
+    }
+    for (let generation = 2; generation <= 20; generation++) {
+      await rekey({ isCertified: generation === 20 });
+      post(world, await padded(world, generation), BigInt(generation));
+    }
+  },
 };
 
 describe("validators whose root key is stolen", () => {
   after(removeScratchFolders);
-
-  const post = (world: World, certificate: Uint8Array, generation = 1n): void =>
-    world.apply("anchor", "KeysCertified", { generation, certificate: toHex0x(certificate) });
 
   /** Returns the newest cross-certificate in the bundle, and the one in TLS chains and EST. */
   const served = async (world: World, generation = 1) => [
@@ -205,6 +268,23 @@ describe("validators whose root key is stolen", () => {
     const next = await testRoot("next", 10);
     await world.replace(next, 0);
     expect(world.roots.signed?.steps.at(-1)?.certificate).to.deep.equal(next.certificate);
+  });
+
+  it("serve a valid bundle before and after the replacement, whatever valid certificates the thief has posted", async function () {
+    this.timeout(120_000);
+    for (const [name, attack] of Object.entries(SEQUENCES)) {
+      const mesh = await servedMesh();
+      const { world } = mesh;
+      await attack(mesh);
+      const pins = { rootFingerprint: world.rootFingerprint, now: world.projection.time };
+      const { generation } = mesh.group;
+      const all = Array.from({ length: generation }, (_, before) => before + 1);
+      const known = (bundle: Uint8Array) => verifyBundle(bundle, pins, checks).generations.map((one) => one.generation);
+      expect(known(await mesh.bundle()), name).to.deep.equal(all);
+      expect(world.roots.toSign(generation), name).not.to.equal(undefined);
+      await world.replace(await testRoot("next", 10), 0);
+      expect(known(await mesh.bundle()), name).to.deep.equal(all);
+    }
   });
 
   it("serve no cross-certificate that ends with the root's certificate from before a renewal", async () => {

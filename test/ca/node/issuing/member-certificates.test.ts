@@ -90,6 +90,11 @@ describe("the credentials of a validator", () => {
     expect(told, "to those who ask").to.deep.equal([[stored], [identity.certificate]]);
   });
 
+  it("starts with a self-signed certificate if the stored one is too large", async () => {
+    await writeFile(path, new Uint8Array(4_190));
+    expect((await open()).credentials.chain).to.deep.equal([identity.certificate]);
+  });
+
   it("adds the cross-certificate to its TLS chain once it knows the committee", async () => {
     const crossCertificate = await makeCrossCertificate(await makeRoot());
     const projection = new Projection();
