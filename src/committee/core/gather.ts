@@ -137,6 +137,8 @@ export function gather<Member, Part>(options: GatherOptions<Member, Part>): Prom
       if (settled || isHopeless || member === undefined) return;
       next += 1;
       asked += 1;
+      // The wait begins after the request, so that a caller that times the request also finds it late.
+      const answer = ask(member, stop.signal);
       const timer = later(typeof patience === "function" ? patience(member) : patience, startNext);
       const answered = (): boolean => {
         clearTimeout(timer);
@@ -144,7 +146,7 @@ export function gather<Member, Part>(options: GatherOptions<Member, Part>): Prom
         asked -= 1;
         return !settled;
       };
-      ask(member, stop.signal).then(
+      answer.then(
         (part) => {
           if (!answered()) return;
           parts.push({ member, part });

@@ -10,6 +10,9 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { Target } from "../core/mandate.js";
 import type { ReputationStore } from "./reputation-store.js";
 
+/** Timers count whole milliseconds, so they can end this much earlier than `performance.now` measures. */
+const TIMER_ERROR_MILLISECONDS = 2;
+
 export class PartWatch {
   readonly #trust: ReputationStore;
   readonly #selection: Selection | undefined;
@@ -33,7 +36,8 @@ export class PartWatch {
       // slow.
       const milliseconds = performance.now() - start;
       if (abort?.aborted) {
-        const isLate = milliseconds > (this.#selection?.patienceWith(holder.custodian) ?? Infinity);
+        const patience = this.#selection?.patienceWith(holder.custodian) ?? Infinity;
+        const isLate = milliseconds > patience - TIMER_ERROR_MILLISECONDS;
         if (isLate) this.#trust.note(target.pin, { kind: "failed", milliseconds });
       } else if (isUnreachable(error)) this.#trust.note(target.pin, { kind: "failed" });
       else if (codeOf(error) !== "custody-quota") this.#refusing.push(target);

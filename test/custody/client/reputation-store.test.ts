@@ -7,6 +7,7 @@ import { expect } from "chai";
 import { type Outcome, TRUST_FLOOR } from "../../../src/custody/core/trust.js";
 import type { KeyRecord } from "../../../src/custody/core/record.js";
 import { encodePartialAnswer } from "../../../src/custody/core/requests.js";
+import { CustodianConnections } from "../../../src/custody/client/custodian-connections.js";
 import { createKey } from "../../../src/custody/client/custody-keys.js";
 import { ReputationStore } from "../../../src/custody/client/reputation-store.js";
 import { writeAtomically } from "../../../src/base/runtime/atomic-file.js";
@@ -95,6 +96,13 @@ describe("the reputation store of a client", () => {
       return new Promise(() => undefined);
     };
     for (const i of servers.keys()) observeLatency(i, i === 0 ? 1 : 2);
+    // A pause of the process before the request is sent must not hide that its custodian was late.
+    const post = CustodianConnections.prototype.postPatiently;
+    CustodianConnections.prototype.postPatiently = function (...request) {
+      CustodianConnections.prototype.postPatiently = post;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);
+      return post.apply(this, request);
+    };
     const failures: Outcome[] = [];
     const note = book().note.bind(book());
     book().note = (pin, outcome) => {
