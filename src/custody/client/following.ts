@@ -5,9 +5,16 @@
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { Target } from "../core/mandate.js";
-import { hasCustomerNonce, supersedes } from "../core/plan.js";
+import { type KeyPlan, hasCustomerNonce } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
-import { type CompleteRecord, descendsByMandate, isSuccessor, isWithinMandate } from "../core/succession.js";
+import {
+  type CompleteRecord,
+  descendsByMandate,
+  isSuccessor,
+  isWithinMandate,
+  repairsFurther,
+  supersedes,
+} from "../core/succession.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type KeyFolder, MAXIMUM_UNLISTED } from "./key-folder.js";
@@ -33,13 +40,9 @@ export async function findSuccessor(
     const answers = await Promise.allSettled(plan.custodians.map((target) => newest(target, plan.keyId, version)));
     return answers.flatMap((one) => (one.status === "fulfilled" && one.value !== undefined ? [one.value] : []));
   };
-  /** Returns the answers that supersede `before`, newest first. */
+  /** Returns the answers that supersede `before`. */
   const laterThan = async (before: KeyRecord, version?: number): Promise<CompleteRecord[]> =>
-    (await answersFor(before, version))
-      .filter(({ record }) => supersedes(record.plan, before.plan))
-      .toSorted(
-        ({ record: a }, { record: b }) => Number(supersedes(b.plan, a.plan)) - Number(supersedes(a.plan, b.plan)),
-      );
+    (await answersFor(before, version)).filter(({ record }) => supersedes(record.plan, before.plan));
   /**
    * Handles the case that two repairs followed the same version, this client knows `repair`, and the custodians
    * continued from the other. Too few custodians of `repair` may have signed the later record, so it is verified
@@ -50,8 +53,9 @@ export async function findSuccessor(
     if (previous === null || hasCustomerNonce(repair.plan)) return undefined;
     const steps = await answersFor(repair, version - 2);
     const common = steps.find(({ record }) => equalBytes(recordDigest(record), previous))?.record;
-    return (
-      common && later.find((one) => isWithinMandate(one.record.plan, common.plan) && isValidSuccessor(one, common))
+    if (common === undefined) return undefined;
+    return bestOf(
+      later.filter((one) => isWithinMandate(one.record.plan, common.plan) && isValidSuccessor(one, common)),
     );
   };
   const path: CompleteRecord[] = [];
@@ -62,13 +66,20 @@ export async function findSuccessor(
     const isLost = later.length > 0 && !later.some((one) => isValidSuccessor(one, before));
     const found = isLost ? await laterThan(before, before.plan.version) : later;
     const next =
-      found.find((one) => isValidSuccessor(one, before)) ??
+      bestOf(found.filter((one) => isValidSuccessor(one, before))) ??
       (isLost ? await afterRival(before, [...found, ...later]) : undefined);
     if (next === undefined) break;
     path.push(next);
   }
   const last = path.pop();
   return last && { ...last, steps: path };
+}
+
+/** Returns the newest record. Of rivals, it prefers the one that does not bring a replaced custodian back. */
+function bestOf(records: readonly CompleteRecord[]): CompleteRecord | undefined {
+  const isBetter = (one: KeyPlan, other: KeyPlan): boolean =>
+    supersedes(one, other) || (one.version === other.version && repairsFurther(one, other));
+  return records.find(({ record }) => !records.some((other) => isBetter(other.record.plan, record.plan)));
 }
 
 /** Calls `isSuccessor`, and returns false instead of throwing on invalid receipts. */

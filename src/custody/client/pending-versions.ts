@@ -5,8 +5,8 @@
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { storeKey } from "../core/ceremony.js";
-import { hasCustomerNonce, positionOf, supersedes } from "../core/plan.js";
-import type { CompleteRecord } from "../core/succession.js";
+import { hasCustomerNonce, positionOf } from "../core/plan.js";
+import { type CompleteRecord, supersedes } from "../core/succession.js";
 import { type Access, versionsAt } from "./catching-up.js";
 import type { EarlierVersions } from "./directory-client.js";
 import { custodiansToNotify } from "./following.js";

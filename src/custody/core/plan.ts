@@ -180,16 +180,6 @@ export function hasCustomerNonce({ nonce }: KeyPlan): boolean {
   return ((nonce[0] as number) & OF_CUSTOMER) !== 0;
 }
 
-/**
- * Whether `plan` replaces `other` once it is complete: it has a higher version, or the same version and a later
- * customer nonce. All custodians apply this order, so none erases the last complete version, whichever messages it
- * receives.
- */
-export function supersedes(plan: KeyPlan, other: KeyPlan): boolean {
-  if (plan.version !== other.version) return plan.version > other.version;
-  return hasCustomerNonce(plan) && bytesToNumberBE(plan.nonce) > bytesToNumberBE(other.nonce);
-}
-
 /** Whether the plan imports an existing key, in which case the customer is the only dealer. */
 export function isImport({ version, imported }: KeyPlan): boolean {
   return version === 1 && imported !== undefined;

@@ -6,11 +6,11 @@
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, extendedTuple, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
-import { equalBytes } from "../../base/crypto/bytes.js";
+import { bytesToNumberBE, equalBytes } from "../../base/crypto/bytes.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { checkReceipts } from "./ceremony.js";
 import type { Mandate, Target } from "./mandate.js";
-import { type KeyPlan, encodePlan, needsApproval, positionOf, supersedes } from "./plan.js";
+import { type KeyPlan, encodePlan, hasCustomerNonce, needsApproval, positionOf } from "./plan.js";
 import { type KeyRecord, decodeRecord, encodeRecord, haveSameKeys, recordDigest } from "./record.js";
 
 /**
@@ -147,6 +147,23 @@ export function isWithinMandate(next: KeyPlan, before: KeyPlan): boolean {
   const shares = (plan: KeyPlan): string => plan.custodians.map((one) => one.shares).join();
   const withSamePlaces = { ...next, custodians, mandate: { ...next.mandate, standby: mandate.standby } };
   return isNamed && shares(next) === shares(before) && !needsApproval(withSamePlaces, before);
+}
+
+/**
+ * Whether `plan` replaces `other` once it is complete: it has a higher version, or the same version and a later
+ * customer nonce. Among custodians' own versions of a key that no ledger lists, it may instead repair further. All
+ * custodians apply this order, so none erases the last complete version, whichever messages it receives.
+ */
+export function supersedes(plan: KeyPlan, other: KeyPlan): boolean {
+  if (plan.version !== other.version) return plan.version > other.version;
+  if (hasCustomerNonce(plan)) return bytesToNumberBE(plan.nonce) > bytesToNumberBE(other.nonce);
+  return plan.mandate?.isListed === false && repairsFurther(plan, other);
+}
+
+/** Whether custodians made both plans, and the first has replaced all custodians that the second has, and more. */
+export function repairsFurther(plan: KeyPlan, other: KeyPlan): boolean {
+  if (plan.mandate === undefined || other.mandate === undefined || [plan, other].some(hasCustomerNonce)) return false;
+  return plan.mandate.standby.length < other.mandate.standby.length && isWithinMandate(plan, other);
 }
 
 /**

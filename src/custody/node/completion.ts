@@ -9,10 +9,10 @@ import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { missingApprovals, requestedChange } from "../core/approval.js";
 import { checkReceipts } from "../core/ceremony.js";
-import { type KeyPlan, hasCustomerNonce, needsApproval, positionOf, shareCount, supersedes } from "../core/plan.js";
+import { type KeyPlan, hasCustomerNonce, needsApproval, positionOf, shareCount } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
-import { type CompleteRecord, descendsByMandate, isSuccessor } from "../core/succession.js";
+import { type CompleteRecord, descendsByMandate, isSuccessor, supersedes } from "../core/succession.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type KeptKey, isComplete, newestComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
 import { expectCustomer, expectStaying, isBeside, isSameKey, keyExists, versionUnknown } from "./key-versions.js";
@@ -119,7 +119,7 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
       const isOrphan = (previous: Uint8Array | null): boolean =>
         erased.some((one) => previous !== null && equalBytes(recordDigest(one.record), previous));
       await vault.runs.erase(id, (run) => run.plan.version <= plan.version || isOrphan(run.plan.previous));
-      await mandates.forget(record);
+      await mandates.forget(id, after);
     }
     for (const { record: one } of erased) {
       if (needsApproval(plan, one.plan) && !descendsByMandate(plan, one.plan)) operations.withdraw(one);

@@ -49,15 +49,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type About, Beacons } from "./beacons.js";
 import { HeldSubkeys } from "./held-subkeys.js";
 import { complete } from "./completion.js";
-import {
-  type KeptKey,
-  currentOf,
-  isLessRepaired,
-  livePlans,
-  newestComplete,
-  versionOf,
-  withoutRivals,
-} from "./kept-key.js";
+import { type KeptKey, currentOf, livePlans, newestComplete, versionOf, withoutRivals } from "./kept-key.js";
 import {
   canFollowListed,
   changesCustomer,
@@ -245,9 +237,7 @@ export class Custodian {
     }
     const { record, stored = 0, receipts = [] } = held;
     // A custodian could otherwise undo its own removal. A repair may overtake a change: it cannot wait for the customer.
-    const isUndoing =
-      (!needsApproval(plan, record.plan) && overtakesChange(plan, kept)) ||
-      (kept !== undefined && isLessRepaired(record.plan, kept));
+    const isUndoing = !needsApproval(plan, record.plan) && overtakesChange(plan, kept);
     const canFollow = !isUndoing && (!plan.mandate?.isListed || canFollowListed(plan, record, kept));
     if (receipts.length > 0 && canFollow && (await mandates.permits(plan, { record, stored, receipts }))) return;
     if (!isOfCustomer) throw notPermitted();

@@ -6,9 +6,10 @@
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { KeptChange } from "../core/approval.js";
-import { type KeyPlan, hasCustomerNonce, supersedes } from "../core/plan.js";
+import { type KeyPlan, hasCustomerNonce } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
+import { supersedes } from "../core/succession.js";
 
 export interface KeptKey {
   /** The stored versions, oldest first. */
@@ -49,22 +50,9 @@ export function isComplete({ receipts }: HeldKey): boolean {
   return receipts?.[0] !== undefined;
 }
 
-/**
- * Whether a custodian-made version of an unlisted key has a complete rival that replaces more custodians. Continuing
- * from it would bring those back. For a listed key, the customer chooses.
- */
-export function isLessRepaired(plan: KeyPlan, { versions }: Versions): boolean {
-  const { mandate } = plan;
-  if (mandate === undefined || mandate.isListed || hasCustomerNonce(plan)) return false;
-  return versions.filter(isComplete).some(({ record: { plan: other } }) => {
-    const isRival = other.version === plan.version && !hasCustomerNonce(other);
-    return isRival && (other.mandate?.standby.length ?? Infinity) < mandate.standby.length;
-  });
-}
-
 /** Returns the newest version for which this custodian holds every custodian's receipt. */
 export function newestComplete(kept: Versions): HeldKey | undefined {
-  const complete = withoutRivals(kept).filter((one) => isComplete(one) && !isLessRepaired(one.record.plan, kept));
+  const complete = withoutRivals(kept).filter(isComplete);
   return complete.findLast(({ record }) => !complete.some((other) => supersedes(other.record.plan, record.plan)));
 }
 

@@ -11,10 +11,10 @@ import { toHex0x } from "../../base/encoding/hex.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { pinOfKey } from "../core/message.js";
-import { type KeyPlan, positionOf, shareCount, supersedes } from "../core/plan.js";
+import { type KeyPlan, positionOf, shareCount } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { type PartProof, culpritOfPart } from "../core/signed-part.js";
-import { type CompleteRecord, isSuccessor, replacedByMandate } from "../core/succession.js";
+import { type CompleteRecord, isSuccessor, replacedByMandate, supersedes } from "../core/succession.js";
 import { blstBls } from "../../base/runtime/blst.js";
 import { publicEcdsaEngine } from "../../base/runtime/ecdsa-engine.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -122,9 +122,10 @@ export class Mandates {
   async permits(plan: KeyPlan, held: HeldVersion): Promise<boolean> {
     const replaced = replacedByMandate(plan, held.record);
     if (replaced === undefined) return false;
-    if (replaced.length === 0) return this.isRefreshDue(held, TOLERANCE_SECONDS);
     const reasons = await this.reasons(held);
-    return replaced.every((position) => reasons.has(position));
+    if (replaced.length > 0) return replaced.every((position) => reasons.has(position));
+    // An accused or revoked custodian could otherwise supersede its own replacement. Silence may be a local fault.
+    return this.isRefreshDue(held, TOLERANCE_SECONDS) && [...reasons.values()].every((one) => one === "silent");
   }
 
   /**
@@ -227,13 +228,12 @@ export class Mandates {
     await this.#note(id);
   }
 
-  /** Erases a key's proofs of misbehaviour once all accused custodians have been removed from it. */
-  async forget(record: KeyRecord): Promise<void> {
-    const { files } = this.#options;
-    const id = bytesToHex(record.plan.keyId);
+  /** Erases a key's proofs of misbehaviour once no stored version could bring an accused custodian back. */
+  async forget(id: string, { versions }: KeptKey): Promise<void> {
     const liars = await this.#liars(id);
-    const isGone = liars.every((pin) => pin === undefined || positionOf(record.plan, pin) === undefined);
-    if (liars.length > 0 && isGone) await files.eraseProofs(id);
+    const isGone = (pin: Uint8Array | undefined): boolean =>
+      pin === undefined || versions.every(({ record }) => positionOf(record.plan, pin) === undefined);
+    if (liars.length > 0 && liars.every(isGone)) await this.#options.files.eraseProofs(id);
   }
 
   async #liars(id: string): Promise<(Uint8Array | undefined)[]> {

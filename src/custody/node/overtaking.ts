@@ -5,8 +5,8 @@
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { requestedChange } from "../core/approval.js";
-import { type KeyPlan, needsApproval, planId, positionOf, shareCount, supersedes } from "../core/plan.js";
-import { descendsByMandate } from "../core/succession.js";
+import { type KeyPlan, needsApproval, planId, positionOf, shareCount } from "../core/plan.js";
+import { descendsByMandate, supersedes } from "../core/succession.js";
 import { type KeptKey, isComplete } from "./kept-key.js";
 import { parentOf } from "./key-versions.js";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
-import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
+import { dealKey } from "../../../src/custody/core/ceremony.js";
 import type { Target } from "../../../src/custody/core/mandate.js";
 import { STEP } from "../../../src/custody/core/message.js";
 import {
@@ -29,7 +29,7 @@ import {
 import { WholeKey } from "../../../src/custody/client/whole-key/whole-key.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
-import { announce, refreshOf } from "../node/custody-world.js";
+import { announce, refreshOf, withhold } from "../node/custody-world.js";
 import { permit } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, revokedPins, startCustodians } from "./custodian-servers.js";
 
@@ -37,12 +37,6 @@ const MESSAGE = new TextEncoder().encode("a message");
 const REFRESH = 7_200;
 const LAST_NONCE = customerNonce(2 ** 48 - 1, randomBytes);
 const WITHOUT_OTHER = { without: [], policy: { users: [] } };
-
-async function complete(by: CustodianClient, plan: KeyPlan, previous: KeyRecord): Promise<CompleteRecord> {
-  const coordination = by.coordination(plan, previous);
-  const agreed = await dealKey({ plan, previous }, coordination);
-  return { record: agreed.record, receipts: await storeKey(agreed, coordination) };
-}
 
 describe("rival versions of a key", () => {
   const clock = new FakeClock();
@@ -76,7 +70,7 @@ describe("rival versions of a key", () => {
         previous: recordDigest(first),
         nonce: customerNonce(time, randomBytes),
       };
-      rivals.push(await complete(client.custodians, plan, first));
+      rivals.push(await withhold(client.custodians, plan, first));
     }
     for (const [i, target] of first.plan.custodians.entries()) {
       const { record, receipts } = rivals[i] as CompleteRecord;
@@ -95,7 +89,7 @@ describe("rival versions of a key", () => {
     });
     await clock.advance(1_000 * REFRESH);
     const refresh = mandatedPlan(first, new Map(), new Uint8Array(16).fill(0x7f));
-    const withheld = await complete(liar, refresh, first);
+    const withheld = await withhold(liar, refresh, first);
 
     await permit(client, "kept", WITHOUT_OTHER, clock);
     const second = await rotateKey(client, "kept", WITHOUT_OTHER);
@@ -156,7 +150,7 @@ describe("rival versions of a key", () => {
 
   /** Has a chain of refreshes stored, and returns the last one. */
   async function withheldUpTo(version: number, first: KeyRecord): Promise<CompleteRecord> {
-    const next = await complete(client.custodians, refreshOf(first, LAST_NONCE), first);
+    const next = await withhold(client.custodians, refreshOf(first, LAST_NONCE), first);
     return next.record.plan.version === version ? next : withheldUpTo(version, next.record);
   }
 
@@ -175,7 +169,7 @@ describe("rival versions of a key", () => {
     const first = await keyToChange("twin");
     let twin: CompleteRecord | undefined;
     const outcome = await changeDelayed("twin", async ({ nonce }) => {
-      twin = await complete(client.custodians, refreshOf(first, nonce), first);
+      twin = await withhold(client.custodians, refreshOf(first, nonce), first);
     });
     expect(outcome).to.equal("it worked");
     await expectChanged("twin", twin as CompleteRecord);
@@ -190,7 +184,7 @@ describe("rival versions of a key", () => {
   it("do not let a custodian undo an approved change by two refreshes", async () => {
     const first = await keyToChange("twice");
     const refresh = (record: KeyRecord): Promise<CompleteRecord> =>
-      complete(liar, mandatedPlan(record, new Map(), custodianNonce(randomBytes)), record);
+      withhold(liar, mandatedPlan(record, new Map(), custodianNonce(randomBytes)), record);
     await clock.advance(1_000 * REFRESH);
     const second = await refresh(first);
     await clock.advance(1_000 * REFRESH);
@@ -205,31 +199,6 @@ describe("rival versions of a key", () => {
     await expectChanged("twice", second);
   });
 
-  it("do not let a replaced custodian return by a refresh that it has withheld", async () => {
-    const [{ identity, endpoint }] = spare as [CustodianServer];
-    const standby = { pin: identity.pin, endpoint };
-    const first = await createKey(client, "return", {
-      ...newKey(servers, 2, client.folder.identity.pin),
-      mandate: { standby: [standby], silence: 86_400, refresh: REFRESH },
-    });
-    const [dishonest, honest] = first.plan.custodians as [Custodian, Custodian];
-    const next = (record: KeyRecord, replaced = new Map<number, Target>()): KeyPlan =>
-      mandatedPlan(record, replaced, custodianNonce(randomBytes));
-    await clock.advance(1_000 * REFRESH);
-    const refresh = await complete(liar, next(first), first);
-
-    const peer = new CustodianClient((servers[1] as CustodianServer).identity);
-    revokedPins.add(bytesToHex(dishonest.pin));
-    const repair = await complete(peer, next(first, new Map([[0, standby]])), first).finally(() => revokedPins.clear());
-    await announce(peer, repair);
-    await announce(liar, refresh, refresh.record.plan.custodians);
-    await clock.advance(1_000 * REFRESH);
-    const joining = liar.coordination(next(refresh.record), refresh.record).ask(1, STEP.join, []);
-    expect(await codeOf(joining)).to.equal("custody-mandate");
-    expect((await client.custodians.newest(honest, first.plan.keyId))?.record).to.deep.equal(repair.record);
-    await complete(peer, next(repair.record), repair.record).finally(() => peer.close());
-  });
-
   it("do not let a thief destroy the key by a refresh whose custodians two repairs have replaced", async () => {
     const all = [...servers, ...spare];
     const standby = all.slice(4).map(({ identity, endpoint }) => ({ pin: identity.pin, endpoint }));
@@ -241,7 +210,7 @@ describe("rival versions of a key", () => {
     for (const [i, target] of standby.entries()) {
       revokedPins.add(bytesToHex((current.plan.custodians[2 + i] as Custodian).pin));
       const plan = mandatedPlan(current, new Map([[2 + i, target]]), custodianNonce(randomBytes));
-      const repair = await complete(liar, plan, current).finally(() => revokedPins.clear());
+      const repair = await withhold(liar, plan, current).finally(() => revokedPins.clear());
       await announce(liar, repair);
       current = repair.record;
     }
@@ -298,7 +267,7 @@ describe("rival versions of a key", () => {
       for (const [time, rotation] of [replacing(2, 2), { without: replacing(1, 1).without }].entries()) {
         await permit(client, "two", rotation, clock);
         const plan = await approveRotation(client, first, rotation);
-        changes.push(await complete(client.custodians, { ...plan, nonce: customerNonce(time, randomBytes) }, first));
+        changes.push(await withhold(client.custodians, { ...plan, nonce: customerNonce(time, randomBytes) }, first));
       }
       const refresh = await withheldUpTo(2, first);
       const [ofTwo, ofOne] = changes as [CompleteRecord, CompleteRecord];
