@@ -39,7 +39,7 @@ describe("a custodian that a repair has replaced", () => {
     withhold(peer, mandatedPlan(record, new Map([[0, target(3)]]), custodianNonce(randomBytes)), record);
   const refreshOf = (record: KeyRecord): Promise<CompleteRecord> =>
     withhold(liar, mandatedPlan(record, new Map(), custodianNonce(randomBytes)), record);
-  const joinsRefresh = (record: KeyRecord): Promise<string> =>
+  const joinsRefresh = (record: KeyRecord): Promise<unknown> =>
     codeOf(
       liar.coordination(mandatedPlan(record, new Map(), custodianNonce(randomBytes)), record).ask(1, STEP.join, []),
     );
