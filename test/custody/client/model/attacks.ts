@@ -19,7 +19,7 @@ import { withhold } from "../../node/custody-world.js";
 import { ignore } from "./commands.js";
 import type { Machine } from "./machine.js";
 import type { Actor, Attacker, Step, Values } from "./steps.js";
-import type { Withheld, World } from "./world.js";
+import { MONTH, type Withheld, type World } from "./world.js";
 
 const LAST_VERSION = 0xffff_ffff;
 
@@ -88,6 +88,17 @@ export async function copyNonce(world: World, { plan: change }: KeyRecord): Prom
   if (world.stolen === undefined || before === undefined) return;
   const twin = await withhold(world.as(world.stolen.identity), refreshOf(before, change.nonce), before).catch(ignore);
   if (twin !== undefined) world.note(twin.record);
+}
+
+/** A dishonest custodian begins a refresh as soon as it is due, and gives the receipts only to itself. */
+export async function withholdRefresh(world: World, { server, target }: Machine): Promise<KeyRecord | undefined> {
+  await world.clock.advance(1_000 * MONTH);
+  const by = world.as(server.identity);
+  const refresh = await withhold(by, refreshOf(world.record, custodianNonce(randomBytes)), world.record).catch(ignore);
+  if (refresh === undefined) return undefined;
+  world.note(refresh.record);
+  await by.finish(target, refresh.record, refresh.receipts);
+  return refresh.record;
 }
 
 function planOf(world: World, before: KeyRecord, by: TlsIdentity, values: Values<"deal">, rival: number): KeyPlan {

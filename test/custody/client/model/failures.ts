@@ -4,6 +4,7 @@ import { expect } from "chai";
 
 import { positionOf } from "../../../../src/custody/core/plan.js";
 import { revokedPins } from "../custodian-servers.js";
+import { withholdRefresh } from "./attacks.js";
 import type { Client } from "./client.js";
 import { agent, approve, complete, createAgain, newestOf, replacing } from "./commands.js";
 import type { Machine } from "./machine.js";
@@ -44,9 +45,11 @@ export async function restore(world: World, { values: { age } }: Step<"restore">
   await createAgain(world);
 }
 
-export async function fail(world: World, { values: { cause, place } }: Step<"fail">): Promise<void> {
+export async function fail(world: World, { values: { cause, place, withholds }, before }: Step<"fail">): Promise<void> {
   const liar = world.liars.find(({ target }) => positionOf(world.record.plan, target.pin) !== undefined);
   const machine = (cause === "lie" ? liar : undefined) ?? world.machineAt(place);
+  const mayWithhold = before === "active" && !world.hasMesh && world.liars.includes(machine);
+  world.lastRefresh = mayWithhold && withholds === "refresh" ? await withholdRefresh(world, machine) : undefined;
   world.failed = { machine, cause };
   if (cause === "revoked") revokedPins.add(bytesToHex(machine.target.pin));
   else if (cause === "lie") machine.server.lie();

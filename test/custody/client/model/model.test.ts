@@ -55,6 +55,7 @@ const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: s
     "thief deal .* nonce=customer first=withheld stored=half",
     "owner complete",
   ],
+  [823, "a withheld refresh outlasts a repair", "owner fail cause=revoked .* withholds=refresh", "owner repair"],
 ];
 /** The last two add the remaining events. */
 const FIXED_SEEDS = [...REGRESSIONS.map(([seed]) => seed), 346, 84];

@@ -99,11 +99,19 @@ export async function expectNobodyElseUses(world: World, state: State): Promise<
 /** After a change, no honest custodian serves a version with the former settings, even one that the change has removed. */
 export async function expectFormerSettingsEnded(world: World): Promise<void> {
   for (const record of world.versions.values()) {
-    if (!needsApproval(world.record.plan, record.plan)) continue;
-    const ofLiars = record.plan.custodians.filter((one) => world.liars.includes(world.machineOf(one))).length;
-    const shares = await sharesFor(world, record, world.owner.identity.pin);
-    expect(shares - ofLiars, `honest shares of version ${record.plan.version}`).to.equal(0);
+    if (needsApproval(world.record.plan, record.plan)) await expectErased(world, record);
   }
+}
+
+/** After a repair, no honest custodian serves the refresh that the replaced custodian has withheld. */
+export async function expectWithheldRefreshEnded(world: World): Promise<void> {
+  if (world.lastRefresh !== undefined) await expectErased(world, world.lastRefresh);
+}
+
+async function expectErased(world: World, record: KeyRecord): Promise<void> {
+  const ofLiars = record.plan.custodians.filter((one) => world.liars.includes(world.machineOf(one))).length;
+  const shares = await sharesFor(world, record, world.owner.identity.pin);
+  expect(shares - ofLiars, `honest shares of version ${record.plan.version}`).to.equal(0);
 }
 
 async function sharesFor(world: World, record: KeyRecord, user: Uint8Array): Promise<number> {

@@ -77,6 +77,8 @@ export async function run(sequence: Sequence, ledger: Ledger): Promise<void> {
       await check("nobody else can use the key", rules.expectNobodyElseUses(world, step.after));
       if (step.event === "complete" && step.before === "changing")
         await check("the former settings have ended", rules.expectFormerSettingsEnded(world));
+      if (step.event === "repair")
+        await check("the withheld refresh has ended", rules.expectWithheldRefreshEnded(world));
       await check("the key has the state of the table", rules.expectState(world, step.after));
       await check("the second customer's key is untouched", rules.expectNeighbourUntouched(world));
     }

@@ -37,7 +37,12 @@ export const PARAMETERS = {
   veto: {},
   /** `to` applies during a handover. In other states, all custodians get the requests. */
   demand: { to: REACH, place: INDEXES },
-  fail: { cause: ["revoked", "revoked", "revoked", "silent", "lie", "outdated"], place: INDEXES },
+  fail: {
+    cause: ["revoked", "revoked", "revoked", "silent", "lie", "outdated"],
+    place: INDEXES,
+    /** What a dishonest custodian of an unlisted key withholds from its peers before it fails. */
+    withholds: ["nothing", "refresh"],
+  },
   repair: {},
   month: {},
   agent: {},

@@ -61,6 +61,9 @@ export class World {
   /** The custodian that has failed, until the repair. */
   failed: { readonly machine: Machine; readonly cause: Values<"fail">["cause"] } | undefined;
 
+  /** The refresh that a dishonest custodian has withheld before its last failure. */
+  lastRefresh: KeyRecord | undefined;
+
   /** The thief's copy of the client that is the customer. */
   stolen: Client | undefined;
   /** Its copies of clients that were replaced. */
