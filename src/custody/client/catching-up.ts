@@ -38,19 +38,21 @@ export async function versionsAt(
 }
 
 /**
- * Returns the replacement for an outdated record: its successor, or else a competing version that the ledger lists.
+ * Returns the replacement for an outdated record: its successor, or a rival of either that the ledger lists.
  * @throws LedgerError
  */
 export async function currentVersion(access: Access, known: KeyRecord): Promise<Successor | undefined> {
   const next = await access.custodians.successor(known);
   const reader = access.directory?.reader;
-  if (next !== undefined || reader === undefined) return next;
+  if (reader === undefined) return next;
   const listed = await reader.entryOf(known);
-  if (listed === undefined || equalBytes(listed.digest, recordDigest(known))) return undefined;
+  if (listed === undefined || equalBytes(listed.digest, recordDigest(next?.record ?? known))) return next;
+  if (next !== undefined && (listed.version !== next.record.plan.version || !next.record.plan.mandate?.isListed))
+    return next;
   // The ledger may lag behind the client. Never roll back to an older version because of it.
   if ((listed.version ?? 0) < known.plan.version) return undefined;
   const found = (await versionsAt(access, known)).find(({ record }) => equalBytes(recordDigest(record), listed.digest));
-  return found && { ...found, steps: [] };
+  return found === undefined ? next : { ...found, steps: [] };
 }
 
 /**

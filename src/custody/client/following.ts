@@ -64,7 +64,9 @@ export async function findSuccessor(
     const later = await laterThan(before);
     // If too few known custodians remain to vouch for the newest record, ask for an intermediate version instead.
     const isLost = later.length > 0 && !later.some((one) => isValidSuccessor(one, before));
-    const found = isLost ? await laterThan(before, before.plan.version) : later;
+    // That version may have the same number, if it repairs further.
+    const numbers = [before.plan.version, before.plan.version - 1].filter((number) => number > 0);
+    const found = isLost ? (await Promise.all(numbers.map((number) => laterThan(before, number)))).flat() : later;
     const next =
       bestOf(found.filter((one) => isValidSuccessor(one, before))) ??
       (isLost ? await afterRival(before, [...found, ...later]) : undefined);

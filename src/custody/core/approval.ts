@@ -168,7 +168,9 @@ export function afterCancelling(change: KeptChange, caller: Caller, before: KeyP
   const next = decodePlan(change.plan);
   const removed = approversOf(before).filter((one) => !isAmong(approversOf(next), one));
   // A removed client may have the grant of an account that stays.
-  const user = idsOf(caller).find((id) => isPin(id) && isAmong(removed, id)) ?? caller.user;
+  const ids = idsOf(caller).toSorted((a, b) => Number(isPin(b)) - Number(isPin(a)));
+  const isLeaving = (id: Uint8Array): boolean => isAmong(membersOf(before), id) && !isAmong(membersOf(next), id);
+  const user = ids.find((id) => isAmong(removed, id)) ?? ids.find(isLeaving) ?? caller.user;
   if (!isAmong(approversOf(before), user)) return isAmong(membersOf(next), user) ? undefined : change;
   if (!isAmong(removed, user)) return undefined;
   const objectors = (change.objectors ?? []).filter((one) => !equalBytes(one.user, user));

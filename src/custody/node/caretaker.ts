@@ -287,7 +287,8 @@ export class Caretaker {
    * Sends proofs of misbehaviour to the remaining custodians, and returns standby custodians that accept the current
    * record.
    */
-  async #prepare(id: string, { record, receipts }: HeldVersion, replaced: readonly number[]): Promise<Target[]> {
+  async #prepare(id: string, held: HeldVersion, replaced: readonly number[]): Promise<Target[]> {
+    const { record, receipts } = held;
     const { plan } = record;
     const { identity, vault } = this.#options;
     const staying = plan.custodians.filter((one, i) => !replaced.includes(i) && !equalBytes(one.pin, identity.pin));
@@ -301,12 +302,17 @@ export class Caretaker {
     // Ignore failures: a proof may concern an older version that a peer has already erased.
     await Promise.allSettled(staying.flatMap((target) => reports.map((report) => this.#client.report(target, report))));
     const ready = await Promise.all(
-      (plan.mandate?.standby ?? []).map((target) =>
-        this.#finish(target, { record, receipts }).then(
-          () => [target],
-          () => [],
-        ),
-      ),
+      (plan.mandate?.standby ?? []).map(async (target) => {
+        try {
+          await this.#finish(target, { record, receipts });
+          // A dishonest coordinator can finish a version only on standby, which then refuses repairs of the one before.
+          const newest = await this.#client.newest(target, plan.keyId);
+          if (newest !== undefined) await this.#catchUp(held, newest);
+          return [target];
+        } catch {
+          return [];
+        }
+      }),
     );
     return ready.flat().slice(0, replaced.length);
   }

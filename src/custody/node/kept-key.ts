@@ -50,6 +50,11 @@ export function isComplete({ receipts }: HeldKey): boolean {
   return receipts?.[0] !== undefined;
 }
 
+/** Whether a complete version supersedes a plan. Version 0.4.0 kept a refresh beside a repair with the same number. */
+export function isSuperseded(plan: KeyPlan, kept: Versions | undefined): boolean {
+  return (kept?.versions ?? []).some((one) => isComplete(one) && supersedes(one.record.plan, plan));
+}
+
 /** Returns the newest version for which this custodian holds every custodian's receipt. */
 export function newestComplete(kept: Versions): HeldKey | undefined {
   const complete = withoutRivals(kept).filter(isComplete);

@@ -123,9 +123,10 @@ export class Mandates {
     const replaced = replacedByMandate(plan, held.record);
     if (replaced === undefined) return false;
     const reasons = await this.reasons(held);
-    if (replaced.length > 0) return replaced.every((position) => reasons.has(position));
     // An accused or revoked custodian could otherwise supersede its own replacement. Silence may be a local fault.
-    return this.isRefreshDue(held, TOLERANCE_SECONDS) && [...reasons.values()].every((one) => one === "silent");
+    if ([...reasons].some(([position, reason]) => reason !== "silent" && !replaced.includes(position))) return false;
+    if (replaced.length === 0) return this.isRefreshDue(held, TOLERANCE_SECONDS);
+    return replaced.every((position) => reasons.has(position));
   }
 
   /**

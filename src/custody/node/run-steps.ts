@@ -20,7 +20,7 @@ import { type HeldKey, type RunState, joinRun, takeStep } from "../core/run.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { HeldSubkeys } from "./held-subkeys.js";
-import type { KeptKey } from "./kept-key.js";
+import { type KeptKey, isSuperseded } from "./kept-key.js";
 import {
   canFollowListed,
   changesCustomer,
@@ -158,7 +158,8 @@ export class RunSteps {
     const { record, stored = 0, receipts = [] } = held;
     // A custodian could otherwise undo its own removal. A repair may overtake a change: it cannot wait for the customer.
     const isUndoing = !needsApproval(plan, record.plan) && overtakesChange(plan, kept);
-    const canFollow = !isUndoing && (!plan.mandate?.isListed || canFollowListed(plan, record, kept));
+    const canFollow =
+      !isUndoing && (plan.mandate?.isListed ? canFollowListed(plan, record, kept) : !isSuperseded(record.plan, kept));
     if (receipts.length > 0 && canFollow && (await mandates.permits(plan, { record, stored, receipts }))) return;
     if (!isOfCustomer) throw notPermitted();
     expectApproved(kept?.changes ?? [], plan, record.plan, this.#options.nowSeconds());

@@ -19,6 +19,7 @@ import {
   storedRecord,
   usableRecord,
 } from "../../../src/custody/client/custody-keys.js";
+import { currentVersion } from "../../../src/custody/client/catching-up.js";
 import { keepUp } from "../../../src/custody/client/keeping-up.js";
 import type { DirectoryClient } from "../../../src/custody/client/directory-client.js";
 import { storeSuccessors, custodiansToNotify } from "../../../src/custody/client/following.js";
@@ -218,10 +219,27 @@ describe("an owner whose key has parted from the ledger", () => {
       await expectBack();
     });
 
+    it("takes the listed one, although a custodian shows a rival that repairs further", async () => {
+      const first = await create(access);
+      revoke(2);
+      const withheld = await byCustodian(first, [2, 3]);
+      revokedPins.clear();
+      const listed = await refreshed(first);
+      await keepUp(access);
+      const custodian = server(0).custodian as NonNullable<CustodianServer["custodian"]>;
+      const newestRecord = custodian.newestRecord.bind(custodian);
+      custodian.newestRecord = () => Promise.resolve(withheld);
+      const found = await currentVersion(access, first).finally(() => (custodian.newestRecord = newestRecord));
+      expect(found?.record).to.deep.equal(listed);
+    });
+
     it("follows the other one if no ledger decides, although too few custodians of its own are in it", async () => {
       const first = await create(client);
-      for (const i of [1, 2]) revoke(i);
-      const [one, other] = [await byCustodian(first, [1, 3]), await byCustodian(first, [2, 4])];
+      const replacing = (place: number, by: number): Promise<CompleteRecord> => {
+        revoke(place);
+        return byCustodian(first, [place, by]).finally(() => revokedPins.clear());
+      };
+      const [one, other] = [await replacing(1, 3), await replacing(2, 4)];
       await store(await announced(one));
       await refreshed(await announced(other));
       await server(3).stop();

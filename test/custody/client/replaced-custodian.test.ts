@@ -12,7 +12,10 @@ import type { Target } from "../../../src/custody/core/mandate.js";
 import { STEP } from "../../../src/custody/core/message.js";
 import { custodianNonce } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
+import type { HeldKey } from "../../../src/custody/core/run.js";
 import { type CompleteRecord, mandatedPlan } from "../../../src/custody/core/succession.js";
+import type { KeptKey } from "../../../src/custody/node/kept-key.js";
+import type { ShareVault } from "../../../src/custody/node/share-vault.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { announce, withhold } from "../node/custody-world.js";
 import { type CustodianServer, codeOf, keysClient, newKey, revokedPins, startCustodians } from "./custodian-servers.js";
@@ -39,9 +42,9 @@ describe("a custodian that a repair has replaced", () => {
     withhold(peer, mandatedPlan(record, new Map([[0, target(3)]]), custodianNonce(randomBytes)), record);
   const refreshOf = (record: KeyRecord): Promise<CompleteRecord> =>
     withhold(liar, mandatedPlan(record, new Map(), custodianNonce(randomBytes)), record);
-  const joinsRefresh = (record: KeyRecord): Promise<unknown> =>
+  const joins = (record: KeyRecord, replaced = new Map<number, Target>()): Promise<unknown> =>
     codeOf(
-      liar.coordination(mandatedPlan(record, new Map(), custodianNonce(randomBytes)), record).ask(1, STEP.join, []),
+      liar.coordination(mandatedPlan(record, replaced, custodianNonce(randomBytes)), record).ask(1, STEP.join, []),
     );
 
   /** Creates a key, and a refresh whose receipts only the dishonest custodian has. */
@@ -78,6 +81,7 @@ describe("a custodian that a repair has replaced", () => {
     peer = new CustodianClient(server(1).identity);
   });
   afterEach(async () => {
+    revokedPins.clear();
     for (const one of [client, liar, peer]) one.close();
     for (const one of servers) await one.stop();
     await removeScratchFolders();
@@ -87,7 +91,7 @@ describe("a custodian that a repair has replaced", () => {
     const { refresh, repair } = await repaired();
     for (const i of REPAIRED) expect(await heldAt(i, repair)).to.deep.equal([recordDigest(repair)]);
     await clock.advance(1_000 * REFRESH);
-    expect(await joinsRefresh(refresh)).to.equal("custody-version");
+    expect(await joins(refresh)).to.equal("custody-version");
   });
 
   it("does not return by the next rotation of a client to which it shows that refresh", async () => {
@@ -117,7 +121,7 @@ describe("a custodian that a repair has replaced", () => {
     await repairOf(first);
     await announce(liar, refresh, first.plan.custodians);
     await clock.advance(1_000 * REFRESH);
-    expect(await joinsRefresh(refresh.record)).to.equal("custody-mandate");
+    expect(await joins(refresh.record)).to.equal("custody-mandate");
   });
 
   it("does not continue from the repair of another custodian, which it has withheld", async () => {
@@ -129,6 +133,42 @@ describe("a custodian that a repair has replaced", () => {
     await announce(peer, await repairOf(first), REPAIRED.map(target));
     await announce(liar, withheld, plan.custodians);
     await clock.advance(1_000 * REFRESH);
-    expect(await joinsRefresh(withheld.record)).to.equal("custody-mandate");
+    expect(await joins(withheld.record), "by a refresh").to.equal("custody-mandate");
+    revokedPins.add(bytesToHex(target(4).pin));
+    expect(await joins(withheld.record, new Map([[2, target(3)]])), "by a repair").to.equal("custody-mandate");
+  });
+
+  it("does not continue from a refresh that earlier software has kept beside the repair", async () => {
+    const { first, refresh } = await withheldRefresh(false);
+    const [id, vault] = [bytesToHex(first.plan.keyId), server(1).vault as ShareVault];
+    const [, rival] = ((await vault.key(id)) as KeptKey).versions;
+    revokedPins.add(bytesToHex(target(0).pin));
+    await announce(peer, await repairOf(first).finally(() => revokedPins.clear()));
+    const kept = (await vault.key(id)) as KeptKey;
+    await vault.keep(id, { ...kept, versions: [rival as HeldKey, ...kept.versions] });
+    await announce(liar, refresh, [target(1)]);
+    await clock.advance(1_000 * REFRESH);
+    expect(await joins(refresh.record)).to.equal("custody-mandate");
+  });
+
+  it("does not prevent its repair by giving the refresh only to the custodians on standby", async () => {
+    const { first, refresh } = await withheldRefresh(false);
+    await announce(liar, refresh, [3, 4].map(target));
+    await server(0).stop();
+    revokedPins.add(bytesToHex(target(0).pin));
+    for (let look = 0; look < 3; look++) {
+      for (const i of [1, 2]) await server(i).caretaker?.look();
+      await clock.advance(300_000);
+    }
+    expect(holdersOf((await client.custodians.successor(first))?.record ?? first)).to.deep.equal(REPAIRED);
+  });
+
+  it("does not strand a client that has followed the refresh, after a second repair", async () => {
+    const { refresh, repair } = await repaired();
+    revokedPins.add(bytesToHex(target(2).pin));
+    const plan = mandatedPlan(repair, new Map([[2, target(4)]]), custodianNonce(randomBytes));
+    const second = await withhold(peer, plan, repair);
+    await announce(peer, second, [...plan.custodians, target(2)]);
+    expect((await client.custodians.successor(refresh))?.record).to.deep.equal(second.record);
   });
 });

@@ -118,6 +118,11 @@ describe("the votes for a handover", () => {
     const change = { plan: encodePlan(next), users: [], due: 1 };
     expect(afterCancelling(change, { user: account, aliases: [stolen] }, before)).to.equal(change);
     expect(afterCancelling(change, { user: account, aliases: [randomBytes(32)] }, before)).to.equal(undefined);
+
+    const user = randomBytes(32);
+    const wider = withPolicy(before, { users: [stolen, account, user], approvers: [account] });
+    const removal = { ...change, plan: encodePlan(withPolicy(wider, { users: [stolen, account] })) };
+    expect(afterCancelling(removal, { user: account, aliases: [user] }, wider), "of a user").to.equal(removal);
   });
 
   it("no longer matter once the new customer's version is stored", async () => {
