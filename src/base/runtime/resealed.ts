@@ -6,7 +6,7 @@
  * erasure of the secrets.
  */
 import { existsSync } from "node:fs";
-import { readFile, readdir, realpath, rename, rm } from "node:fs/promises";
+import { lstat, readFile, readdir, realpath, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { shellWord } from "../statements/shell.js";
@@ -49,7 +49,7 @@ export async function eraseDraft(folder: string): Promise<void> {
   if (!existsSync(draft)) return;
   // If a power failure undid the rename to a draft, the zeros would be copied over the secrets.
   await syncFolder(folder);
-  await eraseAll(draft);
+  if ((await lstat(draft)).isDirectory()) await eraseAll(draft);
   await rm(draft, { recursive: true, force: true });
 }
 

@@ -1,4 +1,4 @@
-import { type FileHandle, link, mkdir, open, readFile, readdir, writeFile } from "node:fs/promises";
+import { type FileHandle, link, mkdir, open, readFile, readdir, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -75,6 +75,14 @@ describe("erased secrets", () => {
     await (await openDataFolder(folder, "validator")).close();
     expect(await readFile(join(folder, "key"), "utf8")).to.equal("the key");
     expect(await readdir(folder)).to.not.include("resealed.draft");
+  });
+
+  it("keeps the files of a folder to which a link with the name of such a copy leads", async () => {
+    const [folder, other] = [await scratchFolder(), await scratchFolder()];
+    await writeFile(join(other, "key"), "the key");
+    await symlink(other, join(folder, "resealed.draft"), "junction");
+    await (await openDataFolder(folder, "validator")).close();
+    expect(await readFile(join(other, "key"), "utf8")).to.equal("the key");
   });
 
   it("keeps a key to which a killed process has left a temporary link", async () => {
