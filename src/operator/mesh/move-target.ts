@@ -180,9 +180,9 @@ async function decided(
  * @throws SwarmkeepError `bad-parameters`
  */
 async function expectSerialsKept(ledger: MeshLedger, current: MeshParameters, next: MeshParameters): Promise<void> {
-  const { fleets, certifications } = (await readMeshState(ledger)).projection;
-  const secondListFormat = hasSecondListFormat(certifications);
-  for (const { fleetId, policy } of fleets.values()) {
+  const { projection } = await readMeshState(ledger);
+  const secondListFormat = hasSecondListFormat(projection.certifications);
+  for (const { fleetId, policy } of [...projection.fleets.values(), ...projection.uncopiedFleets()]) {
     const limits = { maximumLifetime: Number(policy.maximumLifetime), quota: Number(policy.quota) };
     if (keepsSerials(limits, { ...current, secondListFormat }, { ...next, secondListFormat })) continue;
     throw new SwarmkeepError(
