@@ -50,7 +50,7 @@ export function isComplete({ receipts }: HeldKey): boolean {
   return receipts?.[0] !== undefined;
 }
 
-/** Whether a complete version supersedes a plan. Version 0.4.0 kept a refresh beside a repair with the same number. */
+/** Whether a complete version supersedes a plan. Earlier software kept a refresh beside a repair with the same number. */
 export function isSuperseded(plan: KeyPlan, kept: Versions | undefined): boolean {
   return (kept?.versions ?? []).some((one) => isComplete(one) && supersedes(one.record.plan, plan));
 }
