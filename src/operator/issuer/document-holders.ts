@@ -9,12 +9,13 @@ import { createClient } from "../../base/net/client.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type MeshLedger, VALIDATOR_STATES } from "../../committee/client/ledger.js";
+import { MAXIMUM_BUNDLE_LENGTH } from "../../ca/core/bundle.js";
 import { hasNoDocument, underRootInForce } from "../../ca/core/issuer/chain.js";
 import { type DocumentKind, type Signed, orderOf } from "../../ca/core/issuer/document-kinds.js";
 
 const TIMEOUT_MILLISECONDS = 5_000;
-/** Enough for an issuer chain, and for the list of signed records that describe an issuer's key. */
-const MAXIMUM_ANSWER_BYTES = 65_536;
+/** A trust bundle is the largest answer. */
+const MAXIMUM_ANSWER_BYTES = MAXIMUM_BUNDLE_LENGTH;
 
 export interface DocumentHolder {
   readonly account: string;

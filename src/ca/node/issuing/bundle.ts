@@ -8,6 +8,9 @@ import type { KnownRoots } from "../../core/roots/root-history.js";
 import type { Stores } from "../stores.js";
 import { notCertified } from "./authority.js";
 
+/** Agents apply a bundle's limit to the whole introduction, which adds the mesh's certificate and commitments. */
+const MAXIMUM_SERVED_LENGTH = MAXIMUM_BUNDLE_LENGTH - 5_000;
+
 /**
  * Builds the trust bundle from the ledger's state and the stored committee list.
  * @param history the root history; undefined gives the bundle of the first root, for clients without `root-history`
@@ -40,7 +43,7 @@ export async function currentBundle(
       committeeList,
       successions: links.length === 0 ? undefined : links,
     });
-    if (bundle.length <= MAXIMUM_BUNDLE_LENGTH) return bundle;
+    if (bundle.length <= MAXIMUM_SERVED_LENGTH) return bundle;
     // The root chooses the size of its certificates. Omit first those whose keys also follow from a succession, and never
     // the newest one or that of the history's signer.
     const older = [...certified.keys()].slice(0, -1).filter((generation) => generation !== history?.generation);

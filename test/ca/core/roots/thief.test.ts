@@ -28,7 +28,8 @@ import {
 import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { leftOutCertificates } from "../../../../src/ca/client/roots/ledger-certificates.js";
-import { decodeBundle, verifyBundle } from "../../../../src/ca/core/bundle.js";
+import { encodeIntroduction } from "../../../../src/ca/core/ahead.js";
+import { MAXIMUM_BUNDLE_LENGTH, decodeBundle, verifyBundle } from "../../../../src/ca/core/bundle.js";
 import { CHAIN_PATH, type IssuerChainFields, createIssuerChain } from "../../../../src/ca/core/issuer/chain.js";
 import { createRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
 import { openRootDocuments } from "../../../../src/ca/node/issuer/root-documents.js";
@@ -281,6 +282,8 @@ describe("validators whose root key is stolen", () => {
       const all = Array.from({ length: generation }, (_, before) => before + 1);
       const known = (bundle: Uint8Array) => verifyBundle(bundle, pins, checks).generations.map((one) => one.generation);
       expect(known(await mesh.bundle()), name).to.deep.equal(all);
+      const introduction = { bundle: await mesh.bundle(), authority: new Uint8Array(4_096), ahead: [] };
+      expect(encodeIntroduction(introduction).length, name).to.be.at.most(MAXIMUM_BUNDLE_LENGTH);
       expect(world.roots.toSign(generation), name).not.to.equal(undefined);
       await world.replace(await testRoot("next", 10), 0);
       expect(known(await mesh.bundle()), name).to.deep.equal(all);
