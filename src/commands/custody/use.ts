@@ -1,4 +1,6 @@
 /** `keys sign | verify | encrypt | decrypt`: the use of keys in custody. */
+import { existsSync } from "node:fs";
+
 import type { Command } from "commander";
 
 import { toHex0x } from "../../base/encoding/hex.js";
@@ -9,11 +11,21 @@ import { MAXIMUM_FILE_BYTES, decryptFile, encryptFile } from "../../custody/age/
 import { usableRecord } from "../../custody/client/custody-keys.js";
 import { recipientRecord } from "../../custody/client/restoring/learning.js";
 import { isSignature, signMessage } from "../../custody/client/signatures.js";
-import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { PUBLIC_FILE, readLimited } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { action, parseHex, readInput } from "../../terminal/command.js";
 import { usingKey } from "./access.js";
+
+/** Hexadecimal text takes precedence over a file of that name. @throws SwarmkeepError `bad-hex` */
+async function readSignature(text: string): Promise<Uint8Array> {
+  try {
+    return parseHex(text, "the signature, unless it names a file,");
+  } catch (error) {
+    if (!existsSync(text)) throw error;
+    return readLimited(text);
+  }
+}
 
 export function registerUse(group: Command): void {
   group
@@ -42,10 +54,10 @@ export function registerUse(group: Command): void {
     .description("verify a signature of `keys sign`, offline")
     .argument("<name>")
     .argument("<file>", "the signed file; - for standard input")
-    .argument("<signature>", "in hexadecimal; of ECDSA in DER, or r and s")
+    .argument("<signature>", "in hexadecimal, or the file of `keys sign --out`; of ECDSA in DER, or r and s")
     .action(
       action(async (context, _options, name = "", file = "", text = "") => {
-        const signature = parseHex(text, "the signature");
+        const signature = await readSignature(text);
         const message = await readInput(file, MAXIMUM_MESSAGE_BYTES);
         await usingKey(context, name, async ({ folder }) => {
           const record = await usableRecord(folder, name);

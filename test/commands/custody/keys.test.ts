@@ -90,6 +90,9 @@ describe("swarmkeep keys", () => {
   it("signs files, which it and OpenSSL verify", async () => {
     const { signature } = await json("sign", "deploy", join(folder, "release"), "--out", join(folder, "signature"));
     expect(await json("verify", "deploy", join(folder, "release"), signature as string)).to.deep.equal({ valid: true });
+    const verify = (file: string) => keys("verify", "deploy", join(folder, "release"), join(folder, file));
+    expect((await verify("signature")).stdout).to.equal("valid\n");
+    expectSentence(await verify("missing"), "usage", "bad-hex");
     expectSentence(
       await keys("verify", "deploy", join(folder, "deploy.pub"), signature as string),
       "refused",
