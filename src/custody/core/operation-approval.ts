@@ -5,7 +5,7 @@
  * of one share; a custodian may hold several.
  */
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
-import { type Reader, bytes, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
+import { type Reader, bytes, extendedTuple, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
@@ -14,7 +14,7 @@ import { MAXIMUM_USERS } from "./policy.js";
 
 /** Requests and approvals expire after a day. */
 export const APPROVAL_SECONDS = 86_400;
-/** Maximum open requests per user. A further request evicts the oldest. */
+/** Maximum requests for operations that one user has opened. A further request evicts the oldest. */
 const REQUESTS_OF_EACH = 16;
 
 /** Identifies the operation to approve. */
@@ -43,6 +43,12 @@ export interface OperationRequest extends ApprovalSubject {
   readonly spent: readonly number[];
 }
 
+/** A request as a custodian stores it. */
+export interface KeptRequest extends OperationRequest {
+  /** The user whose approval created the request. It counts against that user's limit until `user` asks itself. */
+  readonly opener?: Uint8Array;
+}
+
 const ACTIONS: readonly string[] = ["sign", "decrypt", "derive", "delete"] satisfies ApprovalSubject["action"][];
 const SUBJECT = {
   record: bytes(32),
@@ -56,12 +62,15 @@ const readApproval: Reader<OperationRequest["approvals"][number]> = (value, fiel
   return { ...caller, time };
 };
 const readRequests = list(
-  tuple<OperationRequest>({
-    ...SUBJECT,
-    asked: uint(),
-    approvals: list(readApproval, 0, MAXIMUM_USERS),
-    spent: list(uint(MAXIMUM_COMMITTEE), 0, MAXIMUM_COMMITTEE),
-  }),
+  extendedTuple<OperationRequest, { opener: Uint8Array }>(
+    {
+      ...SUBJECT,
+      asked: uint(),
+      approvals: list(readApproval, 0, MAXIMUM_USERS),
+      spent: list(uint(MAXIMUM_COMMITTEE), 0, MAXIMUM_COMMITTEE),
+    },
+    { opener: bytes(32) },
+  ),
   0,
   (MAXIMUM_USERS + 1) * REQUESTS_OF_EACH,
 );
@@ -69,18 +78,22 @@ const LIMITS: CborLimits = { maximumLength: 1 << 21, maximumDepth: 4 };
 /** Size in bytes of the longest list of requests. */
 export const REQUESTS_ANSWER_BYTES = LIMITS.maximumLength;
 
-/** Removes the aliases, which responses do not have. */
-export function withoutAliases(requests: readonly OperationRequest[]): readonly OperationRequest[] {
-  return requests.map((one) => ({ ...one, approvals: one.approvals.map(({ user, time }) => ({ user, time })) }));
+/** Removes the aliases and openers, which responses do not have. */
+export function withoutAliases(requests: readonly KeptRequest[]): readonly OperationRequest[] {
+  return requests.map((request) => {
+    const { opener: _, ...one } = request;
+    return { ...one, approvals: one.approvals.map(({ user, time }) => ({ user, time })) };
+  });
 }
 
 /** Encodes requests, both for responses and for the custodian's storage. */
-export function encodeOperationRequests(requests: readonly OperationRequest[]): Uint8Array {
-  const rows = requests.map(({ asked, approvals, spent, ...subject }): CborValue => [
+export function encodeOperationRequests(requests: readonly KeptRequest[]): Uint8Array {
+  const rows = requests.map(({ asked, approvals, spent, opener, ...subject }): CborValue => [
     ...subjectValue(subject),
     asked,
     approvals.map((one) => [encodeCaller(one), one.time]),
     [...spent],
+    ...(opener === undefined ? [] : [opener]),
   ]);
   return encodeCbor(rows);
 }
@@ -89,7 +102,7 @@ export function encodeOperationRequests(requests: readonly OperationRequest[]): 
  * Decodes a list of operations that await approval.
  * @throws Refusal `malformed`, as all decoders here
  */
-export function decodeOperationRequests(encoded: Uint8Array): readonly OperationRequest[] {
+export function decodeOperationRequests(encoded: Uint8Array): readonly KeptRequest[] {
   return readRequests(decodeCbor(encoded, "requests", LIMITS), "requests");
 }
 
@@ -124,19 +137,26 @@ export function isSameSubject(one: ApprovalSubject, other: ApprovalSubject): boo
   return one.action === other.action && isSame("record") && isSame("user") && isSame("digest");
 }
 
-/** Returns the unexpired requests, adding one for `subject` if there is none. */
+/**
+ * Returns the unexpired requests, adding one for `subject` if there is none. Only a request that the same user has opened
+ * is evicted for it. A customer has only one request for deletion, which counts against no limit.
+ * @param opener the approver, unless the subject's user asks itself
+ */
 export function withRequest(
-  known: readonly OperationRequest[],
+  known: readonly KeptRequest[],
   subject: ApprovalSubject,
   nowSeconds: number,
-): readonly OperationRequest[] {
+  opener?: Uint8Array,
+): readonly KeptRequest[] {
   const open = openRequests(known, subject.record, nowSeconds);
-  if (open.some((one) => isSameSubject(one, subject))) return open;
-  const own = open.filter(({ user }) => equalBytes(user, subject.user));
-  const [oldest] = own.length < REQUESTS_OF_EACH ? [] : own;
+  const same = open.find((one) => isSameSubject(one, subject));
+  if (same !== undefined && (opener !== undefined || same.opener === undefined)) return open;
   const { record, action, user, digest } = subject;
-  const request = { record, action, user, digest, asked: nowSeconds, approvals: [], spent: [] };
-  return [...open.filter((one) => one !== oldest), request];
+  const own = open.filter((one) => one.action !== "delete" && equalBytes(one.opener ?? one.user, opener ?? user));
+  const [oldest] = action === "delete" || own.length < REQUESTS_OF_EACH ? [] : own;
+  const { asked = nowSeconds, approvals = [], spent = [] } = same ?? {};
+  const request = { record, action, user, digest, asked, approvals, spent, ...(opener && { opener }) };
+  return [...open.filter((one) => one !== oldest && one !== same), request];
 }
 
 /**
@@ -145,10 +165,10 @@ export function withRequest(
  * @param record digest of the record in use
  */
 export function openRequests(
-  known: readonly OperationRequest[],
+  known: readonly KeptRequest[],
   record: Uint8Array,
   nowSeconds: number,
-): readonly OperationRequest[] {
+): readonly KeptRequest[] {
   return known
     .map((one) => (one.action === "delete" ? { ...one, record, digest: record } : one))
     .map((one) => ({ ...one, approvals: one.approvals.filter(({ time }) => nowSeconds - time < APPROVAL_SECONDS) }))
@@ -161,11 +181,11 @@ export function openRequests(
  * @throws SwarmkeepError `approval-own`, `custody-second-vote`
  */
 export function withApproval(
-  known: readonly OperationRequest[],
+  known: readonly KeptRequest[],
   subject: ApprovalSubject,
   approver: Caller,
   nowSeconds: number,
-): readonly OperationRequest[] {
+): readonly KeptRequest[] {
   if (equalBytes(subject.user, approver.user)) {
     throw new SwarmkeepError("a user cannot approve its own request", {
       kind: "refused",
@@ -173,7 +193,7 @@ export function withApproval(
       advice: "Have another user of the key run `swarmkeep keys approve` on its own machine.",
     });
   }
-  return withRequest(known, subject, nowSeconds).map((one) => {
+  return withRequest(known, subject, nowSeconds, approver.user).map((one) => {
     if (!isSameSubject(one, subject)) return one;
     // If the operation has already run, its approvals are used up, so start counting afresh.
     const others = one.spent.length > 0 ? [] : one.approvals.filter(({ user }) => !equalBytes(user, approver.user));

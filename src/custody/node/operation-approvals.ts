@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { approvalsFor, approversOf } from "../core/approval.js";
 import {
   type ApprovalSubject,
-  type OperationRequest,
+  type KeptRequest,
   approvalsOf,
   awaitingApprovals,
   decodeOperationRequests,
@@ -65,15 +65,15 @@ export class OperationApprovals {
   async #approved(
     id: string,
     { subject, caller, seat, needed, users, nowSeconds }: ApprovedUse,
-  ): Promise<readonly OperationRequest[]> {
+  ): Promise<readonly KeptRequest[]> {
     const known = await this.open(id, subject.record, nowSeconds);
-    const isOpen = (one: OperationRequest): boolean => isSameSubject(one, subject) && !one.spent.includes(seat);
+    const isOpen = (one: KeptRequest): boolean => isSameSubject(one, subject) && !one.spent.includes(seat);
     // Drop a request that this share has already used: repeating the operation needs fresh approvals.
     const others = known.filter((one) => isOpen(one) || !isSameSubject(one, subject));
     const requests = withRequest(others, subject, nowSeconds);
+    if (!known.some((one) => isOpen(one) && one.opener === undefined)) await this.#write(id, requests);
     const missing = needed - approvalsOf(requests.find(isOpen), users, caller);
     if (missing <= 0) return requests;
-    if (!known.some(isOpen)) await this.#write(id, requests);
     throw awaitingApprovals(subject.action, missing);
   }
 
@@ -85,7 +85,7 @@ export class OperationApprovals {
     await this.#write(id, withApproval(await this.#read(id), subject, approver, nowSeconds));
   }
 
-  async open(id: string, record: Uint8Array, nowSeconds: number): Promise<readonly OperationRequest[]> {
+  async open(id: string, record: Uint8Array, nowSeconds: number): Promise<readonly KeptRequest[]> {
     return openRequests(await this.#read(id), record, nowSeconds);
   }
 
@@ -93,12 +93,12 @@ export class OperationApprovals {
     await eraseFile(this.#file(id));
   }
 
-  async #read(id: string): Promise<readonly OperationRequest[]> {
+  async #read(id: string): Promise<readonly KeptRequest[]> {
     const content = await this.#sealer.readIfPresent(this.#file(id), purpose(id));
     return content === undefined ? [] : decodeOperationRequests(content);
   }
 
-  async #write(id: string, requests: readonly OperationRequest[]): Promise<void> {
+  async #write(id: string, requests: readonly KeptRequest[]): Promise<void> {
     await this.#sealer.write(this.#file(id), purpose(id), encodeOperationRequests(requests));
   }
 

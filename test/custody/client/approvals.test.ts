@@ -108,6 +108,31 @@ describe("a key whose operations take approvals", () => {
     expect(await codeOf(approveOperation(thief, key, ofUser))).to.equal("custody-customer");
   });
 
+  it("lets no user displace another's requests by approving invented operations", async () => {
+    const [user, thief, approver] = [client, other, third] as [Client, Client, Client];
+    const users = [user, thief, approver].map(({ folder }) => folder.identity.pin);
+    const { pin } = user.folder.identity;
+    const key = await createKey(user, "crowded", newKey(servers, 2, pin, { users, approvals: 2 }));
+    const subjectOf = (content: Uint8Array) =>
+      ({
+        record: recordDigest(key),
+        action: "sign",
+        user: pin,
+        digest: digestsOf(key, content)[0] as Uint8Array,
+      }) as const;
+    // The thief's approval of the second message precedes its request.
+    const messages = [RELEASE, text("foreseen")] as const;
+    await approveOperation(thief, key, subjectOf(messages[1]));
+    for (const message of messages) {
+      expect(await codeOf(user.custodians.sign(key, message))).to.equal("custody-unapproved");
+      for (const one of [thief, approver]) await approveOperation(one, key, subjectOf(message));
+    }
+    for (let i = 0; i < 17; i++) await approveOperation(thief, key, subjectOf(Uint8Array.of(i)));
+    expect(await codeOf(user.custodians.sign(key, text("a further one")))).to.equal("custody-unapproved");
+    expect(await requestedOperations(approver, key), "16 of the thief").to.have.length(16 + 3);
+    for (const message of messages) expect(await codeOf(user.custodians.sign(key, message))).to.equal("it worked");
+  });
+
   it("forgets approvals after a day", async () => {
     const late = text("late");
     expect(await sign(client, late)).to.equal("custody-unapproved");
