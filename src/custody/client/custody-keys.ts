@@ -26,7 +26,7 @@ import type { KeyPolicy } from "../core/policy.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { describeUser } from "../core/users.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { versionToFollow, versionsAt } from "./catching-up.js";
 import { mostMissing, pendingChanges, requestChange } from "./changes.js";
 import type { CustodianClient } from "./custodian-client.js";
@@ -204,7 +204,7 @@ export async function rotateKey(
     onRequested?.(plan);
     if (from !== 0) throw awaitingApproval(from, await mostMissing(access, plan, before.plan));
   }
-  return beyondListed(access, name, await beyondWithheld(access, name, carryOut(access, name, plan, before)));
+  return beyondListed(access, name, await beyondWithheld(access, name, before, carryOut(access, name, plan, before)));
 }
 
 /**
@@ -215,27 +215,37 @@ const MAXIMUM_AHEAD = 12;
 
 /**
  * Awaits a resharing, and then refreshes the key until no custodian holds a version that overtakes it. Another copy of
- * the client may have had such versions stored without finishing them.
+ * the client may have had such versions stored without finishing them. A removed custodian's report may be false, so it
+ * causes refreshes only in the command that removes it, and no failure: its erasure stays outstanding.
+ * @param before the version from which the resharing starts
  */
 async function beyondWithheld(
   access: KeyAccess,
   name: string,
+  before: KeyRecord,
   resharing: Promise<KeyRecord>,
-  left: number = MAXIMUM_AHEAD,
+  refreshes = 0,
 ): Promise<KeyRecord> {
   try {
     return await resharing;
   } catch (error) {
-    if (!hasCode(error, "custody-overtaken") || left === 0) throw error;
-    return beyondWithheld(access, name, refreshAgain(access, name), left - 1);
+    if (!(error instanceof SwarmkeepError) || error.code !== "custody-overtaken") throw error;
+    const record = await storedRecord(access.folder, name);
+    // The same code from a step of the run means that no version was stored.
+    if (record.plan.version !== before.plan.version + 1 + refreshes) throw error;
+    // The error names the first such custodian, and those that stay precede the removed ones.
+    const isReporterIn = ({ plan }: KeyRecord): boolean =>
+      plan.custodians.some(({ endpoint }) => endpoint === error.details["custodian"]);
+    if (refreshes < MAXIMUM_AHEAD && [before, record].some(isReporterIn))
+      return beyondWithheld(access, name, before, refreshAgain(access, name), refreshes + 1);
+    if (isReporterIn(record)) throw error;
+    return record;
   }
 }
 
-/** Refreshes the stored version. Removed custodians that have not confirmed their erasure are told of the new one too. */
 async function refreshAgain(access: KeyAccess, name: string): Promise<KeyRecord> {
   const record = await storedRecord(access.folder, name);
-  const { unfinished } = await access.folder.read(name);
-  return carryOut(access, name, nextPlan(access, record, { without: [] }), record, { unfinished });
+  return carryOut(access, name, nextPlan(access, record, { without: [] }), record);
 }
 
 /**
@@ -247,7 +257,7 @@ async function beyondListed(access: KeyAccess, name: string, record: KeyRecord):
   if (reader === undefined || (await reader.accepts(record))) return record;
   const ahead = ((await reader.entryOf(record))?.version ?? Infinity) - record.plan.version;
   if (ahead < 0 || ahead > MAXIMUM_AHEAD) await reader.expectListed(record);
-  return beyondListed(access, name, await beyondWithheld(access, name, refreshAgain(access, name)));
+  return beyondListed(access, name, await beyondWithheld(access, name, record, refreshAgain(access, name)));
 }
 
 /**
@@ -388,8 +398,6 @@ interface RunOptions {
   readonly deal?: DealImported;
   /** The recovery files to write a new key's record into. */
   readonly files?: readonly RecoveryFile[];
-  /** The previous version's outstanding erasures, if the new version is to take them over. */
-  readonly unfinished?: StoredKey["unfinished"];
 }
 
 /** Runs the key generation or resharing of a plan, and stores the result. */
@@ -398,15 +406,16 @@ export async function carryOut(
   name: string,
   plan: KeyPlan,
   previous: KeyRecord | undefined,
-  { deal, files = [], unfinished }: RunOptions = {},
+  { deal, files = [] }: RunOptions = {},
 ): Promise<KeyRecord> {
   const { folder, custodians } = access;
   const pending = await dealKey({ plan, previous }, custodians.coordination(plan, previous), deal);
-  const begun = previous === undefined ? (await folder.find(name))?.pending : undefined;
+  const stored = await folder.find(name);
+  const begun = previous === undefined ? stored?.pending : undefined;
   // Delete the shares of an abandoned attempt, unless it has receipts: the ledger may then already list it.
   if (begun !== undefined && begun.receipts === undefined) await deleteGivenUp(custodians, begun.record, plan, files);
   for (const file of files) await writeRecoveryFile({ ...file, record: pending.record });
-  await folder.write(name, { record: previous, pending, unfinished });
+  await folder.write(name, { record: previous, pending, unfinished: stored?.unfinished });
   return completedRecord(access, name);
 }
 

@@ -95,7 +95,7 @@ export interface StoredKey {
         readonly custodians: readonly Target[];
         /** The previous version of a key that the ledger lists, kept because a chain reorganisation can restore it. */
         readonly previous?: KeyRecord;
-        /** Versions between `previous` and `record` that may have to be listed first, the oldest first. */
+        /** Earlier versions that the ledger or a removed custodian may need before `record`, the oldest first. */
         readonly steps?: readonly CompleteRecord[];
       }
     | undefined;
@@ -103,6 +103,8 @@ export interface StoredKey {
 
 /** Maximum length of `unfinished.steps`. */
 export const MAXIMUM_UNLISTED = 8;
+/** Maximum length of `unfinished.custodians`: the custodians of two versions, and those on standby. */
+export const MAXIMUM_UNNOTIFIED = 3 * MAXIMUM_COMMITTEE;
 
 const encodedRecord = bytes(1, 32_768);
 const messages = list(bytes(1, MAXIMUM_INPUT_BYTES), 1, MAXIMUM_COMMITTEE);
@@ -123,8 +125,7 @@ const readStored = extendedTuple(
       >(
         {
           receipts: messages,
-          // Allows for the custodians of two versions plus the standby custodians.
-          custodians: list(tuple({ pin: bytes(32), endpoint: bytes(1, 255) }), 1, 3 * MAXIMUM_COMMITTEE),
+          custodians: list(tuple({ pin: bytes(32), endpoint: bytes(1, 255) }), 1, MAXIMUM_UNNOTIFIED),
         },
         { previous: encodedRecord },
       ),

@@ -5,12 +5,14 @@
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { storeKey } from "../core/ceremony.js";
-import { hasCustomerNonce, positionOf } from "../core/plan.js";
+import type { Target } from "../core/mandate.js";
+import { hasCustomerNonce, needsApproval, positionOf } from "../core/plan.js";
+import type { KeyRecord } from "../core/record.js";
 import { type CompleteRecord, supersedes } from "../core/succession.js";
 import { type Access, versionsAt } from "./catching-up.js";
 import type { EarlierVersions } from "./directory-client.js";
 import { custodiansToNotify } from "./following.js";
-import type { StoredKey } from "./key-folder.js";
+import { MAXIMUM_UNLISTED, MAXIMUM_UNNOTIFIED, type StoredKey } from "./key-folder.js";
 import { storeLabel } from "./restoring/labels.js";
 import { forgetAttempt } from "./recovery-files.js";
 
@@ -32,11 +34,7 @@ export async function completePending(access: Access, name: string): Promise<Sto
       await list(access, { record, receipts }, { previous: stored.record });
     }
     const previous = directory === undefined || stored.record === undefined ? {} : { previous: stored.record };
-    const named = custodiansToNotify(record, stored.record);
-    const earlier = (stored.unfinished?.custodians ?? []).filter(
-      ({ pin }) => !named.some((one) => equalBytes(one.pin, pin)),
-    );
-    stored = { record, pending: undefined, unfinished: { receipts, custodians: [...named, ...earlier], ...previous } };
+    stored = { record, pending: undefined, unfinished: { receipts, ...erasuresAfter(stored, record), ...previous } };
     await folder.write(name, stored);
     await forgetAttempt(folder, name, record);
     // Ignore failures: `learnKeys` uploads missing labels later.
@@ -76,7 +74,10 @@ export async function completePending(access: Access, name: string): Promise<Sto
     }),
   );
   const missing = unfinished.custodians.filter((_, i) => told[i]?.status === "rejected");
-  const settled = { ...stored, unfinished: missing.length === 0 ? undefined : { receipts, custodians: missing } };
+  const settled = {
+    ...stored,
+    unfinished: missing.length === 0 ? undefined : { receipts, custodians: missing, steps },
+  };
   if (missing.length < unfinished.custodians.length) await folder.write(name, settled);
   if (record.plan.previous === null || !hasCustomerNonce(record.plan)) return settled;
   const { mandate } = record.plan;
@@ -88,6 +89,26 @@ export async function completePending(access: Access, name: string): Promise<Sto
     expectInForce(name, endpoint, told[i], isExpected && positionOf(record.plan, pin) !== undefined);
   }
   return settled;
+}
+
+/**
+ * Returns the custodians to notify of a new version, including those that were removed earlier and have not confirmed
+ * their erasure. They may be unable to verify it after a further change, so the version before each change is kept.
+ */
+function erasuresAfter(
+  { record: before, unfinished }: StoredKey,
+  record: KeyRecord,
+): { readonly custodians: readonly Target[]; readonly steps?: readonly CompleteRecord[] } {
+  const named = custodiansToNotify(record, before);
+  if (before === undefined || unfinished === undefined) return { custodians: named };
+  const { custodians, receipts, steps = [] } = unfinished;
+  const earlier = custodians.filter(({ pin }) => !named.some((one) => equalBytes(one.pin, pin)));
+  if (earlier.length === 0) return { custodians: named };
+  const step = needsApproval(record.plan, before.plan) ? [{ record: before, receipts }] : [];
+  return {
+    custodians: [...named, ...earlier].slice(0, MAXIMUM_UNNOTIFIED),
+    steps: [...steps, ...step].slice(0, MAXIMUM_UNLISTED),
+  };
 }
 
 /**

@@ -26,6 +26,7 @@ import {
   rotateKey,
   storedRecord,
 } from "../../../src/custody/client/custody-keys.js";
+import { keepUp } from "../../../src/custody/client/keeping-up.js";
 import { WholeKey } from "../../../src/custody/client/whole-key/whole-key.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
@@ -279,14 +280,30 @@ describe("rival versions of a key", () => {
     });
 
     it("are reported as long as a removed custodian has not confirmed the erasure", async () => {
-      await create("away");
+      const first = await create("away");
       const key = new WholeKey(client, "away");
       const removal = { without: replacing(3, 1).without };
       await permit(client, "away", removal, clock);
       const [away] = spare as [CustodianServer];
       await away.stop();
       await key.rotate(removal);
-      expect(key.warnings.join()).to.include(`${away.endpoint} may still hold older shares of away`);
+      const warning = `${away.endpoint} may still hold older shares of away`;
+      expect(key.warnings.join()).to.include(warning);
+      await key.rotate({ without: [] });
+      expect(key.warnings.join(), "after a refresh").to.include(warning);
+
+      // Too few of the custodians that it knows remain to vouch for the newest version.
+      for (const rotation of [
+        { without: [], custodians: targetsOf(spare.slice(1)) },
+        { without: replacing(0, 2).without },
+      ]) {
+        await permit(client, "away", rotation, clock);
+        await key.rotate(rotation);
+      }
+      await away.start();
+      await keepUp(client);
+      expect(await heldAt(first, 3)).to.equal(0);
+      expect((await client.folder.read("away")).unfinished).to.equal(undefined);
     });
   });
 });
