@@ -4,8 +4,9 @@
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import { isAmong } from "../../core/approval.js";
+import { isAmong, missingApprovers } from "../../core/approval.js";
 import { type KeyPlan, positionOf, shareCount } from "../../core/plan.js";
+import type { KeyPolicy } from "../../core/policy.js";
 import { termsForSlot } from "../../core/subkeys.js";
 import type { Rotation } from "../custody-keys.js";
 import type { Subkey } from "./names.js";
@@ -16,7 +17,8 @@ import type { Subkey } from "./names.js";
  */
 export function rotationTowards(main: KeyPlan, subkey: Subkey): Rotation {
   const { plan: before } = subkey.record;
-  const { customer, threshold, custodians, policy, mandate } = termsForSlot(main, subkey);
+  const terms = termsForSlot(main, subkey);
+  const { customer, threshold, custodians, policy, mandate } = terms;
   const { users, approvers, ...rules } = policy;
   const isHandover = !equalBytes(customer, before.customer);
   const others = users.filter((one) => !equalBytes(one, customer));
@@ -35,12 +37,22 @@ export function rotationTowards(main: KeyPlan, subkey: Subkey): Rotation {
       changeApprovals: 0,
       ...rules,
       ...(!hasUsers && { users: others }),
-      // Leave the approvers unchanged in a handover. The old client, which may be stolen, cannot cancel a change that
-      // removes only itself, but it could cancel one that also removes another approver.
-      ...(approvers && !isHandover && { approvers }),
+      ...(approvers && (isHandover ? approversInHandover(terms, before) : { approvers })),
     },
     mandate: mandate && { standby: mandate.standby, silence: mandate.silence, refresh: mandate.refresh },
   };
+}
+
+/**
+ * A handover removes none of a subkey's other approvers. The old client, which may be stolen, cannot cancel a change that
+ * removes only itself, but it could cancel one that also removes another approver. The main key's approvers are added if
+ * too few remain, as when one of them becomes the customer.
+ */
+function approversInHandover({ customer, policy }: KeyPlan, before: KeyPlan): Pick<KeyPolicy, "approvers"> {
+  const kept = (before.policy.approvers ?? []).filter((one) => !isAmong([before.customer, customer], one));
+  if (missingApprovers({ customer, policy: { ...policy, approvers: kept } }) === 0) return {};
+  const { approvers = [] } = policy;
+  return { approvers: [...approvers, ...kept.filter((one) => !isAmong(approvers, one))] };
 }
 
 /**

@@ -175,6 +175,54 @@ describe("a transit key as one key", () => {
     expect(await (await application(approver)).decrypt("resized", encrypted)).not.to.equal(PLAINTEXT);
   });
 
+  it("takes all versions along in a handover to an approver, whose place a new approver takes", async () => {
+    const [other, fresh] = [await keysClient(join(path, "other-approver")), new Uint8Array(32).fill(1)];
+    closing.push(other.close);
+    const approvers = [next, other].map(({ folder }) => folder.identity.pin);
+    const record = await createKey(owner, "promoted", { ...terms(), policy: { ...terms().policy, approvers } });
+    await app.post("keys/promoted/rotate");
+    const encrypted = await app.encrypt("promoted");
+    for (const { folder } of [next, other])
+      await folder.write("promoted", { record, pending: undefined, unfinished: undefined });
+    const change = { ...handover(), policy: { approvers: [other.folder.identity.pin, fresh] } };
+    const outcomes = [await codeOf(whole(next, "promoted").rotate(change))];
+    outcomes.push(await codeOf(approveListed(whole(other, "promoted"))));
+    outcomes.push(await codeOf(whole(owner, "promoted").cancel()));
+    await clock.advance(DELAY);
+    outcomes.push(await codeOf(whole(next, "promoted").rotate(change)));
+    expect(await app.decrypt("promoted", encrypted)).to.contain("(custody-version)");
+    expect(await nextApp.decrypt("promoted", encrypted)).to.equal(PLAINTEXT);
+    expect(outcomes).to.deep.equal(["custody-approval", "it worked", "custody-own-removal", "it worked"]);
+    const key = whole(next, "promoted");
+    await key.rotate({ without: [] });
+    expect(key.warnings).to.deep.equal([]);
+  });
+
+  it("takes all versions from a removed custodian that keeps reporting an overtaking version", async () => {
+    const record = await createKey(owner, "stalled", { ...terms(), kind: "prf" });
+    await app.post("keys/stalled/rotate");
+    const { identity, endpoint } = servers[2] as CustodianServer;
+    const change = {
+      without: [identity.pin],
+      custodians: newKey(servers, 2, record.plan.customer).custodians.slice(3),
+    };
+    await codeOf(whole(owner, "stalled").rotate(change));
+    await approve("stalled");
+    await clock.advance(DELAY);
+    const client = await copyOfOwner("stalled-client");
+    const finish = client.custodians.finish.bind(client.custodians);
+    client.custodians.finish = async (target, next, receipts) => {
+      if (target.endpoint !== endpoint || roleOf(next.plan.keyId) === "subkey") return finish(target, next, receipts);
+      throw new SwarmkeepError("overtaken", { kind: "refused", code: "custody-overtaken", advice: "" });
+    };
+    const key = whole(client, "stalled");
+    const { version } = (await key.rotate(change)).plan;
+    const { custodians } = (await storedRecord(client.folder, "stalled@2")).plan;
+    expect(custodians.map((one) => one.endpoint)).not.to.include(endpoint);
+    expect((await key.rotate({ without: [] })).plan.version, "no further forced refresh").to.equal(version + 1);
+    expect(key.warnings.join()).to.include(`${endpoint} may still hold older shares of stalled:`);
+  });
+
   it("finds its versions before any change of custodians, and changes nothing without their list", async () => {
     const record = await createKey(owner, "replaced", terms());
     await app.post("keys/replaced/rotate");
