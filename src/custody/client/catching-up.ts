@@ -6,7 +6,7 @@
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { followsListed, shortRecord } from "../core/directory.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
-import { type CompleteRecord, isCompleteVersion } from "../core/succession.js";
+import { type CompleteRecord, isCompleteVersion, supersedes } from "../core/succession.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { DirectoryClient } from "./directory-client.js";
@@ -52,7 +52,8 @@ export async function currentVersion(access: Access, known: KeyRecord): Promise<
   // The ledger may lag behind the client. Never roll back to an older version because of it.
   if ((listed.version ?? 0) < known.plan.version) return undefined;
   const found = (await versionsAt(access, known)).find(({ record }) => equalBytes(recordDigest(record), listed.digest));
-  return found === undefined ? next : { ...found, steps: [] };
+  if (found === undefined || (next !== undefined && supersedes(next.record.plan, found.record.plan))) return next;
+  return { ...found, steps: [] };
 }
 
 /**

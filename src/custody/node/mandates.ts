@@ -10,6 +10,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { toHex0x } from "../../base/encoding/hex.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
+import type { Target } from "../core/mandate.js";
 import { pinOfKey } from "../core/message.js";
 import { type KeyPlan, positionOf, shareCount } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
@@ -118,13 +119,21 @@ export class Mandates {
     return refresh !== 0 && this.#options.nowSeconds() - stored >= refresh - tolerance;
   }
 
-  /** Whether the mandate in `held`, this custodian's version of the key, permits `plan` at this time. */
-  async permits(plan: KeyPlan, held: HeldVersion): Promise<boolean> {
+  /**
+   * Whether the mandate in `held`, this custodian's version of the key, permits `plan` at this time.
+   * @param stored all versions of the key that this custodian has
+   */
+  async permits(plan: KeyPlan, held: HeldVersion, stored: KeptKey["versions"]): Promise<boolean> {
     const replaced = replacedByMandate(plan, held.record);
     if (replaced === undefined) return false;
     const reasons = await this.reasons(held);
+    const later = stored.filter(({ record }) => record.plan.version >= held.record.plan.version);
     // An accused or revoked custodian could otherwise supersede its own replacement. Silence may be a local fault.
-    if ([...reasons].some(([position, reason]) => reason !== "silent" && !replaced.includes(position))) return false;
+    const isReturning = ({ pin }: Target, position: number): boolean =>
+      (reasons.get(position) ?? "silent") !== "silent" &&
+      !replaced.includes(position) &&
+      later.some(({ record }) => positionOf(record.plan, pin) === undefined);
+    if (held.record.plan.custodians.some(isReturning)) return false;
     if (replaced.length === 0) return this.isRefreshDue(held, TOLERANCE_SECONDS);
     return replaced.every((position) => reasons.has(position));
   }

@@ -160,7 +160,9 @@ export class RunSteps {
     const isUndoing = !needsApproval(plan, record.plan) && overtakesChange(plan, kept);
     const canFollow =
       !isUndoing && (plan.mandate?.isListed ? canFollowListed(plan, record, kept) : !isSuperseded(record.plan, kept));
-    if (receipts.length > 0 && canFollow && (await mandates.permits(plan, { record, stored, receipts }))) return;
+    const versions = kept?.versions ?? [];
+    if (receipts.length > 0 && canFollow && (await mandates.permits(plan, { record, stored, receipts }, versions)))
+      return;
     if (!isOfCustomer) throw notPermitted();
     expectApproved(kept?.changes ?? [], plan, record.plan, this.#options.nowSeconds());
   }

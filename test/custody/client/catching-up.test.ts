@@ -9,7 +9,7 @@ import type { Target } from "../../../src/custody/core/mandate.js";
 import { STEP, signMessage } from "../../../src/custody/core/message.js";
 import { type KeyPlan, custodianNonce, customerNonce, planId } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
-import { type CompleteRecord, mandatedPlan } from "../../../src/custody/core/succession.js";
+import { type CompleteRecord, encodeRecordRequest, mandatedPlan } from "../../../src/custody/core/succession.js";
 import { CustodianClient } from "../../../src/custody/client/custodian-client.js";
 import {
   type KeyAccess,
@@ -229,8 +229,17 @@ describe("an owner whose key has parted from the ledger", () => {
       const custodian = server(0).custodian as NonNullable<CustodianServer["custodian"]>;
       const newestRecord = custodian.newestRecord.bind(custodian);
       custodian.newestRecord = () => Promise.resolve(withheld);
-      const found = await currentVersion(access, first).finally(() => (custodian.newestRecord = newestRecord));
-      expect(found?.record).to.deep.equal(listed);
+      try {
+        expect((await currentVersion(access, first))?.record).to.deep.equal(listed);
+
+        const shown = await newestRecord(encodeRecordRequest({ keyId: first.plan.keyId }), first.plan.customer);
+        custodian.newestRecord = () => Promise.resolve(shown);
+        const own = await byCustomer(first);
+        for (const i of [1, 2]) await client.custodians.finish(targetOf(i), own.record, own.receipts);
+        expect((await currentVersion(access, listed))?.record, "but not one that is erased").to.deep.equal(own.record);
+      } finally {
+        custodian.newestRecord = newestRecord;
+      }
     });
 
     it("follows the other one if no ledger decides, although too few custodians of its own are in it", async () => {

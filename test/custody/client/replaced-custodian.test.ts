@@ -163,6 +163,12 @@ describe("a custodian that a repair has replaced", () => {
     expect(holdersOf((await client.custodians.successor(first))?.record ?? first)).to.deep.equal(REPAIRED);
   });
 
+  it("stops no refresh by a reason that has not led to a repair, since other custodians may lack it", async () => {
+    const { first } = await withheldRefresh(false);
+    revokedPins.add(bytesToHex(target(2).pin));
+    expect(await joins(first)).to.equal("it worked");
+  });
+
   it("does not strand a client that has followed the refresh, after a second repair", async () => {
     const { refresh, repair } = await repaired();
     revokedPins.add(bytesToHex(target(2).pin));
