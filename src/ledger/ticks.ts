@@ -27,7 +27,7 @@ export function tickTime(parameters: TickParameters, k: number): number {
 }
 
 /** The last tick at or before `time`; 0 or less before the first. */
-export function tickAt(parameters: TickParameters, time: number): number {
+export function tickAt(parameters: Pick<TickParameters, "start" | "tickSeconds">, time: number): number {
   return Math.floor((time - parameters.start) / parameters.tickSeconds);
 }
 

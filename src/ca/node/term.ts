@@ -4,6 +4,7 @@
  */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { ownTurn } from "../../base/runtime/pace.js";
+import { blockTime } from "../../ledger/block-time.js";
 import type { PostEvery } from "../../committee/client/running-costs.js";
 import { type FrostResult, decodeFrostResult } from "../../committee/core/member-messages.js";
 import {
@@ -59,6 +60,8 @@ export function caTerm(
    * committee.
    */
   let start: TermStart;
+  /** Set by `prepare`: the times from which ticks are counted, and at which the term began. */
+  let times: { readonly start: number; readonly since: number };
   let maker: HeadMaker | undefined;
   let following: Following | undefined;
   async function takeSignature(result: FrostResult): Promise<void> {
@@ -68,7 +71,8 @@ export function caTerm(
   return {
     takeSignature,
     hooks: {
-      prepare({ office, before, time, holdsSeat }) {
+      async prepare({ office, before, time, holdsSeat }) {
+        times = { start: await blockTime(projection, source, projection.genesis?.blockNumber ?? 0), since: time };
         const age = Math.max(0, (signingStatus.finalised?.timestamp ?? time) - time);
         start = { office, age, isDisputed: before?.isDisputed === true };
         return inheritance.begin(office, before, time, holdsSeat);
@@ -78,6 +82,7 @@ export function caTerm(
         maker = new HeadMaker({
           ...common,
           ...seat,
+          since: times.since,
           revoked,
           replication,
           signingStatus,
@@ -92,7 +97,7 @@ export function caTerm(
       },
       follow(committee) {
         replication.begin(start);
-        following = new Following({ ...common, committee, channel });
+        following = new Following({ ...common, committee, channel, start: times.start });
       },
       leave() {
         maker?.close();

@@ -8,6 +8,7 @@ import { decodeCommitteeList, verifyCommitteeList } from "../../core/committee-l
 import { type HeadTrust, decodeSignedDrlHead, drlHeadToSign } from "../../core/drl.js";
 import { type SignatureChecks, verifyByGroup } from "../../../base/encoding/signatures.js";
 import type { Projection } from "../../../ledger/projection.js";
+import { tickAt } from "../../../ledger/ticks.js";
 import { CA_PATH } from "../../core/paths.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { Logger } from "../../../base/runtime/log.js";
@@ -33,6 +34,8 @@ export interface FollowingOptions {
   readonly checks: SignatureChecks;
   readonly channel: MemberChannel;
   readonly log: Logger;
+  /** The time from which ticks are counted, in seconds since 1970. */
+  readonly start: number;
 }
 
 const MAXIMUM_BUNDLE_BYTES = 100_000;
@@ -55,7 +58,7 @@ export class Following {
     if (this.#looking || finalised.timestamp < this.#next) return;
     this.#next = finalised.timestamp + Number(this.#options.projection.genesis?.parameters.headSeconds ?? 0n);
     this.#looking = true;
-    this.#look()
+    this.#look(this.#lastTick(finalised))
       .catch((error: unknown) => this.#options.log.debug({ error }, "no new committee list"))
       .finally(() => (this.#looking = false));
   }
@@ -65,16 +68,28 @@ export class Following {
     this.#peers.close();
   }
 
+  /**
+   * Returns the highest tick that an honest committee can have signed. Its view of the ledger may be ahead of this
+   * validator's, by up to a head's lifetime.
+   */
+  #lastTick({ timestamp }: FinalisedBlock): number {
+    const { projection, start } = this.#options;
+    const parameters = projection.genesis?.parameters;
+    if (parameters === undefined) return 0;
+    const clock = { start, tickSeconds: Number(parameters.tickSeconds) };
+    return tickAt(clock, timestamp + Number(parameters.headLifetimeSeconds));
+  }
+
   /** Asks members until one returns both committee list and head. Starts at a random member to spread the load. */
-  async #look(): Promise<void> {
+  async #look(lastTick: number): Promise<void> {
     const { seats } = this.#peers;
     const first = Math.floor(Math.random() * seats.length);
     let last: unknown;
     for (let i = 0; i < seats.length && !this.#stop.signal.aborted; i++) {
       const seat = seats[(first + i) % seats.length] as number;
       try {
-        await this.#takeList(seat);
-        await this.#takeHead(seat);
+        await this.#takeList(seat, lastTick);
+        await this.#takeHead(seat, lastTick);
         return;
       } catch (error) {
         last = error;
@@ -83,7 +98,7 @@ export class Following {
     throw last;
   }
 
-  async #takeList(seat: number): Promise<void> {
+  async #takeList(seat: number, lastTick: number): Promise<void> {
     const { context, committee, listPath, checks } = this.#options;
     const { signal } = this.#stop;
     const answer = await this.#peers.get(seat, CA_PATH.bundle, { signal, maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES });
@@ -98,12 +113,15 @@ export class Following {
         advice: "No action is needed: the request is repeated.",
       });
     }
-    const known = await readIfPresent(listPath, 32_768);
-    if (known !== undefined && decodeCommitteeList(known).tick >= list.tick) return;
+    if (list.tick > lastTick) throw tickAhead(seat, "committee list", list.tick, lastTick);
+    const stored = await readIfPresent(listPath, 32_768);
+    const known = stored && decodeCommitteeList(stored);
+    // A list of other group keys may be a thief's, so its tick does not count.
+    if (known?.generation === generation && known.tick >= list.tick) return;
     if (!signal.aborted) await writeAtomically(listPath, committeeList);
   }
 
-  async #takeHead(seat: number): Promise<void> {
+  async #takeHead(seat: number, lastTick: number): Promise<void> {
     const { context, committee, heads, checks } = this.#options;
     const signed = decodeSignedDrlHead(await this.#peers.get(seat, CA_PATH.drlHead, { signal: this.#stop.signal }));
     const { head, bls, ed25519 } = signed;
@@ -116,7 +134,20 @@ export class Following {
         advice: "No action is needed: another member is asked.",
       });
     }
-    await heads.put({ head, bls, ed25519: null });
+    if (head.number > lastTick) throw tickAhead(seat, "head", head.number, lastTick);
+    if (this.#stop.signal.aborted) return;
+    await heads.put({ head, bls, ed25519: null }, trust, checks);
     if (ed25519 !== null) await heads.putSignature(head.number, ed25519, trust, checks);
   }
+}
+
+function tickAhead(seat: number, what: string, tick: number, lastTick: number): SwarmkeepError {
+  return new SwarmkeepError(
+    `seat ${seat} returned a ${what} of tick ${tick}, but the ledger allows at most ${lastTick}`,
+    {
+      kind: "refused",
+      code: "head-future",
+      advice: "Check that this validator keeps up with the ledger. If it does, the group keys are stolen.",
+    },
+  );
 }

@@ -36,7 +36,7 @@ import { ListAgreement, type Listed } from "./list-agreement.js";
 import type { RevokedStore } from "./revoked-store.js";
 import type { HeadStore } from "./head-store.js";
 import type { ListKind, RevocationFiles } from "./revocation-files.js";
-import type { FileName, X509Files } from "./x509-files.js";
+import type { FileName, PublishedFile, X509Files } from "./x509-files.js";
 import type { RootStore } from "../issuing/root-store.js";
 
 type ResultKind = FrostResult["kind"];
@@ -80,6 +80,8 @@ export class FrostObjects {
   /** The number of running calls of `sign` and `complete`. */
   #running = 0;
   readonly #downloads = new WorkQueue(1, () => overloaded(1));
+  /** The results of `#isOwn`. */
+  readonly #verdicts = new WeakMap<PublishedFile, boolean>();
 
   constructor(options: FrostObjectsOptions) {
     this.#options = options;
@@ -116,10 +118,10 @@ export class FrostObjects {
    * quorum. TLS software would otherwise not learn of a revocation before the next head. Never rejects.
    */
   async complete(head: DrlHead, signal: AbortSignal): Promise<void> {
-    const { heads, files, signingStatus, committee, clock, log } = this.#options;
+    const { heads, signingStatus, committee, clock, log } = this.#options;
     const isCertified = knownAuthority(signingStatus.projection, committee.generation) !== undefined;
     // The first heads of a mesh have no delta CRL, so only an outdated one counts.
-    const oldest = Math.min(files.get("crl")?.number ?? 0, files.get("deltaCrl")?.number ?? Infinity);
+    const oldest = Math.min(this.#numberOf("crl") ?? 0, this.#numberOf("deltaCrl") ?? Infinity);
     const lacksCrl = isCertified && oldest < head.number;
     if (this.#running > 0 || !(lacksCrl || heads.newest?.ed25519 === null)) return;
     this.#running++;
@@ -165,17 +167,17 @@ export class FrostObjects {
   }
 
   async #takeList(kind: ListKind, number: number, signature: Uint8Array): Promise<void> {
-    const { files, trust, checks } = this.#options;
+    const { trust, checks } = this.#options;
     const name = FILE[kind] as FileName;
     await this.#options.replication.whenReady();
     for (const single of this.agreement.known(this.#head(number))) {
       const message = await this.#list(kind, number, single);
       if (message === undefined) throw unknown(`there is no delta CRL ${number}`);
       if (checks.device.verifyEd25519(trust.keys.ed25519, message, signature)) {
-        return files.put(name, signedBySwarm(message, signature));
+        return this.#putList(name, signedBySwarm(message, signature));
       }
     }
-    const isMissing = (): boolean => files.get(name)?.number !== number;
+    const isMissing = (): boolean => this.#numberOf(name) !== number;
     if (!isMissing()) throw badSignature(name, number);
     await this.#downloads.run(async () => isMissing() && this.#download(kind, number));
     if (isMissing()) throw badSignature(name, number);
@@ -183,7 +185,7 @@ export class FrostObjects {
 
   /** Downloads a CRL that t other members signed with a set of revoked certificates that differs from this member's. */
   async #download(kind: ListKind, number: number): Promise<void> {
-    const { files, peers, trust, checks, replication, log } = this.#options;
+    const { peers, trust, checks, replication, log } = this.#options;
     const name = kind === FROST_KIND.crl ? "crl" : "deltaCrl";
     void replication.refresh();
     for (const seat of peers.seats) {
@@ -191,26 +193,38 @@ export class FrostObjects {
         const list = readCrlFrame(await peers.get(seat, CA_PATH[name], { maximumAnswerBytes: MAXIMUM_CRL_LENGTH }));
         if (list.number !== number || (list.base === undefined) !== (name === "crl")) continue;
         checkSignedBySwarm(list, trust.keys.ed25519, checks.device, "revocation list");
-        return await files.put(name, list.encoded);
+        return await this.#putList(name, list.encoded);
       } catch (error) {
         log.debug({ seat, error }, "has no valid revocation list");
       }
     }
   }
 
+  #putList(name: FileName, content: Uint8Array): Promise<void> {
+    return this.#options.files.put(name, content, (stored) => this.#isOwn(stored));
+  }
+
+  /** Returns the number of a stored CRL, or 0 if it is of earlier group keys: their thief can have signed any number. */
+  #numberOf(name: FileName): number | undefined {
+    const file = this.#options.files.get(name);
+    return file && (this.#isOwn(file) ? file.number : 0);
+  }
+
+  /** Whether this committee's group key has signed a CRL, which ends with its Ed25519 signature. */
+  #isOwn(file: PublishedFile): boolean {
+    const { trust, checks } = this.#options;
+    const isOwn =
+      this.#verdicts.get(file) ?? checks.device.verifyEd25519(trust.keys.ed25519, file.tbs, file.content.subarray(-64));
+    this.#verdicts.set(file, isOwn);
+    return isOwn;
+  }
+
   async #signList(kind: ListKind, head: DrlHead, signal: AbortSignal, isNewer: () => boolean): Promise<void> {
-    const { files } = this.#options;
     await this.#options.replication.whenReady();
     // Build the CRL before the first signing request. Skip it if there is none, as for an early delta CRL.
     if ((await this.#list(kind, head.number, this.agreement.propose(head))) === undefined) return;
     const name = FILE[kind] as FileName;
-    await this.#inTurn(
-      kind,
-      head.number,
-      head.number,
-      signal,
-      () => isNewer() || files.get(name)?.number === head.number,
-    );
+    await this.#inTurn(kind, head.number, head.number, signal, () => isNewer() || this.#numberOf(name) === head.number);
   }
 
   /** Obtains the mesh certificate. It is signed once per generation, so first try to fetch it from other members. */
@@ -285,7 +299,8 @@ export class FrostObjects {
   }
 
   #head(number: number): DrlHead {
-    const newest = this.#options.heads.newest;
+    const { heads, trust, checks } = this.#options;
+    const newest = heads.newestBy(trust, checks);
     if (newest?.head.number === number) return newest.head;
     throw unknown(`head ${number} is not the newest one at this member`);
   }

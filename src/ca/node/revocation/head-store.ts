@@ -87,6 +87,8 @@ export class HeadStore {
   #newest: Proving | undefined;
   /** The newest head with an Ed25519 signature. It can lag, since that signature is made after the BLS signature. */
   #newestEd25519: Proving | undefined;
+  /** The last result of `newestBy`, for a head's signature and a group key. */
+  #verdict: { readonly bls: Uint8Array; readonly key: Uint8Array; readonly isSigned: boolean } | undefined;
 
   private constructor(path: string, projection: Projection) {
     this.#path = path;
@@ -115,10 +117,26 @@ export class HeadStore {
     return this.#newest?.signed;
   }
 
-  /** Stores a head if it is newer than the last one. */
-  async put(signed: SignedDrlHead): Promise<void> {
-    if (this.newest !== undefined && signed.head.number <= this.newest.head.number) return;
+  /**
+   * Returns the newest head if these group keys have signed it. A head of earlier keys may be a thief's, so it is only
+   * served until it is replaced.
+   */
+  newestBy(trust: HeadTrust, checks: SignatureChecks): SignedDrlHead | undefined {
+    const [{ newest }, key] = [this, trust.keys.bls];
+    if (newest === undefined) return undefined;
+    const { head, bls } = newest;
+    if (this.#verdict?.bls !== bls || this.#verdict.key !== key) {
+      const isSigned = verifyByGroup(COSE_ALG.bls, trust.keys, drlHeadToSign(COSE_ALG.bls, head, trust), bls, checks);
+      this.#verdict = { bls, key, isSigned };
+    }
+    return this.#verdict.isSigned ? newest : undefined;
+  }
+
+  /** Stores a verified head, unless the same group keys have signed the stored one and that is at least as new. */
+  async put(signed: SignedDrlHead, trust: HeadTrust, checks: SignatureChecks): Promise<void> {
+    if (signed.head.number <= (this.newestBy(trust, checks)?.head.number ?? -1)) return;
     await writeAtomically(this.#path, encodeSignedDrlHead(signed));
+    this.#verdict = { bls: signed.bls, key: trust.keys.bls, isSigned: true };
     this.#take(signed);
   }
 

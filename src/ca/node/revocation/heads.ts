@@ -22,7 +22,7 @@ import { signatureStruct } from "../../../ledger/points.js";
 import type { Projection } from "../../../ledger/projection.js";
 import type { TransactionSender } from "../../../ledger/sender.js";
 import type { LedgerSource } from "../../../ledger/source.js";
-import { type DueHead, TickClock, type TickParameters, headTimes } from "../../../ledger/ticks.js";
+import { type DueHead, TickClock, type TickParameters, headTimes, tickAt } from "../../../ledger/ticks.js";
 import { POSTING_TURN, type PostEvery } from "../../../committee/client/running-costs.js";
 import { VOTE_KIND } from "../../../committee/core/member-messages.js";
 import { placeInTurn } from "../../../committee/core/turns.js";
@@ -70,6 +70,8 @@ export interface HeadMakerOptions extends Pick<FrostObjectsOptions, "revoked" | 
   readonly postEvery: PostEvery;
   /** Timestamp of the block in which the anchor accepted the mesh's genesis. Ticks are counted from this time. */
   readonly start: number;
+  /** Timestamp of the block in which the committee took office. */
+  readonly since: number;
 }
 
 export class HeadMaker {
@@ -101,7 +103,9 @@ export class HeadMaker {
       genesis.blockNumber,
       (number) => options.source.knownBlock(number),
     );
-    this.#done = options.heads.newest?.head.number ?? 0;
+    // Earlier group keys have no say about ticks of this term: their thief can have signed any number.
+    const earlier = Math.min(options.heads.newest?.head.number ?? 0, tickAt(this.#ticks.parameters, options.since - 1));
+    this.#done = this.#ownHead?.number ?? earlier;
     const lists = new RevocationFiles({
       projection: options.projection,
       ticks: this.#ticks,
@@ -124,6 +128,11 @@ export class HeadMaker {
       externalAad: context.separators.anchor,
       keys: committee.keys,
     };
+  }
+
+  /** The newest head, if this committee's group keys have signed it. */
+  get #ownHead(): DrlHead | undefined {
+    return this.#options.heads.newestBy(this.trust, this.#options.checks)?.head;
   }
 
   /** Creates the objects that a new finalised block makes due, in the background. */
@@ -154,7 +163,7 @@ export class HeadMaker {
 
   /** Retries the Ed25519 signatures of the newest head, unless it is superseded, expired or another committee's. */
   #completeNewest({ timestamp }: FinalisedBlock): void {
-    const head = this.#options.heads.newest?.head;
+    const head = this.#ownHead;
     if (head?.number !== this.#done || head.expires <= timestamp || !this.#wasInOffice(head.blockNumber)) return;
     void this.frost.complete(head, this.#signal);
   }
@@ -178,11 +187,11 @@ export class HeadMaker {
   }
 
   async #makeHead(due: DueHead, posted: boolean, signal: AbortSignal): Promise<void> {
-    const { voting, heads, log } = this.#options;
+    const { voting, heads, checks, log } = this.#options;
     const head = this.#head(due.number, due.blockNumber);
     const digest = drlHeadToSign(COSE_ALG.bls, head, this.trust);
     const bls = await voting.decide(VOTE_KIND.head, due.number, digest, signal);
-    await heads.put({ head, bls, ed25519: null });
+    await heads.put({ head, bls, ed25519: null }, this.trust, checks);
     log.info(
       { head: head.number, words: head.words, block: head.blockNumber, scheduled: due.scheduled },
       "head signed",

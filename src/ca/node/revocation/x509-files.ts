@@ -99,10 +99,18 @@ export class X509Files {
     this.#listeners.push(listener);
   }
 
-  /** Stores a verified file, unless there is a newer one. */
-  async put(name: FileName, content: Uint8Array): Promise<void> {
+  /**
+   * Stores a verified file, unless there is a newer one of the same signer.
+   * @param hasSameSigner whether the key that signed `content` has also signed the stored file
+   */
+  async put(
+    name: FileName,
+    content: Uint8Array,
+    hasSameSigner: (stored: PublishedFile) => boolean = () => true,
+  ): Promise<void> {
     await this.#writes.run(name, async () => {
-      const known = this.#files.get(name);
+      const stored = this.#files.get(name);
+      const known = stored !== undefined && hasSameSigner(stored) ? stored : undefined;
       if (known !== undefined && !isAuthority(name) && readCrlFrame(content).number <= known.number) return;
       const file = await describe(name, content, known);
       await writeAtomically(this.#folder.file(NAMES[name]), content, PUBLIC_FILE);

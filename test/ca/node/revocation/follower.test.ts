@@ -1,3 +1,4 @@
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -10,6 +11,7 @@ import { encodeBundle } from "../../../../src/ca/core/bundle.js";
 import {
   committeeListPayload,
   committeeListToSign,
+  decodeCommitteeList,
   encodeCommitteeList,
 } from "../../../../src/ca/core/committee-list.js";
 import { drlHeadToSign, encodeSignedDrlHead } from "../../../../src/ca/core/drl.js";
@@ -32,7 +34,10 @@ import {
   trust,
 } from "../../core/fixtures.js";
 
-async function signedBundle(): Promise<Uint8Array> {
+/** The ledger is at tick 7, and a head lasts for 9 ticks. */
+const LAST_TICK = 16;
+
+function signedList(tick: number, generation = 1): Uint8Array {
   const members = [1, 2, 3, 4].map((seat) => ({
     seat,
     account: seed(`account ${seat}`).slice(12),
@@ -42,11 +47,16 @@ async function signedBundle(): Promise<Uint8Array> {
     blsKey: trust.keys.bls,
     ed25519Key: trust.keys.ed25519,
   }));
-  const payload = committeeListPayload({ generation: 1, epoch: 1, tick: 1, issued: NOW, members });
-  const committeeList = encodeCommitteeList(
-    payload,
-    groupSign(COSE_ALG.bls, committeeListToSign(externalAad, payload)),
-  );
+  const payload = committeeListPayload({ generation, epoch: 1, tick, issued: NOW, members });
+  return encodeCommitteeList(payload, groupSign(COSE_ALG.bls, committeeListToSign(externalAad, payload)));
+}
+
+function signedHead(number: number) {
+  const head = { number, root: seed("root"), words: 1, issued: NOW, expires: NOW + 900, blockNumber: 1 };
+  return { head, bls: groupSign(COSE_ALG.bls, drlHeadToSign(COSE_ALG.bls, head, trust)), ed25519: null };
+}
+
+async function bundleWith(committeeList: Uint8Array): Promise<Uint8Array> {
   const root = await makeRoot();
   return encodeBundle({
     root,
@@ -56,9 +66,13 @@ async function signedBundle(): Promise<Uint8Array> {
   });
 }
 
-/** Follows a member that serves `head`. Resolves when the head is stored, and rejects with the logged error otherwise. */
-async function follow(head: Uint8Array): Promise<void> {
-  const bundle = await signedBundle();
+/**
+ * Follows a member that serves `head` and `list`. Rejects with the logged error unless the head is stored.
+ * @param known the list that the validator has stored before
+ * @returns the tick of the stored list
+ */
+async function follow(head: Uint8Array, list = signedList(1), known?: Uint8Array): Promise<number> {
+  const bundle = await bundleWith(list);
   const { server, identity } = await serve({
     routes: [
       { method: "GET", path: CA_PATH.bundle, handle: () => ({ body: bundle }) },
@@ -70,6 +84,8 @@ async function follow(head: Uint8Array): Promise<void> {
   const contact = { tlsPin: hexlify(identity.pin), endpoint: formatEndpoint(server), scope: "" };
   applierTo(projection)("registry", "ValidatorRegistered", { account, stake: 1n, ...contact });
   const listPath = join(await scratchFolder(), "committee");
+  if (known !== undefined) await writeFile(listPath, known);
+  projection.genesis = { parameters: { tickSeconds: 100n, headSeconds: 100n, headLifetimeSeconds: 900n } } as never;
   await new Promise((resolve, reject) => {
     const following = new Following({
       context: { meshId, separators: { anchor: externalAad, revocations } },
@@ -77,6 +93,7 @@ async function follow(head: Uint8Array): Promise<void> {
       committee: { generation: 1, epoch: 1, keys: trust.keys, accounts: new Map([[1, account]]) },
       heads: { put: resolve },
       listPath,
+      start: NOW - 700,
       checks,
       channel: {
         credentials: () => ({ key: identity.key, chain: [identity.certificate] }),
@@ -87,6 +104,7 @@ async function follow(head: Uint8Array): Promise<void> {
     onClose(() => following.close());
     following.advance({ timestamp: NOW } as never);
   });
+  return decodeCommitteeList(await readFile(listPath)).tick;
 }
 
 describe("a validator out of office", () => {
@@ -94,10 +112,24 @@ describe("a validator out of office", () => {
   after(removeScratchFolders);
 
   it("stores a member's revocation head only if the committee signed it", async () => {
-    const head = { number: 7, root: seed("root"), words: 1, issued: NOW, expires: NOW + 900, blockNumber: 1 };
-    const signed = { head, bls: groupSign(COSE_ALG.bls, drlHeadToSign(COSE_ALG.bls, head, trust)), ed25519: null };
+    const signed = signedHead(7);
     expect(await codeOf(follow(encodeSignedDrlHead(signed)))).to.equal("done");
-    const forged = encodeSignedDrlHead({ ...signed, head: { ...head, number: 8 } });
+    const forged = encodeSignedDrlHead({ ...signed, head: { ...signed.head, number: 8 } });
     expect(await codeOf(follow(forged))).to.equal("bad-head-signature");
+  });
+
+  it("stores no head or list that is more than a head's lifetime ahead of its ledger", async () => {
+    const head = (number: number): Uint8Array => encodeSignedDrlHead(signedHead(number));
+    expect(await follow(head(LAST_TICK), signedList(LAST_TICK))).to.equal(LAST_TICK);
+    for (const tick of [LAST_TICK + 1, Number.MAX_SAFE_INTEGER]) {
+      expect(await codeOf(follow(head(tick)))).to.equal("head-future");
+      expect(await codeOf(follow(head(7), signedList(tick)))).to.equal("head-future");
+    }
+  });
+
+  it("replaces a list of earlier group keys whatever its tick, but no newer list of the keys in office", async () => {
+    const head = encodeSignedDrlHead(signedHead(7));
+    expect(await follow(head, signedList(7), signedList(Number.MAX_SAFE_INTEGER, 0))).to.equal(7);
+    expect(await follow(head, signedList(7), signedList(8))).to.equal(8);
   });
 });

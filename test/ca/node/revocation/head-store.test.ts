@@ -16,7 +16,8 @@ describe("a member's newest revocation head", () => {
   it("gets an Ed25519 signature only if the committee made it for this head", async () => {
     const store = await HeadStore.open(join(await scratchFolder(), "head"), new Projection());
     const head = { number: 7, root: seed("root"), words: 1, issued: NOW, expires: NOW + 900, blockNumber: 1 };
-    await store.put({ head, bls: groupSign(COSE_ALG.bls, drlHeadToSign(COSE_ALG.bls, head, trust)), ed25519: null });
+    const bls = groupSign(COSE_ALG.bls, drlHeadToSign(COSE_ALG.bls, head, trust));
+    await store.put({ head, bls, ed25519: null }, trust, checks);
     const signatureOf = (number: number) =>
       groupSign(COSE_ALG.eddsa, drlHeadToSign(COSE_ALG.eddsa, { ...head, number }, trust));
     expect(await codeOf(store.putSignature(7, signatureOf(6), trust, checks))).to.equal("bad-head-signature");

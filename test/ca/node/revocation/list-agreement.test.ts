@@ -8,7 +8,8 @@ import type { DataFolder } from "../../../../src/base/runtime/data-folder.js";
 import { encodeListTwinRequest, encodeListResult } from "../../../../src/ca/core/issuer/twin-api.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { type RevokedCertificate, revocationToSign } from "../../../../src/ca/core/revoked-certificates.js";
-import { decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
+import { meshAuthority } from "../../../../src/ca/core/x509/x509-authority.js";
+import { crlToSign, decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
 import type { IssuerTopic } from "../../../../src/ca/node/issuer/signing.js";
 import { ListFiles } from "../../../../src/ca/node/issuer/twins/list-files.js";
 import { ListTwins } from "../../../../src/ca/node/issuer/twins/list-twins.js";
@@ -21,7 +22,7 @@ import { signByCommittee } from "../../../../src/committee/node/published.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { eventually } from "../../../e2e/waiting.js";
 import { codeOf } from "../../../errors.js";
-import { NOW, meshId, p256Holder } from "../../core/fixtures.js";
+import { NOW, meshId, p256Holder, signX509, trust } from "../../core/fixtures.js";
 import { issuerKey, madeTwins } from "../../core/issuer/made-twins.js";
 import { BASE, type EstWorld, context, estWorld } from "../../../est/node/est-world.js";
 import { type TestMember, certified, fourMembers } from "../four-members.js";
@@ -63,7 +64,7 @@ describe("the lists of a head with a dishonest member", () => {
       files,
       lists,
       revoked: book,
-      heads: { newest: { head } },
+      heads: { newest: { head }, newestBy: () => ({ head }) },
       trust: { keys: member.committee.keys },
       inTurn: async (...[, , done, work]: Parameters<FrostObjectsOptions["inTurn"]>) => done() || (turns++, work()),
     } as never);
@@ -148,6 +149,26 @@ describe("the lists of a head with a dishonest member", () => {
     members = await Promise.all(fourMembers(world).map(start));
   });
   afterEach(() => world.close());
+
+  for (const [what, number] of [
+    ["a far higher number", 2 ** 40],
+    ["the same number", 10],
+  ] as const) {
+    it(`replace CRLs of stolen group keys that have ${what}, and get their twins`, async () => {
+      const authority = meshAuthority({ meshId, keys: trust.keys, crlUrl: "http://127.0.0.1/crl/mesh.crl" });
+      const fields = { number, thisUpdate: NOW, nextUpdate: NOW + 900, entries: [] };
+      for (const { files } of honest()) {
+        await files.put("crl", signX509(crlToSign({ ...fields, base: undefined }, authority)));
+        await files.put("deltaCrl", signX509(crlToSign({ ...fields, base: 1 }, authority)));
+      }
+      const stolen = LISTS.map(at(1).list);
+      await signWithoutFourth();
+      for (const name of LISTS) {
+        for (const { list } of honest()) expect(stolen).not.to.deep.include(list(name));
+        await expectTwins(name);
+      }
+    });
+  }
   after(removeScratchFolders);
 
   it("cost a member that steps in only one wait for its turn", async () => {

@@ -104,6 +104,7 @@ describe("revocation of one certificate", () => {
         get newest() {
           return { head };
         },
+        newestBy: () => ({ head }),
       },
       trust: { keys: member.committee.keys },
       inTurn: async (...[, , done, work]: Parameters<FrostObjectsOptions["inTurn"]>) => (done() ? undefined : work()),
