@@ -21,6 +21,7 @@ import { nextBase, registerFleet } from "../fleet/registrar.js";
 import { type RegistrarFolder, batchesFolder } from "../fleet/registrar-folder.js";
 import type { Progress } from "../terminal/progress.js";
 import { withSender } from "../committee/client/ledger.js";
+import { registrarSince } from "../committee/client/mesh-state.js";
 import { publicFolder } from "./local-issuer.js";
 import { type LocalMesh, until, untilRead } from "./local-mesh.js";
 import { LOCALHOST } from "./validator-folders.js";
@@ -160,6 +161,8 @@ const CREDENTIAL = v.looseObject({
   expiry: v.safeInteger,
   /** The generation of the group keys for which the credential was made. A credential without it is replaced. */
   generation: v.optional(v.number()),
+  /** The time of the fleet's last change of registrar when the credential was made, if there was one. */
+  registrarSince: v.optional(v.number()),
 });
 type StoredCredential = v.InferOutput<typeof CREDENTIAL>;
 
@@ -181,11 +184,15 @@ async function credentialOf(local: LocalMesh, registrar: RegistrarFolder, batch:
   const path = workspace.folder.file(CREDENTIAL_FILE);
   // A credential is encrypted to the group keys, so a new key generation invalidates it.
   const generation = Number(await ledger.contracts.groupKeys.generation());
+  // Its signature covers the time of the fleet's last change of registrar.
+  const { registered } = batch.facts;
+  const since = registered && (await registrarSince(ledger, registered.fleetId));
   const kept = await storedCredential(path);
-  if (kept?.generation === generation && kept.expiry > Date.now() / 1_000 + CREDENTIAL_SECONDS.leastLeft) return kept;
+  const isValid = kept?.generation === generation && kept.registrarSince === since;
+  if (isValid && kept.expiry > Date.now() / 1_000 + CREDENTIAL_SECONDS.leastLeft) return kept;
   const order = { index: batch.facts.base, lifetimeSeconds: CREDENTIAL_SECONDS.lifetime };
   const made = await makeAcmeCredential(ledger, registrar.wallet, batch, order);
-  await writeAtomically(path, `${JSON.stringify({ ...made, generation })}\n`);
+  await writeAtomically(path, `${JSON.stringify({ ...made, generation, registrarSince: since })}\n`);
   return made;
 }
 

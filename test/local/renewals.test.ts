@@ -12,6 +12,7 @@ import type { Progress } from "../../src/terminal/progress.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { blockTime } from "../../src/committee/client/ledger.js";
 import { GRANT } from "../../src/operator/proposals/kinds/grant.js";
+import { TRANSFER } from "../../src/operator/proposals/kinds/transfer.js";
 import { renewCredential, serversOf } from "../../src/local/local-acme.js";
 import type { LocalMesh } from "../../src/local/local-mesh.js";
 import { keepRenewing } from "../../src/local/renewals.js";
@@ -27,9 +28,9 @@ describe("a running local mesh with ACME", () => {
   let local: LocalMesh;
   let registrar: RegistrarFolder;
 
-  const grant = (indexes: string): Promise<void> =>
+  const grant = (indexes: string, to = registrar.address): Promise<void> =>
     world.decide(GRANT, {
-      registrar: registrar.address,
+      registrar: to,
       scope: [SCOPE],
       indexes,
       gatewayCandidates: "0",
@@ -95,5 +96,19 @@ describe("a running local mesh with ACME", () => {
     expect(`${finding?.level}: ${finding?.message}`).to.match(/^warning: grant \d has room for 6 of its 70 devices/);
     await grant("1000");
     expect(await checkBudgets(world.ledger, registrar.address)).to.deep.equal([]);
+  });
+
+  it("renews the credential once the fleet has left and returned", async () => {
+    await renewCredential(local, registrar);
+    const { keyId } = await stored();
+    const { fleets } = world.ledger.contracts;
+    for (const to of [`0x${"12".repeat(20)}`, registrar.address]) {
+      await grant("1000", to);
+      const [fleet, grantId] = [String(await fleets.fleetCount()), String(await fleets.grantCount())];
+      await world.decide(TRANSFER, { fleet: [fleet], grant: grantId, lifetime: "1d" });
+    }
+    expect(await renewCredential(local, registrar)).to.contain("need the renewed credential");
+    expect((await stored()).keyId).not.to.equal(keyId);
+    expect(await renewCredential(local, registrar)).to.equal(undefined);
   });
 });
