@@ -275,6 +275,8 @@ async function generate(context: CommandContext, options: SettingsOptions): Prom
     const inForce = await versionInForce(generator, changes.fleetId);
     if (inForce !== undefined && inForce.run === undefined)
       process.stderr.write(`warning: ${describeUnknown(inForce)}\n`);
+    else if (inForce?.unconfirmedSeconds !== undefined && changes.retainSeconds === undefined)
+      process.stderr.write(`warning: ${describeUnconfirmed(inForce)}\n`);
     const order = nextSettings(inForce?.order, changes);
     const { fields, text } = describeRun(
       await generateShards(generator, order, (ending) => warnOfEnding(context, ending)),
@@ -340,6 +342,13 @@ function tell(context: CommandContext, event: ShardEvent): void {
         `unknown      ${describeUnknown(event.inForce)}`,
       );
     }
+    case "retention-unconfirmed": {
+      const { version, order, unconfirmedSeconds } = event.inForce;
+      return context.print(
+        { event: event.event, fleetId: order.fleetId, version, unconfirmedSeconds },
+        `unconfirmed  ${describeUnconfirmed(event.inForce)}`,
+      );
+    }
     case "retention-ending":
       return warnOfEnding(context, event.ending);
     case "holder-failed":
@@ -356,9 +365,15 @@ function tell(context: CommandContext, event: ShardEvent): void {
   }
 }
 
+const daysOf = (retainSeconds = DEFAULT_RETAIN_SECONDS): number => Number((retainSeconds / 86_400).toFixed(2));
+
+function describeUnconfirmed({ version, order, unconfirmedSeconds }: VersionInForce): string {
+  const next = `until one does, later versions get ${daysOf(order.retainSeconds)} days unless --retain is given`;
+  return `version ${version} has ${daysOf(unconfirmedSeconds)} days of retention, but no holder confirms that it came from this master; ${next}`;
+}
+
 function describeUnknown({ version, order }: VersionInForce): string {
-  const days = (order.retainSeconds ?? DEFAULT_RETAIN_SECONDS) / 86_400;
-  const keys = `the next one gets ${order.oneTimeKeys} one-time keys and ${Number(days.toFixed(2))} days of retention unless --one-time-keys and --retain are given`;
+  const keys = `the next one gets ${order.oneTimeKeys} one-time keys and ${daysOf(order.retainSeconds)} days of retention unless --one-time-keys and --retain are given`;
   return `neither this folder nor the holders have all entries of version ${version}, so its holders cannot be checked; ${keys}`;
 }
 

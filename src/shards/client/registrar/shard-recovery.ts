@@ -22,6 +22,7 @@ import {
   type ShardSettings,
   keptRuns,
   openEntryFile,
+  readEntries,
   readRun,
   removeRun,
   runFolder,
@@ -48,6 +49,8 @@ export interface VersionInForce {
   readonly run: Run | undefined;
   /** Whether this call has read the entries from the holders. */
   readonly isRecovered: boolean;
+  /** The version's retention in seconds, if it exceeds that of `order` because no holder has confirmed it. */
+  readonly unconfirmedSeconds: number | undefined;
 }
 
 /**
@@ -66,12 +69,13 @@ export async function versionInForce(generator: Generator, fleetId: number): Pro
     devices: countOf(run),
     run: run.isOnLedger ? run : undefined,
     isRecovered,
+    unconfirmedSeconds: unconfirmedRetention(run),
   });
 
   const stored = await readRun(path);
   const { terms, holdersHash } = await ledger.contracts.shards.mapOf(fleetId, 0, version);
   const isCurrent = stored?.root === terms.root && keccak256(stored.holders) === holdersHash;
-  if (isCurrent && stored.isOnLedger) return found(stored);
+  if (isCurrent && stored.isOnLedger) return found(await confirmed(generator, stored));
 
   const posted = await postedRun(generator, name);
   if (stored?.root === posted.root && stored.generated === countOf(stored)) {
@@ -163,6 +167,22 @@ async function fetchedRetention(
   const access = { ...generator, meshId: generator.ledger.mesh.meshId };
   const isInherited = fetched === own || (fetched > own && (await isOfMaster(access, posted, entry)));
   return { retainSeconds, ...(!isInherited && { nextRetainSeconds: own }) };
+}
+
+function unconfirmedRetention({ retainSeconds = DEFAULT_RETAIN_SECONDS, nextRetainSeconds }: Run): number | undefined {
+  return retainSeconds > (nextRetainSeconds ?? Infinity) ? retainSeconds : undefined;
+}
+
+/** Asks the holders again about an unconfirmed retention, since they may have been unreachable. */
+async function confirmed(generator: Generator, run: Run): Promise<Run> {
+  if (unconfirmedRetention(run) === undefined) return run;
+  const path = runFolder(generator.folder, run);
+  const access = { ...generator, meshId: generator.ledger.mesh.meshId };
+  for await (const entry of readEntries(path, run)) {
+    if (!(await isOfMaster(access, run, decodeEntry(entry)))) break;
+    return saveRun(path, { ...run, nextRetainSeconds: undefined });
+  }
+  return run;
 }
 
 async function storeEntries(generator: Generator, run: Run): Promise<void> {

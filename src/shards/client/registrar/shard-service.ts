@@ -24,6 +24,7 @@ export type ShardEvent =
   | { readonly event: "rotated"; readonly run: Run }
   | { readonly event: "version-recovered"; readonly run: Run }
   | { readonly event: "version-unknown"; readonly inForce: VersionInForce }
+  | { readonly event: "retention-unconfirmed"; readonly inForce: VersionInForce }
   | { readonly event: "retention-ending"; readonly ending: RetentionEnding }
   | { readonly event: "holder-failed"; readonly holder: Holder; readonly problem: string }
   | { readonly event: "holders-replaced"; readonly holders: readonly Holder[] }
@@ -158,7 +159,7 @@ async function look(
 
 /**
  * Reports, once per version, that the ledger's newest version is missing from this folder or had to be recovered from
- * the holders.
+ * the holders, and that its retention is not inherited.
  */
 function report(inForce: VersionInForce, watch: Watch, onEvent: ServiceOptions["onEvent"]): void {
   const { version, run, isRecovered } = inForce;
@@ -168,6 +169,8 @@ function report(inForce: VersionInForce, watch: Watch, onEvent: ServiceOptions["
   }
   if (run !== undefined && isRecovered) onEvent({ event: "version-recovered", run });
   if (run === undefined && !watch.isReported) onEvent({ event: "version-unknown", inForce });
+  if (inForce.unconfirmedSeconds !== undefined && run !== undefined && (isRecovered || !watch.isReported))
+    onEvent({ event: "retention-unconfirmed", inForce });
   watch.isReported = true;
 }
 

@@ -191,6 +191,22 @@ describe("the daemon of a fleet's shards", () => {
     expect(lastRun(events)).to.include({ version: 3, retainSeconds: own });
   });
 
+  it("warns while no holder confirms a longer retention, and inherits it once one does", async () => {
+    await world.generate({ ...SMALL, retainSeconds: 86_400 });
+    const turn = await world.turns(1, await backup());
+    await world.generate({ ...SMALL, retainSeconds: YEAR.retainSeconds });
+    // The holders fail after they have served the first entry, and are back for the other entries.
+    const first = await turn(({ source }) => entryIdOf(source, world.file.meshId, 0, 2).then(hexlify));
+    let failures = 0;
+    world.onSample = (ids) => {
+      if (ids.includes(first)) return;
+      if (failures++ < SMALL.replicas) throw new Error("away");
+    };
+    expect(namesOf(await serve(turn))).to.deep.equal(["version-recovered", "retention-unconfirmed"]);
+    await shards().invalidate(1, 0, 2);
+    expect(lastRun(await serve(turn))).to.include({ version: 3, retainSeconds: YEAR.retainSeconds });
+  });
+
   it("does not judge holders by another attempt at the version in force", async () => {
     const inForce = await world.generate(SMALL);
     const path = join(world.path, "shards", "1-0-1");

@@ -53,6 +53,8 @@ export interface ShardWorld {
   readonly stores: readonly Map<string, Uint8Array>[];
   /** Awaited before a holder accepts a delivery. */
   onDelivery: (fleetId: number) => Promise<void> | void;
+  /** Called before a holder answers a request for these ids. */
+  onSample: (ids: readonly string[]) => void;
   /** Opens a registrar's folder as a daemon does, until the world is closed. */
   turns(fleetId: number, path?: string, dailyFees?: bigint): Promise<GeneratorTurn>;
   /** Creates the next version, as `shards generate` does. */
@@ -80,6 +82,7 @@ export async function openShardWorld(): Promise<ShardWorld> {
     path,
     stores: [new Map(), new Map(), new Map()],
     onDelivery: () => undefined,
+    onSample: () => undefined,
     async turns(fleetId, at = path, dailyFees) {
       const registrar = await openSharedRegistrar(at, PASSPHRASE);
       opened.push(registrar);
@@ -136,9 +139,9 @@ function routesOf(world: ShardWorld, store: Map<string, Uint8Array>): Route[] {
       method: "POST",
       path: SHARD_PATH.sample,
       handle({ body }) {
-        const shards = decodeSampleContent(decodeSignedContent(body).content).ids.map(
-          (id) => store.get(hexlify(id)) ?? null,
-        );
+        const ids = decodeSampleContent(decodeSignedContent(body).content).ids.map((id) => hexlify(id));
+        world.onSample(ids);
+        const shards = ids.map((id) => store.get(id) ?? null);
         return { body: encodeShardAnswer({ shards, count: store.size, bytes: 0 }) };
       },
     },
