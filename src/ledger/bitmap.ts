@@ -115,9 +115,9 @@ export class RevocationBitmap {
     return hasDevice(this.#wordOf(index, block).unattested, index);
   }
 
-  /** The devices of a word that are now held because of their attestation, as bits. */
-  unattested(word: number): bigint {
-    return this.#at(word).unattested;
+  /** The devices of a word that are held because of their attestation, now or at the end of `block`, as bits. */
+  unattested(word: number, block?: number): bigint {
+    return this.#at(word, block).unattested;
   }
 
   /** The value that heads commit to: revocations and both kinds of holds. */

@@ -79,6 +79,14 @@ export function passedIn({ deadlines }: DeadlineWord, time: number): bigint {
   return bits;
 }
 
+/** Returns a copy of a word in which no record is later than `time`. */
+export function issuedBy(one: DeadlineWord, time: number): DeadlineWord {
+  const issued = Uint8Array.from(one.issued);
+  const view = viewOf(issued);
+  for (let at = 0; at < TIMES_BYTES; at += TIME_BYTES) view.setUint32(at, Math.min(view.getUint32(at), time));
+  return { ...one, issued };
+}
+
 /**
  * Returns a copy of a word with these heartbeats applied. If they belong to a new policy term (see `Duty`), the word's
  * old deadlines are dropped.

@@ -65,6 +65,11 @@ export class AttestationLogState implements PartState {
     return [...this.#policies.values()].find((one) => one.digest === digest && one.policy !== "0x");
   }
 
+  /** The fleet's policy term at the end of `block`; 0 if it has no policy. */
+  termAt(fleetId: bigint, block: number): bigint {
+    return this.#changes.get(fleetId)?.at(block)?.term ?? 0n;
+  }
+
   /**
    * Returns the fleet's policy term at the end of `block` if an attestation record applies to it, and otherwise 0. A
    * policy term identifies the uninterrupted time in which a fleet has an appraisal policy. A record applies if it was
@@ -74,7 +79,7 @@ export class AttestationLogState implements PartState {
    */
   termFor(fleetId: bigint, digest: string, issued: number, block: number): bigint {
     const changes = this.#changes.get(fleetId);
-    const term = changes?.at(block)?.term ?? 0n;
+    const term = this.termAt(fleetId, block);
     for (const { value } of changes?.before(block) ?? []) {
       if (value.term !== term) break;
       if (value.digest === digest) return term;

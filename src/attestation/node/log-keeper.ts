@@ -11,13 +11,13 @@ import { fromHex0x } from "../../base/encoding/hex.js";
 import { type ErasingOptions, erasureTime } from "../../base/runtime/witnessed-time.js";
 import { type LogEntry, headAfter } from "../core/attestation-chain.js";
 import { expectAscending } from "../../base/encoding/reader.js";
-import { malformed } from "../../base/encoding/refusal.js";
+import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { Bls } from "../../base/crypto/bls.js";
 import { AttestationLogState, type LoggedBatch } from "../ledger/attestation-log-state.js";
 import { INTERFACES } from "../../ledger/contracts.js";
 import { signatureStruct } from "../../ledger/points.js";
-import type { Office } from "../../ledger/projection.js";
+import type { Office, Takeover } from "../../ledger/projection.js";
 import type { TransactionSender } from "../../ledger/sender.js";
 import type { LedgerSource } from "../../ledger/source.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
@@ -30,7 +30,7 @@ import {
   encodeBatchAnswer,
   encodePendingPage,
 } from "../core/attestation-batches.js";
-import type { DeadlineTable } from "../core/attestation-deadlines.js";
+import { DeadlineTable } from "../core/attestation-deadlines.js";
 import { placeInTurn } from "../../committee/core/turns.js";
 import type { Clock } from "../../base/runtime/clock.js";
 import type { Logger } from "../../base/runtime/log.js";
@@ -52,7 +52,8 @@ import { Enforcer } from "./enforcer.js";
 import { tenantOf } from "./fair-order.js";
 import { heartbeatOf, heartbeatsOf } from "./heartbeats.js";
 import type { PendingRecords } from "./pending-records.js";
-import { leafOf, rootOf } from "./record-summary.js";
+import { leafOf, rootOf, summaryOf } from "./record-summary.js";
+import { cleaned, recoveryUpTo, withHeldWords } from "./recovered-deadlines.js";
 import { discardHopeless, recordsToPropose } from "./waiting-records.js";
 import { type Reports, type Witnesses, collectReports } from "./witnesses.js";
 
@@ -66,7 +67,7 @@ export interface LogKeeperOptions extends ErasingOptions {
   readonly deadlines: DeadlineStore;
   /** Connects to the members whose records may be in no batch yet. */
   readonly witnesses: (office: Office) => readonly Witnesses[];
-  readonly source: Pick<LedgerSource, "endpoint">;
+  readonly source: Pick<LedgerSource, "endpoint" | "block">;
   readonly sender: Pick<TransactionSender, "send">;
   /** Returns the connections to the other members, or undefined if this process may not sign. */
   readonly office: () => Pick<InOfficeParts, "peers"> | undefined;
@@ -97,6 +98,10 @@ export class LogKeeper {
   #done: number | undefined;
   /** The last interval in which pending records that can never be logged were discarded. */
   #swept: number | undefined;
+  /** The number of a batch from before a recovery whose deadlines no member has returned. */
+  #withheld: number | undefined;
+  /** The last recovery whose time was needed. */
+  #dated: { readonly blockNumber: number; readonly time: number } | undefined;
 
   constructor(options: LogKeeperOptions) {
     this.#options = options;
@@ -169,14 +174,13 @@ export class LogKeeper {
    * @throws SwarmkeepError `other-head`, and those of `SigningStatus.inOffice`; Refusal `malformed`
    */
   async sign(body: Uint8Array): Promise<Uint8Array> {
-    const { signingStatus, files, deadlines, pending } = this.#options;
+    const { signingStatus, files, pending } = this.#options;
     const { signer, finalised } = signingStatus.inOffice();
     const { payloads: proposed, ...batch } = decodeBatchProposal(body);
     const head = this.#head();
-    const { table } = deadlines;
+    const table = batch.policyBlock > finalised.number ? undefined : await this.#baseAt(batch.policyBlock);
     const isNext = batch.number === head.number + 1 && equalBytes(batch.previousHead, head.digest);
-    const isUpToDate = pending.logged >= head.number && equalBytes(table.root, head.deadlines);
-    if (!isNext || !isUpToDate || batch.policyBlock > finalised.number) {
+    if (!isNext || table === undefined || head.number !== this.#head().number) {
       throw new SwarmkeepError(
         `batch ${batch.number} does not follow what this member has read: batch ${head.number}, and block ${finalised.number}`,
         {
@@ -234,12 +238,12 @@ export class LogKeeper {
     // The last batch was large, so more records may be waiting: allow another batch in this interval.
     if ((applied?.payloads.length ?? 0) >= PAGE_RECORDS) this.#done = interval - 1;
     const table = await this.#newestDeadlines(finalised, applied);
-    if (table === undefined) return;
+    if (table === undefined && this.#withheld !== this.#head().number) return;
     // Enforce deadlines before proposing: a new batch changes the root against which the contract checks the proofs.
-    await this.#enforcer.advance(table, finalised, interval, this.#stop.signal);
+    if (table !== undefined) await this.#enforcer.advance(table, finalised, interval, this.#stop.signal);
     // Records wait while the contract accepts no batch from the keys in office.
     if (interval === this.#done || this.#options.signingStatus.projection.disabledKeys !== undefined) return;
-    if (await this.#propose(finalised, interval, table)) this.#done = interval;
+    if (await this.#propose(finalised, interval)) this.#done = interval;
   }
 
   /** Returns the deadlines after the newest batch; undefined if they are not available yet. */
@@ -253,14 +257,61 @@ export class LogKeeper {
     if (newest === undefined || equalBytes(deadlines.table.root, fromHex0x(newest.deadlines))) return deadlines.table;
     const root = fromHex0x(newest.deadlines);
     const payloads = applied?.number === Number(newest.number) ? applied.payloads : await this.#stored(newest);
-    const next = deadlines.table.after(heartbeatsOf(projection, payloads, Number(newest.policyBlock)));
-    if (await deadlines.adopt(next, root)) return next;
+    const block = Number(newest.policyBlock);
+    const beats = heartbeatsOf(projection, payloads, block);
+    const follows = (table: DeadlineTable): Promise<boolean> =>
+      deadlines.adopt(withHeldWords(table, projection, block).after(beats), root);
+    if (await follows(deadlines.table)) return deadlines.table;
+    // The batch may be the first after a recovery, which builds on a cleaned table or on none.
+    const earlier = payloads.length === 0 ? undefined : recoveryUpTo(projection, block);
+    if (earlier !== undefined) {
+      const table = cleaned(deadlines.table, projection, block, await this.#timeOf(earlier));
+      if ((await follows(table)) || (await follows(new DeadlineTable()))) return deadlines.table;
+    }
     const peers = (this.#committees?.witnesses ?? []).map((witnesses) => witnesses.peers);
     if (await deadlines.copy(root, projection.wordCountAt(finalised.number), peers, this.#stop.signal)) {
       return deadlines.table;
     }
     log.debug({ number: Number(newest.number) }, "the deadlines after a batch are not available yet");
+    const recovery = this.#recoverySinceHead();
+    // The replaced members have one interval to hand over a true table.
+    const patience = Number(projection.genesis?.parameters.headSeconds ?? 0n);
+    if (recovery !== undefined && finalised.timestamp >= (await this.#timeOf(recovery)) + patience) {
+      this.#withheld = Number(newest.number);
+    }
     return undefined;
+  }
+
+  /**
+   * Returns the deadlines on which the next batch builds; undefined if this member cannot sign one with this block.
+   * Members keep asking for a withheld table, so they agree: either no honest one has it, or all of them get it.
+   */
+  async #baseAt(policyBlock: number): Promise<DeadlineTable | undefined> {
+    const { signingStatus, deadlines, pending } = this.#options;
+    const { projection } = signingStatus;
+    const [head, recovery] = [this.#head(), this.#recoverySinceHead()];
+    const known = equalBytes(deadlines.table.root, head.deadlines) ? deadlines.table : undefined;
+    if (pending.logged < head.number) return undefined;
+    if (recovery === undefined) return known && withHeldWords(known, projection, policyBlock);
+    // With an older block, a proposer could leave out true holds.
+    if (policyBlock < recovery.blockNumber || (known === undefined && this.#withheld !== head.number)) return undefined;
+    const table = cleaned(known ?? new DeadlineTable(), projection, policyBlock, await this.#timeOf(recovery));
+    return withHeldWords(table, projection, policyBlock);
+  }
+
+  /** Returns the newest recovery if no batch has followed it, so that the newest batch may be a thief's. */
+  #recoverySinceHead(): Takeover | undefined {
+    const { projection } = this.#options.signingStatus;
+    const { blockNumber = Infinity } = projection.stateOf(AttestationLogState).newest ?? {};
+    const recovery = recoveryUpTo(projection, Infinity);
+    return recovery !== undefined && recovery.blockNumber >= blockNumber ? recovery : undefined;
+  }
+
+  async #timeOf({ blockNumber }: Takeover): Promise<number> {
+    if (this.#dated?.blockNumber === blockNumber) return this.#dated.time;
+    const { timestamp: time } = await this.#options.source.block(blockNumber);
+    this.#dated = { blockNumber, time };
+    return time;
   }
 
   /**
@@ -304,10 +355,21 @@ export class LogKeeper {
     return now - Number(lifetime) - CLOCK_SKEW_SECONDS;
   }
 
-  /** Decodes the content of a batch; undefined if it has another root. @throws Refusal `malformed` */
+  /**
+   * Decodes the content of a batch; undefined if it has another root. A thief's batch with other data than records
+   * counts as empty.
+   * @throws Refusal `malformed`
+   */
   #withRoot(encoded: Uint8Array, root: string): readonly Uint8Array[] | undefined {
     const payloads = this.#options.pending.reuse(decodeBatchContent(encoded));
-    return payloads.length > 0 && equalBytes(rootOf(payloads), fromHex0x(root)) ? payloads : undefined;
+    if (payloads.length === 0 || !equalBytes(rootOf(payloads), fromHex0x(root))) return undefined;
+    try {
+      for (const payload of payloads) summaryOf(payload);
+      return payloads;
+    } catch (error) {
+      if (error instanceof Refusal) return [];
+      throw error;
+    }
   }
 
   /** Reads a batch's payloads from disk. Returns an empty list if the file is missing or damaged. */
@@ -324,7 +386,7 @@ export class LogKeeper {
     const own = await this.#options.files.read(Number(number), fromHex0x(root));
     if (own !== undefined) return this.#withRoot(own, root);
     let isGone = true;
-    for (const { peers, f } of this.#committees?.witnesses ?? []) {
+    for (const { peers, f, isOusted } of this.#committees?.witnesses ?? []) {
       let refusals = 0;
       for (const seat of peers.seats) {
         try {
@@ -338,13 +400,14 @@ export class LogKeeper {
         }
       }
       // More than f honest members stored the batch before signing, so if all but f report it missing, it was deleted.
-      isGone &&= refusals >= peers.seats.length - f;
+      // A committee that a recovery has replaced may be silent for good.
+      isGone &&= isOusted === true || refusals >= peers.seats.length - f;
     }
     return isGone ? [] : undefined;
   }
 
   /** @returns whether nothing is left to do in this interval */
-  async #propose(finalised: FinalisedBlock, interval: number, table: DeadlineTable): Promise<boolean> {
+  async #propose(finalised: FinalisedBlock, interval: number): Promise<boolean> {
     const { signingStatus, pending, office, source, address, bls, clock, log, files } = this.#options;
     const { committee, signer } = signingStatus;
     const parts = office();
@@ -354,8 +417,9 @@ export class LogKeeper {
     // that only others know, such as those of the previous committee.
     if (turn > 0 && pending.size === 0) return true;
     const head = this.#head();
-    // Another batch became final while the deadlines were enforced.
-    if (pending.logged < head.number || !equalBytes(table.root, head.deadlines)) return false;
+    const table = await this.#baseAt(finalised.number);
+    // The deadlines are missing, or another batch became final while they were enforced.
+    if (table === undefined) return false;
     if (!this.#turns.hasCome(`${interval}/${head.number}`, turn, finalised.timestamp)) return false;
     const newest = await AttestationLog__factory.connect(address, source.endpoint.provider).head();
     // Another member's batch is in a block that is not final yet.

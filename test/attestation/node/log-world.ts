@@ -115,7 +115,7 @@ export class LogMember {
       pending: this.pending,
       files: this.files,
       deadlines: this.deadlines,
-      witnesses: (): readonly Witnesses[] => [{ peers, f: QUORUM.f }],
+      witnesses: (): readonly Witnesses[] => [{ peers, f: QUORUM.f }, ...world.ousted],
       source: world.source,
       sender: { send: (call: Call) => world.send(call) } as never,
       office: () => ({ peers }),
@@ -167,6 +167,8 @@ export class LogWorld {
   readonly source: LedgerSource;
   readonly #served: Served;
   clock = hastyClock;
+  /** The committee that a recovery has replaced, if there is one. */
+  ousted: readonly Witnesses[] = [];
   /** First blocks of Ethereum's epochs, once a test has begun these. */
   readonly #checkpoints: number[] = [];
 
@@ -272,6 +274,24 @@ export class LogWorld {
         await member.keeper.advance(finalised);
       }),
     );
+  }
+
+  /**
+   * Shows the members a recovery in the next block. The chain keeps its group key, so their shares stay valid.
+   * @param answer of the replaced members, which are unreachable by default
+   */
+  async recover(answer: Answer = () => Promise.reject(new Error("not reachable"))): Promise<void> {
+    const ask = (_seat: number, path: string): Promise<Uint8Array> => answer(path);
+    const peers = { seats: [...SEATS], get: ask, post: ask, close: () => undefined };
+    this.ousted = [{ peers, f: QUORUM.f, isOusted: true }];
+    await this.mesh.on.networkHelpers.mine();
+    const blockNumber = await this.mesh.on.networkHelpers.time.latestBlock();
+    for (const { projection } of this.members) {
+      const args = { ...projection.office, ceremony: (projection.office?.ceremony ?? 0n) + 1n };
+      projection.recoveries.add(args.ceremony);
+      projection.apply({ contract: "groupKeys", name: "OfficeTaken", args, blockNumber } as never);
+    }
+    await this.read();
   }
 
   /** Moves the chain to the next interval of batches, and lets every member have its turn. */
