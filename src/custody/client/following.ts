@@ -5,7 +5,7 @@
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { Target } from "../core/mandate.js";
-import { type KeyPlan, hasCustomerNonce } from "../core/plan.js";
+import { type KeyPlan, hasCustomerNonce, needsApproval, positionOf } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import {
   type CompleteRecord,
@@ -17,7 +17,7 @@ import {
 } from "../core/succession.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { type KeyFolder, MAXIMUM_UNLISTED } from "./key-folder.js";
+import { type KeyFolder, MAXIMUM_UNLISTED, MAXIMUM_UNNOTIFIED, type StoredKey } from "./key-folder.js";
 
 /** Maximum number of successive versions that one search follows. */
 const MAXIMUM_STEPS = 64;
@@ -95,7 +95,7 @@ function isValidSuccessor(next: CompleteRecord, known: KeyRecord): boolean {
 
 /**
  * Replaces a record in the folder with its successor. If this client owns the key and the ledger lists it, also records
- * the remaining work: listing the new version and erasing older shares.
+ * the remaining work: listing the new version and erasing older shares. Erasures at removed custodians remain due.
  */
 export async function storeSuccessor(
   folder: KeyFolder,
@@ -107,25 +107,29 @@ export async function storeSuccessor(
   // To list a version on the ledger, the customer signs it. So queue only versions that keep the settings that the
   // customer chose.
   const isMandated = [...next.steps, next].every(({ record }) => descendsByMandate(record.plan, known.plan));
-  if (
-    !isMandated ||
-    plan.version === known.plan.version ||
-    plan.mandate?.isListed !== true ||
-    !equalBytes(plan.customer, folder.identity.pin)
-  )
-    return folder.write(name, { record: next.record, pending: undefined, unfinished: undefined });
+  const bare = { record: next.record, pending: undefined, unfinished: undefined };
+  if (!isMandated || plan.version === known.plan.version || !equalBytes(plan.customer, folder.identity.pin))
+    return folder.write(name, bare);
+  const stored = { ...(await folder.read(name)), record: known };
+  if (plan.mandate?.isListed !== true) {
+    const isDue = stored.unfinished?.custodians.some(({ pin }) => positionOf(known.plan, pin) === undefined);
+    const unfinished = isDue ? { receipts: next.receipts, ...erasuresAfter(stored, next.record) } : undefined;
+    return folder.write(name, { ...bare, unfinished });
+  }
   // The known version may itself still be waiting to be listed.
-  const { previous, steps: earlier = [], receipts: own = [] } = (await folder.read(name)).unfinished ?? {};
+  const { previous, steps: earlier = [], receipts: own = [] } = stored.unfinished ?? {};
   const unlisted = previous === undefined ? [] : [...earlier, { record: known, receipts: own }];
   // Cap the backlog. Later versions are picked up after these have been listed.
   const steps = [...unlisted, ...next.steps, next].slice(0, MAXIMUM_UNLISTED + 1);
   const { record, receipts } = steps.pop() as CompleteRecord;
   const first = previous ?? known;
-  const custodians = custodiansToNotify(record, first, ...steps.map((one) => one.record));
+  const { custodians, steps: needed = [] } = erasuresAfter(stored, record, first, ...steps.map((one) => one.record));
+  // If the known version is listed, the backlog lacks the versions that a removed custodian needs.
+  const kept = previous === undefined ? [...needed, ...steps].slice(-MAXIMUM_UNLISTED) : steps;
   await folder.write(name, {
     record,
     pending: undefined,
-    unfinished: { receipts, custodians, previous: first, steps },
+    unfinished: { receipts, custodians, previous: first, steps: kept },
   });
 }
 
@@ -161,4 +165,26 @@ export function custodiansToNotify({ plan }: KeyRecord, ...earlier: readonly (Ke
   return all
     .filter(({ pin }, i) => all.findIndex((one) => equalBytes(one.pin, pin)) === i)
     .map(({ pin, endpoint }) => ({ pin, endpoint }));
+}
+
+/**
+ * Returns the custodians to notify of a new version, including those that were removed earlier and have not confirmed
+ * their erasure. They may be unable to verify it after a further change, so the version before each change is kept.
+ * @param others further versions whose custodians have to erase their shares
+ */
+export function erasuresAfter(
+  { record: before, unfinished }: StoredKey,
+  record: KeyRecord,
+  ...others: readonly KeyRecord[]
+): { readonly custodians: readonly Target[]; readonly steps?: readonly CompleteRecord[] } {
+  const named = custodiansToNotify(record, before, ...others);
+  if (before === undefined || unfinished === undefined) return { custodians: named };
+  const { custodians, receipts, steps = [] } = unfinished;
+  const earlier = custodians.filter(({ pin }) => !named.some((one) => equalBytes(one.pin, pin)));
+  if (earlier.length === 0) return { custodians: named };
+  const step = needsApproval(record.plan, before.plan) ? [{ record: before, receipts }] : [];
+  return {
+    custodians: [...named, ...earlier].slice(0, MAXIMUM_UNNOTIFIED),
+    steps: [...steps, ...step].slice(0, MAXIMUM_UNLISTED),
+  };
 }

@@ -5,14 +5,12 @@
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { storeKey } from "../core/ceremony.js";
-import type { Target } from "../core/mandate.js";
-import { hasCustomerNonce, needsApproval, positionOf } from "../core/plan.js";
-import type { KeyRecord } from "../core/record.js";
+import { hasCustomerNonce, positionOf } from "../core/plan.js";
 import { type CompleteRecord, supersedes } from "../core/succession.js";
 import { type Access, versionsAt } from "./catching-up.js";
 import type { EarlierVersions } from "./directory-client.js";
-import { custodiansToNotify } from "./following.js";
-import { MAXIMUM_UNLISTED, MAXIMUM_UNNOTIFIED, type StoredKey } from "./key-folder.js";
+import { erasuresAfter } from "./following.js";
+import type { StoredKey } from "./key-folder.js";
 import { storeLabel } from "./restoring/labels.js";
 import { forgetAttempt } from "./recovery-files.js";
 
@@ -89,26 +87,6 @@ export async function completePending(access: Access, name: string): Promise<Sto
     expectInForce(name, endpoint, told[i], isExpected && positionOf(record.plan, pin) !== undefined);
   }
   return settled;
-}
-
-/**
- * Returns the custodians to notify of a new version, including those that were removed earlier and have not confirmed
- * their erasure. They may be unable to verify it after a further change, so the version before each change is kept.
- */
-function erasuresAfter(
-  { record: before, unfinished }: StoredKey,
-  record: KeyRecord,
-): { readonly custodians: readonly Target[]; readonly steps?: readonly CompleteRecord[] } {
-  const named = custodiansToNotify(record, before);
-  if (before === undefined || unfinished === undefined) return { custodians: named };
-  const { custodians, receipts, steps = [] } = unfinished;
-  const earlier = custodians.filter(({ pin }) => !named.some((one) => equalBytes(one.pin, pin)));
-  if (earlier.length === 0) return { custodians: named };
-  const step = needsApproval(record.plan, before.plan) ? [{ record: before, receipts }] : [];
-  return {
-    custodians: [...named, ...earlier].slice(0, MAXIMUM_UNNOTIFIED),
-    steps: [...steps, ...step].slice(0, MAXIMUM_UNLISTED),
-  };
 }
 
 /**

@@ -26,6 +26,8 @@ import {
   rotateKey,
   storedRecord,
 } from "../../../src/custody/client/custody-keys.js";
+import { storeSuccessor } from "../../../src/custody/client/following.js";
+import { completePending } from "../../../src/custody/client/pending-versions.js";
 import { keepUp } from "../../../src/custody/client/keeping-up.js";
 import { WholeKey } from "../../../src/custody/client/whole-key/whole-key.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";
@@ -278,6 +280,27 @@ describe("rival versions of a key", () => {
         );
       expect(await codeOf(client.custodians.sign(refresh.record, MESSAGE))).to.equal("it worked");
     });
+
+    for (const isListed of [false, true]) {
+      it(`are erased at a removed custodian that returns after a refresh of ${isListed ? "a listed" : "an unlisted"} key`, async () => {
+        const name = `refreshed-${isListed}`;
+        const mandate = { standby: [], silence: 86_400, refresh: REFRESH, isListed };
+        const key = newKey([...servers, ...spare.slice(0, 1)], 2, client.folder.identity.pin);
+        const first = await createKey(client, name, { ...key, mandate });
+        const removal = { without: replacing(3, 1).without };
+        await permit(client, name, removal, clock);
+        const [away] = spare as [CustodianServer];
+        await away.stop();
+        const second = await rotateKey(client, name, removal);
+        await clock.advance(1_000 * REFRESH);
+        const refresh = await withhold(liar, mandatedPlan(second, new Map(), custodianNonce(randomBytes)), second);
+        await announce(liar, refresh);
+        await storeSuccessor(client.folder, name, second, { ...refresh, steps: [] });
+        await away.start();
+        expect((await completePending(client, name)).unfinished).to.equal(undefined);
+        expect(await heldAt(first, 3)).to.equal(0);
+      });
+    }
 
     it("are reported as long as a removed custodian has not confirmed the erasure", async () => {
       const first = await create("away");
