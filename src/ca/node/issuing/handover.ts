@@ -38,6 +38,7 @@ import {
 import type { DeviceRange, HandoverRequest, RecordPage } from "../../record/pages.js";
 import type { IssuedStore, SerialRules } from "./issued-store.js";
 import { PreviousMember } from "./previous-members.js";
+import { RecoveryLimits } from "./recovery-limits.js";
 import { isBegunLongPeriod } from "./fleet-periods.js";
 
 /** Limit for concurrent lookups of a single device's claims. */
@@ -105,6 +106,8 @@ export class Handover {
   readonly #earlier = new Map<string, Earlier>();
   readonly #lookups = new Map<number, Promise<boolean>>();
   readonly #since: Record<Table, number>;
+  /** Undefined unless a recovery has put the new committee into office. */
+  readonly #limits: RecoveryLimits | undefined;
   /** Committees of which fewer than n - f members reported their certificates. */
   readonly #lacking = new Set<Office>();
   /** The time from which the previous members' record of certificates is complete. */
@@ -115,7 +118,9 @@ export class Handover {
 
   constructor(options: HandoverOptions) {
     this.#options = options;
-    const { issued, time, periodSeconds } = options;
+    const { issued, time, periodSeconds, office } = options;
+    const { projection } = options.signingStatus;
+    this.#limits = projection.recoveries.has(office.ceremony) ? new RecoveryLimits(projection) : undefined;
     const certificates = Math.max(0, issued.state.through - OVERLAP_SECONDS);
     const refusals = Math.max(certificates, time - RECORD_KEPT.seconds);
     this.#since = { claims: firstPeriodAt(time, periodSeconds), certificates, refusals };
@@ -132,8 +137,11 @@ export class Handover {
     const pace = new Pace("background");
     while (this.reached[table] < END_OF_INDEXES) {
       await pace.step();
-      const range = { from: this.reached[table], to: END_OF_INDEXES };
-      this.reached[table] = await this.#take(table, range, before, [officeName(office)], signal, false);
+      const from = this.reached[table];
+      const range = this.#limits ? this.#limits.rangeFrom(from) : { from, to: END_OF_INDEXES };
+      this.reached[table] = range
+        ? await this.#take(table, range, before, [officeName(office)], signal, false)
+        : END_OF_INDEXES;
     }
   }
 
@@ -213,7 +221,10 @@ export class Handover {
     if (table === "certificates" && isFew) this.#lacking.add(from);
     await this.#store(
       table,
-      reports,
+      reports.map((one) => ({
+        ...one,
+        entries: this.#limits?.permitted(table, one.entries, request.since) ?? one.entries,
+      })),
       quorumOf(from.committee.length),
       members.filter(({ isOutdated }) => isOutdated).length,
     );

@@ -41,9 +41,9 @@ export type Form = (typeof FORM)[keyof typeof FORM];
 export const MEMBER_SERIALS = 2 ** 47;
 
 /** Stored claims use the highest bit of k for the form. The bit is free, because quotas are below 2^16. */
-const X509_BIT = 2 ** 31;
+export const X509_BIT = 2 ** 31;
 /** Seconds between two passes that delete old certificates and refusals. */
-const SWEEP_SECONDS = 6 * 3_600;
+export const SWEEP_SECONDS = 6 * 3_600;
 
 /** `own` numbers this validator's signatures in a period from 1, and is 0 for a record that was taken over. */
 const SCHEMA = `CREATE TABLE IF NOT EXISTS claims (entry BLOB PRIMARY KEY, own INTEGER NOT NULL DEFAULT 0) WITHOUT ROWID;

@@ -14,7 +14,18 @@ import {
 } from "../../../../src/ca/core/compat/issued-serials.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { MAXIMUM_RELAYED } from "../../../../src/ca/node/issuing/handover.js";
-import { END_OF_INDEXES, claimEntry, claimOf, hexOf, refusalEntry } from "../../../../src/ca/record/entries.js";
+import { MEMBER_SERIALS } from "../../../../src/ca/node/issuing/issued-store.js";
+import { entryOfFacts } from "../../../../src/ca/node/record/certificate-log.js";
+import {
+  END_OF_INDEXES,
+  type Entry,
+  type Table,
+  deviceOf,
+  claimEntry,
+  claimOf,
+  hexOf,
+  refusalEntry,
+} from "../../../../src/ca/record/entries.js";
 import { decodeHandoverRequest, encodeHandoverRequest, encodeRecordPage } from "../../../../src/ca/record/pages.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
@@ -24,6 +35,7 @@ import {
   PERIOD,
   PERIOD_SECONDS,
   PHASE_SECONDS,
+  POLICY,
   RecordMesh,
   down,
   factsOf,
@@ -97,6 +109,48 @@ describe("counters taken over by a committee", () => {
     await mesh.rotate([9, 5, 6, 7]);
     await mesh.settled([9], true);
     expect(devicesAt(mesh.at(9))).to.deep.equal([]);
+  });
+
+  /** Has f + 1 members report these entries, and recovers with validator 5 as a new member. */
+  async function recoverFrom(mesh: RecordMesh, invented: Partial<Record<Table, Entry[]>>): Promise<number[]> {
+    const asked: number[] = [];
+    mesh.at(3).answer = mesh.at(4).answer = async (_path, body) => {
+      const { table, from, to } = decodeHandoverRequest(body);
+      asked.push(to - from);
+      const entries = (invented[table] ?? []).filter((one) => deviceOf(one) >= from && deviceOf(one) < to).sort();
+      return encodeRecordPage({ entries, end: to, known: "1/1/1", begins: 0 });
+    };
+    mesh.recoveries.add(2n);
+    await mesh.rotate([5, 1, 2, 3], [1, 2, 3]);
+    await mesh.settled([5]);
+    return asked;
+  }
+
+  it("are limited to allocated devices and their quotas if a recovery has replaced the committee", async () => {
+    const mesh = await RecordMesh.found(5);
+    const beyond = [100_000, MEMBER_SERIALS + 5].map((index) => record(index));
+    const claims = [record(1), { ...record(2), k: Number(POLICY.quota) }, record(3, PERIOD - 9), ...beyond];
+    const flood = Array.from({ length: 2_000 }, (_, k) => entryOfFacts(1, factsOf(1, k)));
+    const certificates = [...flood, entryOfFacts(100_000, factsOf(100_000, 0))];
+    const asked = await recoverFrom(mesh, { claims: claims.map(claimEntry), certificates });
+    expect(devicesAt(mesh.at(5))).to.deep.equal([1]);
+    const { entries } = mesh.at(5).issued.certificates.page({ from: 0, to: END_OF_INDEXES }, 0);
+    expect(new Set(entries.map(deviceOf))).to.deep.equal(new Set([1]));
+    expect(entries.length).to.be.within(1, flood.length - 1);
+    expect(new Set(asked), "the sizes of the requested ranges").to.deep.equal(new Set([100_000, 5]));
+  });
+
+  it("include after a recovery both forms of full quotas, members, and devices that a move has not copied", async () => {
+    const mesh = await RecordMesh.found(5);
+    mesh.uncopied.push({ registrar: "", policy: POLICY, batches: [{ base: 200_000n, count: 1n }] });
+    const claims = [99_999, 200_000, MEMBER_SERIALS + 4].flatMap((index) =>
+      [0, 1, 2 ** 31, 2 ** 31 + 1].map((k) => claimEntry({ ...record(index), k })),
+    );
+    const certificates = Array.from({ length: 4 * 180 }, (_, i) => entryOfFacts(1, factsOf(1, i, NOW - 900 * i)));
+    await recoverFrom(mesh, { claims, certificates });
+    const { issued } = mesh.at(5);
+    expect(issued.after("", 100, 0)).to.deep.equal(claims);
+    expect(issued.certificates.page({ from: 1, to: 2 }, 0).entries).to.include.members(certificates);
   });
 
   it("are fetched for a device that asks before its turn, without waiting for a member that is down", async () => {

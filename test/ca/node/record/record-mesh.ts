@@ -34,19 +34,21 @@ export const PERIOD = Math.floor(NOW / PERIOD_SECONDS);
 export const RULES = { meshId: new Uint8Array(32).fill(3), periodSeconds: PERIOD_SECONDS };
 export const [REGISTRAR, RIVAL] = [new Wallet(id("registrar")), new Wallet(id("rival"))];
 const SEPARATOR = new Uint8Array(32).fill(4);
+export const POLICY = { quota: 2n, maximumLifetime: 43_200n };
 /** Fleet 1 has the devices 0 to 255 and 512 to 99,999; fleet 2 those between. */
 const FLEETS = new Map([
   [
     1n,
     {
       registrar: REGISTRAR.address,
+      policy: POLICY,
       batches: [
         { base: 0n, count: 256n },
         { base: 512n, count: 99_488n },
       ],
     },
   ],
-  [2n, { registrar: RIVAL.address, batches: [{ base: 256n, count: 256n }] }],
+  [2n, { registrar: RIVAL.address, policy: POLICY, batches: [{ base: 256n, count: 256n }] }],
 ]);
 
 type Answering = (path: string, body: Uint8Array, reader: string) => Promise<Uint8Array>;
@@ -100,10 +102,14 @@ export class RecordMesh {
   readonly #offices: { readonly office: Office; readonly time: number }[] = [];
   /** Numbers of the ceremonies that were recoveries. */
   readonly recoveries = new Set<bigint>();
+  /** Fleets that a move has not copied. */
+  readonly uncopied: NonNullable<ReturnType<typeof FLEETS.get>>[] = [];
   readonly #projection = {
     recoveries: this.recoveries,
     genesis: { parameters: { certificatePeriodSeconds: BigInt(PERIOD_SECONDS), phaseSeconds: BigInt(PHASE_SECONDS) } },
     fleets: FLEETS,
+    uncopiedFleets: () => this.uncopied,
+    members: () => [...this.#members.values()],
     office: undefined as Office | undefined,
     takeoverOf: (one: Office) => ({ before: this.#offices[Number(one.ceremony) - 2]?.office }),
   };
