@@ -120,7 +120,7 @@ export class Handover {
     this.#options = options;
     const { issued, time, periodSeconds, office } = options;
     const { projection } = options.signingStatus;
-    this.#limits = projection.recoveries.has(office.ceremony) ? new RecoveryLimits(projection) : undefined;
+    this.#limits = projection.recoveries.has(office.ceremony) ? new RecoveryLimits(projection, time) : undefined;
     const certificates = Math.max(0, issued.state.through - OVERLAP_SECONDS);
     const refusals = Math.max(certificates, time - RECORD_KEPT.seconds);
     this.#since = { claims: firstPeriodAt(time, periodSeconds), certificates, refusals };

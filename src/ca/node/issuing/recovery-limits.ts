@@ -5,23 +5,38 @@
 import type { Projection } from "../../../ledger/projection.js";
 import { MEMBER_CERTIFICATE } from "../../../base/statements/x509.js";
 import { type CrlTimes, type Lifetimes, tiersOf } from "../../core/periods.js";
-import { type Entry, RECORD_KEPT, type Table, byDevice, claimOf, deviceOf, lastOf } from "../../record/entries.js";
+import {
+  type Entry,
+  RECORD_KEPT,
+  type Table,
+  byDevice,
+  claimOf,
+  deviceOf,
+  expiryOf,
+  lastOf,
+  timeOf,
+} from "../../record/entries.js";
 import type { DeviceRange } from "../../record/pages.js";
 import { crlTimesOf } from "./fleet-periods.js";
 import { FORM, MEMBER_SERIALS, SWEEP_SECONDS, X509_BIT } from "./issued-store.js";
 
 type Allocation = DeviceRange & Lifetimes;
 
+/** Time after the takeover in which a previous member that lags behind the ledger may still have signed. */
+const LAG_SECONDS = 86_400;
+
 export class RecoveryLimits {
   /** Batches and then the members' own indexes, ascending. */
   readonly #allocations: readonly Allocation[];
   readonly #times: CrlTimes;
+  readonly #latest: number;
 
   /**
    * @param projection includes the block in which the new committee took office. The previous one signed only on the
    *   basis of earlier blocks, so no batch is missing, even if this validator has not read the newest blocks.
+   * @param time of that block, in seconds since 1970
    */
-  constructor(projection: Projection) {
+  constructor(projection: Projection, time: number) {
     const batches = [...projection.fleets.values(), ...projection.uncopiedFleets()].flatMap(({ policy, batches }) =>
       batches.map(({ base, count }) => ({
         from: Number(base),
@@ -33,6 +48,7 @@ export class RecoveryLimits {
     const members = { from: MEMBER_SERIALS, to: MEMBER_SERIALS + projection.members().length, ...MEMBER_CERTIFICATE };
     this.#allocations = [...batches.toSorted((a, b) => a.from - b.from), members];
     this.#times = crlTimesOf(projection);
+    this.#latest = time + LAG_SECONDS;
   }
 
   /** Returns the remaining indexes of devices from `index` on, or else those of members; undefined after both. */
@@ -52,7 +68,12 @@ export class RecoveryLimits {
       const allocation = this.#allocationOf(deviceOf(own[0] as Entry));
       if (allocation === undefined) return [];
       if (table === "refusals") return own;
-      if (table === "certificates") return lastOf(own, this.#mostCertificates(allocation));
+      if (table === "certificates") {
+        // An entry that is dated ahead would displace true ones, and never be deleted.
+        const end = this.#latest + allocation.maximumLifetime + this.#times.certificatePeriodSeconds;
+        const possible = own.filter((entry) => timeOf(entry) <= this.#latest && expiryOf(entry) <= end);
+        return lastOf(possible, this.#mostCertificates(allocation));
+      }
       return own.filter((entry) => {
         const { period, k } = claimOf(entry);
         return period >= since && k % X509_BIT < allocation.quota;

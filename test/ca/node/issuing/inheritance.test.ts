@@ -20,7 +20,10 @@ import {
   END_OF_INDEXES,
   type Entry,
   type Table,
+  certificateEntry,
+  certificateOf,
   deviceOf,
+  isMark,
   claimEntry,
   claimOf,
   hexOf,
@@ -138,6 +141,16 @@ describe("counters taken over by a committee", () => {
     expect(new Set(entries.map(deviceOf))).to.deep.equal(new Set([1]));
     expect(entries.length).to.be.within(1, flood.length - 1);
     expect(new Set(asked), "the sizes of the requested ranges").to.deep.equal(new Set([100_000, 5]));
+  });
+
+  it("include after a recovery no certificate that is dated ahead, which would never be deleted", async () => {
+    const mesh = await RecordMesh.found(5);
+    const real = entryOfFacts(1, factsOf(1, 0));
+    const ahead = [{ notBefore: NOW + 2 * 86_400 }, { expires: 2 ** 39 }];
+    const forged = ahead.map((dates) => certificateEntry({ ...certificateOf(real), ...dates }));
+    await recoverFrom(mesh, { certificates: [real, ...forged] });
+    const { entries } = mesh.at(5).issued.certificates.page({ from: 1, to: 2 }, 0);
+    expect(entries.filter((one) => !isMark(one))).to.deep.equal([real]);
   });
 
   it("include after a recovery both forms of full quotas, members, and devices that a move has not copied", async () => {
