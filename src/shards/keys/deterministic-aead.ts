@@ -259,7 +259,8 @@ async function* regroup(
       yield { bytes: held.length === 0 ? taken : Buffer.concat([...held, taken]), isLast: false };
       [held, length] = [[], 0];
     }
-    if (rest.length > 0) held.push(rest);
+    // A copy, since the source may refill its buffer for the next piece.
+    if (rest.length > 0) held.push(new Uint8Array(rest));
     length += rest.length;
   }
   yield { bytes: held.length === 1 ? (held[0] as Uint8Array) : Buffer.concat(held), isLast: true };

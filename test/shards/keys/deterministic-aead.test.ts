@@ -183,6 +183,15 @@ describe("seal and open", () => {
     await rejects(open(another, context, Buffer.concat([sealed.subarray(0, 17), foreign.subarray(17)])), "not-sealed");
   });
 
+  it("seal the true bytes of a source that refills one buffer", async () => {
+    function* chunks() {
+      const buffer = new Uint8Array(2);
+      for (const piece of ["ab", "cd"]) yield (buffer.set(bytes(piece)), buffer);
+    }
+    const sealed = await collect(sealStream(keys, context, { length: 4, chunks }, budget));
+    expect(String(await collect(openStream(keys, context, [sealed])))).to.equal("abcd");
+  });
+
   it("refuse a source that changes between its two readings", async () => {
     let reading = 0;
     const source = { length: 4, chunks: () => [bytes(reading++ === 0 ? "abcd" : "abce")] };
