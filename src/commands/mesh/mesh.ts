@@ -74,6 +74,7 @@ export function register(group: Command): void {
   group
     .command("directory")
     .description("add the directory of custody keys to a mesh that has none, and to its mesh file")
+    .option("--replace", "replace it with an empty one, after a thief of the group keys has written to it")
     .action(action(directory));
   group
     .command("attestation-log")
@@ -167,9 +168,9 @@ async function status(
   await withLedger(mesh, (ledger) => (options.check === true ? uplink.promptly(() => show(ledger)) : show(ledger)));
 }
 
-async function directory(context: CommandContext): Promise<void> {
+async function directory(context: CommandContext, options: { readonly replace?: boolean }): Promise<void> {
   await withOperator(context, async (operator) => {
-    const keyDirectory = await addCompanion(operator, "keyDirectory");
+    const keyDirectory = await addCompanion(operator, "keyDirectory", options);
     const path = operator.folder.file("mesh.json");
     context.print(
       { keyDirectory, meshFile: path },

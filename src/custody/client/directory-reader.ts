@@ -4,10 +4,13 @@
  */
 import { join } from "node:path";
 
+import { isError } from "ethers";
+
 import { KeyDirectory__factory } from "../../../typechain-types/factories/KeyDirectory__factory.js";
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { bytes, extendedTuple, list, tuple, uint } from "../../base/encoding/reader.js";
+import { Refusal } from "../../base/encoding/refusal.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { type AnchoredPositions, anchorId, decodeAnchors } from "../core/audit-anchor.js";
 import {
@@ -79,6 +82,19 @@ function listingIn({ entries }: DirectoryState, record: KeyRecord): Listing {
  */
 function hasRoot(entries: DirectoryState["entries"], prefix: string): boolean {
   return toHex0x(KeyTree.of(entries.values()).root).startsWith(prefix);
+}
+
+/**
+ * Returns the entries that updates list, oldest first. Returns undefined if one cannot be decoded: the contract does not
+ * check what the group keys sign.
+ */
+function entriesOf(updates: readonly Update[]): ListedEntry[] | undefined {
+  try {
+    return updates.toReversed().flatMap(({ records }) => decodeShortEntries(records));
+  } catch (error) {
+    if (error instanceof Refusal) return undefined;
+    throw error;
+  }
 }
 
 function isUntrusted(error: unknown): boolean {
@@ -262,8 +278,14 @@ export class DirectoryReader {
     if (listingIn(state, record) !== "current") return false;
     const { endpoint, block } = await this.#read(toHex0x(customer));
     const final = finalityBlocks === 0 ? "finalized" : hexNumber(Math.max(0, block - finalityBlocks));
-    const { rootPrefix } = await this.#contract(endpoint).directoryOf(customer, { blockTag: final });
-    return hasRoot(state.entries, rootPrefix);
+    try {
+      const { rootPrefix } = await this.#contract(endpoint).directoryOf(customer, { blockTag: final });
+      return hasRoot(state.entries, rootPrefix);
+    } catch (error) {
+      // A contract that was deployed after the final block gives an empty answer.
+      if (isError(error, "BAD_DATA")) return false;
+      throw error;
+    }
   }
 
   close(): void {
@@ -340,7 +362,8 @@ export class DirectoryReader {
       for await (const update of this.#updates(endpoint, name, directory, after)) updates.push(update);
     };
     const appliedTo = async (base: Iterable<DirectoryEntry>): Promise<DirectoryState | undefined> => {
-      const later = updates.toReversed().flatMap(({ records }) => decodeShortEntries(records));
+      const later = entriesOf(updates);
+      if (later === undefined) return undefined;
       const entries = new Map([...base, ...later].map((entry) => [toHex0x(entry.keyId), entry]));
       if (!hasRoot(entries, directory.rootPrefix)) return undefined;
       await this.#keepAnchors(updates, entries);
@@ -373,7 +396,13 @@ export class DirectoryReader {
       "Run `swarmkeep keys rotate` on the client that owns the keys, which stores the directory at their custodians, or name a node that has this block in `rpc` of the mesh file.";
     if (missing > 0)
       await expectNotPruned(endpoint, block, `it does not return update ${missing} of the key directory`, advice);
-    throw new LedgerError("bad-answer", `the events of the directory ${this.#mesh.keyDirectory} do not have ${what}`);
+    throw new LedgerError(
+      "bad-answer",
+      `the events of the directory ${this.#mesh.keyDirectory} do not have ${what}`,
+      {},
+      undefined,
+      "Use another node. If the group keys were stolen, have the founder run `swarmkeep mesh directory --replace` after the recovery, and give the new mesh file to `swarmkeep keys init --mesh`.",
+    );
   }
 
   /**

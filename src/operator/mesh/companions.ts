@@ -37,12 +37,17 @@ export async function deployCompanions(
 
 /**
  * Adds a contract to a mesh that lacks it, and its address to the operator's mesh file.
- * @returns the address; that of the existing contract if there is one
+ * @param options `replace` deploys an empty contract even if the mesh has one
+ * @returns the address; that of the existing contract if it is kept
  */
-export async function addCompanion(operator: OperatorFolder, name: CompanionName): Promise<string> {
+export async function addCompanion(
+  operator: OperatorFolder,
+  name: CompanionName,
+  options: { readonly replace?: boolean } = {},
+): Promise<string> {
   const mesh = await operator.meshFile();
   const existing = mesh[name];
-  if (existing !== undefined) return existing;
+  if (existing !== undefined && options.replace !== true) return existing;
   const address = await withLedger(mesh, async (ledger) => {
     await expectNoFalseSuccessor(ledger);
     return withSender(ledger.endpoint, operator.wallet, (sender) => deploy(sender, mesh.anchor, name));

@@ -7,6 +7,8 @@ import { Wallet, getBytes, hexlify } from "ethers";
 import { network } from "hardhat";
 
 import type { Target } from "../../../src/custody/core/mandate.js";
+import { changeOf, recordChange } from "../../../src/custody/core/directory.js";
+import { KeyTree } from "../../../src/custody/core/key-tree.js";
 import { STEP } from "../../../src/custody/core/message.js";
 import { encodePlan } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, encodeRecord, recordDigest } from "../../../src/custody/core/record.js";
@@ -34,7 +36,7 @@ import { FakeClock } from "../../../src/base/runtime/clock.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import { domainSeparator } from "../../../src/base/statements/eip712.js";
 import { ofAnchors, ofRecords } from "../../../src/custody/node/directory-signing.js";
-import { withDirectory } from "../../contracts/key-directory-fixture.js";
+import { deployDirectory, post, rootOf, withDirectory } from "../../contracts/key-directory-fixture.js";
 import { GROUP_SECRET } from "../../contracts/mesh.js";
 import { Proxy } from "../../ledger/support/proxy.js";
 import { type Served, serve } from "../../ledger/support/serve.js";
@@ -48,6 +50,7 @@ import { omitBefore, refuseBefore } from "../../ledger/support/pruning.js";
 
 describe("the ledger's directory of custody keys", () => {
   let path: string;
+  let deployed: Awaited<ReturnType<typeof withDirectory>>;
   let served: Served;
   let proxy: Proxy;
   let mesh: DirectoryMesh;
@@ -72,7 +75,7 @@ describe("the ledger's directory of custody keys", () => {
 
   before(async () => {
     path = await scratchFolder();
-    const deployed = await withDirectory(await network.create());
+    deployed = await withDirectory(await network.create());
     const { ethers, networkHelpers, provider } = deployed.mesh.on;
     mine = () => networkHelpers.mine(3);
     mineOld = async () => {
@@ -520,5 +523,52 @@ describe("the ledger's directory of custody keys", () => {
     };
     expect(await codeOf(createWithin(1n))).to.equal("spending-limit");
     expect(await access.directory.reader.listingOf(await createWithin(10n ** 18n))).to.equal("current");
+  });
+
+  describe("after a thief of the group keys has written to it", () => {
+    const MESSAGE = new TextEncoder().encode("a message");
+    const opened: DirectoryClient[] = [];
+    after(() => opened.forEach((one) => one.close()));
+
+    /** The customer with its folder and cache, and a mesh file that names this directory. */
+    const accessTo = (keyDirectory: string): typeof access => {
+      const { identity, directories: folder } = client.folder;
+      const options = { mesh: { ...mesh, keyDirectory }, identity, privateKey, folder, patience: 0, signBySwarm };
+      const directory = new DirectoryClient(options);
+      opened.push(directory);
+      client.folder.expectListed = (record) => directory.reader.expectListed(record);
+      return { ...client, directory };
+    };
+
+    for (const { what, forged, use } of [
+      { what: "bytes that are no records", forged: { root: rootOf(1), records: "0xff" }, use: "it worked" },
+      { what: "a false root", forged: { root: rootOf(1) }, use: "it worked" },
+      { what: "a false record", forged: {}, use: "record-outdated" },
+    ]) {
+      it(`is replaced by a new one in which keys work again, after ${what}`, async () => {
+        const [name, { pin }] = [`stolen-${opened.length}`, client.folder.identity];
+        const stolen = await deployDirectory(deployed.mesh);
+        const first = await createKey(accessTo(stolen.target as string), name, newKey(servers.slice(0, 3), 2, pin));
+        await usableRecord(client.folder, name);
+        const tree = KeyTree.of([{ keyId: first.plan.keyId, digest: recordDigest(first) }]);
+        const invented = { ...first, plan: { ...first.plan, version: 1_000 } };
+        const { previousRoot, root, records } = changeOf(pin, 2, [recordChange(tree, invented, [], first)]);
+        const roots = { previousRoot: hexlify(previousRoot), root: hexlify(root) };
+        await post(deployed.mesh, stolen, { customer: hexlify(pin), version: 2n, ...roots, records, ...forged });
+
+        const blocked = accessTo(stolen.target as string);
+        expect(await codeOf(usableRecord(client.folder, name)), "use").to.equal(use);
+        const refusal = use === "it worked" ? "bad-answer" : use;
+        expect(await codeOf(rotateKey(blocked, name, { without: [] })), "rotation").to.equal(refusal);
+
+        const replaced = accessTo((await deployDirectory(deployed.mesh)).target as string);
+        await usableRecord(client.folder, name);
+        await rotateKey(replaced, name, { without: [] });
+        const record = await usableRecord(client.folder, name);
+        expect(await replaced.directory.reader.listingOf(record)).to.equal("current");
+        const signature = await client.custodians.sign(record, MESSAGE);
+        expect(nativeSignatures.verifyEd25519(first.keys.ed25519, MESSAGE, signature)).to.equal(true);
+      });
+    }
   });
 });

@@ -45,6 +45,11 @@ describe("contracts beside those of a mesh", () => {
       const sent = await ethers.provider.getTransactionCount(operator.address);
       expect(await addCompanion(operator, "attestationLog")).to.equal(attestationLog);
       expect(await ethers.provider.getTransactionCount(operator.address)).to.equal(sent);
+
+      const replaced = await addCompanion(operator, "keyDirectory", { replace: true });
+      expect(replaced).not.to.equal(keyDirectory);
+      expect(await KeyDirectory__factory.connect(replaced, ethers.provider).anchor()).to.equal(anchor);
+      expect(await operator.meshFile()).to.deep.equal({ ...file, keyDirectory: replaced, attestationLog });
     } finally {
       await operator.close();
       await served.close();
