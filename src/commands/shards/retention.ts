@@ -12,7 +12,13 @@ export function parseRetention(text: string): number {
 }
 
 /** Returns the warning in lines, with its remedy. */
-export function describeEnding({ fleetId, erasedNow, erasedNext, notBefore }: RetentionEnding): string {
+export function describeEnding({ fleetId, erasedNow, erasedNext, notBefore, freshChainAt }: RetentionEnding): string {
+  if (freshChainAt !== undefined) {
+    return (
+      `warning: the shard versions of fleet ${fleetId} have jumped, so existing delegated keys and backups do not open version ${freshChainAt} or later\n` +
+      `  Run \`swarmkeep shards delegate --fleet ${fleetId}\` again for each delegate, and back up this folder.`
+    );
+  }
   const later = notBefore === undefined ? "the next rotation" : `after ${when(notBefore)}, the registrar`;
   const named = (versions: readonly number[]): string =>
     `${versions.length === 1 ? "version" : "versions"} ${versions.join(", ")} of fleet ${fleetId}`;

@@ -67,7 +67,10 @@ export function stepChain(chain: Uint8Array): { readonly secret: Uint8Array; rea
   return { secret: step(0), chain: step(1) };
 }
 
+/** @throws Refusal `malformed` if there are more versions than `decodeRetained` reads */
 export function encodeRetained({ next, chain, versions }: Retained): Uint8Array {
+  if (versions.length > MAXIMUM_RETAINED)
+    throw malformed("retained.versions", `must have at most ${MAXIMUM_RETAINED} items, not ${versions.length}`);
   const rows = versions.map(({ version, until, secret, envelopes }) => [version, until, secret, envelopes]);
   return encodeCbor([next, chain, rows]);
 }

@@ -7,7 +7,7 @@ import { existsSync } from "node:fs";
 
 import { writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { KEY_LENGTH, type KeySource, nextChain } from "../../keys/derivation.js";
-import type { Retained, RetainedVersion } from "../../keys/fleet-key.js";
+import { MAXIMUM_RETAINED, type Retained, type RetainedVersion } from "../../keys/fleet-key.js";
 import { retainedUntil } from "../../keys/retention.js";
 import type { Run } from "../registrar/shard-folder.js";
 
@@ -42,14 +42,14 @@ export async function writeMissingRows(
 
 /**
  * Recomputes the ratchet state of such a version from the master secret. Returns undefined for other versions, whose
- * ratchet uses randomness.
+ * ratchet uses randomness, and for a number so high that only a thief's map has it: each number costs one step.
  */
 export async function recomputedChain(
   source: KeySource,
   meshId: Uint8Array,
   run: Run,
 ): Promise<Uint8Array | undefined> {
-  if (run.retainSeconds !== undefined) return undefined;
+  if (run.retainSeconds !== undefined || run.version > MAXIMUM_RETAINED) return undefined;
   let chain: Uint8Array = new Uint8Array(KEY_LENGTH);
   for (let period = 1; period <= run.version; period++) chain = await nextChain(source, meshId, period, chain);
   return chain;

@@ -66,6 +66,8 @@ export interface RetentionEnding {
    * soon it runs.
    */
   readonly notBefore?: number;
+  /** The first version that keys delegated so far do not open. A warning with this field erases nothing. */
+  readonly freshChainAt?: number;
 }
 
 const pathOf = (folder: string, fleetId: number): string => join(folder, `notices-${fleetId}.json`);

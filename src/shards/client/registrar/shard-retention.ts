@@ -39,6 +39,11 @@ import { type Run, eraseChain, keptRuns, readEntries, removeRun, runFolder, stor
 import { settingsOfRun } from "./shard-settings.js";
 
 const NO_ROWS = new Uint8Array();
+/**
+ * Limit on the versions that a folder can have missed and still get the secrets of. After a move, a thief can skip 2^31
+ * version numbers with one map.
+ */
+const MAXIMUM_GAP = 10_000;
 
 export interface RetentionAccess {
   readonly sealer: Sealer;
@@ -91,7 +96,9 @@ export async function readRetention(
   // The settings of versions that a restored folder has missed are unknown: the longest known retention applies,
   // and at least the default.
   const longest = Math.max(DEFAULT_RETAIN_SECONDS, ...runs.map((run) => settingsOfRun(run).retainSeconds ?? 0));
-  const retained = advanced(stored, next, retainedUntil(Math.max(now, ...runs.map(endOf)), longest));
+  const until = retainedUntil(Math.max(now, ...runs.map(endOf)), longest);
+  // A larger gap ends the chain. That is left to `beginVersion`, which warns, or to a replacement of the chain.
+  const retained = newest === 0 && isOutOfReach(stored, next) ? stored : advanced(stored, next, until);
   const versions = new Map(retained.versions.map((one) => [one.version, one]));
   for (const run of runs) {
     const { version, retainSeconds } = run;
@@ -120,18 +127,27 @@ async function readStored(sealer: Sealer, folder: string, fleetId: number): Prom
   }
 }
 
+function isOutOfReach(retained: Retained, next: number): boolean {
+  return next - retained.next > MAXIMUM_GAP;
+}
+
 /**
  * Advances the hash chain that yields each version's secret up to version `next`, and retains the secrets of the
- * versions that it passes.
+ * versions that it passes. After `MAXIMUM_GAP` of them, it skips the others and starts a fresh chain.
  */
 function advanced<T extends Retained>(retained: T, next: number, until: number): T {
   const versions = [...retained.versions];
   let { chain } = retained;
-  for (let version = retained.next; version < next; version++) {
+  const known = new Set(versions.map(({ version }) => version));
+  for (let version = retained.next; version < Math.min(next, retained.next + MAXIMUM_GAP); version++) {
     const step = stepChain(chain);
-    versions.push({ version, until, secret: step.secret, envelopes: NO_ROWS });
+    if (!known.has(version)) versions.push({ version, until, secret: step.secret, envelopes: NO_ROWS });
     wipe(chain);
     chain = step.chain;
+  }
+  if (isOutOfReach(retained, next)) {
+    wipe(chain);
+    chain = newChain();
   }
   return { ...retained, next: Math.max(next, retained.next), chain, versions };
 }
@@ -248,11 +264,18 @@ export function secretOf({ versions }: Retained, version: number): RetainedVersi
 
 /**
  * Stores the secret of a version that is about to be generated, before any device depends on it.
+ * @param onFreshChain called if keys that were delegated before will not open this version or later ones
  * @returns the key, which the caller erases
  */
-export async function beginVersion(access: RetentionAccess, run: Run, now: number): Promise<FleetKey> {
+export async function beginVersion(
+  access: RetentionAccess,
+  run: Run,
+  now: number,
+  onFreshChain: () => void = () => undefined,
+): Promise<FleetKey> {
   const { fleetId, version, validSeconds, graceSeconds, retainSeconds } = run;
   const retention = await readRetention(access, fleetId, now);
+  if (isOutOfReach(retention.key, version)) onFreshChain();
   const end = now + validSeconds + graceSeconds;
   const until = retainedUntil(end, retainSeconds);
   const reached = advanced(

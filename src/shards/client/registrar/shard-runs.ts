@@ -93,7 +93,8 @@ export async function devicesOf(ledger: MeshLedger, fleetId: number): Promise<[n
 /**
  * Creates the next version of a fleet's map, or continues an interrupted one. If that has other settings but may be on
  * its way to the ledger, it is finished first. The caller holds the fleet's lock.
- * @param onEnding called before any shard is created, if retained versions are erased now or soon
+ * @param onEnding called before any shard is created, if retained versions are erased now or soon, or delegated
+ * keys end
  * @throws SwarmkeepError `holder-away`, `too-few-holders`, `no-such-fleet`, `bad-order`, `delegated-key-outdated`,
  * errors from the ledger; ShardError `bad-scheme`
  */
@@ -115,7 +116,9 @@ export async function generateShards(
   await expectCurrentKey({ ...generator, ...access }, name, now.time);
   // Do this before advancing the ratchet and removing old entries. For a version from older software, the keys to its
   // sealed data can be rebuilt only from its ratchet state and entries.
-  const key = await beginVersion(access, run, now.time);
+  const key = await beginVersion(access, run, now.time, () =>
+    onEnding({ fleetId: order.fleetId, erasedNow: [], erasedNext: [], freshChainAt: version }),
+  );
   const erased = await giveNotice(folder, run, key.versions, now, onEnding);
   // A new run truncates the entries, so an earlier run of this version must not remain to be resumed.
   await saveRun(path, run);

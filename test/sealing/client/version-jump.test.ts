@@ -1,0 +1,84 @@
+/** A thief numbers a fleet's shard map far ahead, as the ledger permits for the first map after a move. */
+import { copyFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { solidityPackedKeccak256 } from "ethers";
+
+import { describeEnding } from "../../../src/commands/shards/retention.js";
+import { blockTime } from "../../../src/committee/client/ledger.js";
+import { openWithFleetKey } from "../../../src/sealing/keys/fleet-opening.js";
+import { recomputedChain } from "../../../src/shards/client/compat/no-opening-keys.js";
+import type { Run } from "../../../src/shards/client/registrar/shard-folder.js";
+import type { KeySource } from "../../../src/shards/keys/derivation.js";
+import { MAXIMUM_RETAINED, decodeFleetKey, encodeRetained, newChain } from "../../../src/shards/keys/fleet-key.js";
+import { removeScratchFolders } from "../../base/runtime/scratch.js";
+import { meshId } from "../../ca/core/fixtures.js";
+import { type SealingWorld, openSealingWorld, textOf } from "./sealing-world.js";
+
+const HIGHEST_FIRST_VERSION = 2 ** 31;
+
+/** Posts a map with any version. In place of a move, it raises the contract's counter, which must be `after`'s. */
+async function jump(world: SealingWorld, after: Run, version: number): Promise<void> {
+  const { networkHelpers } = world.holders.mesh.on;
+  const slotOf = (key: number, parent: number | string): string =>
+    solidityPackedKeccak256(["uint256", "uint256"], [key, parent]);
+  await world.withGenerator(async ({ ledger, sender }) => {
+    const to = ledger.addresses.shards;
+    for (let base = 0; base < 32; base++) {
+      const slot = slotOf(0, slotOf(1, base));
+      if (BigInt(await networkHelpers.getStorageAt(to, slot)) === BigInt(after.version))
+        await networkHelpers.setStorageAt(to, slot, version - 1);
+    }
+    const validFrom = await blockTime(ledger.endpoint);
+    const map = { ...after, version, validFrom, validUntil: validFrom + 600, rotationSeconds: 1 };
+    const data = ledger.contracts.shards.interface.encodeFunctionData("rotate", [1, map, after.holders]);
+    await sender.send({ to, data, action: "post the thief's map" });
+  });
+}
+
+describe("a shard version that a thief has numbered far ahead", () => {
+  after(removeScratchFolders);
+
+  it("leaves the fleet able to rotate, and to open its retained, missed and later data", async () => {
+    const world = await openSealingWorld();
+    try {
+      await world.generate();
+      const old = await world.seal("old");
+      const backup = await world.backUp();
+      const last = await world.generate();
+      const missed = await world.seal("missed");
+      const keyFile = join("shards", "retained-1.sealed");
+      await jump(world, last, HIGHEST_FIRST_VERSION);
+      await copyFile(join(backup, keyFile), join(world.registrar, keyFile));
+
+      const { version } = await world.generate();
+      expect(version).to.equal(HIGHEST_FIRST_VERSION + 1);
+      const first = await world.seal("first");
+      const key = decodeFleetKey(Buffer.from((await world.withMaster((master) => master.delegate(1))).content));
+      await world.generate();
+      const later = await world.seal("later");
+      expect([first.version, later.version]).to.deep.equal([version, version + 1]);
+      for (const [text, { data }] of Object.entries({ old, missed, first, later })) {
+        expect(await world.withMaster((master) => textOf(master.open([data])))).to.equal(text);
+        expect(await textOf(openWithFleetKey(key, [data]))).to.equal(text);
+      }
+      const warnings = world.warnings.map(describeEnding).filter((text) => text.includes("delegated keys"));
+      expect(warnings).to.have.length(1);
+      expect(warnings[0]).to.include(`version ${version}`).and.include("shards delegate --fleet 1");
+    } finally {
+      await world.close();
+    }
+  });
+
+  it("is not ratcheted to if its entries claim to have no opening keys", async () => {
+    const source = { mac: () => expect.fail("the ratchet was advanced") } as unknown as KeySource;
+    expect(await recomputedChain(source, meshId, { version: HIGHEST_FIRST_VERSION } as Run)).to.equal(undefined);
+  });
+
+  it("cannot make the registrar encode more versions than it reads", () => {
+    const one = { version: 1, until: 0, secret: newChain(), envelopes: new Uint8Array() };
+    const versions = Array.from({ length: MAXIMUM_RETAINED + 1 }, () => one);
+    expect(() => encodeRetained({ next: 2, chain: newChain(), versions })).to.throw(`at most ${MAXIMUM_RETAINED}`);
+  });
+});
