@@ -241,8 +241,7 @@ export class DirectoryReader {
     const name = toHex0x(customer);
     const { endpoint, directory } = await this.#read(name);
     for await (const update of this.#updates(endpoint, name, directory, 0)) {
-      if (decodeShortEntries(update.records).some((one) => equalBytes(one.digest, digest)))
-        return { ...update, endpoint };
+      if (entriesOf([update])?.some((one) => equalBytes(one.digest, digest))) return { ...update, endpoint };
     }
     return undefined;
   }
