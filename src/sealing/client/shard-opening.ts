@@ -97,7 +97,7 @@ export async function openSealingMaster(
   const withRetention = async <T>(
     fleetId: number,
     use: (retention: Retention) => Promise<T>,
-    newest: number = 0,
+    newest?: number,
   ): Promise<T> => {
     const retention = await readRetention(access, fleetId, seconds(clock), newest);
     try {
@@ -131,9 +131,9 @@ export async function openSealingMaster(
     open: (sealed, options = {}) => openSealed(sealed, (data) => openData(data, options)),
     delegate: (fleetId, { replace = false } = {}) =>
       withFleetLock(folder, fleetId, async () => {
-        const newest = replace ? await newestIfRestored(fleetId) : 0;
+        const newest = replace ? await newestIfRestored(fleetId) : undefined;
         const write = async (retention: Retention): Promise<Delegation> => {
-          if (replace) expectFinished(retention, newest);
+          if (newest !== undefined) expectFinished(retention, newest);
           const key = replace ? { ...retention.key, chain: newChain() } : retention.key;
           await saveRetention(access, { ...retention, key });
           if (replace) await noteReplacement(folder, fleetId);

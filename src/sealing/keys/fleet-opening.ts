@@ -8,6 +8,7 @@ import {
   type RetainedVersion,
   openingKey,
   stepChain,
+  MAXIMUM_CHAIN_STEPS,
 } from "../../shards/keys/fleet-key.js";
 import type { Pieces } from "../../shards/keys/pieces.js";
 import {
@@ -21,12 +22,6 @@ import {
   openWith,
   otherOrigin,
 } from "./sealed-data.js";
-
-/**
- * Limit on hash chain steps for one message, whose version number an attacker can choose. Covers 216 years of rotations
- * every 19 hours.
- */
-const MAXIMUM_STEPS = 100_000;
 
 export interface OpenOptions extends DataContext {
   /** Accepts only data of this device, and tries no other for data that does not name its device. */
@@ -66,7 +61,8 @@ export function openWithKeys(keys: readonly FleetKey[], data: SealedData, option
 
 function ahead({ next, chain: first }: Retained, label: Label): RetainedVersion {
   if (label.version < next) throw notRetained(label, "is not retained with these keys");
-  if (label.version - next >= MAXIMUM_STEPS) throw notRetained(label, `is ${MAXIMUM_STEPS} or more after these keys`);
+  if (label.version - next >= MAXIMUM_CHAIN_STEPS)
+    throw notRetained(label, `is ${MAXIMUM_CHAIN_STEPS} or more after these keys`);
   let step = stepChain(first);
   for (let version = next; version < label.version; version++) step = stepChain(step.chain);
   return { version: label.version, until: 0, secret: step.secret, envelopes: new Uint8Array() };

@@ -16,6 +16,11 @@ import { ENVELOPE_LENGTH } from "./envelope.js";
 
 export const MAXIMUM_KEY_BYTES = 1 << 28;
 export const MAXIMUM_RETAINED = 1 << 20;
+/**
+ * Limit on hash chain steps to a version whose number an attacker can choose, in a message or on the ledger. Covers 216
+ * years of rotations every 19 hours.
+ */
+export const MAXIMUM_CHAIN_STEPS = 100_000;
 /** A row of `envelopes`: u64 device | envelope. */
 export const ROW_LENGTH = 8 + ENVELOPE_LENGTH;
 const FORMAT = 1;

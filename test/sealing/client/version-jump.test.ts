@@ -40,7 +40,8 @@ async function jump(world: SealingWorld, after: Run, version: number): Promise<v
 describe("a shard version that a thief has numbered far ahead", () => {
   after(removeScratchFolders);
 
-  it("leaves the fleet able to rotate, and to open its retained, missed and later data", async () => {
+  it("leaves the fleet able to rotate, and to open its retained, missed and later data", async function () {
+    this.timeout(600_000);
     const world = await openSealingWorld();
     try {
       await world.generate();

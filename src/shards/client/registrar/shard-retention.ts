@@ -30,6 +30,7 @@ import {
   newChain,
   openingKey,
   stepChain,
+  MAXIMUM_CHAIN_STEPS,
 } from "../../keys/fleet-key.js";
 import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../keys/retention.js";
 import { wrapKeys } from "../../keys/envelope.js";
@@ -39,11 +40,6 @@ import { type Run, eraseChain, keptRuns, readEntries, removeRun, runFolder, stor
 import { settingsOfRun } from "./shard-settings.js";
 
 const NO_ROWS = new Uint8Array();
-/**
- * Limit on the versions that a folder can have missed and still get the secrets of. After a move, a thief can skip 2^31
- * version numbers with one map.
- */
-const MAXIMUM_GAP = 10_000;
 
 export interface RetentionAccess {
   readonly sealer: Sealer;
@@ -79,7 +75,7 @@ export async function fleetsIn(folder: string): Promise<readonly number[]> {
  * in memory: those without opening keys, and those newer than a file restored from a backup. The caller must erase the
  * key.
  * @param now seconds since 1970
- * @param newest the ledger's newest version, if the folder may lack it
+ * @param newest given before a replacement of the chain: the ledger's newest version if the folder may lack it, or 0
  * @returns also whether the key file has all versions
  * @throws SwarmkeepError `sealed-file-damaged`
  */
@@ -87,18 +83,18 @@ export async function readRetention(
   access: RetentionAccess,
   fleetId: number,
   now: number,
-  newest: number = 0,
+  newest?: number,
 ): Promise<Retention & { readonly isStored: boolean }> {
   const { sealer, folder, source, meshId } = access;
   const runs = (await keptRuns(folder, fleetId)).filter((run) => run.subject === 0 && run.isOnLedger);
-  const next = Math.max(runs.at(-1)?.version ?? 0, newest) + 1;
+  const next = Math.max(runs.at(-1)?.version ?? 0, newest ?? 0) + 1;
   const stored = (await readStored(sealer, folder, fleetId)) ?? { next, chain: newChain(), versions: [] };
   // The settings of versions that a restored folder has missed are unknown: the longest known retention applies,
   // and at least the default.
   const longest = Math.max(DEFAULT_RETAIN_SECONDS, ...runs.map((run) => settingsOfRun(run).retainSeconds ?? 0));
   const until = retainedUntil(Math.max(now, ...runs.map(endOf)), longest);
   // A larger gap ends the chain. That is left to `beginVersion`, which warns, or to a replacement of the chain.
-  const retained = newest === 0 && isOutOfReach(stored, next) ? stored : advanced(stored, next, until);
+  const retained = newest === undefined && isOutOfReach(stored, next) ? stored : advanced(stored, next, until);
   const versions = new Map(retained.versions.map((one) => [one.version, one]));
   for (const run of runs) {
     const { version, retainSeconds } = run;
@@ -128,18 +124,18 @@ async function readStored(sealer: Sealer, folder: string, fleetId: number): Prom
 }
 
 function isOutOfReach(retained: Retained, next: number): boolean {
-  return next - retained.next > MAXIMUM_GAP;
+  return next - retained.next > MAXIMUM_CHAIN_STEPS;
 }
 
 /**
  * Advances the hash chain that yields each version's secret up to version `next`, and retains the secrets of the
- * versions that it passes. After `MAXIMUM_GAP` of them, it skips the others and starts a fresh chain.
+ * versions that it passes. After `MAXIMUM_CHAIN_STEPS` of them, it skips the others and starts a fresh chain.
  */
 function advanced<T extends Retained>(retained: T, next: number, until: number): T {
   const versions = [...retained.versions];
   let { chain } = retained;
   const known = new Set(versions.map(({ version }) => version));
-  for (let version = retained.next; version < Math.min(next, retained.next + MAXIMUM_GAP); version++) {
+  for (let version = retained.next; version < Math.min(next, retained.next + MAXIMUM_CHAIN_STEPS); version++) {
     const step = stepChain(chain);
     if (!known.has(version)) versions.push({ version, until, secret: step.secret, envelopes: NO_ROWS });
     wipe(chain);
