@@ -40,8 +40,7 @@ async function jump(world: SealingWorld, after: Run, version: number): Promise<v
 describe("a shard version that a thief has numbered far ahead", () => {
   after(removeScratchFolders);
 
-  it("leaves the fleet able to rotate, and to open its retained, missed and later data", async function () {
-    this.timeout(600_000);
+  it("leaves the fleet able to rotate, and to open its retained, missed and later data", async () => {
     const world = await openSealingWorld();
     try {
       await world.generate();
