@@ -84,6 +84,19 @@ export interface BatchFolder {
   save(facts: BatchFacts): Promise<BatchFolder>;
 }
 
+const RECORDS_AT_ONCE = 65_536;
+
+/** Returns the positions of the devices that have one of `JOIN_METHOD`, ascending. */
+export async function positionsJoiningBy(batch: BatchFolder, method: number): Promise<number[]> {
+  const positions: number[] = [];
+  for (let from = 0; from < batch.facts.count; from += RECORDS_AT_ONCE) {
+    const count = Math.min(RECORDS_AT_ONCE, batch.facts.count - from);
+    const records = await batch.someRecords(from, count);
+    for (let i = 0; i < count; i++) if (records[i * RECORD_LENGTH] === method) positions.push(from + i);
+  }
+  return positions;
+}
+
 export function encodeRecord(device: BatchDevice, into: Uint8Array, position: number): void {
   const at = position * RECORD_LENGTH;
   into[at] = device.joinMethod;

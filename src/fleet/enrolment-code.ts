@@ -24,10 +24,10 @@ import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
 import { scopeContains } from "../base/statements/scope.js";
 import { type BatchFolder, decodeRecord } from "./batch-folder.js";
 import { type Delivery, deliver, deliverPatiently } from "./deliveries.js";
-import { expectX509, policyOf } from "./fleet-policy.js";
+import { expectCsrPermitted, expectX509, policyOf } from "./fleet-policy.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { registrarSince } from "../committee/client/mesh-state.js";
-import { signByAccount } from "./registrar.js";
+import { type FleetPolicy, signByAccount } from "./registrar.js";
 import type { Validators } from "../ca/client/swarm-signature.js";
 
 /** Digits and letters that are not easily confused (Crockford's base 32), five bits each. */
@@ -83,7 +83,7 @@ async function expectDevices(
   batch: BatchFolder,
   { index, scope = batch.facts.scope }: Partial<Pick<CodeRequest, "index" | "scope">>,
   needsX509: boolean,
-): Promise<{ readonly fleetId: number; readonly scope: string }> {
+): Promise<{ readonly fleetId: number; readonly scope: string; readonly policy: FleetPolicy }> {
   const { registered, base, count } = batch.facts;
   if (registered === undefined) {
     throw usage("not-registered", "the batch is not registered yet", "Run `swarmkeep fleet register` first.");
@@ -105,13 +105,13 @@ async function expectDevices(
       "Release it first if it is held; a revocation is permanent.",
     );
   }
-  return { fleetId: registered.fleetId, scope };
+  return { fleetId: registered.fleetId, scope, policy };
 }
 
 /**
  * Creates a code for a device of a registered batch and sends its hash to the validators. It is valid once t of them
  * have stored it.
- * @throws SwarmkeepError `bad-expiry`, `too-few-validators`, and the errors of `expectX509Device`
+ * @throws SwarmkeepError `bad-expiry`, `join-method`, `too-few-validators`, and the errors of `expectX509Device`
  */
 export async function giveCode(
   ledger: MeshLedger,
@@ -139,7 +139,9 @@ export async function giveCodes(
     throw usage("bad-expiry", "a one-time code is valid for at most 30 days", "Choose a shorter --lifetime.");
   }
   const client = order.key === undefined ? firstBoot : undefined;
-  const { fleetId, scope } = await expectDevices(ledger, batch, order, client !== "agent");
+  const isForEst = client !== "agent";
+  const { fleetId, scope, policy } = await expectDevices(ledger, batch, order, isForEst);
+  if (isForEst) expectCsrPermitted(policy, "codes for EST clients");
   const since = await registrarSince(ledger, fleetId);
   const records = await batch.records();
   const now = Math.floor(Date.now() / 1000);

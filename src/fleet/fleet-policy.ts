@@ -10,7 +10,8 @@ import { readMeshState } from "../committee/client/mesh-state.js";
 import { isX509Offered, serialsPerDevice } from "../ca/core/crl.js";
 import { type CrlTimes, spanOf } from "../ca/core/periods.js";
 import { hasSecondListFormat } from "../ca/core/x509/list-format.js";
-import type { BatchFacts } from "./batch-folder.js";
+import { JOIN_METHOD } from "../base/statements/cose.js";
+import { type BatchFolder, positionsJoiningBy } from "./batch-folder.js";
 
 /** @throws SwarmkeepError `no-such-fleet` */
 export async function policyOf(ledger: MeshLedger, fleetId: number): Promise<FleetPolicy> {
@@ -70,14 +71,27 @@ export async function expectX509BeforeRegistration(ledger: MeshLedger, policy: F
   );
 }
 
+/** Whether a fleet's devices can enrol with PKCS#10 requests, and authorise a new key by a TLS handshake alone. */
+export const permitsCsr = ({ joinMethods }: FleetPolicy): boolean => (joinMethods & JOIN_METHOD.csr) !== 0;
+
+/** @param what a plural noun for the message @throws SwarmkeepError `join-method` */
+export function expectCsrPermitted(policy: FleetPolicy, what: string): void {
+  if (permitsCsr(policy)) return;
+  throw refused(
+    "join-method",
+    `${what} need the join method csr, which the fleet's policy leaves out`,
+    "Use a fleet that is registered without --no-csr.",
+  );
+}
+
 /**
  * Checks that a fleet's policy permits the certificates that the devices of a batch will request.
- * @throws SwarmkeepError `lifetime-too-short`, `scope-not-allowed`
+ * @throws SwarmkeepError `join-method`, `lifetime-too-short`, `scope-not-allowed`
  */
-export function expectBatchFits(
-  { scope, lifetimeSeconds }: Pick<BatchFacts, "scope" | "lifetimeSeconds">,
-  policy: FleetPolicy,
-): void {
+export async function expectBatchFits(batch: BatchFolder, policy: FleetPolicy): Promise<void> {
+  if ((await positionsJoiningBy(batch, JOIN_METHOD.csr)).length > 0)
+    expectCsrPermitted(policy, "devices of this batch");
+  const { scope, lifetimeSeconds } = batch.facts;
   const { maximumLifetime: longest, scopes } = policy;
   if (longest < lifetimeSeconds) {
     throw new SwarmkeepError(

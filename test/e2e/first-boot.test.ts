@@ -51,7 +51,7 @@ describe("devices that make their key at first boot", () => {
     `--code-file=${path(serial)}`,
   ];
 
-  async function register(name: string, client: string, serials: readonly string[]): Promise<string> {
+  async function provision(name: string, client: string, serials: readonly string[]): Promise<string> {
     await writeFile(path("list.csv"), ["serial", ...serials].join("\n"));
     const options = [
       `--inventory=${path("list.csv")}`,
@@ -60,14 +60,34 @@ describe("devices that make their key at first boot", () => {
       `--lasting-name=${lasting()}`,
     ];
     const { stderr } = await done("registrar", "fleet", "provision", name, `--first-boot=${client}`, ...options);
-    await done("registrar", "fleet", "register", name);
+    return stderr;
+  }
+
+  async function register(
+    name: string,
+    client: string,
+    serials: readonly string[],
+    ...policy: string[]
+  ): Promise<string> {
+    const stderr = await provision(name, client, serials);
+    await done("registrar", "fleet", "register", name, ...policy);
     await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
     return stderr;
+  }
+
+  /** Sends an EST request for a key with curl, and returns the answer followed by its status. */
+  async function post(operation: string, key: string, ...proof: string[]): Promise<string> {
+    const url = `https://127.0.0.1:${mesh.validator(1).place.estPort}/.well-known/est/${operation}`;
+    const options = ["--cacert", path("root.pem"), "-w", " %{http_code}", "-H", "content-type: application/pkcs10"];
+    const body = Buffer.from(await plainRequest(p256Holder(key))).toString("base64");
+    const { stdout, stderr } = await run("curl", ["-sS", ...options, ...proof, "--data-binary", body, url]);
+    return stdout + stderr;
   }
 
   before(async () => {
     mesh = await sharedMesh("four");
     await mkdir(path());
+    await writeFile(path("root.pem"), pem("CERTIFICATE", mesh.mesh.rootCertificate));
     await (await createRegistrarFolder(path("registrar"), PASSPHRASE, mesh.mesh, LIGHT_KDF)).close();
     await writeAccountKeystore(path("registrar", "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
     await register("lamps", "agent", ["SN-0", "SN-1", "SN-2", "SN-3"]);
@@ -112,22 +132,7 @@ describe("devices that make their key at first boot", () => {
 
   withTool("curl", "a stock EST client", () => {
     it("enrols any key once, and only in a batch that has opted in", async () => {
-      await writeFile(path("root.pem"), pem("CERTIFICATE", mesh.mesh.rootCertificate));
-      const enrol = async (user: string, key: string): Promise<string> => {
-        const url = `https://127.0.0.1:${mesh.validator(1).place.estPort}/.well-known/est/simpleenroll`;
-        const options = [
-          "-sS",
-          "--cacert",
-          path("root.pem"),
-          "-w",
-          " %{http_code}",
-          "-H",
-          "content-type: application/pkcs10",
-        ];
-        const body = Buffer.from(await plainRequest(p256Holder(key))).toString("base64");
-        const { stdout, stderr } = await run("curl", [...options, "-u", user, "--data-binary", body, url]);
-        return stdout + stderr;
-      };
+      const enrol = (user: string, key: string): Promise<string> => post("simpleenroll", key, "-u", user);
       const { index, code } = codes[3] as (typeof codes)[number];
       expect(await enrol(`SN-3:${code}`, "a")).to.include("wrong-code");
       expect(await enrol(`${index}:${proofOfCode(mesh.mesh.meshId, code).ticket}`, "a")).to.include("wrong-key");
@@ -138,6 +143,49 @@ describe("devices that make their key at first boot", () => {
       const user = `M-1:${(JSON.parse(stdout) as { code: string }).code}`;
       expect(await enrol(user, "a")).to.match(/ 200$/);
       expect(await enrol(user, "b")).to.include("code-used");
+    });
+  });
+
+  withTool("curl", "a fleet that is registered with --no-csr", () => {
+    before(() => register("locks", "agent", ["L-1"], "--no-csr"));
+
+    /** Enrols an agent, and returns the answer to a stranger's key in a connection of that device's TLS software. */
+    async function substituteKey(batch: string, serial: string): Promise<string> {
+      await done("registrar", "fleet", "code", batch, `--device=${serial}`, `--out=${path(serial)}`);
+      const provisioning = path("registrar", "batches", batch, "first-boot.json");
+      await done(batch, "device", "init", `--provisioning=${provisioning}`, `--code-file=${path(serial)}`);
+      const tls = (name = ""): string => path(`${batch}-tls`, name);
+      await done(batch, "device", "run", "--once", `--out=${tls()}`);
+      return post("simplereenroll", "a stranger", "--cert", tls("tls.crt"), "--key", tls("tls.key"));
+    }
+
+    it("certifies no key that only a handshake of the device authorises, while its agent can change keys", async () => {
+      await register("doors", "agent", ["D-1"]);
+      expect(await substituteKey("doors", "D-1")).to.match(/ 200$/);
+      expect(await substituteKey("locks", "L-1")).to.include("join-method");
+      await done("locks", "device", "renew", "--new-key=p256");
+    });
+
+    it("refuses batches, codes and factory keys that could never enrol", async () => {
+      const { fleet } = JSON.parse(
+        (await done("registrar", "--json", "fleet", "register", "locks", "--no-csr")).stdout,
+      );
+      await provision("pumps", "est", ["P-1"]);
+      await writeFile(path("lock.csr"), pem("CERTIFICATE REQUEST", await plainRequest(p256Holder("lock"))));
+      for (const words of [
+        ["register", "pumps", "--no-csr"],
+        ["append", "pumps", `--fleet=${fleet}`],
+        ["code", "locks", "--device=L-1", `--csr=${path("lock.csr")}`],
+        ["factory-keys", "locks"],
+      ]) {
+        expect((await tried("registrar", "fleet", ...words)).stderr, words[0]).to.include("(join-method)");
+      }
+    });
+
+    it("refuses the option for a fleet that was registered without it", async () => {
+      expect((await tried("registrar", "fleet", "register", "lamps", "--no-csr")).stderr).to.include(
+        "(option-conflict)",
+      );
     });
   });
 

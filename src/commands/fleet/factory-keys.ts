@@ -8,6 +8,7 @@ import { withRegistrar, withValidators } from "../shared/sessions.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
 import { type BatchFolder, openBatchFolder } from "../../fleet/batch-folder.js";
 import { type FactoryKeyOf, giveFactoryKeys, keysOfCertificates, keysOfManifest } from "../../fleet/factory-keys.js";
+import { expectCsrPermitted, permitsCsr, policyOf } from "../../fleet/fleet-policy.js";
 import { openInventory } from "../../fleet/inventory/inventory.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import type { Registered } from "../../fleet/registrar.js";
@@ -72,9 +73,10 @@ async function factoryKeys(context: CommandContext, options: FactoryOptions, nam
     const { anyKey = false, needsLabel = false } = options;
     const keyOf = await chosenKeys(registrar, batch, fleetId, options);
     const order = { batch, fleetId, keyOf, anyKey, needsLabel };
-    const keys = await withLedger(registrar.mesh, (ledger) =>
-      withValidators(ledger, (validators) => giveFactoryKeys(ledger, validators, registrar.wallet, order)),
-    );
+    const keys = await withLedger(registrar.mesh, async (ledger) => {
+      if (options.withdraw !== true) expectCsrPermitted(await policyOf(ledger, fleetId), "factory certificates");
+      return withValidators(ledger, (validators) => giveFactoryKeys(ledger, validators, registrar.wallet, order));
+    });
     const lines = [
       listedLine(keys),
       ...(keys === 0 ? [] : [anyKey ? NEW_KEYS.allowed : NEW_KEYS.refused]),
@@ -116,7 +118,7 @@ export async function sendAfterRegistration(
   }: { readonly ledger: MeshLedger; readonly registrar: RegistrarFolder; readonly name: string },
   { batch, fleetId, receipt }: Registered,
 ): Promise<{ readonly keys?: number; readonly lines: readonly string[] }> {
-  if (batch.facts.hasFactoryKeys !== true) return { lines: [] };
+  if (batch.facts.hasFactoryKeys !== true || !permitsCsr(await policyOf(ledger, fleetId))) return { lines: [] };
   const later = `factory keys for EST with factory certificates, run: ${context.next(`fleet factory-keys ${name}`)}`;
   // Without a receipt, the batch was registered earlier. Sending its keys again could undo options that the user has
   // set with `fleet factory-keys` since.

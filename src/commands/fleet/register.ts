@@ -7,6 +7,7 @@ import { endWithholding, keyedPositions, release, withhold } from "../../fleet/c
 import { range, rebaseBatch, writeProvisioning } from "../../fleet/factory.js";
 import {
   expectX509,
+  permitsCsr,
   policyOf,
   expectBatchFits,
   expectX509BeforeRegistration,
@@ -72,6 +73,10 @@ function policyOptions(command: Command): Command {
     .option("--quota <number>", "certificates for each device in each period", "4")
     .option("--compact-only", "register the fleet even if its lifetime and quota rule out X.509 certificates")
     .option(
+      "--no-csr",
+      "forbid enrolment by EST or PKCS#10, and new keys that only a TLS handshake authorises, which one dishonest validator could replace",
+    )
+    .option(
       "--grace <time>",
       "how long after its expiry a certificate can be renewed; by default 24h, and 366d for --first-boot agent",
     );
@@ -85,6 +90,7 @@ interface RegisterOptions {
   readonly quota: string;
   readonly grace?: string;
   readonly compactOnly?: boolean;
+  readonly csr: boolean;
 }
 
 async function registerFirst(context: CommandContext, options: RegisterOptions, name = ""): Promise<void> {
@@ -96,7 +102,9 @@ async function registerFirst(context: CommandContext, options: RegisterOptions, 
       : parseDuration(options.maximumLifetime, "--maximum-lifetime", LIFETIMES);
   const terms = {
     quota: parseCount(options.quota, "--quota", 0xffff),
-    joinMethods: Object.values(JOIN_METHOD_BITS).reduce((all, bit) => all | bit, 0),
+    joinMethods: Object.values(JOIN_METHOD_BITS)
+      .filter((bit) => options.csr || bit !== JOIN_METHOD_BITS.csr)
+      .reduce((all, bit) => all | bit, 0),
     graceSeconds: parseDuration(options.grace ?? "24h", "--grace", { ...LIFETIMES, minimum: 1 }),
   };
   await onLedger(context, name, options.rebase === true, async (ledger, registrar, batch) => {
@@ -108,9 +116,18 @@ async function registerFirst(context: CommandContext, options: RegisterOptions, 
       maximumLifetime: longest ?? lifetimeSeconds,
       scopes: options.scope ?? [scope],
     };
-    expectBatchFits(batch.facts, policy);
-    if (options.compactOnly !== true && (await placeOf(ledger, batch)) === undefined) {
-      await expectX509BeforeRegistration(ledger, policy);
+    await expectBatchFits(batch, policy);
+    const known = await placeOf(ledger, batch);
+    if (known === undefined && options.compactOnly !== true) await expectX509BeforeRegistration(ledger, policy);
+    if (known !== undefined && !options.csr && permitsCsr(await policyOf(ledger, known.fleetId))) {
+      throw new SwarmkeepError(
+        `the batch ${name} is already in fleet ${known.fleetId}, which permits the join method csr`,
+        {
+          kind: "usage",
+          code: "option-conflict",
+          advice: "A fleet's policy cannot be changed. Give --no-csr when you register a new batch.",
+        },
+      );
     }
     return withSender(ledger.endpoint, registrar, (sender) =>
       registerFleet(ledger, sender, batch, { grantId, policy }),
@@ -126,7 +143,7 @@ async function append(
   const fleetId = parseCount(options.fleet, "--fleet");
   await onLedger(context, name, options.rebase === true, async (ledger, registrar, batch) => {
     const known = await placeOf(ledger, batch);
-    if (known === undefined) expectBatchFits(batch.facts, await policyOf(ledger, fleetId));
+    if (known === undefined) await expectBatchFits(batch, await policyOf(ledger, fleetId));
     return withCommonNames(context, ledger, registrar, { fleetId: known?.fleetId ?? fleetId, batch: name }, () =>
       withSender(ledger.endpoint, registrar, (sender) => appendBatch(ledger, sender, batch, fleetId)),
     );

@@ -8,9 +8,8 @@ import { join } from "node:path";
 
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { JOIN_METHOD } from "../../base/statements/cose.js";
-import { type BatchFolder, CHANNEL_KEYS_FOLDER, RECORD_LENGTH, batchNames } from "../batch-folder.js";
+import { type BatchFolder, CHANNEL_KEYS_FOLDER, batchNames, positionsJoiningBy } from "../batch-folder.js";
 
-const RECORDS_AT_ONCE = 65_536;
 const WITHHELD = "withheld";
 
 type BatchFiles = Pick<BatchFolder, "file">;
@@ -22,16 +21,8 @@ export interface KeyedBatch {
   readonly positions: readonly number[];
 }
 
-export async function keyedPositions(batch: BatchFolder): Promise<number[]> {
-  const positions: number[] = [];
-  for (let from = 0; from < batch.facts.count; from += RECORDS_AT_ONCE) {
-    const count = Math.min(RECORDS_AT_ONCE, batch.facts.count - from);
-    const records = await batch.someRecords(from, count);
-    for (let i = 0; i < count; i++)
-      if (records[i * RECORD_LENGTH] === JOIN_METHOD.preSharedKey) positions.push(from + i);
-  }
-  return positions;
-}
+export const keyedPositions = (batch: BatchFolder): Promise<number[]> =>
+  positionsJoiningBy(batch, JOIN_METHOD.preSharedKey);
 
 /**
  * Names the marker file that "releases" a batch: it allows one account to send the batch's keys. The marker is per
