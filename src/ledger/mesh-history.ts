@@ -33,14 +33,16 @@ export async function logsOfPlaces(
   to: number,
   companions: readonly string[] = [],
 ): Promise<readonly LedgerLog[]> {
+  // Any candidate can emit more logs than `push(...logs)` can take as arguments.
   let logs: LedgerLog[] = [];
   for (const [i, { addresses, move }] of places.entries()) {
     const contracts = Object.values(addresses);
     if (move !== undefined && from <= move.blockNumber && move.blockNumber <= to) {
       const former = new Set(Object.values(places[i - 1]?.addresses ?? {}).map((address) => address.toLowerCase()));
-      const before: LedgerLog[] = [];
+      let before: LedgerLog[] = [];
       const ask = (first: number, last: number) => read(contracts, first, last);
-      for await (const part of new BlockRanges().read(move.deployedIn, move.blockNumber, ask)) before.push(...part);
+      for await (const part of new BlockRanges().read(move.deployedIn, move.blockNumber, ask))
+        before = before.concat(part);
       // The old contracts stay writable, also in the rest of the move's block.
       const { logIndex = Infinity } = before.find(({ topics }) => topics[0] === ADOPTION_CLOSED) ?? {};
       const isLate = (log: LedgerLog): boolean =>
@@ -49,11 +51,11 @@ export async function logsOfPlaces(
       // The new contracts may copy the old ones' data before their genesis is submitted. Put the genesis event first
       // all the same, because the projection clears the old data when it sees that event.
       const [genesis, copied] = [before.filter(isGenesis), before.filter((log) => !isGenesis(log))];
-      logs.push(...[...genesis, ...copied].map((log) => ({ ...log, blockNumber: move.blockNumber })));
+      logs = logs.concat([...genesis, ...copied].map((log) => ({ ...log, blockNumber: move.blockNumber })));
     }
     const first = Math.max(from, move === undefined ? from : move.blockNumber + 1);
     const last = Math.min(to, places[i + 1]?.move?.blockNumber ?? to);
-    if (first <= last) logs.push(...(await read([...contracts, ...companions], first, last)));
+    if (first <= last) logs = logs.concat(await read([...contracts, ...companions], first, last));
   }
   return logs;
 }
