@@ -337,7 +337,7 @@ class Validator implements RunningValidator {
     const adaptHeapGrowth = limitHeapGrowth();
     let reportedKeys: bigint | undefined;
     return async (finalised) => {
-      const { genesis, dissolution, disabledKeys } = this.#signingStatus.projection;
+      const { genesis, dissolution, disabledKeys, ceremonies } = this.#signingStatus.projection;
       if (genesis === undefined) return;
       source.finalityBlocks = Number(genesis.parameters.finalityBlocks);
       finalisedBlock.set(finalised.number);
@@ -355,7 +355,7 @@ class Validator implements RunningValidator {
       reach.advance(this.#signingStatus.silence === undefined && this.#signingStatus.doubts() === undefined);
       move.advance(finalised);
       clockAhead.set(this.#watch.clockAhead ?? 0);
-      await mark.move(finalised);
+      await mark.move(finalised, [...ceremonies.keys()].at(-1));
       await stepModules(modules, finalised, this.#options.log);
       adaptHeapGrowth();
       // Startup and key ceremonies use the most memory, so collect garbage after each change of committee.

@@ -17,6 +17,9 @@ const INTERVAL = 16;
 export class HistoryMark {
   readonly #path: string;
   #marked = 0;
+  /** The block that the previous run has recorded. */
+  #reached = 0;
+  #ceremony: bigint | undefined;
   #newest: FinalisedBlock | undefined;
 
   constructor(path: string) {
@@ -31,6 +34,7 @@ export class HistoryMark {
     const bytes = await readIfPresent(this.#path, 4_096);
     if (bytes === undefined) return;
     const { number, hash } = parse(this.#path, bytes);
+    this.#reached = number;
     const now = await source.block(number).catch((error: unknown) => {
       if (!isHistoryMissing(error)) throw error;
     });
@@ -43,9 +47,21 @@ export class HistoryMark {
     );
   }
 
-  async move(block: FinalisedBlock): Promise<void> {
+  /**
+   * Call this before acting on a block. A node's final block can fall back, for example after a crash. In that earlier
+   * state, a member would erase the shares of later ceremonies as unused.
+   * @param ceremony the newest key ceremony; a block with a new one is recorded at once
+   * @throws LedgerError `behind` for a block before the one that the previous run has recorded
+   */
+  async move(block: FinalisedBlock, ceremony?: bigint): Promise<void> {
+    if (block.number < this.#reached) {
+      const message = `the ledger endpoint's finalised block ${block.number} is below block ${this.#reached}, which was already processed`;
+      throw new LedgerError("behind", message, { finalised: block.number, cursor: this.#reached });
+    }
     this.#newest = block;
-    if (block.number >= this.#marked + INTERVAL) await this.#write(block);
+    const isDue = block.number >= this.#marked + INTERVAL || ceremony !== this.#ceremony;
+    this.#ceremony = ceremony;
+    if (isDue) await this.#write(block);
   }
 
   /** If `error` reports a reorganisation, stores the replaced block so that the next start detects it too. */

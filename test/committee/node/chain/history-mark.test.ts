@@ -50,6 +50,25 @@ describe("a validator's mark of the last finalised block", () => {
     await new HistoryMark(path).check(fork);
   });
 
+  it("refuses earlier blocks after a restart, although the node has the recorded one", async () => {
+    const path = join(await scratchFolder(), "finalised.json");
+    await new HistoryMark(path).move(block(59));
+    for (let start = 0; start < 2; start++) {
+      const mark = new HistoryMark(path);
+      await mark.check(ledger("a"));
+      expect(await errorOf(mark.move(block(58)))).to.include({ code: "behind" });
+      if (start > 0) await mark.move(block(59));
+      await mark.close();
+    }
+  });
+
+  it("records the first block with a new ceremony at once", async () => {
+    const path = join(await scratchFolder(), "finalised.json");
+    const mark = new HistoryMark(path);
+    for (let number = 32; number < 40; number++) await mark.move(block(number), number < 35 ? 1n : 2n);
+    expect(JSON.parse(await readFile(path, "utf8"))).to.include({ number: 35 });
+  });
+
   it("refuses to start if the record of the last final block is damaged", async () => {
     const path = join(await scratchFolder(), "finalised.json");
     await writeFile(path, "{");
