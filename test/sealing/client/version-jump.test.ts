@@ -1,16 +1,19 @@
-/** A thief numbers a fleet's shard map far ahead, as the ledger permits for the first map after a move. */
+/** A thief numbers a fleet's shard map freely, as the ledger permits for the first map after a move. */
 import { copyFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
-import { solidityPackedKeccak256 } from "ethers";
+import { hexlify, solidityPackedKeccak256 } from "ethers";
 
 import { describeEnding } from "../../../src/commands/shards/retention.js";
 import { blockTime } from "../../../src/committee/client/ledger.js";
 import { openWithFleetKey } from "../../../src/sealing/keys/fleet-opening.js";
 import { recomputedChain } from "../../../src/shards/client/compat/no-opening-keys.js";
 import type { Run } from "../../../src/shards/client/registrar/shard-folder.js";
+import { entryIdOf } from "../../../src/shards/client/registrar/shard-runs.js";
 import type { KeySource } from "../../../src/shards/keys/derivation.js";
+import { EntryTree, encodePlacedEntry, entryLeaf } from "../../../src/shards/keys/entry.js";
+import { generateDevice } from "../../../src/shards/keys/generate.js";
 import { MAXIMUM_RETAINED, decodeFleetKey, encodeRetained, newChain } from "../../../src/shards/keys/fleet-key.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { meshId } from "../../ca/core/fixtures.js";
@@ -18,7 +21,7 @@ import { type SealingWorld, openSealingWorld, textOf } from "./sealing-world.js"
 
 const HIGHEST_FIRST_VERSION = 2 ** 31;
 
-/** Posts a map with any version. In place of a move, it raises the contract's counter, which must be `after`'s. */
+/** Posts a map with any version. In place of a move, it sets the contract's counter, which must be `after`'s. */
 async function jump(world: SealingWorld, after: Run, version: number): Promise<void> {
   const { networkHelpers } = world.holders.mesh.on;
   const slotOf = (key: number, parent: number | string): string =>
@@ -80,5 +83,38 @@ describe("a shard version that a thief has numbered far ahead", () => {
     const one = { version: 1, until: 0, secret: newChain(), envelopes: new Uint8Array() };
     const versions = Array.from({ length: MAXIMUM_RETAINED + 1 }, () => one);
     expect(() => encodeRetained({ next: 2, chain: newChain(), versions })).to.throw(`at most ${MAXIMUM_RETAINED}`);
+  });
+});
+
+describe("a shard version with a thief's own entries", () => {
+  let world: SealingWorld;
+  beforeEach(async () => {
+    world = await openSealingWorld();
+  });
+  afterEach(() => world.close());
+  after(removeScratchFolders);
+
+  /** Posts a version without retention. The thief's holders serve its entries under any id that the registrar asks for. */
+  async function forge(last: Run, version: number, shards = last.shards): Promise<void> {
+    const options = {
+      source: { mac: newChain, close: () => undefined },
+      chain: newChain(),
+      sharing: { scheme: last.scheme, threshold: last.threshold, shards },
+      oneTime: { count: 0, type: last.oneTimeType },
+      retention: { seconds: 0, openingKey: newChain() },
+    };
+    const made = await Promise.all([0, 1, 2].map((device) => generateDevice({ meshId, device, version }, options)));
+    const tree = new EntryTree(Buffer.concat(made.map(({ entry }) => entryLeaf(entry))));
+    for (const { device, entry } of made) {
+      const id = await world.withGenerator(({ source }) => entryIdOf(source, meshId, device, version));
+      const placed = encodePlacedEntry({ entry, position: device, count: made.length, path: tree.path(device) });
+      for (const store of world.holders.stores) store.set(hexlify(id), placed);
+    }
+    await jump(world, { ...last, root: hexlify(tree.root()) }, version);
+  }
+
+  it("does not stop rotations if its entries have more shards than its map", async () => {
+    await forge(await world.generate(), 2, 32);
+    expect((await world.generate()).version).to.equal(3);
   });
 });

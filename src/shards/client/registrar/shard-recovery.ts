@@ -211,10 +211,9 @@ async function fetchEntries(generator: Generator, run: Run, from: number, count:
     for (let position = from; position < from + count; position++) {
       const context = { meshId, device: deviceAt(run, position), version: run.version };
       const id = await entryIdOf(generator.source, meshId, context.device, run.version);
-      const isGood = (shown: Uint8Array): boolean => {
-        checkEntry(decodePlacedEntry(shown), fromHex0x(run.root), context);
-        return true;
-      };
+      // The map's number of shards sets the length of the stored records.
+      const isGood = (shown: Uint8Array): boolean =>
+        checkEntry(decodePlacedEntry(shown), fromHex0x(run.root), context).shards.length === run.shards;
       wanted.push({ id, device: context.device, isGood, from: holdersOf(id, holders.list, run.replicas) });
     }
     return (await goodCopies(holders, run, wanted)).map((copy) => decodePlacedEntry(copy));
