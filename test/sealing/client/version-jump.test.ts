@@ -9,6 +9,8 @@ import { describeEnding } from "../../../src/commands/shards/retention.js";
 import { blockTime } from "../../../src/committee/client/ledger.js";
 import { openWithFleetKey } from "../../../src/sealing/keys/fleet-opening.js";
 import { recomputedChain } from "../../../src/shards/client/compat/no-opening-keys.js";
+import { eraseDue } from "../../../src/shards/client/registrar/erasure.js";
+import { versionInForce } from "../../../src/shards/client/registrar/shard-recovery.js";
 import type { Run } from "../../../src/shards/client/registrar/shard-folder.js";
 import { entryIdOf } from "../../../src/shards/client/registrar/shard-runs.js";
 import type { KeySource } from "../../../src/shards/keys/derivation.js";
@@ -17,12 +19,12 @@ import { generateDevice } from "../../../src/shards/keys/generate.js";
 import { MAXIMUM_RETAINED, decodeFleetKey, encodeRetained, newChain } from "../../../src/shards/keys/fleet-key.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { meshId } from "../../ca/core/fixtures.js";
-import { type SealingWorld, openSealingWorld, textOf } from "./sealing-world.js";
+import { DAY, type SealingWorld, openSealingWorld, textOf } from "./sealing-world.js";
 
 const HIGHEST_FIRST_VERSION = 2 ** 31;
 
 /** Posts a map with any version. In place of a move, it sets the contract's counter, which must be `after`'s. */
-async function jump(world: SealingWorld, after: Run, version: number): Promise<void> {
+async function jump(world: SealingWorld, after: Run, version: number, age = 0): Promise<void> {
   const { networkHelpers } = world.holders.mesh.on;
   const slotOf = (key: number, parent: number | string): string =>
     solidityPackedKeccak256(["uint256", "uint256"], [key, parent]);
@@ -33,8 +35,8 @@ async function jump(world: SealingWorld, after: Run, version: number): Promise<v
       if (BigInt(await networkHelpers.getStorageAt(to, slot)) === BigInt(after.version))
         await networkHelpers.setStorageAt(to, slot, version - 1);
     }
-    const validFrom = await blockTime(ledger.endpoint);
-    const map = { ...after, version, validFrom, validUntil: validFrom + 600, rotationSeconds: 1 };
+    const now = await blockTime(ledger.endpoint);
+    const map = { ...after, version, validFrom: now - age, validUntil: now + 600, rotationSeconds: 1 };
     const data = ledger.contracts.shards.interface.encodeFunctionData("rotate", [1, map, after.holders]);
     await sender.send({ to, data, action: "post the thief's map" });
   });
@@ -116,5 +118,33 @@ describe("a shard version with a thief's own entries", () => {
   it("does not stop rotations if its entries have more shards than its map", async () => {
     await forge(await world.generate(), 2, 32);
     expect((await world.generate()).version).to.equal(3);
+  });
+
+  for (const used of [1, 2, 3]) {
+    it(`erases no key and stops no rotation if it reuses number ${used} of 3`, async () => {
+      const [runs, sealed]: [Run[], Buffer[]] = [[], []];
+      while (runs.length < 3) {
+        runs.push(await world.generate());
+        sealed.push((await world.seal("data")).data);
+      }
+      await forge(runs[2] as Run, used);
+      await world.withGenerator(async (generator) => {
+        await versionInForce(generator, 1);
+        await eraseDue(generator, 1, () => undefined);
+      });
+      await world.generate();
+      expect((await world.generate()).version).to.be.above(3);
+      for (const data of [...sealed, (await world.seal("data")).data])
+        expect(await world.withMaster((master) => textOf(master.open([data])))).to.equal("data");
+    });
+  }
+
+  it("shortens no retention if it repeats the newest map with an earlier start", async () => {
+    const last = await world.generate();
+    const retained = async () => (await world.withMaster((master) => master.delegate(1))).versions;
+    const before = await retained();
+    await jump(world, { ...last, holders: "0xff" }, last.version, 300 * DAY);
+    await world.withGenerator((generator) => versionInForce(generator, 1));
+    expect(await retained()).to.deep.equal(before);
   });
 });

@@ -81,9 +81,14 @@ export async function versionInForce(generator: Generator, fleetId: number): Pro
   if (stored?.root === posted.root && stored.generated === countOf(stored)) {
     // Update the stored run from the ledger: the process stopped before recording its transaction, or holders were
     // replaced after the backup.
-    const { holders, validFrom } = posted;
+    const { holders } = posted;
+    const { validFrom } = stored.isOnLedger ? stored : posted;
     return found(await saveRun(path, { ...stored, holders, validFrom, placed: stored.generated, isOnLedger: true }));
   }
+  // After a move, a thief can post a used number. Storing its map would give its retention to the real version's key.
+  // It counts as having no devices, so that the daemon replaces it.
+  const newest = (await keptRuns(folder, fleetId)).findLast((run) => run.isOnLedger);
+  if (newest !== undefined && newest.version >= version) return found({ ...newest, devices: [], isOnLedger: false });
   if (stored !== undefined) await removeRun(folder, name);
   return found(await recovered(generator, posted), true);
 }

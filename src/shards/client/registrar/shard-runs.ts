@@ -4,6 +4,7 @@
  * the tree (64 MB for each million), and can be resumed: chunks that `run.json` records as delivered are not created
  * again.
  */
+import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
@@ -105,7 +106,7 @@ export async function generateShards(
 ): Promise<Run> {
   const { ledger, folder, sealer, source } = generator;
   checkSettings(order);
-  const version = (await newestVersion(ledger, order.fleetId)) + 1;
+  const version = await nextVersion(generator, order.fleetId);
   const name = { fleetId: order.fleetId, subject: 0, version };
   const path = runFolder(folder, name);
   let run = await resumable(path, order);
@@ -150,6 +151,23 @@ export async function generateShards(
   const own = (await keptRuns(folder)).filter(({ fleetId, subject }) => fleetId === run.fleetId && subject === 0);
   for (const old of own.slice(0, -KEPT_VERSIONS)) await removeRun(folder, old);
   return isEarlierOrder ? generateShards(generator, order, onEnding) : run;
+}
+
+/**
+ * Returns the number of the version to generate. After a move, the ledger's numbering can be behind the folder's. The
+ * ledger takes only consecutive numbers and devices refuse older ones, so maps without entries fill the gap.
+ */
+async function nextVersion(generator: Generator, fleetId: number): Promise<number> {
+  const { ledger, folder } = generator;
+  let version = (await newestVersion(ledger, fleetId)) + 1;
+  const runs = await keptRuns(folder, fleetId);
+  const newest = runs.findLast((run) => run.isOnLedger);
+  if (newest === undefined || runs.every((run) => run.version <= version)) return version;
+  for (; version <= newest.version; version++) {
+    const validFrom = await blockTime(ledger.endpoint);
+    await putOnLedger(generator, { ...newest, version, validFrom, graceSeconds: 0, root: toHex0x(randomBytes(32)) });
+  }
+  return version;
 }
 
 function checkSettings(order: ShardSettings): void {
