@@ -8,7 +8,7 @@
  * custody.json     or: the place of that key in custody (custody-link.ts)
  * initial-grant.json  its request for a grant in the genesis, if it was created before the mesh
  * seal.json        salt of the sealing key
- * restored.json    the time of the last restore, also in a copy of a restored folder
+ * restored.json    the time of the last restore, or of the copy from another folder
  * batches/NAME/    a batch of devices (batch-folder.ts)
  * shards/          the generator of shards (src/shards/client/registrar/shard-folder.ts)
  * locks/           the turn to send a transaction of the account
@@ -28,8 +28,8 @@ import { readAccountKeystore, writeAccountKeystore } from "../base/runtime/accou
 import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
 import {
   type DataFolder,
-  copyRestoreMark,
   hasDataFolder,
+  markAsRestored,
   openDataFolder,
   openSharedFolder,
 } from "../base/runtime/data-folder.js";
@@ -153,8 +153,8 @@ export async function copyRegistrarFolder(from: string, path: string, passphrase
     const own = (await readIfPresent(folder.file(FILE.seal))) ?? seal;
     if ((await hasAccount(folder)) || Buffer.compare(own, seal) !== 0) throw registrarExists(folder);
     await writeAtomically(folder.file(FILE.seal), seal);
-    // Without the mark, the copy would take a backup's delegated keys and versions for the newest ones.
-    await copyRestoreMark(source.path, folder.path);
+    // Like a backup, the copy misses the versions and delegated keys that the original creates until the transfer.
+    await markAsRestored(folder.path, Math.floor(Date.now() / 1_000));
     for (const name of ["batches", "shards"]) {
       const filter = (one: string): boolean => one !== source.file("shards", "locks");
       await cp(source.file(name), folder.file(name), { recursive: true, filter }).catch((error: unknown) => {

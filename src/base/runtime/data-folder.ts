@@ -119,12 +119,6 @@ export function markAsRestored(path: string, backedUpAt: number): Promise<void> 
   return writeAtomically(join(path, RESTORED_FILE), `${JSON.stringify({ backedUpAt, restoredAt })}\n`);
 }
 
-/** Gives `to` the mark of `from`, if that is a restored backup. Call it before any data is copied. */
-export async function copyRestoreMark(from: string, to: string): Promise<void> {
-  const mark = await readIfPresent(join(from, RESTORED_FILE), 4096);
-  if (mark !== undefined) await writeAtomically(join(to, RESTORED_FILE), mark);
-}
-
 /**
  * Returns when a folder was last restored from a backup, in seconds since 1970. Stored counters may miss activity
  * before that time.

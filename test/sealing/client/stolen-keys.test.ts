@@ -286,8 +286,9 @@ describe("stolen secrets of shards and sealing", () => {
     }
 
     /** Replaces the folder by its copy from `fleet init --copy-of`. The account is kept, in place of a transfer. */
-    async function moveToCopy(): Promise<void> {
+    async function moveToCopy(meanwhile?: () => Promise<unknown>): Promise<void> {
       const source = await world.backUp();
+      await meanwhile?.();
       await rm(world.registrar, { recursive: true });
       await copyRegistrarFolder(source, world.registrar, PASSPHRASE);
       for (const name of ["account.json", "mesh.json"]) await copyFile(join(source, name), join(world.registrar, name));
@@ -383,7 +384,8 @@ describe("stolen secrets of shards and sealing", () => {
       await moveToCopy();
       await expectFailure(world.generate(), "delegated-key-outdated");
       await replaced();
-      // A copy of a folder whose key was replaced after its restore needs no further replacement.
+      await world.generate();
+      // A copy that has the newest version's secret needs no further replacement.
       await moveToCopy();
       await world.generate();
       const { data, version } = await world.seal("later");
@@ -397,6 +399,20 @@ describe("stolen secrets of shards and sealing", () => {
       const { data } = await world.seal("between");
       await goBack();
       await moveToCopy();
+      await replaced();
+      expect(await byMaster(data)).to.equal("between");
+    });
+
+    it("revives no delegated key that the original folder has replaced since a new account's copy", async () => {
+      await world.generate();
+      await moveToCopy(() => delegate(true).then(() => world.generate()));
+      await expectFailure(world.generate(), "delegated-key-outdated");
+    });
+
+    it("keeps the versions since a new account's copy readable when the key is replaced there", async () => {
+      await world.generate();
+      await moveToCopy(() => world.generate());
+      const { data } = await world.seal("between");
       await replaced();
       expect(await byMaster(data)).to.equal("between");
     });
