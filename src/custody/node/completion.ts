@@ -69,7 +69,7 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
       if (isOfCustomer) throw versionUnknown(plan.version);
       return;
     }
-    if (own !== undefined && undoesRepairs(plan, kept)) throw versionUnknown(plan.version);
+    if (own !== undefined && undoesRepairs(plan, kept, await mandates.steps(id))) throw versionUnknown(plan.version);
     const isHandedOver = !isOwn && isOfCustomer && endsFormerCustomer(kept, record);
     const isKnown = isOwn
       ? own !== undefined
