@@ -26,7 +26,7 @@ import { CA_PATH } from "../ca/core/paths.js";
 import { meshDissolved } from "../committee/core/disabled-keys.js";
 import { GatherError } from "../committee/core/gather.js";
 import { readIfPresent } from "../base/runtime/atomic-file.js";
-import { seconds, systemClock } from "../base/runtime/clock.js";
+import { seconds, systemClock, untilAborted } from "../base/runtime/clock.js";
 import { SwarmkeepError, fileError } from "../base/runtime/errors.js";
 import { CLOCK_SKEW_SECONDS, COSE_ALG, type GroupAlgorithm } from "../base/statements/cose.js";
 import { revocationReason } from "../base/statements/revocation-reason.js";
@@ -264,6 +264,17 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     return issued;
   };
 
+  let lastIssuance: Promise<unknown> = Promise.resolve();
+  /** Runs one issuance at a time, since each erases all keys but its own. A call that waits can be aborted. */
+  const inTurn =
+    <Options extends CertificateOptions>(issue: (given?: Options) => Promise<Certificate>) =>
+    (given?: Options): Promise<Certificate> => {
+      const previous = lastIssuance;
+      const issued = untilAborted(previous, given?.signal).then(() => issue(given));
+      lastIssuance = issued.catch(() => previous);
+      return issued;
+    };
+
   let hasReadTlsFiles = false;
   /** Scheduled renewals omit the X.509 form if the device has none, and no part of this program has looked for one. */
   const usesX509 = async (): Promise<boolean> =>
@@ -281,7 +292,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     adoptBundle: (bundle, recovered) => mesh.adopt(bundle, recovered),
     refreshBundle: (validators, signal, recovered) => mesh.refresh(validators, signal, recovered),
 
-    async enrol(given = {}) {
+    enrol: inTurn(async (given = {}) => {
       finalEnrolment(store.provisioning);
       const proof = await enrolmentProof(provisioning, keystore);
       const messages = Number(given.algorithm === COSE_ALG.eddsa) + Number(given.x509 !== false);
@@ -296,9 +307,9 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
           : namesIn(csr, { ...provisioning, scope: given.scope ?? provisioning.scope });
       const terms = { kind: "enrol", ...proof, ...keys, current: undefined } as const;
       return finish({ ...terms, x509: x509Options(given, asked), ...common(given) }, given.signal);
-    },
+    }),
 
-    async renew(given = {}) {
+    renew: inTurn(async (given = {}) => {
       const current = await needCertificate();
       await mesh.ensureCurrent([], given.signal);
       const was = decodeCertificate(current);
@@ -309,7 +320,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const terms = { kind: "renew", signer, certified, joinMethod, csr: undefined, current } as const;
       const x509 = x509Options(given, await storedNames(store, given.scope ?? was.scope));
       return finish({ ...terms, x509, ...common(given, was) }, given.signal);
-    },
+    }),
 
     async renewalTime() {
       const current = await certificate();

@@ -57,6 +57,27 @@ describe("a device with a certificate", () => {
     expect(long.expires - long.notBefore).to.equal(LIFETIME_SECONDS);
   });
 
+  it("keeps the key of its certificate when renewals and enrolments overlap", async () => {
+    const { agent } = device;
+    const newKey = KEY_TYPE.p256;
+    await Promise.all([agent.renew(), agent.renew({ newKey })]);
+    expect(judge(await agent.prove(CHALLENGE)).accepted).to.equal(true);
+    later(agent.provisioning.periodSeconds);
+    mesh.nextHead();
+    await Promise.all([agent.enrol({ newKey }), agent.renew({ newKey })]);
+    expect(judge(await agent.prove(CHALLENGE)).accepted).to.equal(true);
+  });
+
+  it("aborts a renewal that waits for another one", async () => {
+    const stop = new AbortController();
+    const first = device.agent.renew();
+    const second = device.agent.renew({ signal: stop.signal }).catch((reason: unknown) => reason);
+    const third = device.agent.renew();
+    stop.abort("stopped");
+    expect(await Promise.race([first, second])).to.equal("stopped");
+    expect((await third).serial).to.not.deep.equal((await first).serial);
+  });
+
   it("renews with a new key and erases the old one, except for the manifest key", async () => {
     const second = await device.agent.renew({ newKey: KEY_TYPE.p256 });
     expect(second.key.type).to.equal(KEY_TYPE.p256);
