@@ -119,7 +119,12 @@ export class EstServers implements EstUpstream {
     if (cross === undefined || !isSignedBy(cross, root) || !own.every((one) => isSignedBy(one, cross))) {
       throw new Error("its certificate authorities are not certified by the root");
     }
-    if (roots?.acceptsKey(decodeX509Certificate(cross, "cacerts").key.bytes) === false) {
+    const { key } = decodeX509Certificate(cross, "cacerts");
+    // The group key also signs the certificates of devices, whose keys must not become issuers.
+    if (!own.every((one) => isSameKey(decodeX509Certificate(one, "cacerts").key, key))) {
+      throw new Error("its certificate authorities have a key other than the group key");
+    }
+    if (roots?.acceptsKey(key.bytes) === false) {
       throw new Error("its group keys do not follow from those that the gateway knows");
     }
     // A constrained device expects exactly the root certificate that it has pinned, directly after the
