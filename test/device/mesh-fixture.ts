@@ -539,7 +539,7 @@ export class TestMesh {
     const terms = { generation: 2, ceremony: 2, ...keys, since: Math.floor(this.clock.now() / 1000) };
     const link = { ...terms, signature: this.groupSign(successionDigest(terms, externalAad)) };
     const members = this.#members(others, ({ endpoint }) => endpoint);
-    const payload = committeeListPayload({ generation: 2, epoch: 2, tick, issued: NOW, members });
+    const payload = committeeListPayload({ generation: 2, epoch: 2, tick, issued: terms.since, members });
     const signature = this.groupSign(committeeListToSign(externalAad, payload), others);
     return encodeBundle({
       root: this.#root,

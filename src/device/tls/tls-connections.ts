@@ -1,12 +1,18 @@
 /** Checks the peers of open TLS connections again: TLS verifies a certificate in the handshake only. */
 import type { TLSSocket } from "node:tls";
 
+import { equalBytes } from "../../base/crypto/bytes.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { type Clock, seconds } from "../../base/runtime/clock.js";
+import { type MeshAuthority, meshAuthority } from "../../ca/core/x509/x509-authority.js";
+import { isHandover } from "../../committee/core/succession.js";
 import type { Agent } from "../agent.js";
 import type { TlsList } from "./tls-list.js";
 
-/** `revoked` includes holds. `expired` refers to the certificate of the handshake, also if the peer has a newer one. */
+/**
+ * `revoked` includes holds, and certificates of group keys that are no longer accepted. `expired` refers to the
+ * certificate of the handshake, also if the peer has a newer one.
+ */
 export type PeerLapse = "revoked" | "expired";
 
 /** Reported once for each connection and reason. */
@@ -23,6 +29,7 @@ export interface DeviceTlsEvent {
 export interface ShownCertificate {
   readonly serial: Uint8Array;
   readonly expires: number;
+  readonly authority: MeshAuthority;
   readonly index?: number;
 }
 
@@ -34,7 +41,7 @@ interface Connection {
 }
 
 export interface ConnectionsOptions {
-  readonly agent: Pick<Agent, "drlProof">;
+  readonly agent: Pick<Agent, "drlProof" | "trust" | "now">;
   readonly clock: Clock;
   readonly closeWhen: readonly PeerLapse[];
   readonly onEvent: (event: DeviceTlsEvent) => void;
@@ -77,7 +84,7 @@ export class TlsConnections {
     this.#check(socket, connection);
   }
 
-  /** Checks all connections against the clock and the list. */
+  /** Checks all connections against the clock, the list and the group keys. */
   check(): void {
     for (const [socket, connection] of this.#open) this.#check(socket, connection);
   }
@@ -116,9 +123,19 @@ export class TlsConnections {
   }
 
   #check(socket: TLSSocket, connection: Connection): void {
-    const { serial, expires } = connection.peer;
-    if (this.#list.serials.has(serial)) this.#lapse(socket, connection, "revoked");
+    const { serial, expires, authority } = connection.peer;
+    if (this.#list.serials.has(serial) || this.#isRetired(authority)) this.#lapse(socket, connection, "revoked");
     if (seconds(this.#options.clock) >= expires) this.#lapse(socket, connection, "expired");
+  }
+
+  /** Compares the key identifier, which TLS has matched with the issuer. A thief can claim any generation. */
+  #isRetired({ keyId }: MeshAuthority): boolean {
+    const { agent } = this.#options;
+    const { trust } = agent;
+    if (trust === undefined || equalBytes(keyId, meshAuthority(trust).keyId)) return false;
+    const { former, committee } = trust;
+    if (former === undefined || !isHandover(former, Math.max(agent.now(), committee?.issued ?? 0))) return true;
+    return !equalBytes(keyId, meshAuthority({ ...trust, keys: former.keys }).keyId);
   }
 
   #lapse(socket: TLSSocket, { peer, reported }: Connection, lapse: PeerLapse): void {

@@ -17,12 +17,7 @@ import {
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
-import {
-  type DeviceCertificate,
-  decodeDeviceCertificate,
-  decodeMemberCertificate,
-  isMemberCertificate,
-} from "../../ca/core/x509/x509-leaf.js";
+import { type DeviceCertificate, decodeDeviceCertificate, surroundings } from "../../ca/core/x509/x509-leaf.js";
 import { parsePem, pem } from "../../base/encoding/pem.js";
 import { peerCertificate, rememberPeer } from "../../base/net/peer-certificate.js";
 import { TLS_PROFILE } from "../../base/net/tls-profile.js";
@@ -331,9 +326,10 @@ async function listOf(
 function fieldsOf(certificate: Uint8Array): ShownCertificate {
   try {
     return decodedOnce(certificate);
-  } catch (error) {
-    if (!isMemberCertificate(decodeX509Certificate(certificate, "peer"))) throw error;
-    return decodeMemberCertificate(judgedCertificate(certificate));
+  } catch {
+    // `protect` admits any leaf of the group key, so a thief of that key must not escape the checks by an unusual one.
+    const x509 = decodeX509Certificate(judgedCertificate(certificate), "peer");
+    return { serial: x509.serial, expires: x509.notAfter + 1, authority: surroundings(x509, "peer").authority };
   }
 }
 

@@ -10,7 +10,7 @@ import { expect } from "chai";
 import { readHandshakeMessages, suitesOf } from "../../../src/base/encoding/tls-handshake.js";
 import { generateDeviceKey } from "../../../src/ca/client/provisioning/identity.js";
 import { DeviceTls, type DeviceTlsEvent, type DeviceTlsOptions, peerDevice } from "../../../src/device/tls/tls.js";
-import { KEY_TYPE } from "../../../src/base/statements/cose.js";
+import { HANDOVER_SECONDS, KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { type TestDevice, type TestDeviceOptions, expectFailure, makeDevice } from "../device-fixture.js";
 import { TestMesh } from "../mesh-fixture.js";
@@ -259,9 +259,10 @@ describe("mutual TLS of devices", () => {
       const clock = new SteppedClock();
       const onEvent = ({ event, index, closed }: DeviceTlsEvent): void => void events.push({ event, index, closed });
       const watching = { clock, onEvent, ...options };
-      const serving = await open(await certified(), role === "server" ? watching : {});
+      const devices = { server: await certified(), client: await certified({ base: 512 }) };
+      const serving = await open(devices.server, role === "server" ? watching : {});
       const server = await serve(serving);
-      const client = await open(await certified({ base: 512 }), role === "client" ? watching : {});
+      const client = await open(devices.client, role === "client" ? watching : {});
       if (role === "server") keepFresh(serving, server);
       else keepFresh(client);
       const { port } = server.address() as AddressInfo;
@@ -274,7 +275,15 @@ describe("mutual TLS of devices", () => {
         const { expires } = peerDevice(socket);
         clock.now = () => 1000 * (expires + 600);
       };
-      return { events, clock, socket, closed, expire, index: role === "server" ? 513 : 257 };
+      return {
+        agent: devices[role].agent,
+        events,
+        clock,
+        socket,
+        closed,
+        expire,
+        index: role === "server" ? 513 : 257,
+      };
     }
 
     for (const role of ["server", "client"] as const) {
@@ -284,6 +293,28 @@ describe("mutual TLS of devices", () => {
         await clock.step();
         expect(await say(socket, "still here")).to.equal("513: still here");
         revoke(index);
+        await clock.step();
+        expect(events).to.deep.equal([{ event: "peer-revoked", index, closed: true }]);
+        await closed;
+      });
+
+      it(`closes that of a peer under stolen group keys as a ${role}, also while no validator responds`, async () => {
+        const { agent, events, clock, closed, index } = await connected(role);
+        const fingerprint = await mesh.recover();
+        for (const validator of mesh.validators) validator.misbehaviour = "dead";
+        await agent.adoptBundle(mesh.bundle, fingerprint);
+        await clock.step();
+        expect(events).to.deep.equal([{ event: "peer-revoked", index, closed: true }]);
+        await closed;
+      });
+
+      it(`closes that of a peer under retired group keys as a ${role}, a day after the re-key`, async () => {
+        const { agent, events, clock, socket, closed, index } = await connected(role);
+        await mesh.rekey();
+        await agent.refreshBundle();
+        await clock.step();
+        expect(await say(socket, "still here")).to.equal("513: still here");
+        clock.now = mesh.clock.now = () => Date.now() + 1000 * HANDOVER_SECONDS;
         await clock.step();
         expect(events).to.deep.equal([{ event: "peer-revoked", index, closed: true }]);
         await closed;
