@@ -13,6 +13,7 @@ import { PRIVATE_FILE, makeFolder, syncFolder } from "./atomic-file.js";
 import { SwarmkeepError, fileError } from "./errors.js";
 import { failpoint } from "./failpoint.js";
 import { MAXIMUM_RECORD, SEGMENT_HEADER, encodeRecord, scanRecord } from "./journal-format.js";
+import { WorkQueue } from "./work-queue.js";
 
 export interface JournalRecord {
   readonly sequence: number;
@@ -82,6 +83,8 @@ export class Journal {
   readonly #segmentBytes: number;
   /** First sequence number of each segment, ascending; never empty. */
   readonly #segments: number[];
+  /** Pruning is sequential: two calls would otherwise remove one file, but two entries of `#segments`. */
+  readonly #prunings = new WorkQueue();
   #handle: FileHandle;
   /** Size of the synchronised part of the current segment. */
   #end: number;
@@ -149,7 +152,11 @@ export class Journal {
   }
 
   /** Removes segments whose records all have numbers below `sequence`. */
-  async prune(sequence: number): Promise<void> {
+  prune(sequence: number): Promise<void> {
+    return this.#prunings.run(() => this.#prune(sequence));
+  }
+
+  async #prune(sequence: number): Promise<void> {
     try {
       while ((this.#segments[1] ?? Infinity) <= sequence) {
         failpoint("journal.before-prune");

@@ -63,6 +63,18 @@ describe("a journal", () => {
     await reopened.close();
   });
 
+  it("keeps its newest record and opens again after concurrent pruning", async () => {
+    const journal = await scratchJournal(folder, { segmentBytes: 1 });
+    for (let n = 1; n <= 6; n++) {
+      await journal.append(text(n));
+      await Promise.all([journal.prune(n), journal.prune(n)]);
+    }
+    await journal.close();
+    const reopened = await scratchJournal(folder);
+    expect(await contents(reopened)).to.deep.equal(["record 6"]);
+    await reopened.close();
+  });
+
   it("discards a partly written last record and keeps the earlier ones", async () => {
     const journal = await scratchJournal(folder);
     for (let n = 1; n <= 5; n++) await journal.append(text(n));
