@@ -57,7 +57,7 @@ def run_bundle(case):
 def run_update(step, device):
     keys = step.groupKeys and (step.groupKeys["generation"], to_bytes(step.groupKeys["ed25519"]))
     pins = replace(pins_of(step), group_key=keys, later_root=step.laterRoot,
-                   contracts=(step.registry, step.revocationList))
+                   contracts=step.registry and (step.registry, step.revocationList))
     device.trust = next_trust(device.trust, step.bundle, pins, step.now, step.recovered)
     assert device.trust.generation == getattr(step, "generation", device.trust.generation)
 

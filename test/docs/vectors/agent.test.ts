@@ -16,6 +16,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { TIMES, type TimeStep, UPDATES, expectSequences, pinsOf } from "./file.js";
 
 const checks = { bls: blstBls, device: nativeSignatures };
+const FROM_FIRST_ROOT = UPDATES.filter(([first]) => !first?.needs?.includes("later-pin"));
 
 describe("the vectors, in the agent", () => {
   afterEach(() => mock.restoreAll());
@@ -23,7 +24,7 @@ describe("the vectors, in the agent", () => {
   after(removeScratchFolders);
 
   it("updates, with a restart before each step", () =>
-    expectSequences(UPDATES, async () => {
+    expectSequences(FROM_FIRST_ROOT, async () => {
       const folder = await scratchFolder();
       let stored: Uint8Array | undefined;
       return async (step) => {

@@ -51,8 +51,8 @@ export interface Keys {
   readonly ed25519: Uint8Array;
 }
 export interface UpdateStep extends BundleCase {
-  readonly registry: Uint8Array;
-  readonly revocationList: Uint8Array;
+  readonly registry: Uint8Array | null;
+  readonly revocationList: Uint8Array | null;
   readonly laterRoot: Uint8Array | null;
   readonly groupKeys: (Keys & { readonly former?: Keys & { readonly since: number } }) | null;
   readonly recovered: Uint8Array | null;
@@ -155,8 +155,8 @@ export function pinsOf({ chainId, now, laterRoot, groupKeys, recovered, ...step 
     rootFingerprint,
     meshId,
     anchor,
-    registry,
-    revocationList,
+    registry: registry ?? undefined,
+    revocationList: revocationList ?? undefined,
     chainId: BigInt(chainId),
     now: now ?? undefined,
     laterRoot: laterRoot ?? undefined,

@@ -23,7 +23,10 @@ export function sequence(name: string, steps: readonly Fields[], fields: Fields 
 }
 
 /** Marks cases whose result depends on a feature that a small verifier may lack. */
-export function needing(feature: "bls" | "root-history" | "known-words", cases: readonly Fields[]): Fields[] {
+export function needing(
+  feature: "bls" | "root-history" | "later-pin" | "known-words",
+  cases: readonly Fields[],
+): Fields[] {
   return cases.map(({ needs = [], ...fields }) => ({ ...fields, needs: [...(needs as string[]), feature] }));
 }
 

@@ -110,6 +110,14 @@ const presentations = [
     { now: HEAD_ENDS + 10, graceSeconds: 600 },
   ),
   sequence(
+    "a revocation under a head in its grace",
+    [
+      expecting("revoked", "the revoked device", proving(REVOKED)),
+      expecting("head-rollback", "its older proof", USUAL),
+    ],
+    { now: LATER + HEAD_LIFETIME + 10, graceSeconds: 600 },
+  ),
+  sequence(
     "without a clock, the newest head gives the time",
     [
       newer,
@@ -191,6 +199,10 @@ const messages = [
     expecting("revoked", "the revoked device's message", sending(REVOKED)),
     expecting("head-rollback", "its message with an older proof", sending()),
     expecting("head-rollback", "its presentation with an older proof", USUAL),
+  ]),
+  sequence("a clock that is behind the newest head", [
+    expecting("revoked", "the revoked device", proving({ ...REVOKED, issued: NOW + 10 })),
+    expecting("head-rollback", "its message, which seems to arrive before that head", sending()),
   ]),
   ...needing("known-words", [
     sequence(

@@ -117,6 +117,7 @@ const encodings = [
   expecting("malformed", "true in place of the key 1", certified({ header: encodedHeader("a21019fde8f527") })),
   expecting("malformed", "keys out of order", certified({ header: encodedHeader("a21019fde80127") })),
   expecting("malformed", "a key twice", certified({ header: replaced(HEADER, "a20127", "a301270127") })),
+  expecting("malformed", "a certificate of a negative type", certified({ header: headerOf(COSE_ALG.eddsa, -1) })),
   expecting("wrong-kind", "a certificate of another type", certified({ header: headerOf(COSE_ALG.eddsa, 65_001) })),
   expecting("wrong-kind", "a certificate with an unknown algorithm", certified({ header: headerOf(-35, 65_000) })),
   expecting("wrong-kind", "a certificate in ES256", certified({ signer: P256_DEVICE })),

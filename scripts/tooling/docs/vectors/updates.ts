@@ -21,6 +21,8 @@ import {
   type BundleParts,
   CROSS_1,
   CROSS_2,
+  CROSS_ENDS,
+  FOUNDED,
   LIST_2,
   LIST_3,
   PINS,
@@ -75,6 +77,8 @@ const elsewhere = (changes: Partial<typeof MESH>): Fields => of({ crosses: [cros
 const OTHER_ADDRESS = seed("other contract").slice(12);
 const OTHER_LIST = elsewhere({ revocationList: OTHER_ADDRESS });
 const EXPIRING = part("bundle-expiring", bundle({ crosses: [cross(ROOT, FIRST, { notAfter: NOW })] }));
+const NO_ADDRESSES = { registry: null, revocationList: null };
+const AFTER_REKEY = { ...keysOf(SECOND), former: { ...keysOf(FIRST), since: SINCE } };
 const confirmed = { recovered: sha256(CROSS_2) };
 
 const underTheRoot = [
@@ -98,10 +102,21 @@ const underTheRoot = [
         "the true keys as the next generation",
         of({ crosses: [cross(ROOT, { ...FIRST, generation: 2 })], list: null }),
       ),
+      expecting("wrong-mesh", "another chain", elsewhere({ chainId: 1 })),
+      expecting("wrong-mesh", "another anchor", elsewhere({ anchor: OTHER_ADDRESS })),
       expecting("wrong-mesh", "another revocation list", OTHER_LIST),
       keeping("the true bundle again", BUNDLE_1, 1),
     ],
     { groupKeys: null },
+  ),
+  sequence(
+    "a thief of the root key, and a verifier that pins neither registry nor revocation list",
+    [
+      first,
+      expecting("wrong-mesh", "another registry", elsewhere({ registry: OTHER_ADDRESS })),
+      expecting("wrong-mesh", "another revocation list", OTHER_LIST),
+    ],
+    NO_ADDRESSES,
   ),
   sequence(
     "without group keys, the root decides the first bundle",
@@ -137,6 +152,10 @@ const LAST_LIST_2 = part("last-committee-2", committee(SECOND, { tick: 1_002 }))
 const LATER_ISSUED = NOW - 999;
 const handoverAt = (since: number): Uint8Array =>
   bundle({ list: LATER_LIST_2, successions: [succession(FIRST, SECOND, since)] });
+
+/** A re-key whose handover begins some seconds after the notBefore of `CROSS_2`. */
+const unlistedHandover = (seconds: number): Uint8Array =>
+  bundle({ ...CERTIFIED_2, list: null, successions: [succession(FIRST, SECOND, FOUNDED + DAY + seconds)] });
 
 const successions = needing("bls", [
   sequence("committee lists", [
@@ -196,6 +215,16 @@ const successions = needing("bls", [
     ),
     taking("the known handover is over", bundle({ ...CERTIFIED_2, list: LAST_LIST_2 }), 2, { now: SINCE + DAY }),
   ]),
+  sequence("order: a false succession is replaced or removed before the last rows", [
+    rekey,
+    taking("a handover more than a day after the list", handoverAt(LATER_ISSUED + DAY + 1), 2, HANDOVER),
+    keeping(
+      "a handover from invented keys",
+      bundle({ crosses: [THIEF_CROSS_1, CROSS_2], list: LAST_LIST_2, successions: [succession(THIEF_1, SECOND)] }),
+      2,
+      HANDOVER,
+    ),
+  ]),
   sequence("a thief of retired keys, and a verifier that has missed the re-key", [
     first,
     expecting("wrong-mesh", "a handover more than a day after the list", {
@@ -206,6 +235,10 @@ const successions = needing("bls", [
     taking("the true handover is over", bundle({ ...CERTIFIED_2, list: committee(SECOND, { tick: 1_003 }) }), 2, {
       now: SINCE + DAY,
     }),
+  ]),
+  sequence("a handover without a committee list", [
+    expecting("wrong-mesh", "more than a day after the certification", { bundle: unlistedHandover(DAY + 1) }),
+    taking("a day after it", unlistedHandover(DAY), 2, HANDOVER),
   ]),
   sequence("a bundle without the certificate of the current keys", [
     taking("a certified re-key", bundle({ ...CERTIFIED_2, successions: [TO_SECOND] }), 2, HANDOVER),
@@ -229,6 +262,16 @@ const successions = needing("bls", [
     taking("the confirmed keys", RECOVERED, 2, confirmed),
     taking("a succession to them is dropped", bundle({ ...CERTIFIED_2, successions: [TO_SECOND] }), 2),
   ]),
+  sequence("a thief's succession to the recovered keys, before their confirmation", [
+    rekey,
+    taking("the confirmation ends the handover", RECOVERED, 2, confirmed),
+  ]),
+  sequence("a confirmation that is repeated", [
+    taking("the confirmed keys", RECOVERED, 2, confirmed),
+    keeping("the same keys", RECOVERED, 2, confirmed),
+    taking("a re-key", bundle({ ...CERTIFIED_2, list: LIST_3, successions: [TO_THIRD] }), 3, HANDOVER),
+    expecting("generation-old", "the keys that it has retired", { bundle: RECOVERED, ...confirmed }),
+  ]),
   sequence("a recovery after a thief's re-keys", [
     taking("the thief's keys", bundle({ list: THIEF_LIST_2, successions: [succession(FIRST, THIEF_2)] }), 2, HANDOVER),
     expecting("wrong-mesh", "the recovered keys, not confirmed", { bundle: RECOVERED }),
@@ -237,7 +280,7 @@ const successions = needing("bls", [
   sequence(
     "a delivery after a re-key",
     [expecting("generation-old", "the bundle from before", { bundle: BUNDLE_1 }), rekey],
-    { groupKeys: { ...keysOf(SECOND), former: { ...keysOf(FIRST), since: SINCE } } },
+    { groupKeys: AFTER_REKEY },
   ),
 ]);
 
@@ -248,7 +291,27 @@ const BY_SPARE = bundle({
   history: history(THIEF_1, [TO_SPARE]),
 });
 
+const REPLACEMENT = part("history-replaced", history(FIRST, [TO_NEW_ROOT]));
+/** A re-key after a replacement, before the root has certified the new keys. */
+const UNCERTIFIED = { crosses: [NEW_CROSS_1], list: LIST_2, successions: [TO_SECOND], history: REPLACEMENT };
+const renewedBy = (keys: Group, number: number): Uint8Array =>
+  history(keys, [renewal(RENEWED_ROOT)], { sequence: number });
+
 const histories = needing("root-history", [
+  sequence("a cross-certificate that is renewed within one tick", [
+    taking("the replacement", REPLACED, 1),
+    taking(
+      "a later end",
+      bundle({ crosses: [cross(NEW_ROOT, FIRST, { notAfter: CROSS_ENDS + 1 })], history: REPLACEMENT }),
+      1,
+    ),
+    keeping("the earlier end", REPLACED, 1),
+  ]),
+  sequence(
+    "a new root key corrects an address that is not pinned",
+    [taking("another revocation list", OTHER_LIST["bundle"] as Uint8Array, 1), taking("the replacement", REPLACED, 1)],
+    NO_ADDRESSES,
+  ),
   sequence("a renewal and a replacement of the root", [
     first,
     taking("the renewal", RENEWED, 1),
@@ -290,14 +353,57 @@ const histories = needing("root-history", [
     ]),
     sequence("a re-key after a replacement", [
       taking("the replacement", REPLACED, 1),
+      taking("the re-key", bundle(UNCERTIFIED), 2, HANDOVER),
+      taking("the known history, under the previous keys", bundle({ ...UNCERTIFIED, list: LATER_LIST_2 }), 2, HANDOVER),
+    ]),
+    sequence(
+      "a delivery after a replacement and a re-key",
+      [
+        expecting(
+          "root-forged",
+          "a further replacement, under the previous keys",
+          of({
+            ...UNCERTIFIED,
+            crosses: [THIRD_CROSS_1],
+            history: history(FIRST, [TO_NEW_ROOT, replacement(2, NEW_ROOT, THIRD_ROOT)]),
+          }),
+        ),
+        taking("the delivered root, under the previous keys", bundle(UNCERTIFIED), 2, HANDOVER),
+      ],
+      { laterRoot: sha256(NEW_ROOT.certificate), groupKeys: AFTER_REKEY },
+    ),
+    sequence("a mirror that serves an earlier history at a re-key", [
+      taking("the replacement", REPLACED, 1),
+      keeping(
+        "a lower sequence",
+        bundle({ ...UNCERTIFIED, history: history(FIRST, [TO_NEW_ROOT], { sequence: 1 }) }),
+        1,
+      ),
+    ]),
+    ...needing("later-pin", [
+      sequence(
+        "a mirror that removes the history at a re-key",
+        [
+          taking("the replacement", REPLACED, 1),
+          keeping(
+            "no history",
+            bundle({ root: NEW_ROOT, crosses: [NEW_CROSS_1], list: LIST_2, successions: [TO_SECOND] }),
+            1,
+          ),
+        ],
+        { rootFingerprint: sha256(NEW_ROOT.certificate) },
+      ),
+    ]),
+    sequence("the generation orders histories, and then the sequence", [
       taking(
-        "the known history, under the previous keys",
-        bundle({
-          crosses: [NEW_CROSS_1],
-          list: LIST_2,
-          successions: [TO_SECOND],
-          history: history(FIRST, [TO_NEW_ROOT]),
-        }),
+        "a sequence that the previous keys have inflated",
+        bundle({ ...CERTIFIED_2, successions: [TO_SECOND], history: renewedBy(FIRST, 1_000) }),
+        2,
+        HANDOVER,
+      ),
+      taking(
+        "a lower one under the new keys",
+        bundle({ ...CERTIFIED_2, successions: [TO_SECOND], history: renewedBy(SECOND, 2) }),
         2,
         HANDOVER,
       ),
