@@ -10,6 +10,7 @@ import { blockTime } from "../../../src/committee/client/ledger.js";
 import { openWithFleetKey } from "../../../src/sealing/keys/fleet-opening.js";
 import { recomputedChain } from "../../../src/shards/client/compat/no-opening-keys.js";
 import { eraseDue } from "../../../src/shards/client/registrar/erasure.js";
+import { invalidateShards } from "../../../src/shards/client/registrar/map-changes.js";
 import { versionInForce } from "../../../src/shards/client/registrar/shard-recovery.js";
 import type { Run } from "../../../src/shards/client/registrar/shard-folder.js";
 import { entryIdOf } from "../../../src/shards/client/registrar/shard-runs.js";
@@ -138,6 +139,20 @@ describe("a shard version with a thief's own entries", () => {
         expect(await world.withMaster((master) => textOf(master.open([data])))).to.equal("data");
     });
   }
+
+  it("stops no rotation if it reuses the number before a version whose key is erased", async () => {
+    await world.generate();
+    await world.generate();
+    const last = await world.generate({ retainSeconds: 0 });
+    await world.withGenerator(async (generator) => {
+      await invalidateShards(generator, last);
+      await eraseDue(generator, 1, () => undefined);
+    });
+    await forge(last, 2);
+    expect((await world.generate()).version).to.equal(4);
+    const { data } = await world.seal("data");
+    expect(await world.withMaster((master) => textOf(master.open([data])))).to.equal("data");
+  });
 
   it("shortens no retention if it repeats the newest map with an earlier start", async () => {
     const last = await world.generate();

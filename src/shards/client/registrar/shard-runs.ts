@@ -53,7 +53,7 @@ import {
   reachableHolders,
   registeredHolders,
 } from "./shard-holders.js";
-import { beginVersion, eraseVersions, removeRows, retireChain, secretOf } from "./shard-retention.js";
+import { beginVersion, eraseVersions, readRetention, removeRows, retireChain, secretOf } from "./shard-retention.js";
 import { type RootRecipient, rootRecipients } from "./shard-roots.js";
 import { batchesOfFleet } from "../../../committee/client/mesh-state.js";
 
@@ -162,12 +162,21 @@ async function nextVersion(generator: Generator, fleetId: number): Promise<numbe
   let version = (await newestVersion(ledger, fleetId)) + 1;
   const runs = await keptRuns(folder, fleetId);
   const newest = runs.findLast((run) => run.isOnLedger);
-  if (newest === undefined || runs.every((run) => run.version <= version)) return version;
+  if (newest === undefined || newest.version < version) return version;
+  // If only the newest version is missing, it is submitted again, unless its key is erased.
+  if (runs.every((run) => run.version <= version) && (await isRetained(generator, newest))) return version;
   for (; version <= newest.version; version++) {
     const validFrom = await blockTime(ledger.endpoint);
     await putOnLedger(generator, { ...newest, version, validFrom, graceSeconds: 0, root: toHex0x(randomBytes(32)) });
   }
   return version;
+}
+
+async function isRetained(generator: Generator, { fleetId, version }: Run): Promise<boolean> {
+  const access = { ...generator, meshId: generator.ledger.mesh.meshId };
+  const { key } = await readRetention(access, fleetId, generator.nowSeconds());
+  wipeFleetKey(key);
+  return key.versions.some((one) => one.version === version);
 }
 
 function checkSettings(order: ShardSettings): void {
