@@ -502,9 +502,23 @@ export class LogKeeper {
     return unsigned.length === 0 ? unsigned : missing((await this.#reported()).confirmed);
   }
 
+  /** Other data than records would stop every proposal, and no later record could correct one that is dated ahead. */
+  #isPastRecord(payload: Uint8Array): boolean {
+    const { signingStatus, clock } = this.#options;
+    const now = Math.max(clock.now() / 1_000, signingStatus.finalised?.timestamp ?? 0);
+    try {
+      return summaryOf(payload).issued <= now + CLOCK_SKEW_SECONDS;
+    } catch (error) {
+      if (error instanceof Refusal) return false;
+      throw error;
+    }
+  }
+
   #reported(): Promise<Reports> {
     const witnesses = this.#committees?.witnesses ?? [];
-    this.#collecting ??= collectReports(witnesses, this.#options.clock, this.#stop.signal).finally(() => {
+    const { pending, clock } = this.#options;
+    const isPossible = (leaf: string, payload: Uint8Array): boolean => pending.has(leaf) || this.#isPastRecord(payload);
+    this.#collecting ??= collectReports(witnesses, clock, this.#stop.signal, isPossible).finally(() => {
       this.#collecting = undefined;
     });
     return this.#collecting;

@@ -141,14 +141,20 @@ async function tallyOf(
   return { f, counts, unread: readers.size };
 }
 
-/** Requests the pending records of the other members. @throws the signal's reason */
+/**
+ * Requests the pending records of the other members.
+ * @param isPossible whether an honest member can have signed a payload; no number of reports confirms any other
+ * @throws the signal's reason
+ */
 export async function collectReports(
   committees: readonly Witnesses[],
   clock: Clock,
   signal: AbortSignal,
+  isPossible: (leaf: string, payload: Uint8Array) => boolean = () => true,
 ): Promise<Reports> {
   const confirmed = new Map<string, Uint8Array>();
   const trusted = committees.filter(({ isOusted }) => isOusted !== true);
   const tallies = await Promise.all(trusted.map((witnesses) => tallyOf(witnesses, confirmed, clock, signal)));
+  for (const [leaf, payload] of confirmed) if (!isPossible(leaf, payload)) confirmed.delete(leaf);
   return new Reports(confirmed, tallies);
 }

@@ -7,7 +7,12 @@ import { getBytes, hexlify, sha256 } from "ethers";
 import { ATTESTATION_REASON, type AttestationRecord } from "../../../src/ca/core/attestation-record.js";
 import { dueEnforcement } from "../../../src/attestation/client/attestation-holds.js";
 import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
-import { decodeBatchAnswer, encodeBatchProposal } from "../../../src/attestation/core/attestation-batches.js";
+import {
+  decodeBatchAnswer,
+  decodePendingPage,
+  encodeBatchProposal,
+  encodePendingPage,
+} from "../../../src/attestation/core/attestation-batches.js";
 import { DeadlineTable, encodeDeadlineWords } from "../../../src/attestation/core/attestation-deadlines.js";
 import { expectDevice } from "../../../src/ca/core/issuance-rules.js";
 import { issuanceLedger } from "../../../src/ca/node/issuing/issuing.js";
@@ -74,6 +79,31 @@ describe("holds because of attestations", () => {
     await world.interval();
     expect(await held()).to.deep.equal([]);
     expect(listed(), "the registrar's hold stays").to.deep.equal(drlTree(300, [257, 258]).root());
+  });
+
+  it("begin although f + 1 members have reported a good record that is dated ahead", async () => {
+    const issued = world.now + 10_000 * HOUR;
+    await world.attest([1, 2], { index: 1, policy: getBytes(sha256(POLICY)), issued, expires: issued + HOUR });
+    await world.interval();
+    await attest(1, FAILED);
+    await world.interval();
+    expect(await held()).to.deep.equal([1]);
+  });
+
+  it("begin although members report other data than records", async () => {
+    for (const member of world.members) {
+      member.lie = (honest) => async (path, body) => {
+        const answer = await honest(path, body);
+        if (!path.startsWith(ATTESTATION_PATH.pending)) return answer;
+        return encodePendingPage({
+          payloads: [new Uint8Array(120), ...decodePendingPage(answer).payloads],
+          next: null,
+        });
+      };
+    }
+    await attest(1, FAILED);
+    await world.interval();
+    expect(await held()).to.deep.equal([1]);
   });
 
   it("begin when a device is silent past its deadline, without another batch", async () => {
