@@ -1,7 +1,14 @@
 import { expect } from "chai";
 
 import { SwarmkeepError } from "../../src/base/statements/errors.js";
-import { parseHex } from "../../src/terminal/command.js";
+import { alignColumns, parseHex } from "../../src/terminal/command.js";
+
+describe("tables", () => {
+  it("aligns more rows than a function can take as arguments, as in a long audit log", () => {
+    const rows = Array.from({ length: 200_000 }, (_, i) => [String(i), "sign"]);
+    expect(alignColumns(rows)[0]).to.equal("0       sign");
+  });
+});
 
 describe("hexadecimal values of options", () => {
   it("reads a hexadecimal option that is empty, or with or without 0x", () => {
