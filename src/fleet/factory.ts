@@ -369,7 +369,8 @@ export async function rebaseBatch(
     throw new SwarmkeepError("the batch's devices have shard roots that were derived from their previous indexes", {
       kind: "usage",
       code: "batch-has-shard-roots",
-      advice: "Provision a new batch under another name, and install it on the devices.",
+      advice:
+        "Provision a new batch under another name, and install it on the devices. Erase all copies of the old deliveries: another of your batches may have the same roots.",
       details: { batch: batch.path, base: batch.facts.base },
     });
   }
