@@ -14,9 +14,11 @@ import { dirname, join } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { isAmong, membersOf } from "../core/approval.js";
+import { expectUnexpired } from "../core/policy.js";
 import type { KeyRecord } from "../core/record.js";
 import { slotOf } from "../core/subkeys.js";
 import { makeFolder, syncFolder, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError, systemCode } from "../../base/runtime/errors.js";
 import { inParallel } from "../../base/runtime/in-parallel.js";
 import { sharesThatEnd } from "./changes.js";
@@ -108,12 +110,18 @@ interface Answer {
 /** Each client's cached deletion states, by key id. */
 const answers = new WeakMap<CustodianClient, Map<string, Answer>>();
 
-/** Must be called before encrypting to a key. @throws SwarmkeepError `key-deleted` if it is deleted or being deleted */
+/**
+ * Must be called before encrypting to a key.
+ * @throws SwarmkeepError `key-deleted` if it is deleted or being deleted, `custody-expired`
+ */
 export async function expectKept(access: KeyAccess, name: string, record: KeyRecord): Promise<"kept" | "unknown"> {
   const isNoted = (await notedIds(access.folder)).has(idOf(record));
   if (isNoted) answers.get(access.custodians)?.delete(idOf(record));
   const state = await (isNoted ? deletionState(access, record) : recentState(access, record));
-  if (state === "kept" || state === "unknown") return state;
+  if (state === "kept" || state === "unknown") {
+    expectUnexpired(record.plan.policy, seconds(access.folder.clock));
+    return state;
+  }
   const isGone = state === "deleted";
   throw new SwarmkeepError(
     `the key ${name} ${isGone ? "is deleted, or no longer this client's" : "is being deleted"}: it could not decrypt new data`,

@@ -179,7 +179,7 @@ export class CustodyKeys {
 
   /**
    * Encrypts to a key of the kind `x25519` by HPKE.
-   * @throws SwarmkeepError `key-deleted` if it is deleted or being deleted, `version-inherited`
+   * @throws SwarmkeepError `key-deleted` if it is deleted or being deleted, `custody-expired`, `version-inherited`
    */
   async encrypt(name: string, plaintext: Uint8Array, binding?: DataBinding): Promise<Uint8Array> {
     return sealData(await recipientRecord(this.#access, name), plaintext, binding);

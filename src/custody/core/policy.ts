@@ -146,20 +146,24 @@ export function expectUser({ users }: KeyPolicy, user: Uint8Array): void {
   });
 }
 
+/** @throws SwarmkeepError `custody-expired` once the key's lifetime is over */
+export function expectUnexpired({ expires }: KeyPolicy, nowSeconds: number): void {
+  if (expires === 0 || nowSeconds <= expires) return;
+  throw new SwarmkeepError(`the key expired at ${when(expires)}`, {
+    kind: "refused",
+    code: "custody-expired",
+    advice: "Create another key.",
+    details: { expires },
+  });
+}
+
 /**
  * Checks that the policy permits this user to use the key on this message at this time.
  * @throws SwarmkeepError `custody-user`, `custody-operation`, `custody-expired`, `custody-hours`
  */
 export function expectAllowed(policy: KeyPolicy, { user, message, nowSeconds }: RequestedOperation): void {
   expectUser(policy, user);
-  if (policy.expires !== 0 && nowSeconds > policy.expires) {
-    throw new SwarmkeepError(`the key expired at ${when(policy.expires)}`, {
-      kind: "refused",
-      code: "custody-expired",
-      advice: "Create another key.",
-      details: { expires: policy.expires },
-    });
-  }
+  expectUnexpired(policy, nowSeconds);
   const { hours = [] } = policy;
   if (!isPermittedHour(hours, nowSeconds)) {
     const permitted = hours.map(describeHours).join(" and ");

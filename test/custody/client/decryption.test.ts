@@ -14,6 +14,8 @@ import {
   encodeSignRequest,
 } from "../../../src/custody/core/requests.js";
 import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
+import { recipientRecord } from "../../../src/custody/client/restoring/learning.js";
+import { TransitKeys } from "../../../src/custody/vault/keys.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";
 import type { Custodian } from "../../../src/custody/node/custodian.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
@@ -105,5 +107,18 @@ describe("custodians of an X25519 key", () => {
     expect(await codeOf(begin())).to.equal("custody-quota");
     await clock.advance(2 * 86_400_000);
     expect(await codeOf(begin())).to.equal("custody-expired");
+  });
+
+  it("can decrypt whenever the client encrypts, before and after the key's expiry", async () => {
+    client.folder.clock = clock;
+    const expires = Math.floor(clock.now() / 1_000) + 60;
+    const brief = await createKey(client, "brief", { ...newKey(servers, 2, user, { expires }), kind: "x25519" });
+    const transit = new TransitKeys(client, undefined, clock);
+    const key = await transit.read("brief");
+    for (const expected of ["it worked", "it worked", "custody-expired"]) {
+      const uses = [secretOf(brief), recipientRecord(client, "brief"), transit.recipient(key, 1)];
+      expect(await Promise.all(uses.map((use) => codeOf(use)))).to.deep.equal(uses.map(() => expected));
+      await clock.advance(60_000);
+    }
   });
 });
