@@ -77,6 +77,13 @@ export async function expectReplaced(
   imported: SecretKey["kind"],
   givenUp: SecretKey["kind"] | undefined,
 ): Promise<void> {
+  if (secret.hasOtherSecrets === true) {
+    throw new SwarmkeepError("the key is imported, but its file is kept: it also has another key or a seed phrase", {
+      kind: "refused",
+      code: "source-needed",
+      advice: "Save the other secrets elsewhere, and then delete the file yourself.",
+    });
+  }
   const kind = imported === "ed25519" ? "x25519" : "ed25519";
   if (secret.kind !== "ed25519" || kind === givenUp) return;
   const other = (await presentKeys(access, "noted")).find(

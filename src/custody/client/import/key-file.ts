@@ -58,6 +58,9 @@ const OTHERS: readonly (readonly [RegExp, () => SwarmkeepError])[] = [
   [/^(ssh-|ecdsa-|sk-|age1|-----BEGIN (RSA )?PUBLIC KEY|---- BEGIN SSH2 PUBLIC KEY)/m, publicKeyGiven],
 ];
 
+/** Matches each secret in a file, even in a comment. A keystore of ethers can also contain a wallet's seed phrase. */
+const SECRETS = /AGE-(SECRET-KEY|PLUGIN)-|BEGIN [A-Z0-9 ]*PRIVATE KEY|PuTTY-User-Key-File|"(mnemonic)?ciphertext"/gi;
+
 /**
  * Reads the secret key of a file.
  * @param passphrase requested only if the file has one
@@ -67,10 +70,13 @@ const OTHERS: readonly (readonly [RegExp, () => SwarmkeepError])[] = [
  */
 export async function readKeyFile(file: Uint8Array, passphrase: () => Promise<string>): Promise<SecretKey> {
   if (file[0] === SEQUENCE && file.some((byte) => byte < 9)) return readPkcs8(file, passphrase);
+  const text = decodeText(file);
+  return { ...(await readKeyText(text, passphrase)), hasOtherSecrets: (text.match(SECRETS) ?? []).length > 1 };
+}
+
+async function readKeyText(file: string, passphrase: () => Promise<string>): Promise<SecretKey> {
   // Editors and mail programs indent lines and change line endings.
-  const lines = decodeText(file)
-    .split(/\r\n|\r|\n/)
-    .map((line) => line.trim());
+  const lines = file.split(/\r\n|\r|\n/).map((line) => line.trim());
   const text = `${lines.join("\n")}\n`;
   const identities = lines.filter((line) => /^AGE-SECRET-KEY-1/i.test(line));
   // `openssl ecparam -genkey` writes the curve before the key.

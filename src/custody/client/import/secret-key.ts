@@ -21,6 +21,8 @@ export interface SecretKey {
   readonly scalar: Uint8Array;
   /** An edwards25519 point (32 bytes), or an uncompressed point for an ECDSA key (65 bytes). */
   readonly publicKey: Uint8Array;
+  /** Whether the key's file contains other secrets, which are not imported. */
+  readonly hasOtherSecrets?: boolean;
 }
 
 /**

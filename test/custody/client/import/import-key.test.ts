@@ -1,8 +1,10 @@
 /** Imports that were interrupted, and the trial of a key under each policy. */
-import { randomBytes } from "node:crypto";
+import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { join } from "node:path";
 
+import { bech32 } from "@scure/base";
 import { expect } from "chai";
+import { Wallet, encryptKeystoreJsonSync } from "ethers";
 
 import { parseHours } from "../../../../src/custody/core/hours.js";
 import { STEP } from "../../../../src/custody/core/message.js";
@@ -11,6 +13,7 @@ import type { KeyRecord } from "../../../../src/custody/core/record.js";
 import { approveOperation, requestedOperations } from "../../../../src/custody/client/approvals.js";
 import { newKeyFor } from "../../../../src/custody/client/choosing.js";
 import { expectReplaced, importKey } from "../../../../src/custody/client/import/import-key.js";
+import { readKeyFile } from "../../../../src/custody/client/import/key-file.js";
 import { ed25519Secret, secretAs, x25519Secret } from "../../../../src/custody/client/import/secret-key.js";
 import { type KeySettings, custodianText } from "../../../../src/custody/client/new-key.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
@@ -112,6 +115,28 @@ describe("the import of a key", () => {
     await expectReplaced(client, secret, "ed25519", undefined);
     await deleteApproved(client, "decrypting");
     expect(await codeOf(expectReplaced(client, secret, "ed25519", undefined))).to.equal("custody-deletion");
+  });
+
+  it("does not replace a file that contains other secrets too", async () => {
+    const line = (prefix: string): string => `${bech32.encodeFromBytes(prefix, randomBytes(32)).toUpperCase()}\n`;
+    const age = `# created: 2026-05-31\n${line("age-secret-key-")}`;
+    const pem = String(generateKeyPairSync("x25519").privateKey.export({ format: "pem", type: "pkcs8" }));
+    const { address, privateKey, mnemonic } = Wallet.createRandom();
+    const keystore = (more: object): string =>
+      encryptKeystoreJsonSync({ address, privateKey, ...more }, "passphrase", { scrypt: { N: 16 } });
+    const outcomeOf = async (file: string) => {
+      const secret = await readKeyFile(Buffer.from(file), async () => "passphrase");
+      return codeOf(expectReplaced(client, secret, secret.kind, undefined));
+    };
+    for (const file of [age, pem, keystore({})]) expect(await outcomeOf(file)).to.equal("it worked");
+    const mixed = [
+      age + line("age-secret-key-pq-"),
+      line("age-plugin-tpm-") + age,
+      `${age}# ${line("age-secret-key-")}`,
+      pem.trim() + pem,
+      keystore({ mnemonic: { entropy: mnemonic?.entropy } }),
+    ];
+    expect(await Promise.all(mixed.map(outcomeOf))).to.deep.equal(mixed.map(() => "source-needed"));
   });
 
   it("is completed by the same call after an interruption, and leaves no shares behind if it is given up", async () => {
