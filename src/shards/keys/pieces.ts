@@ -19,7 +19,8 @@ export async function takeBytes(
     const next = await pieces.next();
     if (next.done === true) throw new ShardError("not-sealed", "the message cannot be opened: it is truncated");
     const part = next.value.subarray(0, length - count);
-    held.push(part);
+    // A copy, since the source may refill its buffer.
+    held.push(Buffer.from(part));
     [count, last] = [count + part.length, next.value.subarray(part.length)];
   }
   async function* rest(): AsyncGenerator<Uint8Array> {

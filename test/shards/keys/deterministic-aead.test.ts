@@ -192,6 +192,15 @@ describe("seal and open", () => {
     expect(String(await collect(openStream(keys, context, [sealed])))).to.equal("abcd");
   });
 
+  it("open a message from a source that refills one buffer", async () => {
+    const sealed = await collect(sealStream(keys, context, { length: 4, chunks: () => [bytes("abcd")] }, budget));
+    function* chunks() {
+      const buffer = new Uint8Array(1);
+      for (const byte of sealed) yield buffer.fill(byte);
+    }
+    expect(String(await collect(openStream(keys, context, chunks())))).to.equal("abcd");
+  });
+
   it("refuse a source that changes between its two readings", async () => {
     let reading = 0;
     const source = { length: 4, chunks: () => [bytes(reading++ === 0 ? "abcd" : "abce")] };
