@@ -7,7 +7,7 @@ import { toHex0x } from "../../base/encoding/hex.js";
 import { derSignature, rawSignature } from "../../base/encoding/ecdsa-signature.js";
 import { expectKind, isEcdsa } from "../../custody/core/plan.js";
 import { MAXIMUM_MESSAGE_BYTES } from "../../custody/core/requests.js";
-import { MAXIMUM_FILE_BYTES, decryptFile, encryptFile } from "../../custody/age/age-files.js";
+import { MAXIMUM_ENCRYPTED_BYTES, MAXIMUM_FILE_BYTES, decryptFile, encryptFile } from "../../custody/age/age-files.js";
 import { usableRecord } from "../../custody/client/custody-keys.js";
 import { recipientRecord } from "../../custody/client/restoring/learning.js";
 import { isSignature, signMessage } from "../../custody/client/signatures.js";
@@ -100,7 +100,7 @@ export function registerUse(group: Command): void {
     .requiredOption("--out <file>", "the decrypted file, which only its owner can read")
     .action(
       action<{ readonly out: string }>(async (context, options, name = "", file = "") => {
-        const content = await readInput(file, MAXIMUM_FILE_BYTES);
+        const content = await readInput(file, MAXIMUM_ENCRYPTED_BYTES);
         await usingKey(context, name, async (access) => {
           const decrypted = await decryptFile(access, await usableRecord(access.folder, name), content);
           await writeOutput(options.out, decrypted);

@@ -8,6 +8,8 @@ import type { KeyAccess } from "../client/custody-keys.js";
 
 /** Limit of a file, which is held in memory. */
 export const MAXIMUM_FILE_BYTES = 1 << 28;
+/** Limit of an encrypted file: age adds a header, and 16 bytes to every 64 KiB. */
+export const MAXIMUM_ENCRYPTED_BYTES = MAXIMUM_FILE_BYTES + (1 << 20);
 
 /** Encrypts a file, without custodians. @throws SwarmkeepError `age-missing` */
 export async function encryptFile(record: KeyRecord, content: Uint8Array): Promise<Uint8Array> {

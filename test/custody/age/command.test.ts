@@ -1,11 +1,12 @@
 /** Files encrypted and decrypted by Debian's age, with X25519 keys that no machine has. */
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmod, readFile, readdir, stat, writeFile } from "node:fs/promises";
+import { chmod, readFile, readdir, stat, truncate, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { expect } from "chai";
 
+import { MAXIMUM_FILE_BYTES } from "../../../src/custody/age/age-files.js";
 import { type CustodianServer, startCustodians } from "../client/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type Ran, run, withTool } from "../../tools.js";
@@ -153,6 +154,13 @@ describe("X25519 keys in custody", () => {
       await writeFile(at("cut.age"), cut);
       expectSentence(await keys("decrypt", "backup", at("cut.age"), "--out", at("cut")), "refused", "age-file");
     });
+  });
+
+  it("read a ciphertext as long as that of the largest file", async () => {
+    await json("encrypt", "backup", at("text"), "--out", at("long.age"));
+    const tags = (16 * MAXIMUM_FILE_BYTES) / 65_536;
+    await truncate(at("long.age"), (await stat(at("long.age"))).size + MAXIMUM_FILE_BYTES + tags);
+    expectSentence(await keys("decrypt", "backup", at("long.age"), "--out", at("long")), "refused", "age-file");
   });
 
   it("sign nothing", async () => {
