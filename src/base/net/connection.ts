@@ -206,7 +206,7 @@ export class Connection {
         const cause = signal.aborted ? signal.reason : connectionError(this.#endpoint, error, this.#withKey);
         finish(() => reject(new Unanswered(cause, answerBegun)));
       };
-      const abort = (): void => void this.#socket.destroy(signal.reason as Error);
+      const abort = (): void => fail(signal.reason);
       if (signal.aborted) {
         fail(signal.reason);
         return;
@@ -223,7 +223,12 @@ export class Connection {
           ...(body === undefined ? {} : { "content-type": "application/cbor", "content-length": body.length }),
         },
       });
-      outgoing.once("error", fail);
+      outgoing.on("error", fail);
+      // Without this listener, Node closes the socket and emits neither a response nor an error.
+      outgoing.once("upgrade", () => {
+        answerBegun = true;
+        fail(new Error("the server switched protocols"));
+      });
       outgoing.once("response", (incoming: IncomingMessage) => {
         answerBegun = true;
         collect(incoming, maximumBytes, () => answerTooLarge(this.#endpoint, maximumBytes)).then((bytes) => {

@@ -1,0 +1,36 @@
+/** Requests to a server that does not follow HTTP. */
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import { createServer } from "node:tls";
+
+import { expect } from "chai";
+
+import { pem } from "../../../src/base/encoding/pem.js";
+import { createClient } from "../../../src/base/net/client.js";
+import { generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
+import { codeOf } from "../../errors.js";
+
+const CHUNKED = "HTTP/1.1 200 \r\ntransfer-encoding: chunked\r\n\r\n";
+const ANSWERS = {
+  "switches protocols": ["HTTP/1.1 101 \r\nconnection: upgrade\r\nupgrade: other\r\n\r\n", "connection-lost"],
+  "sends only an interim response": ["HTTP/1.1 100 \r\n\r\n", "connection-lost"],
+  "cuts off the body": [`${CHUNKED}5\r\nab`, "connection-lost"],
+  "sends an invalid chunk": [`${CHUNKED}xyz\r\n`, "not-http"],
+} as const;
+
+describe("a request on a TLS connection", () => {
+  for (const [name, [answer, code]] of Object.entries(ANSWERS)) {
+    it(`fails if the server ${name}`, async () => {
+      const { key, certificate } = await tlsIdentity(await generateTlsKey());
+      const shown = { key: key.export({ format: "pem", type: "pkcs8" }), cert: pem("CERTIFICATE", certificate) };
+      const server = createServer(shown, (socket) =>
+        socket.on("error", () => undefined).once("data", () => socket.end(answer)),
+      );
+      await once(server.listen(0, "127.0.0.1").unref(), "listening");
+      const endpoint = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+      const client = createClient({ endpoint, trust: { kind: "unverified" }, isDirect: true });
+      const request = client.request({ method: "GET", path: "/" }).finally(() => server.close());
+      expect(await codeOf(request)).to.equal(code);
+    });
+  }
+});
