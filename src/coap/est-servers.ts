@@ -10,6 +10,7 @@ import { type HttpAnswer, httpRequest } from "../base/net/http-request.js";
 import { outgoingAgent } from "../base/net/outgoing-agent.js";
 import { decodeCertsOnly } from "../ca/core/x509/cms.js";
 import { decodeCertificateRequest } from "../ca/core/x509/pkcs10.js";
+import { pem } from "../base/encoding/pem.js";
 import { isSameKey } from "../base/encoding/same-key.js";
 import { decodeDeviceCertificate, decodeMemberCertificate } from "../ca/core/x509/x509-leaf.js";
 import { meshLabel } from "../base/encoding/x509/x509-names.js";
@@ -113,7 +114,7 @@ export class EstServers implements EstUpstream {
   #checkedAuthorities(found: readonly Uint8Array[]): readonly Uint8Array[] {
     const { roots } = this.#options;
     const [root, former] = this.#trusted as [Uint8Array, Uint8Array?];
-    const isRoot = (one: Uint8Array): boolean => new X509Certificate(one).publicKey.asymmetricKeyType === "ec";
+    const isRoot = (one: Uint8Array): boolean => nodeCertificate(one).publicKey.asymmetricKeyType === "ec";
     const end = found.findIndex(isRoot);
     const [cross, ...own] = found.slice(0, end).toReversed();
     if (cross === undefined || !isSignedBy(cross, root) || !own.every((one) => isSignedBy(one, cross))) {
@@ -300,8 +301,13 @@ function memberProblem({ raw }: PeerCertificate, meshId: Uint8Array): Error | un
   }
 }
 
+/** Passes DER to Node as PEM. Node searches any input for PEM first, and would read a certificate hidden in a field. */
+function nodeCertificate(encoded: Uint8Array): X509Certificate {
+  return new X509Certificate(pem("CERTIFICATE", encoded));
+}
+
 function isSignedBy(certificate: Uint8Array, issuer: Uint8Array | undefined): boolean {
-  return issuer !== undefined && new X509Certificate(certificate).verify(new X509Certificate(issuer).publicKey);
+  return issuer !== undefined && nodeCertificate(certificate).verify(nodeCertificate(issuer).publicKey);
 }
 
 /** Reads the three lines of an EST error. Its kind is `refused` if other validators would answer the same. */
