@@ -23,11 +23,14 @@ import {
   encodeX509Certificate,
   keyIdentifier,
 } from "../../src/base/encoding/x509/x509.js";
-import { CLOCK_SKEW_SECONDS } from "../../src/base/statements/cose.js";
+import { CLOCK_SKEW_SECONDS, HANDOVER_SECONDS } from "../../src/base/statements/cose.js";
 import { rootsPem } from "../../src/ca/client/roots/device-roots.js";
 import { decodeBundle } from "../../src/ca/core/bundle.js";
+import { twinExtension } from "../../src/ca/core/issuer/twin-frame.js";
+import { decodeOriginal } from "../../src/ca/core/issuer/twin.js";
 import { authorityName, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
 import { readCrlFrame } from "../../src/ca/core/x509/x509-crl.js";
+import { leafToSign } from "../../src/ca/core/x509/x509-leaf-frame.js";
 import { decodeDeviceCertificate, deviceCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
 import type { Agent } from "../../src/device/agent.js";
 import { TlsList } from "../../src/device/tls/tls-list.js";
@@ -252,6 +255,37 @@ describe("mutual TLS with a lookup in the revocation list", () => {
     await tls.keepFresh(stop.signal, plain);
     expect(await outcomes()).to.deep.equal(["", ""]);
   });
+
+  for (const form of ["names the next keys as a twin", "cannot be decoded"] as const) {
+    it(`closes the connection of a thief of retired group keys whose certificate ${form}`, async () => {
+      const { agent, keystore } = calling as TestDevice;
+      const own = await tlsMaterial(agent, keystore);
+      const { x509, leaf, authority } = decodeOriginal(derOf(own.chain));
+      const next = decodeBundle(await mesh.rekeyedBundle(1)).crossCertificates[1] as Uint8Array;
+      const keyId = keyIdentifier(decodeX509Certificate(next, "cross").key);
+      const added =
+        form === "cannot be decoded" ? leaf.own : twinExtension({ signature: x509.signature, keyId, addresses: [] });
+      const tbs = leafToSign({ ...leaf, own: Buffer.concat([leaf.own, added]) }, authority);
+      const cert = rootsPem([signedBySwarm(tbs, mesh.signByEd25519(tbs))]);
+
+      const tls = await open(serving);
+      const server = tls.watch(
+        form === "cannot be decoded" ? createServer(tls.serverOptions()) : tls.protect(createServer()),
+      );
+      const options = { ...(await limitedTo("TLSv1.3")), ...(await listen(server)), cert };
+      await mesh.rekey();
+      await serving?.agent.refreshBundle();
+      const thief = connect(options);
+      cleanUp.push(() => thief.destroy());
+      thief.on("error", () => undefined);
+      const [socket] = (await once(server, "secureConnection")) as [TLSSocket];
+      cleanUp.push(() => socket.destroy());
+      mesh.clock.now = () => Date.now() + 1000 * HANDOVER_SECONDS;
+      mesh.nextHead();
+      await tls.refresh();
+      expect(socket.destroyed).to.equal(true);
+    });
+  }
 
   it("refuses a peer that a root in `ca.crt` has certified with the group key's identifier", async () => {
     const { agent, keystore } = calling as TestDevice;

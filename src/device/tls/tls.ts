@@ -63,6 +63,8 @@ export async function tlsMaterial(
 
 /** Seconds between checks for a newer revocation list and certificate. */
 const REFRESH_SECONDS = 10;
+/** Matches the issuer names of a mesh in any case and spacing, which OpenSSL ignores. */
+const MESH_ISSUER = /swarmkeep.+mesh/i;
 
 /** The issuer is fixed when `DeviceTls` is opened. Warnings go to `onError` if there is no `onWarning`. */
 export interface DeviceTlsOptions extends IssuerOptions {
@@ -289,6 +291,8 @@ export class DeviceTls {
     try {
       this.#connections.add(socket, fieldsOf(shown));
     } catch (error) {
+      // Only a thief of the mesh's keys issues such a certificate in its name, and no later check would cover it.
+      if (MESH_ISSUER.test(String(socket.getPeerCertificate()?.issuer?.CN))) socket.destroy();
       this.#options.onError?.(error);
     }
   };

@@ -138,9 +138,9 @@ export function signedByIssuer(tbs: Uint8Array, signature: Uint8Array): Uint8Arr
   return encodeX509Certificate(tbs, KEY_TYPE.p256, signature);
 }
 
-/** Whether a certificate has the extension of a twin; nothing is verified. */
-export function isTwin({ extensions }: X509Certificate): boolean {
-  return extensions.has(TWIN_HEX);
+/** Whether a certificate has the signature algorithm and the extension of a twin; nothing is verified. */
+export function isTwin({ issuerKeyType, extensions }: X509Certificate): boolean {
+  return issuerKeyType === KEY_TYPE.p256 && extensions.has(TWIN_HEX);
 }
 
 /**
