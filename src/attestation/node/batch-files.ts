@@ -61,14 +61,23 @@ export class BatchFiles {
     );
   }
 
+  /** Deletes a batch, so that `write` can store it again. */
+  async remove(number: number, root: Uint8Array): Promise<void> {
+    const unwanted = bytesToHex(root);
+    await this.#removeAll((one) => one.number === number && one.root === unwanted);
+  }
+
   /**
    * Deletes expired batches, and proposed batches with this number whose root is not `root`, the one on the ledger.
    * @param now seconds since 1970
    */
   async prune(number: number, root: string, now: number): Promise<void> {
+    await this.#removeAll((one) => (one.number === number && one.root !== root) || one.expires <= now);
+  }
+
+  async #removeAll(isUnwanted: (batch: StoredBatch) => boolean): Promise<void> {
     for (const [name, one] of this.#batches) {
-      const isOther = one.number === number && one.root !== root;
-      if (!isOther && one.expires > now) continue;
+      if (!isUnwanted(one)) continue;
       await rm(join(this.#folder, name), { force: true });
       this.#batches.delete(name);
     }

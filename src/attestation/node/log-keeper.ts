@@ -372,19 +372,30 @@ export class LogKeeper {
     }
   }
 
-  /** Reads a batch's payloads from disk. Returns an empty list if the file is missing or damaged. */
+  /** Reads a batch's payloads from disk. Returns an empty list if the file is missing, or damaged and now deleted. */
   async #stored({ number, root }: LoggedBatch): Promise<readonly Uint8Array[]> {
-    const stored = await this.#options.files.read(Number(number), fromHex0x(root));
-    return (stored && this.#withRoot(stored, root)) ?? [];
+    const { files, log } = this.#options;
+    const stored = await files.read(Number(number), fromHex0x(root));
+    if (stored === undefined) return [];
+    try {
+      const payloads = this.#withRoot(stored, root);
+      if (payloads !== undefined) return payloads;
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+    }
+    log.warn({ number: Number(number) }, "deleting the damaged file of a batch of attestation records");
+    await files.remove(Number(number), fromHex0x(root));
+    return [];
   }
 
   /**
    * Returns a batch's payloads: an empty list if the members have deleted the batch, or undefined if too few members
    * respond.
    */
-  async #contentOf({ number, root }: LoggedBatch): Promise<readonly Uint8Array[] | undefined> {
-    const own = await this.#options.files.read(Number(number), fromHex0x(root));
-    if (own !== undefined) return this.#withRoot(own, root);
+  async #contentOf(batch: LoggedBatch): Promise<readonly Uint8Array[] | undefined> {
+    const own = await this.#stored(batch);
+    if (own.length > 0) return own;
+    const { number, root } = batch;
     let isGone = true;
     for (const { peers, f, isOusted } of this.#committees?.witnesses ?? []) {
       let refusals = 0;

@@ -1,4 +1,7 @@
 /** Members log attestation records on a ledger that decides between their batches. */
+import { readFile, readdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
 import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
 
@@ -17,7 +20,7 @@ import { AttestationLog__factory } from "../../../typechain-types/index.js";
 import { PARAMETERS } from "../../contracts/mesh.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { errorOf, revertName } from "../../errors.js";
-import { LogWorld } from "./log-world.js";
+import { type LogMember, LogWorld } from "./log-world.js";
 
 describe("the log of attestation records", () => {
   let world: LogWorld;
@@ -179,6 +182,39 @@ describe("the log of attestation records", () => {
     await expectLogged([record]);
     expect(late.pending.size).to.equal(0);
   });
+
+  for (const [what, change] of Object.entries({
+    "is truncated": (file: Uint8Array) => file.subarray(0, -1),
+    "has a flipped bit": (file: Uint8Array) => file.map((byte, at) => (at === file.length - 1 ? byte ^ 1 : byte)),
+  })) {
+    const damageBatches = async ({ batchesPath }: LogMember): Promise<void> => {
+      const paths = (await readdir(batchesPath)).map((name) => join(batchesPath, name));
+      expect(paths).to.have.length(1);
+      for (const path of paths) await writeFile(path, change(await readFile(path)));
+    };
+
+    it(`fetches a new batch again if its file ${what}`, async () => {
+      const late = world.member(4);
+      const record = await world.attest([1, 2, 3, 4]);
+      await late.files.write(1, [record]);
+      await world.interval(world.members.slice(0, 3));
+      await damageBatches(late);
+      await world.read();
+      expect(late.pending.logged).to.equal(1);
+      await expectLogged([record]);
+    });
+
+    it(`continues after a restart if the file of an applied batch ${what}`, async () => {
+      const member = world.member(4);
+      await world.attest([1, 2, 3, 4]);
+      await world.interval();
+      await damageBatches(member);
+      await member.restart();
+      await world.attest([1, 2, 3, 4]);
+      await world.interval();
+      expect(member.pending.logged).to.equal(2);
+    });
+  }
 
   it("accepts only one of two signed batches, and logs the records of the other one later", async () => {
     const sent: Parameters<LogWorld["send"]>[0][] = [];

@@ -81,6 +81,10 @@ export class LogMember {
     return join(this.#folder, "deadlines.cbor");
   }
 
+  get batchesPath(): string {
+    return join(this.#folder, "batches");
+  }
+
   get journal(): Journal {
     return this.#journal;
   }
@@ -90,9 +94,8 @@ export class LogMember {
     const { world, seat } = { world: this.#world, seat: this.seat };
     this.#journal = await scratchJournal(join(this.#folder, "attested"));
     this.pending = await PendingRecords.open(this.#journal);
-    const batches = join(this.#folder, "batches");
-    await makeFolder(batches);
-    this.files = await BatchFiles.open(batches);
+    await makeFolder(this.batchesPath);
+    this.files = await BatchFiles.open(this.batchesPath);
     this.deadlines = await DeadlineStore.open(this.deadlinesPath, silentLogger);
     const share = encodeScalar(shareOf(seat));
     const signer = {
