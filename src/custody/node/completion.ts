@@ -7,6 +7,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
+import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { missingApprovals, requestedChange } from "../core/approval.js";
 import { checkReceipts } from "../core/ceremony.js";
 import { type KeyPlan, hasCustomerNonce, needsApproval, positionOf, shareCount } from "../core/plan.js";
@@ -17,7 +18,8 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type KeptKey, isComplete, newestComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
 import { expectCustomer, expectStaying, isBeside, isSameKey, keyExists, versionUnknown } from "./key-versions.js";
 import type { Mandates } from "./mandates.js";
-import { expectNotOvertaken, isDispensable, undoesRepairs } from "./overtaking.js";
+import { expectNotOvertaken, isDispensable } from "./overtaking.js";
+import { type Contest, type Roll, callRoll, endangers, isSafe } from "./roll-call.js";
 import type { ShareOperations } from "./share-operations.js";
 import type { ShareVault } from "./share-vault.js";
 
@@ -25,8 +27,7 @@ export interface CompletionOptions {
   readonly vault: ShareVault;
   readonly mandates: Mandates;
   readonly operations: Pick<ShareOperations, "withdraw">;
-  /** This custodian's TLS pin. */
-  readonly pin: Uint8Array;
+  readonly identity: TlsIdentity;
   /** Pins of the clients that may create keys here, in hexadecimal. */
   readonly customers: readonly string[];
   readonly signatures: DeviceSignatures;
@@ -41,7 +42,8 @@ export interface CompletionOptions {
  *   `custody-version`; `custody-overtaken` after the version is completed
  */
 export function complete(options: CompletionOptions, next: CompleteRecord, user: Uint8Array): Promise<void> {
-  const { vault, mandates, operations, pin, customers, signatures } = options;
+  const { vault, mandates, operations, identity, customers, signatures } = options;
+  const { pin } = identity;
   const { record, receipts } = next;
   const { plan } = record;
   if (plan.mandate === undefined) expectCustomer(plan, user);
@@ -53,7 +55,8 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
   const follow = (): Promise<void> =>
     mandates.follow(next, pin, isOfCustomer && customers.includes(bytesToHex(user)), options.assertBelowKeyLimit);
   const isCustomersOwn = isOfCustomer && hasCustomerNonce(plan);
-  const apply = async (): Promise<void> => {
+  /** Returns a contest, and changes nothing, if the answers in `roll` do not show that finishing is safe. */
+  const apply = async (roll: Roll): Promise<Contest | void> => {
     const kept = await vault.key(id);
     if (kept === undefined) {
       if (isOwn) throw versionUnknown(plan.version);
@@ -69,7 +72,6 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
       if (isOfCustomer) throw versionUnknown(plan.version);
       return;
     }
-    if (own !== undefined && undoesRepairs(plan, kept, await mandates.steps(id))) throw versionUnknown(plan.version);
     const isHandedOver = !isOwn && isOfCustomer && endsFormerCustomer(kept, record);
     const isKnown = isOwn
       ? own !== undefined
@@ -94,13 +96,6 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
         await vault.keep(id, { ...kept, chosen: record });
       return;
     }
-    await follow().catch((error: unknown) => {
-      // In a handover, ignore a conflict with the record that this custodian keeps as a standby. The former customer
-      // may have forged that record to keep the shares from being erased.
-      if (!isHandedOver || !(error instanceof SwarmkeepError) || error.code !== "custody-stranger") throw error;
-    });
-    const earlier = kept.versions.filter(isComplete) as readonly CompleteRecord[];
-    await mandates.keepSteps(earlier, next, !isOwn);
     // A thief of the client can have a later version stored only at the custodians that a change leaves out.
     const stays =
       !isOwn && isCustomersOwn && isDispensable(plan, kept)
@@ -108,6 +103,15 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
         : afterCompletion(kept, record, own && { ...own, receipts }, isOfCustomer || !isListed);
     const after = isChoice ? { ...stays, chosen: record } : stays;
     const erased = kept.versions.filter((one) => versionOf(after, recordDigest(one.record)) === undefined);
+    const contest = await contestOf(mandates, record, kept, erased);
+    if (contest !== undefined && !isSafe(contest, roll)) return contest;
+    await follow().catch((error: unknown) => {
+      // In a handover, ignore a conflict with the record that this custodian keeps as a standby. The former customer
+      // may have forged that record to keep the shares from being erased.
+      if (!isHandedOver || !(error instanceof SwarmkeepError) || error.code !== "custody-stranger") throw error;
+    });
+    const earlier = kept.versions.filter(isComplete) as readonly CompleteRecord[];
+    await mandates.keepSteps(earlier, next, !isOwn);
     if (after.versions.length === 0) {
       await vault.erase(id);
       await mandates.eraseProofs(id);
@@ -125,10 +129,38 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
       if (needsApproval(plan, one.plan) && !descendsByMandate(plan, one.plan)) operations.withdraw(one);
     }
   };
-  return vault.inTurn(id, async () => {
-    await apply();
-    if (isCustomersOwn) expectNotOvertaken(plan, await vault.key(id), pin);
+  const attempt = (roll: Roll): Promise<Contest | void> =>
+    vault.inTurn(id, async () => {
+      const contest = await apply(roll);
+      if (contest === undefined && isCustomersOwn) expectNotOvertaken(plan, await vault.key(id), pin);
+      return contest;
+    });
+  // Peers are asked without the key's lock, since they may be asking this custodian at the same time.
+  return attempt(new Map()).then(async (contest) => {
+    if (contest && (await attempt(await callRoll(identity, contest)))) throw versionUnknown(plan.version);
   });
+}
+
+/** Returns the contest that finishing `next` has to pass; undefined if it endangers no stored version. */
+async function contestOf(
+  mandates: Mandates,
+  next: KeyRecord,
+  kept: KeptKey,
+  erased: readonly HeldKey[],
+): Promise<Contest | undefined> {
+  const { plan } = next;
+  // A listed key keeps superseded versions for a while, but custodians no longer repair them.
+  const endangered = kept.versions
+    .filter((one) => erased.includes(one) || supersedes(plan, one.record.plan))
+    .map(({ record }) => record)
+    .filter((one) => endangers(plan, one.plan, kept));
+  if (endangered.length === 0) return undefined;
+  const reasons = await mandates.reasons({ record: next, receipts: [], stored: 0 });
+  // A custodian that has joined from standby lacks the proof against the one that it replaced.
+  const isPeer = (pin: Uint8Array): boolean =>
+    kept.versions.some(({ record }) => positionOf(record.plan, pin) !== undefined);
+  const witnesses = plan.custodians.filter(({ pin }, i) => isPeer(pin) && (reasons.get(i) ?? "silent") === "silent");
+  return { next, witnesses, endangered, held: kept.versions.map(({ record }) => recordDigest(record)) };
 }
 
 /**

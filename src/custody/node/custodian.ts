@@ -144,12 +144,7 @@ export class Custodian {
   finish(body: Uint8Array, user: Uint8Array): Promise<void> {
     const { record, receipts } = decodeFinishRequest(body);
     const assertBelowKeyLimit = (customer: Uint8Array): void => this.#assertBelowKeyLimit(customer);
-    const parts = {
-      ...this.#options,
-      operations: this.operations,
-      pin: this.#options.identity.pin,
-      assertBelowKeyLimit,
-    };
+    const parts = { ...this.#options, operations: this.operations, assertBelowKeyLimit };
     return complete(parts, { record: decodeRecord(record), receipts }, user);
   }
 

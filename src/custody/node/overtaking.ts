@@ -4,11 +4,10 @@
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import { isAmong, requestedChange } from "../core/approval.js";
+import { requestedChange } from "../core/approval.js";
 import { type KeyPlan, needsApproval, planId, positionOf, shareCount } from "../core/plan.js";
-import { recordDigest } from "../core/record.js";
-import { type CompleteRecord, descendsByMandate, supersedes } from "../core/succession.js";
-import { type KeptKey, isComplete } from "./kept-key.js";
+import { descendsByMandate, supersedes } from "../core/succession.js";
+import type { KeptKey } from "./kept-key.js";
 import { parentOf } from "./key-versions.js";
 
 const plansOf = (kept: KeptKey | undefined): readonly KeyPlan[] =>
@@ -33,27 +32,6 @@ export function isDispensable(plan: KeyPlan, kept: KeptKey): boolean {
   return plans.every((one) => {
     const custodians = one.custodians.filter(({ pin }) => positionOf({ custodians: staying }, pin) !== undefined);
     return custodians.length === staying.length && shareCount({ custodians }) >= one.threshold;
-  });
-}
-
-/**
- * Whether completing a plan would erase a complete repair, although repairs have replaced so many of the plan's
- * custodians that the rest cannot use the key. Refusing it only keeps shares, so it cannot lose the key.
- * @param steps the last record of each former set of custodians. The plan may not show who was replaced, since a thief
- *   chooses its order of custodians, and may have carried out a change or another repair with it.
- */
-export function undoesRepairs(plan: KeyPlan, kept: KeptKey, steps: readonly CompleteRecord[]): boolean {
-  return kept.versions.filter(isComplete).some(({ record }) => {
-    const { plan: repair } = record;
-    // An approved change may bring custodians back, also while custodians refresh the version that it follows.
-    const origins = [recordDigest(record), ...(repair.previous === null ? [] : [repair.previous])];
-    const follows = (one: KeyPlan | undefined): boolean =>
-      one !== undefined && one.previous !== null && (isAmong(origins, one.previous) || follows(parentOf(one, kept)));
-    const isReplaced = (pin: Uint8Array): boolean =>
-      positionOf(repair, pin) === undefined &&
-      (descendsByMandate(repair, plan) || steps.some((one) => positionOf(one.record.plan, pin) !== undefined));
-    const custodians = plan.custodians.filter(({ pin }) => !isReplaced(pin));
-    return supersedes(plan, repair) && !follows(plan) && shareCount({ custodians }) < plan.threshold;
   });
 }
 

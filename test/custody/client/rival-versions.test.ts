@@ -57,6 +57,7 @@ describe("rival versions of a key", () => {
     spare = await startCustodians(join(path, "spare"), 3, [client.pin], clock);
     liar = new CustodianClient((servers[0] as CustodianServer).identity);
   });
+  afterEach(() => revokedPins.clear());
   after(async () => {
     for (const one of [client, other, liar]) one?.close();
     for (const one of [...servers, ...spare]) await one.stop();
@@ -213,7 +214,7 @@ describe("rival versions of a key", () => {
     for (const [i, target] of standby.entries()) {
       revokedPins.add(bytesToHex((current.plan.custodians[2 + i] as Custodian).pin));
       const plan = mandatedPlan(current, new Map([[2 + i, target]]), custodianNonce(randomBytes));
-      const repair = await withhold(liar, plan, current).finally(() => revokedPins.clear());
+      const repair = await withhold(liar, plan, current);
       await announce(liar, repair);
       current = repair.record;
     }

@@ -1,18 +1,20 @@
 /** Versions that a thief of the client withholds while custodians repair the key. */
 import { randomBytes } from "node:crypto";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { approveRotation, createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
 import { type KeyPlan, custodianNonce } from "../../../src/custody/core/plan.js";
-import type { KeyRecord } from "../../../src/custody/core/record.js";
+import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
 import { mandatedPlan } from "../../../src/custody/core/succession.js";
 import { permit } from "../client/approving.js";
 import { codeOf, newKey, revokedPins } from "../client/custodian-servers.js";
 import { MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
 
-describe("two repairs of a key", () => {
+describe("repairs of a key", () => {
   let world: World;
   let first: KeyRecord;
   beforeEach(async () => {
@@ -54,6 +56,48 @@ describe("two repairs of a key", () => {
       expect(await codeOf(custodians.sign(repaired, MESSAGE))).to.equal("it worked");
     });
   }
+
+  const heldAt = async (i: number): Promise<readonly Uint8Array[]> =>
+    (await world.owner.custodians.status(world.target(i), first.plan.keyId)).records;
+
+  for (const replaced of ["silent", "revoked"]) {
+    it(`outlast a withheld refresh that needs the ${replaced} custodian after another failure`, async () => {
+      const { custodians } = world.owner;
+      const withheld = await withhold(custodians, refreshOf(first), first);
+      const repaired = await replace(2, first);
+      if (replaced === "silent") revokedPins.clear();
+      else await world.server(2).start();
+      await world.server(3).stop();
+      for (const target of [0, 1, 4].map(world.target)) await codeOf(announce(custodians, withheld, [target]));
+      for (const i of [0, 1, 4]) expect(await heldAt(i)).to.deep.include(recordDigest(repaired));
+      expect(await codeOf(custodians.sign(await replace(3, repaired), MESSAGE))).to.equal("it worked");
+    });
+  }
+
+  it("give way to a late change of the customer as soon as its custodians can use it", async () => {
+    const { custodians } = world.owner;
+    const late = await withhold(custodians, await (plans["another policy"] as () => Promise<KeyPlan>)(), first);
+    await replace(2, first);
+    await world.server(3).stop();
+    expect(await codeOf(announce(custodians, late, [world.target(0)]))).to.equal("custody-version");
+    await world.server(3).start();
+    await Promise.all([0, 1, 3, 4].map((i) => announce(custodians, late, [world.target(i)])));
+    for (const i of [0, 1, 3]) expect(await heldAt(i)).to.deep.equal([recordDigest(late.record)]);
+    expect(await heldAt(4)).to.deep.equal([]);
+    expect(await codeOf(custodians.sign(await replace(2, late.record), MESSAGE))).to.equal("it worked");
+  });
+
+  it("leave no file whose damage stops a refresh", async () => {
+    const { custodians } = world.owner;
+    const repaired = await replace(2, first);
+    await writeFile(
+      join(world.server(0).folder, "custody", "steps", `${bytesToHex(first.plan.keyId)}.cbor`),
+      "damaged",
+    );
+    const refresh = await withhold(custodians, refreshOf(repaired), repaired);
+    await announce(custodians, refresh);
+    expect(await heldAt(0)).to.deep.equal([recordDigest(refresh.record)]);
+  });
 
   it("let an approved change bring both custodians back with a higher threshold", async () => {
     const { owner, clock, servers } = world;

@@ -120,7 +120,11 @@ export async function finish(world: World, { by, values: { which, to, place } }:
   if (to === "all") world.withheld = world.withheld.filter((one) => one !== version);
 }
 
-async function send(world: World, { by, record, receipts }: Withheld, machines: readonly Machine[]): Promise<void> {
+export async function send(
+  world: World,
+  { by, record, receipts }: Withheld,
+  machines: readonly Machine[],
+): Promise<void> {
   for (const { target } of machines) await world.as(by).finish(target, record, receipts).catch(ignore);
 }
 

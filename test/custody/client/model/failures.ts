@@ -2,12 +2,14 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
+import { equalBytes } from "../../../../src/base/crypto/bytes.js";
 import { positionOf } from "../../../../src/custody/core/plan.js";
 import { revokedPins } from "../custodian-servers.js";
-import { withholdRefresh } from "./attacks.js";
+import { send, withholdRefresh } from "./attacks.js";
 import type { Client } from "./client.js";
 import { agent, approve, complete, createAgain, newestOf, replacing } from "./commands.js";
 import type { Machine } from "./machine.js";
+import { expectOwnerUses } from "./rules.js";
 import type { Step } from "./steps.js";
 import { MONTH, SILENCE, type World } from "./world.js";
 
@@ -61,7 +63,7 @@ export async function fail(world: World, { values: { cause, place, withholds }, 
  * Custodians have to replace a revoked or silent one by themselves, if one is on standby and the places for versions are free. A liar
  * is proven only if the client has asked it, and one that has lost its shares still answers: these can take the approvers.
  */
-export async function repair(world: World): Promise<void> {
+export async function repair(world: World, { values }: Step<"repair">): Promise<void> {
   const { machine, cause } = world.failed as NonNullable<World["failed"]>;
   const isThere = async (): Promise<boolean> => {
     world.record = await newestOf(world.owner);
@@ -85,4 +87,22 @@ export async function repair(world: World): Promise<void> {
   await machine.restart();
   // One look lists the repair, and the next one has older shares erased.
   for (let look = 0; look < 2; look++) await agent(world);
+  if (values.next === "outage") await finishDuringOutage(world, machine, values.place);
+}
+
+/** A repaired key tolerates another failure, whichever version a thief finishes then. */
+async function finishDuringOutage(world: World, replaced: Machine, place: number): Promise<void> {
+  const { stolen } = world;
+  const version = stolen && world.withheld.findLast(({ by }) => equalBytes(by.pin, stolen.identity.pin));
+  if (version === undefined) return;
+  world.record = await newestOf(world.owner);
+  const away = [replaced, world.machineAt(place)];
+  for (const machine of away) await machine.crash();
+  await send(
+    world,
+    version,
+    world.record.plan.custodians.map((one) => world.machineOf(one)),
+  );
+  await expectOwnerUses(world, "active");
+  for (const machine of away) await machine.restart();
 }

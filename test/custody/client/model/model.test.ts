@@ -56,6 +56,12 @@ const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: s
     "owner complete",
   ],
   [823, "a withheld refresh outlasts a repair", "owner fail cause=revoked .* withholds=refresh", "owner repair"],
+  [
+    1007,
+    "a withheld refresh erases a repair during an outage",
+    "thief deal .* nonce=customer first=withheld stored=all",
+    "owner repair next=outage",
+  ],
 ];
 /** The last two add the remaining events. */
 const FIXED_SEEDS = [...REGRESSIONS.map(([seed]) => seed), 346, 84];

@@ -43,7 +43,8 @@ export const PARAMETERS = {
     /** What a dishonest custodian of an unlisted key withholds from its peers before it fails. */
     withholds: ["nothing", "refresh"],
   },
-  repair: {},
+  /** `outage`: afterwards, a thief finishes its withheld version while the replaced custodian and another are away. */
+  repair: { next: ["nothing", "outage"], place: INDEXES },
   month: {},
   agent: {},
   crash: { place: INDEXES },
