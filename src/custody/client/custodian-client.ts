@@ -75,8 +75,8 @@ import { FairQueue } from "../../base/runtime/work-queue.js";
  */
 const RUN_MILLISECONDS = 60_000;
 const RUN_ANSWER_BYTES = 100_000;
-/** Limit on a custodian's pages of subkeys. A customer's 10,000 keys, with 12 records each, fill 3,750 pages. */
-const MAXIMUM_PAGES = 4_096;
+/** Limit on a custodian's pages of subkeys. A customer's 10,000 keys, with 16 records each, fill 5,000 pages. */
+const MAXIMUM_PAGES = 5_120;
 /** Timeout for one page of subkeys, and by default for all pages together. */
 export const LIST_MILLISECONDS = 30_000;
 /** Error codes that suggest that custodians have moved on to a newer version of the key. */

@@ -4,15 +4,31 @@
  * which custodians replace a failed peer with one on standby.
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { approvedCustomers, isAmong, isBound, membersOf, requestedChange } from "../core/approval.js";
-import { type KeyPlan, checkSuccessor, decodePlan, hasCustomerNonce, planId, positionOf } from "../core/plan.js";
+import {
+  type KeptChange,
+  approvedCustomers,
+  isAmong,
+  isBound,
+  membersOf,
+  missingApprovals,
+  requestedChange,
+} from "../core/approval.js";
+import {
+  type KeyPlan,
+  checkSuccessor,
+  decodePlan,
+  hasCustomerNonce,
+  needsApproval,
+  planId,
+  positionOf,
+} from "../core/plan.js";
 import { type KeyRecord, haveSameKeys, recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
 import type { Report } from "../core/signed-part.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
 import { type KeptKey, currentOf, livePlans, newestComplete, rivalsOf, versionOf, withoutRivals } from "./kept-key.js";
-import { HANDOVER_VERSIONS, MAXIMUM_VERSIONS } from "./share-vault.js";
+import { ALL_VERSIONS, MAXIMUM_VERSIONS, RESERVED_VERSIONS } from "./share-vault.js";
 
 /**
  * Limit on competing refreshes that custodians may start at one version number, and likewise on repairs. The remaining
@@ -250,7 +266,7 @@ export function withVersion(kept: KeptKey | undefined, held: HeldKey, isOfCustom
   const digest = recordDigest(held.record);
   const others = (kept?.versions ?? []).filter(({ record }) => !equalBytes(recordDigest(record), digest));
   if (held.record.plan.previous === null && others.length > 0) throw keyExists();
-  expectRoom(others, held.record.plan, isOfCustomer);
+  expectRoom(others, held.record.plan, isOfCustomer, kept?.changes);
   const { plan } = held.record;
   const changes = (kept?.changes ?? []).filter((one) => equalBytes(decodePlan(one.plan).customer, plan.customer));
   return { deletion: 0, ...kept, versions: [...others, held], ...(changesCustomer(plan, kept) && { changes }) };
@@ -261,18 +277,33 @@ export function withVersion(kept: KeptKey | undefined, held: HeldKey, isOfCustom
  * refused run does not replace the customer's last pending version. Completing that version erases the others.
  * @throws SwarmkeepError `custody-versions`
  */
-export function expectRoom(others: readonly HeldKey[], plan: KeyPlan, isOfCustomer: boolean): void {
+export function expectRoom(
+  others: readonly HeldKey[],
+  plan: KeyPlan,
+  isOfCustomer: boolean,
+  changes: readonly KeptChange[] = [],
+): void {
   const { version, customer, previous } = plan;
+  const plans = others.map(({ record }) => record.plan);
   const before = previous === null ? undefined : versionOf({ versions: others }, previous)?.record.plan;
   const isRefresh = ({ custodians }: KeyPlan): boolean =>
     before !== undefined && custodians.every(({ pin }) => positionOf(before, pin) !== undefined);
-  const beside = others.filter(
-    ({ record }) => record.plan.version >= version && (isRefresh(plan) || !isRefresh(record.plan)),
-  ).length;
-  const isHandover = !equalBytes(others[0]?.record.plan.customer ?? customer, customer);
-  const room = MAXIMUM_VERSIONS + (isHandover ? HANDOVER_VERSIONS : 0);
-  // The last free slot is reserved for the customer.
-  if (isOfCustomer ? others.length < room : others.length < room - 1 && beside < MAXIMUM_MANDATED) return;
+  const isHandover = !equalBytes(plans[0]?.customer ?? customer, customer);
+  const room = isHandover ? ALL_VERSIONS : MAXIMUM_VERSIONS;
+  const reserved = plans.slice(MAXIMUM_VERSIONS).filter((one) => hasCustomerNonce(one) === isOfCustomer);
+  const hasReserve = reserved.length < RESERVED_VERSIONS && plans.length < ALL_VERSIONS;
+  if (isOfCustomer) {
+    const change = requestedChange(changes, plan);
+    const isApproved = before && change && needsApproval(plan, before) && missingApprovals(change, before) === 0;
+    if (plans.length < room || (isApproved && hasReserve)) return;
+  } else {
+    // The customer's later versions do not count against a repair, since a thief of the client can withhold them.
+    const isLater = (one: KeyPlan): boolean => one !== plans[0] && hasCustomerNonce(one);
+    const counted = isRefresh(plan) ? plans : plans.filter((one) => !isLater(one));
+    const beside = counted.filter((one) => one.version >= version && (isRefresh(plan) || !isRefresh(one)));
+    // Custodians' versions alone leave a slot for the customer.
+    if (counted.length < room - 1 && beside.length < MAXIMUM_MANDATED && hasReserve) return;
+  }
   throw new SwarmkeepError(`this custodian has ${others.length} versions of the key that are not finished`, {
     kind: "refused",
     code: "custody-versions",

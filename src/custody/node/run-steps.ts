@@ -96,7 +96,7 @@ export class RunSteps {
       const tools = { position, signer, signatures, random, held, ecdsa, ...(imported && { imported }) };
       if (step === STEP.join && run === undefined) {
         await this.#expectPermitted(plan, kept, held, isOfCustomer);
-        expectRoom(kept?.versions ?? [], plan, isOfCustomer);
+        expectRoom(kept?.versions ?? [], plan, isOfCustomer, kept?.changes);
         if (kept === undefined && !mandates.followed.has(id)) this.#options.assertBelowKeyLimit(plan.customer);
       }
       // The nonce must show who proposed the plan, because the customer's versions take precedence over custodians'

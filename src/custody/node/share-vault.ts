@@ -52,11 +52,15 @@ export interface HeldVersion extends CompleteRecord {
 
 /** Maximum stored versions per key: the current version plus unfinished later ones. */
 export const MAXIMUM_VERSIONS = 8;
+/** Extra capacity for custodians' repairs, and as much again for approved changes. Refreshes cannot use it. */
+export const RESERVED_VERSIONS = 2;
 /**
  * Extra capacity for versions with a new customer, so that a stolen client cannot block a handover by filling all
  * slots.
  */
-export const HANDOVER_VERSIONS = 4;
+const HANDOVER_VERSIONS = 4;
+/** Clients accept at most 16 versions in a key's status. */
+export const ALL_VERSIONS = MAXIMUM_VERSIONS + 2 * RESERVED_VERSIONS + HANDOVER_VERSIONS;
 
 /** A key's entry in the index in memory. */
 export interface KnownKey {
@@ -75,12 +79,12 @@ type StoredKey = {
   changes?: readonly KeptChange[];
   chosen?: Uint8Array;
 };
-const STORED = { versions: list(bytes(1, 1 << 17), 1, MAXIMUM_VERSIONS + HANDOVER_VERSIONS), deletion: uint() };
+const STORED = { versions: list(bytes(1, 1 << 17), 1, ALL_VERSIONS), deletion: uint() };
 const readUnchosen = extendedTuple(STORED, { changes: readKeptChanges });
 const readChosen = tuple({ ...STORED, changes: readKeptChanges, chosen: bytes(1, 32_768) });
 const readKept: Reader<StoredKey> = (value, field) =>
   (Array.isArray(value) && value.length > 3 ? readChosen : readUnchosen)(value, field);
-const KEPT_LIMITS = { maximumLength: 1 << 21, maximumDepth: 4 };
+const KEPT_LIMITS = { maximumLength: 1 << 22, maximumDepth: 4 };
 const readUses = tuple({
   day: uint(),
   uses: list(tuple({ seat: uint(MAXIMUM_COMMITTEE), count: uint() }), 0, MAXIMUM_COMMITTEE),
