@@ -160,7 +160,8 @@ async function contestOf(
   const isPeer = (pin: Uint8Array): boolean =>
     kept.versions.some(({ record }) => positionOf(record.plan, pin) !== undefined);
   const witnesses = plan.custodians.filter(({ pin }, i) => isPeer(pin) && (reasons.get(i) ?? "silent") === "silent");
-  return { next, witnesses, endangered, held: kept.versions.map(({ record }) => recordDigest(record)) };
+  const held = kept.versions.map(({ record }) => recordDigest(record));
+  return { next, witnesses, endangered, held, isLeaving: versionOf(kept, recordDigest(next)) === undefined };
 }
 
 /**

@@ -24,6 +24,8 @@ export interface Contest {
   readonly endangered: readonly KeyRecord[];
   /** The digests of this custodian's own records. */
   readonly held: readonly Uint8Array[];
+  /** Whether `next` leaves this custodian out. */
+  readonly isLeaving: boolean;
 }
 
 /**
@@ -39,8 +41,8 @@ export function endangers(plan: KeyPlan, other: KeyPlan, kept: KeptKey): boolean
   return parent === undefined || endangers(parent, other, kept);
 }
 
-/** Whether witnesses hold a threshold of the next version, or too few shares are left of each endangered version. */
-export function isSafe({ next, witnesses, endangered }: Contest, roll: Roll): boolean {
+/** Whether witnesses hold a threshold of the next version, or no endangered version is worth keeping. */
+export function isSafe({ next, witnesses, endangered, isLeaving }: Contest, roll: Roll): boolean {
   const isUsable = (record: KeyRecord, among: readonly Custodian[], ifSilent: boolean): boolean => {
     const digest = recordDigest(record);
     const custodians = among.filter(({ pin }) => {
@@ -49,7 +51,16 @@ export function isSafe({ next, witnesses, endangered }: Contest, roll: Roll): bo
     });
     return shareCount({ custodians }) >= record.plan.threshold;
   };
-  return !endangered.some((one) => isUsable(one, one.plan.custodians, true)) || isUsable(next, witnesses, false);
+  // A dishonest peer could otherwise make a leaving custodian keep old shares, and reach the threshold with them.
+  const isGivenUp = (record: KeyRecord): boolean =>
+    witnesses.some(({ pin }) => {
+      const held = roll.get(bytesToHex(pin)) ?? [];
+      const hasErased = positionOf(record.plan, pin) !== undefined && !isAmong(held, recordDigest(record));
+      return hasErased && isAmong(held, recordDigest(next));
+    });
+  const isNeeded = (one: KeyRecord): boolean =>
+    isUsable(one, one.plan.custodians, true) && !(isLeaving && isGivenUp(one));
+  return !endangered.some(isNeeded) || isUsable(next, witnesses, false);
 }
 
 /** Asks the custodians of a contest for their versions, until the answers show that it is safe or all have arrived. */

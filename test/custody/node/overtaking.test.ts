@@ -87,6 +87,19 @@ describe("repairs of a key", () => {
     expect(await codeOf(custodians.sign(await replace(2, late.record), MESSAGE))).to.equal("it worked");
   });
 
+  it("erase the shares of a replaced custodian that returns after a refresh, although a peer is silent", async () => {
+    const { custodians } = world.owner;
+    const mandate = { standby: [world.target(4)], silence: 86_400, refresh: 0 };
+    const old = await createKey(world.owner, "two-of-three", { ...world.key(), mandate });
+    const repaired = await replace(2, old);
+    const refresh = await withhold(custodians, refreshOf(repaired), repaired);
+    await announce(custodians, refresh);
+    await world.server(0).stop();
+    await world.server(2).start();
+    await announce(world.as(1), refresh, [world.target(2)]);
+    expect(await world.foldersWith(2, old)).not.to.include("keys");
+  });
+
   it("leave no file whose damage stops a refresh", async () => {
     const { custodians } = world.owner;
     const repaired = await replace(2, first);
