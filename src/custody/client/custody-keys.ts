@@ -211,7 +211,7 @@ export async function rotateKey(
  * A custodian stores at most this many versions of a key, so neither the ledger nor a withheld version can be further
  * ahead of the last complete one.
  */
-const MAXIMUM_AHEAD = 12;
+const MAXIMUM_AHEAD = 16;
 
 /**
  * Awaits a resharing, and then refreshes the key until no custodian holds a version that overtakes it. Another copy of
