@@ -223,7 +223,8 @@ export async function complete(
           rotation.customer === undefined
             ? needsApproval(record.plan, world.record.plan)
             : !equalBytes(record.plan.customer, world.owner.identity.pin);
-        if (isChange) await (interference ??= meanwhile?.(record));
+        // The first record of a listed transit version may be finished only now.
+        if (isChange && record.plan.previous !== null) await (interference ??= meanwhile?.(record));
         return finish(target, record, receipts);
       };
       return new WholeKey(access, NAME).rotate(rotation);
