@@ -186,6 +186,7 @@ export interface Rotation {
  * Reshares a key: the public key is unchanged, and older shares become useless. Starts from the custodians' current
  * version and lists the result on the ledger, even if the folder or the ledger had fallen behind. This is what
  * "rotation" means for a custody key.
+ * @param rotation may depend on the current plan, which is known only once an interrupted rotation is completed
  * @param onRequested called with the plan of a change, once custodians have recorded this client's request for it
  * @throws SwarmkeepError `custodian-unknown`; `custody-approval` until a change is approved and its delay has passed;
  *   errors from `checkPlan`, `checkSuccessor`, `dealKey` and `storeKey`
@@ -193,12 +194,13 @@ export interface Rotation {
 export async function rotateKey(
   access: KeyAccess,
   name: string,
-  rotation: Rotation,
+  rotation: Rotation | ((current: KeyPlan) => Rotation),
   onRequested?: (plan: KeyPlan) => void,
 ): Promise<KeyRecord> {
   const settled = (await tryCompletePending(access, name)).record ?? (await completedRecord(access, name));
   const before = await followed(access, name, settled, { ifLost: true });
-  const plan = nextPlan(access, before, await withWeights(access, name, before, rotation));
+  const wanted = typeof rotation === "function" ? rotation(before.plan) : rotation;
+  const plan = nextPlan(access, before, await withWeights(access, name, before, wanted));
   if (needsApproval(plan, before.plan)) {
     const from = await requestChange(access, plan, before);
     onRequested?.(plan);

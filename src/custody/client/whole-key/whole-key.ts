@@ -59,7 +59,8 @@ export class WholeKey {
     const access = this.#access;
     const { folder } = access;
     await this.#findBeforeMove(given);
-    const rotation = await this.#remaining(given);
+    const subkeys = await subkeysIn(folder, this.name);
+    const rotation = (current: KeyPlan): Rotation => remaining(given, current, subkeys);
     let requested: KeyPlan | undefined;
     const main = await folder
       .alone(() => rotateKey(access, this.name, rotation, (plan) => (requested = plan)))
@@ -103,7 +104,8 @@ export class WholeKey {
    */
   async request(given: Rotation): Promise<PendingChange | undefined> {
     const before = await newestRecord(this.#access, this.name);
-    const plan = await approveRotation(this.#access, before, await this.#remaining(given));
+    const subkeys = await subkeysIn(this.#access.folder, this.name);
+    const plan = await approveRotation(this.#access, before, remaining(given, before.plan, subkeys));
     const own = needsApproval(plan, before.plan) ? [await changeOf(this.#access, before, plan)] : [];
     const all = [...own, ...(await this.#requestForSubkeys(plan))];
     if (all.length === 0) throw notCustomer("replace its shares");
@@ -233,19 +235,6 @@ export class WholeKey {
   }
 
   /**
-   * Drops from `rotation.without` the custodians that have already left the main key but still hold subkeys, so that an
-   * interrupted rotation can be repeated.
-   */
-  async #remaining(rotation: Rotation): Promise<Rotation> {
-    const subkeys = await subkeysIn(this.#access.folder, this.name);
-    if (subkeys.length === 0) return rotation;
-    const { plan } = await newestRecord(this.#access, this.name);
-    const hasLeft = (pin: Uint8Array): boolean =>
-      positionOf(plan, pin) === undefined && subkeys.some(({ record }) => positionOf(record.plan, pin) !== undefined);
-    return { ...rotation, without: rotation.without.filter((pin) => !hasLeft(pin)) };
-  }
-
-  /**
    * Stores the subkeys before the main key's custodians, shares or threshold change. Afterwards the custodians that hold
    * them may be too few to confirm them, and they would silently keep their previous customer and custodians.
    */
@@ -367,6 +356,16 @@ export class WholeKey {
       access.custodians.close();
     }
   }
+}
+
+/**
+ * Drops from `rotation.without` the custodians that have already left the main key but still hold subkeys, so that an
+ * interrupted rotation can be repeated.
+ */
+function remaining(rotation: Rotation, main: KeyPlan, subkeys: readonly Subkey[]): Rotation {
+  const hasLeft = (pin: Uint8Array): boolean =>
+    positionOf(main, pin) === undefined && subkeys.some(({ record }) => positionOf(record.plan, pin) !== undefined);
+  return { ...rotation, without: rotation.without.filter((pin) => !hasLeft(pin)) };
 }
 
 function warningsAbout(

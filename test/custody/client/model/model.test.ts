@@ -62,6 +62,13 @@ const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: s
     "thief deal .* nonce=customer first=withheld stored=all",
     "owner repair next=outage",
   ],
+  [
+    3014,
+    "a repeated handover leaves transit versions with the former client",
+    "owner add-version",
+    "owner approve-handover of=custodian",
+    "owner complete killed=5",
+  ],
 ];
 /** The last two add the remaining events. */
 const FIXED_SEEDS = [...REGRESSIONS.map(([seed]) => seed), 346, 84];
