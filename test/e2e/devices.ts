@@ -167,7 +167,9 @@ export class OfflineVerifier {
   /** Verifies the response of `present` to a challenge. @returns the accepted facts, or the refusal's code */
   async judge(present: (challenge: Uint8Array) => Promise<Uint8Array>, scope = SCOPE): Promise<Judgement> {
     const challenge = new Uint8Array(randomBytes(32));
-    return this.judgeAt(Math.floor(Date.now() / 1000), challenge, await present(challenge), scope);
+    // Read the clock afterwards: on a lossy network, the answer can take longer than the tolerated skew.
+    const presentation = await present(challenge);
+    return this.judgeAt(Math.floor(Date.now() / 1000), challenge, presentation, scope);
   }
 
   /** Verifies an existing presentation at a given time. */
