@@ -42,6 +42,7 @@ import { LISTING_FILE, clearListing, readListing, recordListing } from "./revoca
 import { revokeSelf } from "./revocation/revocation.js";
 import type { SealingShards } from "./sealing.js";
 import { damagedFile } from "./store.js";
+import { followReturn } from "./time-return.js";
 import { deviceCredentials, keepAuthority, namesIn, storedNames } from "./certificates/x509-files.js";
 import { OfferedNames, obtainWithOwnNames } from "./certificates/offered-names.js";
 import { DefaultIssuer } from "./certificates/default-issuer.js";
@@ -127,7 +128,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     // other request for hours.
     await mesh.followRoots(signal);
     if (clock.isMeshDissolved) throw meshDissolved();
-    return isAnswered;
+    return followReturn({ ...context, marks, twins: agent.twins }, isAnswered, signal);
   };
   const fetched = <T>(work: () => Promise<T>): Promise<T> =>
     clock.repeating(work).catch((error: unknown) => {
@@ -486,7 +487,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
 
     async shards() {
       const { createSealingShards } = await import("./sealing.js");
-      shards ??= createSealingShards({ store, mesh, transport, checks, clock, keystore, credentials });
+      shards ??= createSealingShards({ store, mesh, transport, checks, clock, keystore, credentials }, machine);
       return shards;
     },
 

@@ -1,9 +1,12 @@
 /** One pass of `swarmkeep device run`, for a timer or a boot script, which learns the result from the exit code. */
 import { X509Certificate } from "node:crypto";
 
+import { parsePem } from "../base/encoding/pem.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
+import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
 import { when } from "../base/statements/time.js";
 import type { Certificate } from "../ca/core/certificate.js";
+import { splitList } from "../ca/core/x509/list-changes.js";
 import { isHandover } from "../committee/core/succession.js";
 import {
   type TlsFolderOptions,
@@ -66,7 +69,11 @@ async function problemOfKeys({ agent }: RunOptions): Promise<string | undefined>
   return isAccepted ? undefined : "the mesh has replaced the keys that signed tls.crt";
 }
 
-function problemOf({ chain, ca, crlEnds }: PartialTlsMaterial, now: number, needsCrl: boolean): string | undefined {
+function problemOf(
+  { chain, ca, crl, crlEnds }: PartialTlsMaterial,
+  now: number,
+  needsCrl: boolean,
+): string | undefined {
   const { validFrom, validTo } = new X509Certificate(chain);
   const [start, end] = [Date.parse(validFrom) / 1000, Date.parse(validTo) / 1000];
   if (now > end) return `tls.crt expired at ${when(end)}`;
@@ -74,6 +81,8 @@ function problemOf({ chain, ca, crlEnds }: PartialTlsMaterial, now: number, need
   if (!new X509Certificate(ca).ca) return "ca.crt has no CA certificate of the new group keys";
   if (!needsCrl) return undefined;
   if (crlEnds.length === 0) return "this device has stored no revocation list yet";
+  const { issued } = splitList(parsePem(crl)[0]?.der as Uint8Array);
+  if (now < issued - CLOCK_SKEW_SECONDS) return `crl.pem is dated ${when(issued)}, but the clock shows ${when(now)}`;
   // Use the latest expiry, since crl.pem may also contain the expired CRL of a retired issuer.
   const listEnd = Math.max(...crlEnds);
   return now < listEnd ? undefined : `crl.pem expired at ${when(listEnd)}`;

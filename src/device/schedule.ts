@@ -1,8 +1,9 @@
 /** Decides when a device renews, enrols again, and compares its clock with the validators'. */
-import { type Clock, seconds } from "../base/runtime/clock.js";
+import { seconds } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { CLOCK_SKEW_SECONDS, HANDOVER_SECONDS } from "../base/statements/cose.js";
 import { renewalTime } from "./mesh/backoff.js";
+import type { MeshClock } from "./mesh/mesh-clock.js";
 import type { MeshTrust } from "../ca/core/bundle.js";
 import type { Certificate } from "../ca/core/certificate.js";
 import type { Agent, CertificateOptions } from "./agent-interface.js";
@@ -42,7 +43,7 @@ export function dueTime(current: Certificate, trust: MeshTrust | undefined, jitt
  */
 export function renewalSchedule(
   agent: () => Agent,
-  clock: Clock,
+  clock: MeshClock,
   checkClock: (signal?: AbortSignal) => Promise<boolean>,
   usesX509: () => Promise<boolean>,
 ): Pick<Agent, "renewIfDue" | "keepCertified"> {
@@ -53,7 +54,7 @@ export function renewalSchedule(
     if (current === undefined) return agent().enrol(signal && { signal });
     const isEarly = (): boolean => seconds(clock) < current.notBefore - CLOCK_SKEW_SECONDS;
     let isAnswered = false;
-    if (isEarly() || seconds(clock) < unchecked.from || seconds(clock) >= unchecked.until) {
+    if (clock.takeDoubt() || isEarly() || seconds(clock) < unchecked.from || seconds(clock) >= unchecked.until) {
       isAnswered = await checkClock(signal);
       const from = seconds(clock);
       unchecked = { from, until: from + CLOCK_SECONDS[isAnswered ? "answered" : "unanswered"] };

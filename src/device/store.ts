@@ -73,6 +73,13 @@ export interface PendingRequest {
   readonly x509Names: readonly string[] | undefined;
 }
 
+/** Stored data that keeps older data out, and has to go if the mesh's time goes back. */
+export interface DatedData {
+  /** Seconds since 1970. */
+  readonly date: number;
+  drop(): Promise<void>;
+}
+
 /** PEM files for TLS software. */
 export const PEM_FILES = ["certificate", "chain", "ca", "root"] as const;
 export type PemFile = (typeof PEM_FILES)[number];

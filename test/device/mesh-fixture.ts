@@ -503,10 +503,10 @@ export class TestMesh {
    * Returns a bundle from before a resharing. The group keys are the same, but the members had other shares, whose keys
    * are in the list.
    */
-  async resharedBundle(): Promise<Uint8Array> {
+  async resharedBundle(issued = NOW): Promise<Uint8Array> {
     const before = sharedKeys(this.n, `device mesh ${this.n} before a resharing`);
     const members = this.#members(before, ({ endpoint }) => endpoint);
-    const payload = committeeListPayload({ generation: 1, epoch: 1, tick: this.#tick++, issued: NOW, members });
+    const payload = committeeListPayload({ generation: 1, epoch: 1, tick: this.#tick++, issued, members });
     const committeeList = encodeCommitteeList(payload, this.groupSign(committeeListToSign(externalAad, payload)));
     return encodeBundle({ ...decodeBundle(this.bundle), committeeList });
   }

@@ -1,4 +1,6 @@
 /** A device's issuer chain (docs/protocol/issuer.md, section 4): the newest that verifies under its pinned root. */
+import { rm } from "node:fs/promises";
+
 import { rootsIn } from "../../ca/core/bundle.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { Refusal } from "../../base/encoding/refusal.js";
@@ -104,6 +106,12 @@ export class DeviceChain {
     if (failure !== undefined) onWarning(tooFewAnswers(failure));
     [this.#chain, this.#askedAt, this.#askedUnder] = [newest, now, mesh.trust.roots?.sequence];
     return newest;
+  }
+
+  /** Removes the stored chain, so that the members' chain is taken even if its number is lower. */
+  async drop(): Promise<void> {
+    await rm(this.#context.store.folder.file("issuer-chain.cbor"), { force: true });
+    this.#chain = undefined;
   }
 
   async #kind(): Promise<DocumentKind<IssuerChain>> {

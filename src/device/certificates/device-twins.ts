@@ -8,6 +8,8 @@
  * twin-crls.pem       the twin of the revocation list by each issuer
  * ```
  */
+import { rm } from "node:fs/promises";
+
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { CertifiedKey } from "../../base/encoding/certified-key.js";
 import { parsePem, pem } from "../../base/encoding/pem.js";
@@ -35,6 +37,7 @@ import { meshAuthority } from "../../ca/core/x509/x509-authority.js";
 import type { IssuanceContext } from "./issuance.js";
 import { CRL_LIMITS } from "../revocation/revocation-data.js";
 import { type ChainAsking, DeviceChain } from "./device-chain.js";
+import type { DatedData } from "../store.js";
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { ListSource } from "../revocation/list-source.js";
 
@@ -137,6 +140,21 @@ export class DeviceTwins {
     if (own === undefined || chain === undefined) return undefined;
     const usable = usableIssuers(chain, mesh.trust.generation, Math.max(seconds(clock), own.twin.notBefore));
     return filesOf(own, chain, usable, crl === false ? undefined : await this.#storedCrls());
+  }
+
+  /** Returns the stored CRLs and issuer chain with their dates. */
+  async dated(): Promise<DatedData[]> {
+    const dates = (await this.#storedCrls()).map(({ thisUpdate }) => thisUpdate);
+    const dropCrls = async (): Promise<void> => {
+      this.#unstoredCrls = undefined;
+      await rm(this.#context.store.folder.file(CRLS_FILE), { force: true });
+    };
+    // A damaged chain is reported where it is used.
+    const chain = await this.#chain.stored().catch(() => undefined);
+    return [
+      { date: Math.max(0, ...dates), drop: () => this.#calls.run(dropCrls) },
+      { date: chain?.rootCrl.thisUpdate ?? 0, drop: () => this.#calls.run(() => this.#chain.drop()) },
+    ];
   }
 
   async #storedCrls(): Promise<StoredCrl[]> {

@@ -15,7 +15,7 @@ import { GatherError } from "../../committee/core/gather.js";
 import { type GenerationTrust, isHandover } from "../../committee/core/succession.js";
 import { REFUSED, certifiedNames } from "../../ca/core/names/host-names.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { KEY_TYPE } from "../../base/statements/cose.js";
+import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../base/statements/cose.js";
 import { decodeText } from "../../base/statements/text.js";
 import type { ClientCredentials } from "../../base/net/client.js";
 import { type Clock, seconds } from "../../base/runtime/clock.js";
@@ -224,12 +224,14 @@ export function deviceCredentials(
     const text = Buffer.from(stored).toString("latin1");
     if (last?.pem !== text) last = { pem: text, shown: shownBy(keystore, derOfPem(stored)) };
     const shown = await last.shown;
-    return shown !== undefined && seconds(clock) < shown.until ? shown.credentials : undefined;
+    const now = seconds(clock);
+    return shown !== undefined && shown.from <= now && now < shown.until ? shown.credentials : undefined;
   };
 }
 
 interface Shown {
   readonly credentials: ClientCredentials;
+  readonly from: number;
   readonly until: number;
 }
 
@@ -237,9 +239,9 @@ interface Shown {
 async function shownBy(keystore: DeviceKeystore, certificate: Uint8Array | undefined): Promise<Shown | undefined> {
   if (certificate === undefined || keystore.privateKey === undefined) return undefined;
   try {
-    const { key, expires } = decodeDeviceCertificate(certificate);
+    const { key, notBefore, expires } = decodeDeviceCertificate(certificate);
     const credentials = { key: await keystore.privateKey(expectDeviceKey(key)), chain: [certificate] };
-    return { credentials, until: expires - SHOWN_UNTIL_SECONDS };
+    return { credentials, from: notBefore - CLOCK_SKEW_SECONDS, until: expires - SHOWN_UNTIL_SECONDS };
   } catch (error) {
     if (error instanceof SwarmkeepError) return undefined;
     throw error;

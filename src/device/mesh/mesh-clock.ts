@@ -71,6 +71,7 @@ export class MeshClock implements Clock {
   #lead: number;
   #last: { readonly committee: string; readonly at: number; readonly isAnswered: boolean } | undefined;
   #corrections = 0;
+  #isDoubted = false;
   #isMeshDissolved = false;
 
   constructor(options: MeshClockOptions) {
@@ -94,6 +95,18 @@ export class MeshClock implements Clock {
 
   sleep(milliseconds: number, signal?: AbortSignal): Promise<void> {
     return this.#options.machine.sleep(milliseconds, signal);
+  }
+
+  /** The machine's clock, without the correction. */
+  get machine(): Clock {
+    return this.#options.machine;
+  }
+
+  /** Returns whether an error about time has caused a check since the last call. */
+  takeDoubt(): boolean {
+    const isDoubted = this.#isDoubted;
+    this.#isDoubted = false;
+    return isDoubted;
   }
 
   /** Whether more than f members have refused the last request for the time because the mesh is dissolved. */
@@ -130,6 +143,7 @@ export class MeshClock implements Clock {
    * @throws the signal's reason
    */
   check(trust: MeshTrust, signal?: AbortSignal, isNeeded = false): Promise<boolean> {
+    this.#isDoubted ||= isNeeded;
     const stop = AbortSignal.any([this.#closing.signal, ...(signal ? [signal] : [])]);
     return retry(() => this.#check(trust, stop), {
       attempts: isNeeded ? CROWDED_ATTEMPTS : 1,
@@ -148,7 +162,7 @@ export class MeshClock implements Clock {
    */
   #check(trust: MeshTrust, signal: AbortSignal): Promise<boolean> {
     return this.#asking.run(async () => {
-      const committee = `${trust.generation}/${trust.committee?.tick}`;
+      const committee = `${trust.generation}/${trust.committee?.tick}/${trust.committee?.issued}`;
       // Reading the clock detects a jump, which invalidates the cached answer.
       this.now();
       const last = this.#last;

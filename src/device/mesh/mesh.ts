@@ -8,7 +8,7 @@ import { RemoteError } from "../../base/net/error-body.js";
 import { isAboutTime } from "./mesh-clock.js";
 import type { Client, ClientAnswer, ClientCredentials, ClientRequest, Trust } from "../../base/net/client.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
-import type { MeshTrust } from "../../ca/core/bundle.js";
+import { type MeshTrust, decodeBundle, encodeBundle } from "../../ca/core/bundle.js";
 import { type TrustedBundle, nextBundle, reopenBundle } from "../../ca/core/next-bundle.js";
 import { isRecoveryStep } from "../../ca/core/recovery-step.js";
 import type { CommitteeList, CommitteeMember } from "../../ca/core/committee-list.js";
@@ -268,6 +268,27 @@ export class Mesh {
     const isTaken = await this.#fetchBundle(take, endpoints, signal, messages);
     // Refusals of single servers are ignored, so a thief's servers could otherwise make a failure look like a repetition.
     return isFound || this.#last === undefined ? isTaken : take(this.#last.bundle);
+  }
+
+  /**
+   * Takes another committee list of the trusted keys, even an earlier one, and returns whether it has. The rest of the
+   * stored bundle stays.
+   * @param isInOffice has to get fresh signatures of t members of that list
+   */
+  replaceCommittee(isInOffice: (trust: MeshTrust) => Promise<boolean>, signal?: AbortSignal): Promise<boolean> {
+    const [last, { store, checks }] = [this.#last as TrustedBundle, this.#options];
+    const take = async (offered: Uint8Array): Promise<boolean> => {
+      const bundle = encodeBundle({ ...decodeBundle(last.bundle), committeeList: decodeBundle(offered).committeeList });
+      const next = reopenBundle(bundle, checks, store.provisioning.rootFingerprint);
+      if (!(await isInOffice(next.trust))) return false;
+      return this.#adopting.run(async () => {
+        if (this.#last !== last) return false;
+        await store.saveBundle(bundle);
+        this.#last = next;
+        return true;
+      });
+    };
+    return this.#fetchBundle(take, [], signal, 0);
   }
 
   async #takeCertificateOf(agreed: Uint8Array): Promise<boolean> {

@@ -74,8 +74,13 @@ export interface DeviceSealing {
 
 /**
  * Creates a device's sealing functions. The `Retaining` hooks ignore a damaged key file, so that signing keeps working.
+ * @param believedTime see `erasureTime`
  */
-export function createSealing(options: KeyAccess, retained: RetainedKeys): DeviceSealing & Retaining {
+export function createSealing(
+  options: KeyAccess,
+  retained: RetainedKeys,
+  believedTime: (isFirst: boolean) => Promise<number>,
+): DeviceSealing & Retaining {
   const { own, clock, budget } = options;
   const { meshId, device, fleetId } = own;
 
@@ -99,8 +104,8 @@ export function createSealing(options: KeyAccess, retained: RetainedKeys): Devic
         const hasOpening = before.some((one) => isSameVersion(one, current) && one.opening !== null);
         if (!hasOpening) opening = await fetchOpeningKey({ meshId, device, version: terms.version }, inForce);
         const versions = withVersion(before, { ...current, opening });
-        // Erase keys only if they have expired by both the device's clock and the time in the committee-signed map.
-        const time = Math.min(terms.validFrom, seconds(clock));
+        // Erase keys only if they have expired by both the device's believed time and the time in the committee-signed map.
+        const time = Math.min(terms.validFrom, await believedTime(before.length === 0));
         const kept = versions.filter((one) => isSameVersion(one, current) || one.until > time);
         return kept.length === versions.length ? versions : kept;
       });
