@@ -34,8 +34,8 @@ import { type Stores, openStores } from "../ca/node/stores.js";
 import type { IssuingHost } from "../ca/node/issuing/issuing.js";
 
 /** The feature modules that build on the committee and the CA, in the order in which they are opened. */
-const MODULES: readonly ((host: DaemonHost<IssuingHost>, settings: ValidatorSettings) => Promise<ValidatorModule>)[] = [
-  openAttestation,
+const MODULES: readonly ((host: DaemonHost<Core>, settings: ValidatorSettings) => Promise<ValidatorModule>)[] = [
+  async (host) => openAttestation(host, (await host.connect()).ca.agentProofs),
   openAnonymousCredentials,
   openValidatorShards,
   openDirectorySigning,

@@ -6,6 +6,9 @@ import { AcmeService } from "../acme/node/service.js";
 import { AcmeRecords } from "../acme/node/records/index.js";
 import type { AcmeSettings } from "../acme/node/settings.js";
 import { expectSubscriber } from "../acme/node/subscriber.js";
+import { policyHeaders } from "../attestation/core/policy-news.js";
+import { policyNewsFor } from "../attestation/ledger/policy-schedule.js";
+import type { AgentProofs } from "../ca/node/issuing/agent-requests.js";
 import type { Inheritance } from "../ca/node/issuing/inheritance.js";
 import {
   type DaemonHost,
@@ -46,6 +49,7 @@ export interface CaParts {
 export interface CaModule extends ValidatorModule, Pick<CaTerm, "takeSignature"> {
   readonly est: EstService;
   readonly acme: AcmeService;
+  readonly agentProofs: AgentProofs;
   readonly fleetIssuers: FleetIssuers;
   /** Routes of the plain port. */
   readonly files: readonly FileRoute[];
@@ -123,6 +127,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
   return {
     est,
     acme,
+    agentProofs: agentIssuing(member, forDevices),
     fleetIssuers,
     files: [...revocationRoutes(stores), plainBundleRoute(issuing, stores)],
     takeSignature: inTerm.takeSignature,
@@ -134,7 +139,10 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
       },
     },
     routes: [
-      ...deviceRoutes(member, forDevices),
+      ...deviceRoutes(member, {
+        ...forDevices,
+        newsFor: (index) => policyHeaders(policyNewsFor(projection, index, nowSeconds())),
+      }),
       ...estRegistrarRoutes(est, member.limited),
       ...acmeMemberRoutes(acme),
       ...inTerm.routes,

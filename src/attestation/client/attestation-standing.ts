@@ -8,7 +8,7 @@ import { AttestationLog__factory } from "../../../typechain-types/factories/Atte
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { AttestationStanding } from "../../fleet/answers/answers.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
-import type { DeadlineTable, Duty } from "../core/attestation-deadlines.js";
+import { type DeadlineTable, type Duty, LONG_AGO } from "../core/attestation-deadlines.js";
 import { type DeadlineSource, currentDeadlines } from "./attestation-holds.js";
 
 const without = (state: AttestationStanding["state"]): AttestationStanding => ({
@@ -19,7 +19,7 @@ const without = (state: AttestationStanding["state"]): AttestationStanding => ({
 
 export function standingIn(table: DeadlineTable, index: number, duty: Duty, now: number): AttestationStanding {
   const deadline = table.deadlineOf(index, duty);
-  if (deadline === 0) return without("never-attested");
+  if (deadline <= LONG_AGO) return without("never-attested");
   const attested = table.issuedOf(index, duty);
   if (deadline === attested) return { state: "failed", attested, deadline: null };
   return { state: deadline <= now ? "lapsed" : "good", attested, deadline };

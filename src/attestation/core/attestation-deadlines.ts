@@ -17,6 +17,8 @@ import { merkleLeaf, merklePath, merkleRoot } from "../../base/crypto/merkle.js"
 const TIME_BYTES = 4;
 const TIMES_BYTES = WORD_BITS * TIME_BYTES;
 const LAST_TIME = 0xffff_ffff;
+/** A time before every record: the time and deadline of a device that is overdue without a record. */
+export const LONG_AGO = 1;
 /** Words in one page of a table. */
 export const PAGE_WORDS = 32;
 /** Maximum length of a page in bytes. */
@@ -32,7 +34,7 @@ export interface Duty {
 /** The deadlines of the 256 devices from index 256 x word, which all belong to one fleet. Immutable. */
 export interface DeadlineWord extends Duty {
   readonly word: number;
-  /** A time for each device; zero if it has never attested. */
+  /** A time for each device; zero until it has a record or has missed its first deadline. */
   readonly deadlines: Uint8Array;
   /** The times of the records that set the deadlines. */
   readonly issued: Uint8Array;
@@ -150,6 +152,15 @@ export class DeadlineTable {
   /** Returns the time of the record that set a device's deadline; 0 if it has none. */
   issuedOf(index: number, duty: Duty): number {
     return this.#time("issued", index, duty);
+  }
+
+  /** Returns the first device without a deadline among `count` devices from the start of a word. */
+  firstWithoutDeadline(first: number, count: number, { fleetId, term }: Duty): number | undefined {
+    const known = this.#word(first / WORD_BITS);
+    if (known?.fleetId !== fleetId || known.term !== term) return first;
+    const view = viewOf(known.deadlines);
+    for (let bit = 0; bit < count; bit++) if (view.getUint32(TIME_BYTES * bit) === 0) return first + bit;
+    return undefined;
   }
 
   /** Returns the Merkle proof for a word of this table. */

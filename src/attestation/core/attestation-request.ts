@@ -1,7 +1,7 @@
 /**
  * A machine's request for an attestation record (docs/protocol/attestation.md, section 3). The evidence is bound to
  * `attestationNonce`. The machine signs the evidence's digest, so that nobody else can submit evidence in its name. It
- * signs with its certified key, or with its manifest key if it has no certificate yet.
+ * signs with its certified key, with its manifest key, or with a key that the code of its first boot vouches for.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
@@ -10,12 +10,12 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { COSE_ALG, COSE_TYP, type DeviceAlgorithm } from "../../base/statements/cose.js";
 import { TAG } from "../../base/statements/tags.js";
 import { type CertificateTrust, MAXIMUM_CERTIFICATE_LENGTH, verifyCertificate } from "../../ca/core/certificate.js";
-import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type SignedObject, type Signer, decodeSignedObject, signObject } from "../../base/encoding/cose.js";
 import { type DeviceKey, algorithmOf, coseKey, isSignedByDevice, readCoseKey } from "../../base/encoding/cose-key.js";
 import { type SignedDrlHead, decodeSignedDrlHead, encodeSignedDrlHead } from "../../ca/core/drl.js";
 import { checkManifest } from "../../ca/core/manifest.js";
-import { type Reader, bytes, extendedTuple, tuple, uint } from "../../base/encoding/reader.js";
+import { type Reader, bytes, extendedTuple, text, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { type Enrolment, enrolmentValue, readEnrolment } from "../../ca/core/request.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
@@ -23,14 +23,25 @@ import type { SignatureChecks } from "../../base/encoding/signatures.js";
 /** Maximum lengths in bytes of the parts of a request that are sent beside the signed object. */
 export const MAXIMUM_EVIDENCE_LENGTH = 278_528;
 export const MAXIMUM_POLICY_LENGTH = 65_536;
-const SIGNED_LIMITS: CborLimits = { maximumLength: 4_096, maximumDepth: 3 };
+const SIGNED_LIMITS: CborLimits = { maximumLength: 4_096, maximumDepth: 4 };
 /** Maximum length of a whole request in bytes. */
 export const MAXIMUM_ATTESTATION_LENGTH = MAXIMUM_EVIDENCE_LENGTH + MAXIMUM_POLICY_LENGTH + 4_608;
+
+/** Shows that a device knows the code of its first boot. */
+interface CodeProof {
+  readonly ticket: string;
+  /** The key that is derived from the code. */
+  readonly key: DeviceKey;
+  /** Its signature over `certifiedKeyProof` of the key that signs the claim. */
+  readonly signature: Uint8Array;
+}
 
 /** Identifies a device that has no certificate yet by its manifest entry. */
 export interface Enrolling {
   readonly index: number;
   readonly enrolment: Enrolment;
+  /** Vouches for the key in `enrolment` instead of the manifest. Only members can check it. */
+  readonly code?: CodeProof | undefined;
 }
 
 /** The part of an attestation request that the machine signs. */
@@ -78,7 +89,18 @@ export function attestationNonce(
   return sha256(concatBytes(utf8ToBytes(TAG.attestationNonce), request));
 }
 
-const readEnrolling = tuple<Enrolling>({ index: uint(), enrolment: readEnrolment });
+const readCodeProof = tuple<CodeProof>({
+  ticket: text("32 hexadecimal digits", (ticket) => /^[0-9a-f]{32}$/.test(ticket)),
+  key: readCoseKey,
+  signature: bytes(64),
+});
+const readEnrolling = extendedTuple({ index: uint(), enrolment: readEnrolment }, { code: readCodeProof });
+
+function enrollingValue({ index, enrolment, code }: Enrolling): CborValue {
+  const proof = code === undefined ? [] : [[code.ticket, coseKey(code.key), code.signature]];
+  return [index, enrolmentValue(enrolment), ...proof];
+}
+
 const readIdentity: Reader<Uint8Array | Enrolling> = (value, field) =>
   Array.isArray(value) ? readEnrolling(value, field) : bytes(1, MAXIMUM_CERTIFICATE_LENGTH)(value, field);
 const readClaim = extendedTuple(
@@ -140,7 +162,7 @@ export function signAttestationClaim(
 ): Promise<Uint8Array> {
   const { head, kind, policyHash, evidenceHash, recordHash, channelBinding, identity, key } = claim;
   const hashes = [policyHash, evidenceHash, recordHash];
-  const own = identity instanceof Uint8Array ? identity : [identity.index, enrolmentValue(identity.enrolment)];
+  const own = identity instanceof Uint8Array ? identity : enrollingValue(identity);
   const fields = [encodeSignedDrlHead(head), kind, ...hashes, channelBinding, own];
   const payload = encodeCbor(key === undefined ? fields : [...fields, coseKey(key)]);
   const type = { typ: COSE_TYP.attestationRequest, algorithm: algorithmOf(signer.key) };
@@ -190,14 +212,24 @@ export interface AttestedSubject {
  * ```
  */
 export function verifyAttestationRequest(
-  { claim: encoded, policy, evidence }: AttestationRequest,
+  request: AttestationRequest,
   trust: CertificateTrust,
   now: number,
   checks: SignatureChecks,
 ): AttestationClaim & { readonly subject: AttestedSubject } {
+  return verifyRequestOf((identity) => signerOf(identity, trust, now, checks), request, trust, checks);
+}
+
+/** The variant of `verifyAttestationRequest` for members, which accept further identities. */
+export function verifyRequestOf(
+  identify: (identity: AttestationClaim["identity"]) => AttestedSubject,
+  { claim: encoded, policy, evidence }: AttestationRequest,
+  trust: CertificateTrust,
+  checks: SignatureChecks,
+): AttestationClaim & { readonly subject: AttestedSubject } {
   const signed = decodeAttestationClaim(encoded);
   const { claim } = signed;
-  const signer = signerOf(claim.identity, trust, now, checks);
+  const signer = identify(claim.identity);
   if (!isSignedByDevice(signed, signer.key, trust.externalAad, checks.device))
     throw new Refusal("bad-signature", "the request is not signed by the device in its certificate or manifest");
   if (!equalBytes(sha256(policy), claim.policyHash) || !equalBytes(sha256(evidence), claim.evidenceHash)) {
@@ -206,7 +238,8 @@ export function verifyAttestationRequest(
   return { ...claim, subject: { ...signer, key: claim.key ?? signer.key } };
 }
 
-function signerOf(
+/** Verifies a certificate that is valid now, or a manifest entry. @throws Refusal */
+export function signerOf(
   identity: AttestationClaim["identity"],
   trust: CertificateTrust,
   now: number,

@@ -13,6 +13,13 @@ import type { PartState } from "../../ledger/projection.js";
 export type LoggedBatch = LedgerEventNamed<"RecordsAppended">["args"] & { readonly blockNumber: number };
 export type ChangedPolicy = LedgerEventNamed<"PolicyChanged">["args"];
 
+/** The uninterrupted time in which a fleet has had a policy, up to now. */
+export interface RunningTerm {
+  /** The block of the term's first policy, and its time in seconds since 1970. */
+  readonly began: { readonly block: number; readonly time: number };
+  readonly current: ChangedPolicy;
+}
+
 /** The number of batches kept in memory: over a month's worth at one batch every ten minutes. */
 const REMEMBERED_BATCHES = 5_000;
 
@@ -63,6 +70,14 @@ export class AttestationLogState implements PartState {
   /** The current policy of any fleet with this SHA-256, in hexadecimal digits. */
   policyWith(digest: string): ChangedPolicy | undefined {
     return [...this.#policies.values()].find((one) => one.digest === digest && one.policy !== "0x");
+  }
+
+  /** Returns undefined if the fleet has no policy. */
+  runningTerm(fleetId: bigint): RunningTerm | undefined {
+    const current = this.#policies.get(fleetId);
+    if (current === undefined || current.term === 0n) return undefined;
+    const first = this.#changes.get(fleetId)?.versions.find(({ value }) => value.term === current.term);
+    return first && { began: { block: first.block, time: Number(first.value.time) }, current };
   }
 
   /** The fleet's policy term at the end of `block`; 0 if it has no policy. */

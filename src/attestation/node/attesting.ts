@@ -7,21 +7,21 @@ import { sha256 } from "@noble/hashes/sha2.js";
 
 import { appraised } from "../evidence/appraisal.js";
 import { attestationToSign, decodeAttestationPayload } from "../../ca/core/attestation-record.js";
-import { decodeAttestationRequest, verifyAttestationRequest } from "../core/attestation-request.js";
+import { decodeAttestationRequest } from "../core/attestation-request.js";
 import { verifyDrlHead } from "../../ca/core/drl.js";
 import { HeadMemory } from "../../ca/core/head-memory.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { expectToken } from "../../base/net/server-errors.js";
 import type { TokenBuckets } from "../../base/net/token-buckets.js";
 import type { PartialAnswer } from "../../committee/core/api.js";
-import { expectDevice, expectRegistered } from "../../ca/core/issuance-rules.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
 import { deviceRevoked, refused } from "../../base/statements/errors.js";
 import { committeeTrust, notInOffice } from "../../committee/node/published.js";
-import { type IssuingOptions, expectSameChannel, issuanceLedger } from "../../ca/node/published.js";
+import { type AgentProofs, type IssuingOptions, expectSameChannel, issuanceLedger } from "../../ca/node/published.js";
 import { isUniversal } from "../evidence/compat/revision.js";
 import type { PendingRecords } from "./pending-records.js";
 import type { LastClaims } from "./policy-trials.js";
+import { verifyRequester } from "./requester.js";
 import type { VerdictChecks } from "./verdict-checks.js";
 
 export interface AttestingOptions extends Pick<
@@ -30,6 +30,8 @@ export interface AttestingOptions extends Pick<
 > {
   /** Signed attestation records that are not in the attestation log yet; undefined if the mesh has no such log. */
   readonly pending: Pick<PendingRecords, "add"> | undefined;
+  /** If omitted, no code is valid, and no certificate after its grace. */
+  readonly proofs?: AgentProofs;
   readonly verdictChecks?: Pick<VerdictChecks, "check">;
   /**
    * Checks that a quorum implements this revision of the appraisal rules.
@@ -64,15 +66,13 @@ export async function coSignAttestation(
   const trust = { ...committeeTrust(context, { committee, projection }, now), revocations };
 
   const request = decodeAttestationRequest(body);
-  const { subject, head, kind, recordHash, channelBinding } = verifyAttestationRequest(request, trust, now, checks);
-  const { index, key, enrolment } = subject;
-  expectSameChannel(channelBinding, binding);
   // Ignore attestation holds: a held device must be able to attest again in order to be released.
-  const isRevoked = (): boolean => projection.bitmap.isBarred(index);
-  if (enrolment !== undefined) {
-    const ledger = { ...issuanceLedger(projection, finalised), isRevoked };
-    expectRegistered(enrolment, expectDevice(ledger, index));
-  }
+  const isRevoked = (device: number): boolean => projection.bitmap.isBarred(device);
+  const ledger = { ...issuanceLedger(projection, finalised), isRevoked };
+  const known = { ...options.proofs, trust, ledger, now, checks };
+  const { subject, head, kind, recordHash, channelBinding } = await verifyRequester(request, known);
+  const { index, key } = subject;
+  expectSameChannel(channelBinding, binding);
   expectToken(quota.take(String(index)), `for attestation of device ${index}`);
   const signedHead = { head: head.head, algorithm: COSE_ALG.bls, signature: head.bls };
   // Use an empty head memory: any currently valid head is accepted, even if another request had a newer head.
@@ -97,7 +97,7 @@ export async function coSignAttestation(
   if (signingStatus.inOffice().signer !== signer) throw notInOffice();
   // Check revocation again: the storage proof may be a few blocks old.
   signingStatus.expectLedger();
-  if (isRevoked()) throw deviceRevoked(index);
+  if (isRevoked(index)) throw deviceRevoked(index);
   options.lastClaims?.add({ index, issued: head.head.issued, kind, claims, bytes: body.length });
   void options.verdictChecks?.check(appraisal);
   return signer.partial(attestationToSign(externalAad, payload));

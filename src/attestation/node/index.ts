@@ -11,12 +11,12 @@ import { isAttestedValidator } from "../ledger/attested-validators.js";
 import { CommitteeRevisions } from "./compat/committee-revisions.js";
 import { VerdictChecks } from "./verdict-checks.js";
 import { verdictRoutes } from "./verdict-routes.js";
-import type { IssuingHost } from "../../ca/node/published.js";
+import type { AgentProofs, IssuingHost } from "../../ca/node/published.js";
 import { AttestationLogState } from "../ledger/attestation-log-state.js";
 import { ROUTES_WITHOUT_CREDENTIALS } from "./anonymous/switched-off.js";
 import { claimRoute } from "./anonymous/claim-signing.js";
 
-export async function openAttestation(host: DaemonHost<IssuingHost>): Promise<ValidatorModule> {
+export async function openAttestation(host: DaemonHost<IssuingHost>, proofs: AgentProofs): Promise<ValidatorModule> {
   const member = await host.connect();
   const { issuing, signingStatus, nowSeconds, term } = member;
   const { projection, log } = host;
@@ -37,7 +37,7 @@ export async function openAttestation(host: DaemonHost<IssuingHost>): Promise<Va
   });
   const address = host.mesh.attestationLog;
   if (address === undefined)
-    return { routes: verdictRoutes({ issuing, verdictChecks, expectRevision, pending: undefined }) };
+    return { routes: verdictRoutes({ issuing, proofs, verdictChecks, expectRevision, pending: undefined }) };
 
   const { openAttestationLog } = await import("./open-log.js");
   const { attestationLogRoutes } = await import("./log-routes.js");
@@ -45,7 +45,7 @@ export async function openAttestation(host: DaemonHost<IssuingHost>): Promise<Va
   const { keeper, pending, deadlines } = opened;
   return {
     routes: [
-      ...verdictRoutes({ issuing, verdictChecks, expectRevision, pending }),
+      ...verdictRoutes({ issuing, proofs, verdictChecks, expectRevision, pending }),
       ...attestationLogRoutes(opened, signingStatus),
     ],
     // Runs in the background, because it waits for other members.

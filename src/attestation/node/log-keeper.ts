@@ -45,14 +45,15 @@ import {
   Turns,
   notInOffice,
 } from "../../committee/node/published.js";
+import { dueNotices, trueNotices } from "./absences.js";
 import type { BatchFiles } from "./batch-files.js";
 import { signBatch } from "./batch-signature.js";
 import type { DeadlineStore } from "./deadline-store.js";
 import { Enforcer } from "./enforcer.js";
 import { tenantOf } from "./fair-order.js";
-import { heartbeatOf, heartbeatsOf } from "./heartbeats.js";
+import { heartbeatsOf } from "./heartbeats.js";
 import type { PendingRecords } from "./pending-records.js";
-import { leafOf, rootOf, summaryOf } from "./record-summary.js";
+import { isNotice, leafOf, rootOf, summaryOf } from "./record-summary.js";
 import { cleaned, recoveryUpTo, withHeldWords } from "./recovered-deadlines.js";
 import { discardHopeless, recordsToPropose } from "./waiting-records.js";
 import { type Reports, type Witnesses, collectReports } from "./witnesses.js";
@@ -195,7 +196,9 @@ export class LogKeeper {
     const payloads = pending.reuse(proposed);
     const leaves = payloads.map(leafOf);
     expectAscending(leaves, "batch.payloads");
-    const unknown = await this.#unknown(leaves);
+    const times = { now: finalised.timestamp, oldestHead: this.#oldestHead(finalised.timestamp) };
+    const notices = trueNotices(signingStatus.projection, table, payloads, times);
+    const unknown = await this.#unknown(leaves, new Set(notices.map(leafOf)));
     if (unknown.length > 0) return encodeBatchAnswer({ unknown });
     const outdated = this.#outdated(payloads, batch.policyBlock, finalised.number);
     if (outdated.length > 0) return encodeBatchAnswer({ unknown: outdated });
@@ -435,7 +438,8 @@ export class LogKeeper {
     const newest = await AttestationLog__factory.connect(address, source.endpoint.provider).head();
     // Another member's batch is in a block that is not final yet.
     if (Number(newest.number) > head.number) return true;
-    const chosen = recordsToPropose(signingStatus.projection, pending, await this.#reported());
+    const records = recordsToPropose(signingStatus.projection, pending, await this.#reported());
+    const chosen = [...dueNotices(signingStatus.projection, table, finalised.timestamp), ...records];
     if (chosen.length === 0) return true;
     const batch = { number: head.number + 1, previousHead: head.digest, policyBlock: finalised.number };
     const signed = await signBatch(batch, chosen, {
@@ -494,19 +498,21 @@ export class LogKeeper {
    */
   #outdated(payloads: readonly Uint8Array[], policyBlock: number, block: number): readonly number[] {
     const { projection } = this.#options.signingStatus;
-    const termAt = (payload: Uint8Array, at: number): number | undefined => heartbeatOf(projection, payload, at)?.term;
+    const termAt = (payload: Uint8Array, at: number): number | undefined =>
+      heartbeatsOf(projection, [payload], at)[0]?.term;
     return payloads.flatMap((one, position) => (termAt(one, policyBlock) === termAt(one, block) ? [] : [position]));
   }
 
   /**
    * Returns the positions of the records that this member cannot confirm: those already logged, and those that neither
    * it nor more than f others have signed.
+   * @param notices the leaves of true notices of absence, which need no signer
    */
-  async #unknown(leaves: readonly string[]): Promise<readonly number[]> {
+  async #unknown(leaves: readonly string[], notices: ReadonlySet<string>): Promise<readonly number[]> {
     const { pending } = this.#options;
     const missing = (reported?: ReadonlyMap<string, unknown>): readonly number[] =>
       leaves.flatMap((leaf, position) => {
-        const isSigned = pending.has(leaf) || reported?.has(leaf) === true;
+        const isSigned = pending.has(leaf) || notices.has(leaf) || reported?.has(leaf) === true;
         return isSigned && !pending.recent.has(leaf) ? [] : [position];
       });
     const unsigned = missing();
@@ -518,7 +524,7 @@ export class LogKeeper {
     const { signingStatus, clock } = this.#options;
     const now = Math.max(clock.now() / 1_000, signingStatus.finalised?.timestamp ?? 0);
     try {
-      return summaryOf(payload).issued <= now + CLOCK_SKEW_SECONDS;
+      return summaryOf(payload).issued <= now + CLOCK_SKEW_SECONDS && !isNotice(payload);
     } catch (error) {
       if (error instanceof Refusal) return false;
       throw error;

@@ -5,10 +5,12 @@
 import crypto from "node:crypto";
 
 import { merkleRoot } from "../../base/crypto/merkle.js";
+import { Refusal } from "../../base/encoding/refusal.js";
 import { MERKLE } from "../../base/statements/tags.js";
 import { type AttestationRecord, decodeAttestationPayload } from "../../ca/core/attestation-record.js";
+import { isAbsenceNotice } from "../core/absence-notice.js";
 
-export interface RecordSummary extends Pick<AttestationRecord, "index" | "reason" | "issued" | "expires"> {
+export interface RecordSummary extends Pick<AttestationRecord, "index" | "kind" | "reason" | "issued" | "expires"> {
   /** SHA-256 of the policy, in hexadecimal digits after `0x`. */
   readonly policy: string;
 }
@@ -58,9 +60,19 @@ export function rootOf(payloads: readonly Uint8Array[]): Uint8Array {
 export function summaryOf(payload: Uint8Array): RecordSummary {
   let summary = summaries.get(payload);
   if (summary === undefined) {
-    const { index, reason, issued, expires, policy } = decodeAttestationPayload(payload);
-    summary = { index, reason, issued, expires, policy: `0x${Buffer.from(policy).toString("hex")}` };
+    const { index, kind, reason, issued, expires, policy } = decodeAttestationPayload(payload);
+    summary = { index, kind, reason, issued, expires, policy: `0x${Buffer.from(policy).toString("hex")}` };
     summaries.set(payload, summary);
   }
   return summary;
+}
+
+/** Returns whether any bytes claim to be a notice of absence. */
+export function isNotice(payload: Uint8Array): boolean {
+  try {
+    return isAbsenceNotice(summaryOf(payload));
+  } catch (error) {
+    if (error instanceof Refusal) return false;
+    throw error;
+  }
 }

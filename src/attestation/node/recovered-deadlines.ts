@@ -4,11 +4,8 @@
  */
 import { WORD_BITS } from "../../ca/core/drl.js";
 import type { Projection, Takeover } from "../../ledger/projection.js";
-import { DeadlineTable, type Heartbeat, issuedBy } from "../core/attestation-deadlines.js";
+import { DeadlineTable, type Heartbeat, LONG_AGO, issuedBy } from "../core/attestation-deadlines.js";
 import { AttestationLogState } from "../ledger/attestation-log-state.js";
-
-/** A time before every record. */
-const LONG_AGO = 1;
 
 /**
  * Returns the takeover by the newest recovery up to `block`. If that is pruned, the oldest known takeover stands for it.

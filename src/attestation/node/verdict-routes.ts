@@ -18,7 +18,7 @@ import { LastClaims, trialRoute } from "./policy-trials.js";
 import { type VerdictChecks, verdictCheckRoute } from "./verdict-checks.js";
 import { AttestationLogState } from "../ledger/attestation-log-state.js";
 
-export interface VerdictRouteOptions {
+export interface VerdictRouteOptions extends Pick<AttestingOptions, "proofs"> {
   readonly issuing: IssuingOptions;
   readonly verdictChecks: VerdictChecks;
   readonly expectRevision: AttestingOptions["expectRevision"];

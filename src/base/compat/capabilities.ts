@@ -66,6 +66,7 @@ export const TRIED = {
   replication: { since: "0.4.0", what: "the common routes for replicated records", refusals: [NO_ROUTE] },
   // Version 0.3.0 limits the body of an unknown route to 16 KiB.
   "step-batches": { since: "0.4.0", what: "batches of ECDSA steps", refusals: [NO_ROUTE, "body-too-large"] },
+  "first-boot-attestation": { since: "0.5.0", what: "an attestation with a first-boot code", refusals: ["malformed"] },
   "committee-list": { since: "0.5.0", what: "the committee list without a bundle", refusals: [NO_ROUTE] },
 } as const satisfies Record<string, TriedRow>;
 

@@ -87,22 +87,30 @@ function hashOfCodeKey({ type, bytes }: DeviceKey): Uint8Array {
 export type FindCode = (index: number, ticket: string) => EnrolmentCode | undefined;
 
 /**
+ * Returns the code that the registrar has issued for a device, if `key` is derived from it.
+ * @throws SwarmkeepError `wrong-code`
+ */
+export function expectCodeKey(
+  index: number,
+  ticket: string,
+  { key, deviceClass }: Pick<EnrolRequest["enrolment"], "key" | "deviceClass">,
+  find: FindCode | undefined,
+): EnrolmentCode {
+  const code = find?.(index, ticket);
+  if (code !== undefined && namesKey(code, hashOfCodeKey(key)) && code.deviceClass === deviceClass) return code;
+  throw refused(
+    "wrong-code",
+    `device ${index} has no such valid code for its first boot`,
+    "Request a new code from the fleet's registrar, and run `swarmkeep device init` again with it.",
+  );
+}
+
+/**
  * Checks that the registrar has issued a code for the key that signs a request.
  * @throws SwarmkeepError `wrong-code`, `scope-not-allowed`
  */
 export function expectCode({ index, ticket = "", enrolment, scope }: EnrolRequest, find: FindCode | undefined): void {
-  const code = find?.(index, ticket);
-  if (
-    code === undefined ||
-    !namesKey(code, hashOfCodeKey(enrolment.key)) ||
-    code.deviceClass !== enrolment.deviceClass
-  ) {
-    throw refused(
-      "wrong-code",
-      `device ${index} has no such valid code for its first boot`,
-      "Request a new code from the fleet's registrar, and run `swarmkeep device init` again with it.",
-    );
-  }
+  const code = expectCodeKey(index, ticket, enrolment, find);
   if (scope === code.scope) return;
   throw refused("scope-not-allowed", `the code of device ${index} is not for ${scope}`, `Give --scope ${code.scope}.`);
 }

@@ -318,7 +318,7 @@ export function oldestPeriod({ blockTime, certificatePeriodSeconds }: IssuanceTi
  */
 export function checkRenewal(
   current: Omit<CertificateFields, "key">,
-  { device, now }: IssuanceContext,
+  { device, now }: Pick<IssuanceContext, "device" | "now">,
   lateUntil = 0,
 ): void {
   const { graceSeconds } = device.policy;

@@ -37,6 +37,8 @@ export interface DeviceRouteOptions extends Pick<Stores, "heads" | "files" | "li
   readonly firstBootCodes: NonNullable<IssueOptions["codes"]>;
   readonly fleetIssuers: Pick<FleetIssuers, "headersFor" | "ofDevice">;
   readonly identity: TlsIdentity;
+  /** Returns the headers that other parts add when a device names itself in a request for the time. */
+  readonly newsFor?: (index: number) => Record<string, string>;
 }
 
 /** Limit in bytes of a list of revocations. */
@@ -152,9 +154,11 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
     {
       method: "POST",
       path: CA_PATH.time,
-      handle: ({ body }) => {
+      handle: ({ body, query }) => {
+        const device = query.get("device");
+        const headers = { ...rootHeaders(roots), ...(device ? options.newsFor?.(indexParameter(device)) : {}) };
         const sign = (message: Uint8Array): Uint8Array => signingStatus.inOffice().signer.partial(message).partial;
-        return { body: answerTime(body, context.separators.anchor, nowSeconds(), sign), headers: rootHeaders(roots) };
+        return { body: answerTime(body, context.separators.anchor, nowSeconds(), sign), headers };
       },
     },
     {

@@ -11,13 +11,15 @@ import {
   decodeAttestationRecord,
 } from "../../ca/core/attestation-record.js";
 import type { SignedDrlHead } from "../../ca/core/drl.js";
+import { certifiedKeyProof } from "../../ca/core/request.js";
+import { firstVersionWith, lacks } from "../../base/compat/peer.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { ATTESTATION_PATH } from "../../attestation/core/paths.js";
 import { GatherError } from "../../committee/core/gather.js";
 import { seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { refused } from "../../base/statements/errors.js";
-import { expectSatisfied, obtainRecord } from "./attestation.js";
+import { type AttestationOptions, expectSatisfied, obtainRecord } from "./attestation.js";
 import type { MachineEvidence } from "../../attestation/client/collectors/settings.js";
 import type { DeviceIdentity } from "../../ca/client/provisioning/identity.js";
 import { type IssuanceContext, type IssuanceOptions, obtainCertificate } from "../certificates/issuance.js";
@@ -29,7 +31,7 @@ const ATTEMPTS = 3;
 const MARGIN_SECONDS = 60;
 
 export interface Judging {
-  /** The manifest key, which also signs when the certificate to renew has expired. */
+  /** The manifest key, which also signs when the certificate to renew has expired. Unused after a first boot. */
   readonly signer: DeviceIdentity;
   readonly evidence: () => Promise<MachineEvidence>;
   readonly head: () => Promise<SignedDrlHead>;
@@ -106,25 +108,49 @@ async function attested(
   digest: string,
 ): Promise<IssuanceOptions> {
   const { store, clock } = context;
-  const { attempts, signal, lifetimeSeconds } = options;
+  const { attempts, signal } = options;
   const policy = await fetchPolicy(context, digest, signal);
   const { source, identity: own } = await evidence();
   const certified = own ?? options.certified;
-  const subject = { signer, identity: store.provisioning, key: certified.key };
+  const subject = { ...(await proofOf(context, { ...options, certified }, signer)), key: certified.key };
   const last = await lastRecord(context, digest);
-  const record = await obtainRecord(context, { source, policy, head, ...subject, attempts, signal });
+  const record = await obtainRecord(context, { source, policy, head, ...subject, attempts, signal }).catch(
+    (error: unknown) => {
+      // A `Refusal` is the device's own, for its evidence or the policy.
+      const isUnknown =
+        options.ticket !== undefined && !(error instanceof Refusal) && lacks("first-boot-attestation", error);
+      throw isUnknown ? codesUnknown() : error;
+    },
+  );
   // On the ledger, a failure overrides a positive record based on the same head, so the device would still be held.
   const hasFailed = last !== undefined && last.reason !== ATTESTATION_REASON.accepted && last.issued >= record.issued;
   if (hasFailed && record.reason === ATTESTATION_REASON.accepted) throw awaitsRelease(record.index);
   await store.saveAttestation(record.encoded);
   expectSatisfied(record);
-  const longest = record.expires - seconds(clock) - MARGIN_SECONDS;
-  return {
-    ...options,
-    certified,
-    attestation: record.encoded,
-    lifetimeSeconds: Math.min(lifetimeSeconds, longest),
-  };
+  const attestedSeconds = record.expires - seconds(clock) - MARGIN_SECONDS;
+  return { ...options, certified, attestation: record.encoded, attestedSeconds };
+}
+
+/** Returns the key that signs a request for a record, and the proof that it is this device's. */
+async function proofOf(
+  { store: { provisioning } }: IssuanceContext,
+  { signer, certified, current, ticket }: IssuanceOptions,
+  manifestKey: DeviceIdentity,
+): Promise<Pick<AttestationOptions, "signer" | "identity">> {
+  const { meshId, index, enrolment, firstBoot } = provisioning;
+  if (firstBoot === true && current !== undefined) return { signer, identity: current };
+  if (ticket === undefined) return { signer: manifestKey, identity: { index, enrolment } };
+  const { key } = certified;
+  const code = { ticket, key: signer.key, signature: await signer.sign(certifiedKeyProof(meshId, index, key)) };
+  return { signer: certified, identity: { index, enrolment: { ...enrolment, key, path: new Uint8Array() }, code } };
+}
+
+function codesUnknown(): SwarmkeepError {
+  return refused(
+    "committee-outdated",
+    `an attestation at the first boot needs members with version ${firstVersionWith("first-boot-attestation")} or later`,
+    "Ask the operators to update their validators. The device's code has not been used.",
+  );
 }
 
 /**

@@ -43,6 +43,13 @@ async function wantedLifetime({ folder }: DeviceStore, asked: number): Promise<n
   return shortened.includes(asked) && wanted > asked ? wanted : asked;
 }
 
+interface Asked {
+  readonly lifetimeSeconds: number;
+  /** The certificate to renew. */
+  readonly current?: Uint8Array | undefined;
+  readonly attestedSeconds?: number | undefined;
+}
+
 interface Terms {
   readonly commonName: string | undefined;
   readonly lifetimeSeconds: number;
@@ -51,7 +58,7 @@ interface Terms {
 /** Obtains a certificate on the terms that members accept. @param obtain throws only refusals on which f + 1 members agree */
 export async function obtainOnCorrectedTerms(
   { store, clock }: { readonly store: DeviceStore; readonly clock: Clock },
-  { lifetimeSeconds: asked, current }: { readonly lifetimeSeconds: number; readonly current?: Uint8Array | undefined },
+  { lifetimeSeconds: asked, current, attestedSeconds = Infinity }: Asked,
   obtain: (terms: Terms) => Promise<Uint8Array>,
 ): Promise<Uint8Array> {
   const wanted = await wantedLifetime(store, asked);
@@ -59,7 +66,7 @@ export async function obtainOnCorrectedTerms(
   const longest = { byGrant: Infinity, byQuota: Infinity };
 
   async function attempt(): Promise<Uint8Array> {
-    const lifetimeSeconds = Math.min(wanted, longest.byGrant, longest.byQuota);
+    const lifetimeSeconds = Math.min(wanted, attestedSeconds, longest.byGrant, longest.byQuota);
     if (lifetimeSeconds < wanted) {
       await writeAtomically(store.folder.file(SHORTENED_FILE), `${wanted} ${asked} ${lifetimeSeconds}\n`);
     }

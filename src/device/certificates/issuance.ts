@@ -72,6 +72,8 @@ export interface IssuanceOptions {
   readonly current: Uint8Array | undefined;
   /** An attestation record for the key to certify, if the fleet requires one. */
   readonly attestation?: Uint8Array | undefined;
+  /** The longest lifetime that this record permits, in seconds. */
+  readonly attestedSeconds?: number | undefined;
   /** The X.509 certificate to request in addition to the compact form. */
   readonly x509: X509Options;
   /** The common name of the X.509 form, which `obtainCertificate` finds out by itself. */

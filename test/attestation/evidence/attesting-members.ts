@@ -10,7 +10,7 @@ import {
   coSignAttestation,
 } from "../../../src/attestation/node/attesting.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
-import { revocations } from "../../ca/core/fixtures.js";
+import { meshId, revocations } from "../../ca/core/fixtures.js";
 import { type TestMesh, type Validator, checks } from "../../device/mesh-fixture.js";
 
 /** Returns what the member needs; a test may change it. */
@@ -22,7 +22,7 @@ export function attestingOptions(
   const now = (): number => Math.floor(mesh.clock.now() / 1_000);
   const signer = { partial: (message: Uint8Array) => decodePartialAnswer(member.partOf(message)) };
   return {
-    context: { separators: { anchor: mesh.trust.externalAad, revocations } },
+    context: { meshId, separators: { anchor: mesh.trust.externalAad, revocations } },
     get signingStatus() {
       return Object.assign(new SigningStatus(mesh.projection()), {
         finalised: { number: 1, timestamp: now() },
@@ -42,9 +42,13 @@ export function attestingOptions(
   } as unknown as AttestingOptions;
 }
 
-export function letMembersAttest(mesh: TestMesh, quota?: TokenBucketOptions): void {
+export function letMembersAttest(
+  mesh: TestMesh,
+  quota?: TokenBucketOptions,
+  proofs?: AttestingOptions["proofs"],
+): void {
   for (const member of mesh.validators) {
-    const options = attestingOptions(mesh, member, quota);
+    const options = Object.assign(attestingOptions(mesh, member, quota), { proofs });
     const activate = tpmActivation(options);
     member.holder = async ({ path, body, binding }) =>
       path === ATTESTATION_PATH.tpmActivation

@@ -105,6 +105,14 @@ export async function certificateTargets(): Promise<FuzzTarget[]> {
     device,
     externalAad,
   );
+  const batch = { fleetId: 1, batch: 0, root: seed("root"), base: 256, count: 1, salt: seed("salt"), deviceClass: 0 };
+  const firstBoot = {
+    index: 256,
+    enrolment: { ...batch, key: device.key, path: new Uint8Array() },
+    code: { ticket: "0".repeat(32), key: device.key, signature: new Uint8Array(64) },
+  };
+  const byCode = { ...decodeAttestationClaim(attestationClaim).claim, identity: firstBoot };
+  const claimByCode = await signAttestationClaim(byCode, device, externalAad);
   const attested = attestationPayload({
     generation: 1,
     index: 256,
@@ -265,7 +273,7 @@ export async function certificateTargets(): Promise<FuzzTarget[]> {
     fuzzTarget("decodeAttestationRecord", [record], decodeAttestationRecord, (found) =>
       encodeAttestationRecord(attestationPayload(found), found.signature),
     ),
-    fuzzTarget("decodeAttestationClaim", [attestationClaim], decodeAttestationClaim),
+    fuzzTarget("decodeAttestationClaim", [attestationClaim, claimByCode], decodeAttestationClaim),
     fuzzTarget(
       "decodeAttestationRequest",
       [encodeAttestationRequest({ claim: attestationClaim, policy: seed("policy"), evidence: seed("evidence") })],

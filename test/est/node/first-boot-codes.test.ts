@@ -75,6 +75,14 @@ describe("a validator with the code of a device's first boot", () => {
     await enrol({});
   });
 
+  it("lets any key attest with an unused code, and only the enrolled key with a used one", async () => {
+    const attest = ({ key }: typeof own) => world.service.firstBoot.expectOpen(ticket, { index: BASE, key });
+    await attest(other);
+    await enrol({});
+    await attest(own);
+    expect(await codeOf(attest(other))).to.equal("code-used");
+  });
+
   it("accepts the code only for its device, class, scope and lifetime", async () => {
     expect(await codeOf(enrol({ index: BASE + 1 }))).to.equal("wrong-code");
     expect(await codeOf(enrol({ deviceClass: 2 }))).to.equal("wrong-code");

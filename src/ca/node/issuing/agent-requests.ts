@@ -27,6 +27,8 @@ export interface IssueOptions extends IssuingOptions, Pick<IssuanceTrust, "namin
   /** The codes of devices that make their key at first boot; without them, none is valid. */
   readonly codes?: {
     readonly find: FindCode;
+    /** Checks that the code could be spent on this key, and stores nothing. @throws SwarmkeepError `code-used` */
+    expectOpen(ticket: string, fields: Pick<ApprovedRequest["fields"], "index" | "key">): Promise<void>;
     /** Binds a code to the certified key, durably. @throws SwarmkeepError `code-used` */
     spend(ticket: string, fields: ApprovedRequest["fields"]): Promise<void>;
   };
@@ -36,6 +38,9 @@ export interface IssueOptions extends IssuingOptions, Pick<IssuanceTrust, "namin
    */
   readonly members?: () => Pick<FrostSigning, "committee" | "peers">;
 }
+
+/** The records by which a member judges the proofs of an agent that has no key in the manifest. */
+export type AgentProofs = Pick<IssueOptions, "codes" | "lateRenewalUntil">;
 
 /**
  * Answers a request of `CA_PATH.issue`: a partial signature for BLS, nonce commitments for Ed25519, and further

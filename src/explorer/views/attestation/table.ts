@@ -2,6 +2,7 @@
  * Tables for attestation. Appraisal policies, and the Merkle root of each batch of attestation records, come from the
  * attestation log's events. The records themselves are downloaded from members.
  */
+import { isAbsenceNotice } from "../../../attestation/core/absence-notice.js";
 import { decodePolicy } from "../../../attestation/evidence/policy.js";
 import { kindName } from "../../../attestation/evidence/words.js";
 import { type AttestationReason, decodeAttestationPayload } from "../../../ca/core/attestation-record.js";
@@ -148,6 +149,7 @@ export function addRecords(database: Database, { number, root }: BatchRow, paylo
     const devices = new Set<number>();
     for (const payload of payloads) {
       const { index, issued, expires, kind, reason, detail, policy } = decodeAttestationPayload(payload);
+      if (isAbsenceNotice({ kind })) continue;
       const digest = toHex0x(policy);
       database.run(
         "INSERT INTO attestationRecords VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0)",
