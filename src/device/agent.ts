@@ -30,6 +30,7 @@ import { seconds, systemClock, untilAborted } from "../base/runtime/clock.js";
 import { SwarmkeepError, fileError } from "../base/runtime/errors.js";
 import { CLOCK_SKEW_SECONDS, COSE_ALG, type GroupAlgorithm } from "../base/statements/cose.js";
 import { revocationReason } from "../base/statements/revocation-reason.js";
+import { AnnouncedPolicy } from "./attestation/announced-policy.js";
 import type { AnonymousCredentials } from "./attestation/anonymous.js";
 import { obtainAdmission } from "./certificates/candidacy.js";
 import { RollbackMarks } from "./revocation/rollback-marks.js";
@@ -81,13 +82,18 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     (options.mirrors ?? []).map(async (address) => new (await import("./mesh/mirrors.js")).Mirror(address, onWarning)),
   );
   const machine = options.clock ?? systemClock;
+  const announcedPolicy = new AnnouncedPolicy();
   const clock: MeshClock = new MeshClock({
     machine,
     transport,
     checks,
     random,
     onWarning,
-    onAnswer: (seat, answer) => mesh.rootNews.note(seat, answer),
+    device: store.provisioning.index,
+    onAnswer(seat, answer) {
+      mesh.rootNews.note(seat, answer);
+      announcedPolicy.hear(seat, answer);
+    },
   });
   const { provisioning } = store;
   const { preSharedKey } = keystore;
@@ -257,6 +263,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   };
   const finish = async (terms: IssuanceOptions, signal: AbortSignal | undefined): Promise<Certificate> => {
     const issued = decodeCertificate(await obtainWithOwnNames(offeredNames, () => mesh.quorum.f, terms, obtain));
+    announcedPolicy.forget();
     await keystore.keepOnly([issued.key]);
     if (provisioning.firstBoot === true) await keystore.keepCode?.(undefined);
     await clearListing(listingPath, Infinity);
@@ -325,7 +332,9 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
 
     async renewalTime() {
       const current = await certificate();
-      return current === undefined ? seconds(clock) : dueTime(current, agent.trust, jitter);
+      if (current === undefined) return seconds(clock);
+      const isOutdated = agent.trust?.committee !== undefined && announcedPolicy.outdates(current, mesh.quorum.f);
+      return isOutdated ? current.notBefore : dueTime(current, agent.trust, jitter);
     },
 
     now: () => seconds(clock),

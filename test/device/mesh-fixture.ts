@@ -49,6 +49,9 @@ import {
 } from "../../src/committee/core/api.js";
 import { decodeRevokeRequest, decodeSignedRevocation, encodeIssueAnswer } from "../../src/ca/core/messages.js";
 import { ATTESTATION_PATH } from "../../src/attestation/core/paths.js";
+import { policyHeaders } from "../../src/attestation/core/policy-news.js";
+import { AttestationLogState } from "../../src/attestation/ledger/attestation-log-state.js";
+import { policyNewsFor } from "../../src/attestation/ledger/policy-schedule.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { SHARD_PATH } from "../../src/shards/core/paths.js";
 import { crlEntries } from "../../src/ca/core/crl.js";
@@ -135,6 +138,7 @@ export interface Call {
 }
 
 export interface Result {
+  readonly headers?: Record<string, string>;
   readonly body: Uint8Array;
 }
 
@@ -197,7 +201,9 @@ export class Validator {
     const parameter = new URLSearchParams(search).get(AHEAD) ?? undefined;
     const ahead = this.isOfFirstRelease ? undefined : parameter;
     const call =
-      parameter === undefined && path !== CA_PATH.bundle && path !== CA_PATH.crl ? asked : { ...asked, path };
+      parameter === undefined && path !== CA_PATH.bundle && path !== CA_PATH.crl && path !== CA_PATH.time
+        ? asked
+        : { ...asked, path };
     this.calls.push(call.path);
     this.onCall(call);
     if (this.misbehaviour === "overloaded" && call.path === CA_PATH.issue) throw overloaded(200);
@@ -237,7 +243,12 @@ export class Validator {
     if (call.path === PATH.frostSign) return { body: this.#frostSign(call.body) };
     if (call.path === CA_PATH.time) {
       const time = Math.floor(this.#mesh.clock.now() / 1000) + this.timeError;
-      return { body: answerTime(call.body, externalAad, time, (one) => this.#partial(one, sha256(one)).partial) };
+      const device = new URLSearchParams(search).get("device");
+      const headers = policyHeaders(device ? policyNewsFor(this.#mesh.projection(), Number(device), time) : undefined);
+      return {
+        headers,
+        body: answerTime(call.body, externalAad, time, (one) => this.#partial(one, sha256(one)).partial),
+      };
     }
     if (call.path === CA_PATH.revoke) return { body: this.#revoke(call) };
     if (call.path === CA_PATH.revocations) return { body: this.#submit(call.body) };
@@ -438,6 +449,9 @@ export class TestMesh {
   joinMethods: number = JOIN_METHOD.identityKey | JOIN_METHOD.preSharedKey | JOIN_METHOD.csr;
   /** The appraisal policy of all fleets, encoded. */
   appraisal: Uint8Array | undefined;
+  /** When it was set, in seconds since 1970. */
+  appraisalSince = NOW;
+  maximumLifetime = LIFETIME_SECONDS;
   /** Batches by the hexadecimal digits of their root. */
   readonly #batches = new Map<string, TestFleet>();
   readonly #listedSince = new Map<number, number>();
@@ -621,14 +635,14 @@ export class TestMesh {
 
   /** Returns the ledger's state with one batch, by default the newest one. */
   projection(batch: TestFleet | undefined = [...this.#batches.values()].at(-1)): Projection {
-    const projection = new Projection();
+    const projection = new Projection().register(AttestationLogState);
     const parameters = { certificatePeriodSeconds: BigInt(PERIOD_SECONDS), headLifetimeSeconds: BigInt(HEAD_SECONDS) };
     projection.apply(ledgerEvent("anchor", "GenesisAccepted", { parameters }));
     for (const event of this.#succession) projection.apply(event);
     if (batch !== undefined) {
       const policy = {
         scopes: ["geo:u33"],
-        maximumLifetime: LIFETIME_SECONDS,
+        maximumLifetime: this.maximumLifetime,
         // A fleet with a higher quota is not eligible for X.509, since one revoked device would fill the revocation list.
         quota: this.offersX509 ? QUOTA : 10_000,
         joinMethods: this.joinMethods,
@@ -638,7 +652,9 @@ export class TestMesh {
     }
     if (this.appraisal !== undefined) {
       const args = { fleetId: 1n, digest: hexlify(sha256(this.appraisal)), policy: hexlify(this.appraisal) };
-      projection.apply(ledgerEvent("attestations", "PolicyChanged", args));
+      projection.apply(
+        ledgerEvent("attestations", "PolicyChanged", { ...args, term: 1n, time: BigInt(this.appraisalSince) }),
+      );
       const entries = solidityPacked(["uint32", "uint256"], [1, this.unattested]);
       projection.apply(ledgerEvent("attestations", "AttestationHeld", { entries }));
     }
@@ -849,7 +865,7 @@ export class TestMesh {
           const answer = await validator.answer({ path, body: bytes, binding, pskIdentity });
           if (validator.misbehaviour === "cuts-off") throw away(endpoint);
           const serverKey = trust.kind === "psk" ? undefined : validator.spki;
-          return { status: 200, body: answer.body, channelBinding: binding, serverKey };
+          return { status: 200, ...answer, channelBinding: binding, serverKey };
         } catch (error) {
           throw onTheWire(error);
         }

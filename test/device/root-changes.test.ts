@@ -37,7 +37,7 @@ for (const crl of [true, false])
           ...client,
           request: async (request) => ({
             ...(await client.request(request)),
-            headers: reports(request.path) ? headers : {},
+            headers: reports(request.path.replace(/\?.*/, "")) ? headers : {},
           }),
         };
       });

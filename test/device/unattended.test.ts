@@ -216,7 +216,7 @@ describe("an unattended device", () => {
       return {
         close: () => client.close(),
         request: (request) =>
-          request.path === "/v1/time" && now() < free ? Promise.reject(limit) : client.request(request),
+          request.path.startsWith(CA_PATH.time) && now() < free ? Promise.reject(limit) : client.request(request),
       };
     };
     ahead = -now();

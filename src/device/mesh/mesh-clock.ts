@@ -55,6 +55,8 @@ export interface MeshClockOptions {
   readonly checks: Pick<SignatureChecks, "bls">;
   /** Returns numbers in [0, 1), to spread devices over members. By default they are asked in the order of their seats. */
   readonly random?: () => number;
+  /** The index of the device, so that members add news of its fleet to their answers. */
+  readonly device?: number;
   readonly onAnswer?: (seat: number, answer: ClientAnswer) => void;
   readonly onWarning?: ((warning: SwarmkeepError) => void) | undefined;
   /** A monotonic clock, in milliseconds. */
@@ -236,7 +238,8 @@ export class MeshClock implements Clock {
 
   /** Returns a member's time minus the local monotonic time. */
   async #leadOf(member: CommitteeMember, { externalAad }: MeshTrust, signal: AbortSignal): Promise<number> {
-    const { transport, checks } = this.#options;
+    const { transport, checks, device } = this.#options;
+    const path = device === undefined ? CA_PATH.time : `${CA_PATH.time}?device=${device}`;
     // Authenticate the member by its pinned key, because a certificate cannot be validated before the time is known.
     const client = transport(member.endpoint, { kind: "pin", pin: member.tlsPin });
     const nonce = randomBytes(TIME_NONCE_LENGTH);
@@ -246,9 +249,7 @@ export class MeshClock implements Clock {
       sent ??= this.#steady();
       return encodeCbor(nonce);
     };
-    const answer = await client
-      .request({ method: "POST", path: CA_PATH.time, body, signal })
-      .finally(() => client.close());
+    const answer = await client.request({ method: "POST", path, body, signal }).finally(() => client.close());
     const received = this.#steady();
     const roundTrip = received - (sent ?? -Infinity);
     const time = verifySignedTime(answer.body, { member, externalAad, nonce, roundTrip }, checks.bls);
