@@ -201,7 +201,11 @@ export async function bringUp(
   running.closers.push(() => ledger.close());
 
   const folders = [...members.keys()].map((number) => validatorFolder(workspace, number));
-  await expectFinalBlocks(ledger.endpoint, [...folders, gatewayFolder(workspace)], acceptsLostBlocks);
+  await expectFinalBlocks(
+    ledger.endpoint,
+    [...folders, gatewayFolder(workspace), folder.file("custodian")],
+    acceptsLostBlocks,
+  );
   await startAll(workspace, running, ledger, members, progress);
   await together(afterStart(), generateKeys(running, ledger, progress));
   const obstacle = workspace.continues

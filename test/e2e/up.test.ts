@@ -66,6 +66,7 @@ async function loseNoRevocation(folder: string, enrol: string): Promise<void> {
   expect(refused.stderr).to.contain("(reorganised)").and.to.contain("--accept-lost-blocks");
   const mended = await start("--accept-lost-blocks");
   expect(mended.printed).to.match(/✓ lost blocks +revoked again: devices 0\b/);
+  expect(mended.printed).not.to.contain("Only the validators are custodians");
   expect(await refusal()).to.contain("(revoked)");
 }
 
