@@ -20,6 +20,7 @@ export type Check =
   | "signing"
   | "batches"
   | "channel-keys"
+  | "root-key"
   | "deadline"
   | "certificate";
 

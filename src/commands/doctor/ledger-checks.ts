@@ -30,7 +30,7 @@ import { checkCandidates } from "./candidate-check.js";
 import { conditionFinding } from "./condition-finding.js";
 import type { Examined } from "./folder-checks.js";
 import { checkBudgets } from "./grant-budgets.js";
-import { checkAuthorship, checkLeftOut } from "./root-checks.js";
+import { checkAuthorship, checkLeftOut, checkRootKey } from "./root-checks.js";
 import { SYNCHRONISE, checkBundle, clockFinding, reportsOf } from "./swarm-checks.js";
 import { checkUpgrades } from "./upgrade-checks.js";
 
@@ -70,8 +70,10 @@ export async function checkLedger(mesh: MeshFile, folders: readonly Examined[]):
       if (status.keysStolen === true) ofMesh.push(failure("signing", keysDisabled()));
       ofMesh.push(...(await checkSwarm(ledger, status)));
       ofMesh.push(...(await attempt("certificate", () => checkLeftOut(ledger))));
-      for (const { path } of folders.filter(({ role }) => role === "operator"))
+      for (const { path } of folders.filter(({ role }) => role === "operator")) {
         ofMesh.push(...(await attempt("certificate", () => checkAuthorship(ledger, path))));
+        ofMesh.push(...(await attempt("root-key", () => checkRootKey(ledger, path))));
+      }
       ofMesh.push(...(await attempt("deadline", () => checkDeadlines(ledger, folders))));
       // Only the founder can act on these warnings, which would fail `--strict` for all other roles.
       if (folders.some(({ role }) => role === "operator")) {

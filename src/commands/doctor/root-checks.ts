@@ -1,11 +1,13 @@
-/** Checks for signs that somebody else uses the root key. */
+/** Checks for signs that the root key is lost, or that somebody else uses it. */
+import { existsSync } from "node:fs";
+
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { when } from "../../base/statements/time.js";
 import { hasSameKey } from "../../ca/core/roots/root-steps.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { describeNames, namesOf } from "../../operator/mesh/certified-names.js";
 import { IF_FOREIGN, authorshipOf, generationOf } from "../../operator/mesh/own-certificates.js";
-import { readRootCertificate } from "../../operator/mesh/root-ca.js";
+import { namedSpareFile, reachesRootKey, readRootCertificate } from "../../operator/mesh/root-ca.js";
 import { IF_STOLEN, readLeftOut, readRoots } from "../../operator/mesh/root-state.js";
 import { type Finding, ok, warning } from "./finding.js";
 
@@ -32,4 +34,18 @@ export async function checkAuthorship(ledger: MeshLedger, folder: string): Promi
     return [ok("certificate", "this folder has signed the root's certificates that are in service")];
   const message = "this folder has no record of the certificates that it signed, so it cannot recognise a thief's";
   return [warning("certificate", message, "Check the names in service, and record them: `swarmkeep mesh root adopt`.")];
+}
+
+/** Checks that a founder's folder can sign with the root key, and has named a spare for it. */
+export async function checkRootKey(ledger: MeshLedger, folder: string): Promise<Finding[]> {
+  const [root, { current }] = [await readRootCertificate(folder), await readRoots(ledger)];
+  if (!hasSameKey(root, current)) return [];
+  if (!(await reachesRootKey(folder, root.encoded))) {
+    const remedy =
+      "Unless the key is held externally, restore a backup, or run `swarmkeep mesh root replace --spare FOLDER`.";
+    return [warning("root-key", "this folder has neither the root key nor a link to it", remedy)];
+  }
+  if (existsSync(namedSpareFile(folder, root.encoded))) return [ok("root-key", "the root key has named a spare key")];
+  const message = "this folder has no record of a spare key, without which a lost root key cannot be replaced";
+  return [warning("root-key", message, "Create one: `swarmkeep mesh root spare --out FOLDER`.")];
 }

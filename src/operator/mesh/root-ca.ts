@@ -296,6 +296,19 @@ export async function openRootOf(
   };
 }
 
+/** Whether the folder has the root's key, a link to it, or has asked an external holder for a signature. */
+export async function reachesRootKey(top: string, certificate: Uint8Array): Promise<boolean> {
+  const key = rootKey(certificate);
+  const folder = keyFolder(top, key);
+  const traces = [join(folder, KEY_FILE), join(folder, CUSTODY_FILE), join(top, REQUESTS)];
+  return traces.some((path) => existsSync(path)) || (await readTokenRoot(folder, key)) !== undefined;
+}
+
+/** Returns the file with the certificate of the last spare key that this root key has named. */
+export function namedSpareFile(top: string, certificate: Uint8Array): string {
+  return join(keyFolder(top, rootKey(certificate)), "named-spare.der");
+}
+
 function certificateOf(text: string): Uint8Array {
   return checked(() => parseSinglePem(text, "CERTIFICATE"));
 }

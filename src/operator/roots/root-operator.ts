@@ -30,6 +30,7 @@ import {
   addLaterRoot,
   copyRoot,
   laterKeyFolder,
+  namedSpareFile,
   openRootOf,
   selectRoot,
 } from "../mesh/root-ca.js";
@@ -166,6 +167,7 @@ export async function nameSpare(work: RootWork, spare: OperatorFolder): Promise<
   // The mesh file is written last, and marks the folder as complete.
   await writeAtomically(spare.folder.file(NAMING_FILE), signature);
   await writeMeshFile(spare.folder.file("mesh.json"), work.ledger.mesh);
+  await writeAtomically(namedSpareFile(work.operator.folder.path, roots.current.encoded), next.encoded);
 }
 
 /** Copies a spare key into the founder's folder, and returns its certificate. */
