@@ -5,6 +5,7 @@ import { Command, CommanderError } from "commander";
 import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
 import { packageVersion } from "../base/runtime/version.js";
 import { acceptFormerSpellings } from "./compat/former-spellings.js";
+import { checkOptions, warnOfOverrides } from "./option-check.js";
 import { type GlobalOptions, asSwarmkeepError, loaded, renderError, usageError } from "../terminal/command.js";
 
 /** Interface of a command group's file. */
@@ -243,6 +244,7 @@ export function createProgram(groups: readonly GroupEntry[] = GROUPS): Command {
       if (program.opts<GlobalOptions>().context === undefined && !process.env["SWARMKEEP_CONTEXT"]) return;
       await (await import("../commands/use-context.js")).useContext(program, called);
     });
+  warnOfOverrides(program);
   for (const { name, role, summary } of groups) {
     program.command(name).helpGroup(ROLES[role]).summary(summary).description(summary).exitOverride();
   }
@@ -252,6 +254,7 @@ export function createProgram(groups: readonly GroupEntry[] = GROUPS): Command {
 async function loadInto(group: Command, { name, load }: GroupEntry): Promise<void> {
   (await loaded(name, load)).register(group);
   acceptFormerSpellings(group);
+  checkOptions(group);
 }
 
 /** Returns the command line with the commands of all groups whose packages are installed. */

@@ -23,6 +23,7 @@ import {
 import { parseEther } from "../base/statements/ether.js";
 import { shellWord } from "../base/statements/shell.js";
 import type { ChosenContext } from "./contexts.js";
+import { watchedOptions } from "./unread-options.js";
 
 /** Options that every command accepts, before or after its name. */
 export interface GlobalOptions {
@@ -96,8 +97,10 @@ export function action<Options>(
     const outer = performing.get(command.parent ?? command);
     const context =
       outer ?? contextOf(command.optsWithGlobals<GlobalOptions>(), resultStream(command), command.name() === "init");
-    const run = (): Promise<void> => work(context, command.opts() as Options, ...operands);
+    const { options, unread } = watchedOptions(command);
+    const run = (): Promise<void> => work(context, options as Options, ...operands);
     await (outer === undefined && context.globals.json !== true ? withStatusLine(command, run) : run());
+    if (outer === undefined) unread().forEach(warningsOf(context));
   };
 }
 

@@ -19,6 +19,8 @@ export async function swarmkeepInProcess(
   [stdout.write, stderr.write] = [into("stdout"), into("stderr")];
   try {
     const code = await run([process.execPath, "swarmkeep", ...words]);
+    // In this way every test of a command also looks for options that it ignores.
+    if (printed.stderr.includes("option-unread")) throw new Error(`${words.join(" ")}: ${printed.stderr}`);
     return { code, ...printed };
   } finally {
     process.env = env;

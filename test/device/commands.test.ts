@@ -198,6 +198,7 @@ describe("commands of a device", function () {
     const certificate = join(folder, "device", "certificate.cbor");
     const proof = join(folder, "device", "proof.cbor");
     await fail(["cert", "verify", certificate], 2, "option-missing");
+    await fail(["cert", "verify", certificate, "--proof", proof, "--challenge", CHALLENGE], 2, "option-unused");
     expect(await succeed(["cert", "verify", certificate, "--no-revocation"])).to.match(/^accepted\n[^]*not checked/);
     expect(await succeed(["cert", "verify", certificate, "--proof", proof])).to.match(/^accepted\n[^]*head/);
   });

@@ -187,6 +187,14 @@ describe("devices that make their key at first boot", () => {
         "(option-conflict)",
       );
     });
+
+    it("refuses another policy or fleet for a batch that is registered", async () => {
+      for (const words of [
+        ["register", "lamps", "--quota=9"],
+        ["append", "lamps", "--fleet=9"],
+      ])
+        expect((await tried("registrar", "fleet", ...words)).stderr).to.include("(option-unused)");
+    });
   });
 
   withTool("softhsm2-util", "a device's key in a token", () => {

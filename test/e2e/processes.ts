@@ -95,7 +95,8 @@ export function command(args: readonly string[], environment: Record<string, str
 /** Runs a command to its end. @throws Error with its output, unless its exit code is 0. */
 export async function succeed(args: readonly string[], environment?: Record<string, string>): Promise<string> {
   const { code, stdout, stderr } = await command(args, environment).ended;
-  if (code === 0) return stdout.trim();
+  // In this way every scenario also looks for options that a command ignores.
+  if (code === 0 && !stderr.includes("option-unread")) return stdout.trim();
   throw new Error(`swarmkeep ${args.join(" ")} ended with ${code}: ${stderr}`);
 }
 

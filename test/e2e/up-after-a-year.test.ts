@@ -1,4 +1,5 @@
 /** Scenario: a user continues the mesh of `swarmkeep up` after more than a year. */
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -30,6 +31,12 @@ describe("swarmkeep up after a year", () => {
     await run("registrar", "fleet", "provision", "offered", "--identity-keys", "1", "--scope", "grp:local");
     await run("registrar", "fleet", "register", "offered");
     await run("registrar", "fleet", "hand-over", "--fleet", "3", "--registrar", OTHER_REGISTRAR);
+    const [spare, ofSpare] = [join(folder, "..", "spare"), join(folder, "..", "spare.pass")];
+    await run("operator", "mesh", "root", "spare", "--out", spare, "--fast-keystore");
+    await writeFile(ofSpare, "another passphrase than the founder's", { mode: 0o600 });
+    expect(await run("../spare", "passphrase", "change", "--new-passphrase-file", ofSpare)).to.contain(
+      "spare root key",
+    );
     await stopEveryUp();
 
     clock = clockAhead(400 * 86_400);
@@ -42,6 +49,9 @@ describe("swarmkeep up after a year", () => {
     // The second grant is for the names of ACME, whose servers are the first fleet.
     expect(await fleetsByGrant()).to.deep.equal([[3], [], [1, 2]]);
     expect(await run("devices/device-1", "device", "enroll")).to.contain("grp:local");
+
+    const withSpare = ["--spare", spare, "--spare-passphrase-file", ofSpare, "--out", join(folder, "..", "root.json")];
+    expect(await run("operator", "mesh", "root", "replace", ...withSpare)).to.contain("validator approve");
 
     // A start that was killed between the grant and the move leaves the same state.
     await run("registrar", "fleet", "hand-over", "--fleet", "3", "--none");

@@ -14,6 +14,7 @@ import { parseCount } from "../../base/runtime/option-values.js";
 import { decodeText } from "../../base/statements/text.js";
 import { readInput } from "../../terminal/command.js";
 import { choose } from "../shared/options.js";
+import { unusedOption } from "../../terminal/unread-options.js";
 
 export interface EvidenceOptions {
   readonly evidence?: string;
@@ -103,6 +104,17 @@ export async function evidenceSettings(options: EvidenceOptions): Promise<Eviden
   const wanted = evidence ?? (file === undefined ? "tpm2" : "software");
   const kind = collect === undefined ? choose(COLLECTORS, wanted, "--evidence") : "command";
   if (collateral !== undefined) expectCollateral(collateral, kind);
+  const ofOtherKinds = {
+    "--evidence": kind === "command" && evidence,
+    "--file": kind !== "software" && file,
+    "--pcr": kind !== "tpm2" && pcr,
+    "--event-log": kind !== "tpm2" && eventLog,
+    "--endorsement-authority": kind !== "tpm2" && endorsementAuthority,
+    "--endorsement-certificate": kind !== "tpm2" && endorsementCertificate,
+  };
+  const [unused] = Object.entries(ofOtherKinds).find(([, value]) => value) ?? [];
+  if (unused !== undefined)
+    throw unusedOption(unused, kind === "command" ? "beside --collect" : `for ${kind} evidence`);
   if (kind !== "tpm2" && kind !== "software") {
     return { kind, ...(collect !== undefined && { command: collect }), ...(collateral && { collateral }) };
   }

@@ -35,9 +35,12 @@ import { type DeliveryOptions, devicePassphraseOption, passphrasesOf } from "./c
 import { sendAfterRegistration } from "./factory-keys.js";
 import { withCommonNames } from "./common-name.js";
 import { ISSUER_LIFETIME } from "../../ca/core/issuer/issuer-certificate.js";
+import { unusedOption } from "../../terminal/unread-options.js";
 
 const U32 = 0xffff_ffff;
 const DAY = 86_400;
+
+const DEFAULT_QUOTA = "4";
 
 export function registerRegistration(group: Command): void {
   policyOptions(
@@ -70,7 +73,7 @@ function policyOptions(command: Command): Command {
   return command
     .option("--scope <scope...>", "scopes of the fleet; by default that of the batch")
     .option("--maximum-lifetime <time>", "longest lifetime of certificates; by default the --lifetime of the batch")
-    .option("--quota <number>", "certificates for each device in each period", "4")
+    .option("--quota <number>", "certificates for each device in each period", DEFAULT_QUOTA)
     .option("--compact-only", "register the fleet even if its lifetime and quota rule out X.509 certificates")
     .option(
       "--no-csr",
@@ -129,10 +132,25 @@ async function registerFirst(context: CommandContext, options: RegisterOptions, 
         },
       );
     }
+    if (known !== undefined) expectSamePolicy(options, policy, await policyOf(ledger, known.fleetId));
     return withSender(ledger.endpoint, registrar, (sender) =>
       registerFleet(ledger, sender, batch, { grantId, policy }),
     );
   });
+}
+
+/** A repeated registration only completes the first one. @throws SwarmkeepError `option-unused` */
+function expectSamePolicy(options: RegisterOptions, wanted: FleetPolicy, registered: FleetPolicy): void {
+  const given = [
+    ["--scope", "scopes", options.scope !== undefined],
+    ["--maximum-lifetime", "maximumLifetime", options.maximumLifetime !== undefined],
+    ["--quota", "quota", options.quota !== DEFAULT_QUOTA],
+    ["--grace", "graceSeconds", options.grace !== undefined],
+  ] as const;
+  for (const [flag, field, isGiven] of given) {
+    if (!isGiven || String(wanted[field]) === String(registered[field])) continue;
+    throw unusedOption(flag, `on a registered batch, whose fleet keeps the value ${String(registered[field])}`);
+  }
 }
 
 async function append(
@@ -144,7 +162,8 @@ async function append(
   await onLedger(context, name, options.rebase === true, async (ledger, registrar, batch) => {
     const known = await placeOf(ledger, batch);
     if (known === undefined) await expectBatchFits(batch, await policyOf(ledger, fleetId));
-    return withCommonNames(context, ledger, registrar, { fleetId: known?.fleetId ?? fleetId, batch: name }, () =>
+    else if (known.fleetId !== fleetId) throw unusedOption("--fleet", `on a batch that is in fleet ${known.fleetId}`);
+    return withCommonNames(context, ledger, registrar, { fleetId, batch: name }, () =>
       withSender(ledger.endpoint, registrar, (sender) => appendBatch(ledger, sender, batch, fleetId)),
     );
   });

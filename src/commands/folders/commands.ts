@@ -112,6 +112,9 @@ export function registerPassphrase(group: Command): void {
           ...(CUSTODY_LINKS.some((name) => existsSync(join(folder, name)))
             ? ["Its keys are in custody: give the folder of `swarmkeep keys` the same passphrase."]
             : []),
+          ...(hasOwn || (await roleOfFolder(folder)) === "operator"
+            ? ["The folder of a spare root key keeps the old passphrase: run this command on it too."]
+            : []),
           change.former === undefined
             ? "Write the new passphrase to the file from which this folder's passphrase is read."
             : `Folders elsewhere that used its passphrase still need the old one, now in ${change.former}: change them too, then remove it.`,

@@ -66,6 +66,7 @@ import {
 } from "../../operator/roots/root-operator.js";
 import { signDocumentsAgain, untilRootServed } from "../../operator/roots/root-publishing.js";
 import { trustedRoots } from "../../ca/core/roots/root-history.js";
+import { readPassphrase } from "../../base/runtime/passphrase.js";
 
 export const ROOT_LIFETIME =
   "lifetime of the root certificate from now, 1h to 36525d (default: 7305d, which is 20 years)";
@@ -132,16 +133,14 @@ export function registerRoot(mesh: Command): void {
         "custody",
       ]),
     )
+    .option("--spare-passphrase-file <file>", "with --spare: its passphrase, if the founder's has changed since")
     .addOption(external());
   withTokenOptions(replacing, "swarmkeep-root, the mesh's label and the key's number")
     .addOption(new Option("--custody <folder>", "data folder of `swarmkeep keys` with the new key").conflicts("pkcs11"))
     .option("--root-key <name>", "the new key is this p256 key in custody (experimental)")
     .option("--out <file>", "file for the proposal", ROOT_REPLACEMENT.fileName)
-    .option("--yes", YES);
-  // The approved proposal decides all of these. Ignoring --stolen would leave a stolen root in devices' files.
-  const ofProposal = replacing.options.map((option) => option.attributeName()).filter((name) => name !== "yes");
-  replacing
-    .addOption(new Option("--statement <file>", "a proposal that enough operators have approved").conflicts(ofProposal))
+    .option("--yes", YES)
+    .option("--statement <file>", "a proposal that enough operators have approved")
     .action(action(replace));
 }
 
@@ -156,6 +155,7 @@ interface RootOptions extends TokenOptions, CustodyOptions, KeystoreOptions {
   readonly shared?: readonly string[] | true;
   readonly crlUrl?: string;
   readonly spare?: string;
+  readonly sparePassphraseFile?: string;
   readonly statement?: string;
   readonly yes?: boolean;
 }
@@ -287,9 +287,11 @@ async function newKey(work: RootWork, options: RootOptions): Promise<Uint8Array>
   });
 }
 
-async function spareKey(context: CommandContext, work: RootWork, path: string): Promise<Uint8Array> {
+async function spareKey(context: CommandContext, work: RootWork, path: string, file?: string): Promise<Uint8Array> {
   if (resolve(path) === resolve(work.operator.folder.path)) return importSpare(work, work.operator);
-  const opened = await openOperatorFolder(path, await context.passphrase(work.operator.folder.path));
+  const passphrase =
+    file === undefined ? context.passphrase(work.operator.folder.path) : readPassphrase({ file }, path);
+  const opened = await openOperatorFolder(path, await passphrase);
   return importSpare(work, opened).finally(() => opened.close());
 }
 
@@ -338,7 +340,7 @@ function replace(context: CommandContext, options: RootOptions): Promise<void> {
     if (options.statement !== undefined) return submit(context, work, options.statement, options.yes === true);
     const certificate = await (options.spare === undefined
       ? newKey(work, options)
-      : spareKey(context, work, options.spare));
+      : spareKey(context, work, options.spare, options.sparePassphraseFile));
     const isSpare = options.spare !== undefined;
     const { proposal, names, dropped } = await proposeReplacement(work, certificate, isSpare, overlap, stated);
     const choice = willCertify(names);

@@ -21,7 +21,7 @@ import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js"
 import { statementDigest } from "../../../src/base/statements/eip712.js";
 import { hostTexts } from "../../../src/ca/core/names/validator-hosts.js";
 import { successionValues } from "../../../src/ca/core/roots/root-steps.js";
-import { checkAuthorship, checkLeftOut } from "../../../src/commands/doctor/root-checks.js";
+import { checkAuthorship, checkLeftOut, checkRootKey } from "../../../src/commands/doctor/root-checks.js";
 import { leftOutStatus } from "../../../src/commands/mesh/left-out.js";
 import { readOperatedMesh } from "../../../src/operator/issuer/operated-mesh.js";
 import { certifyGroupKeys, groupFacts, postCertificate } from "../../../src/operator/mesh/certification.js";
@@ -37,10 +37,12 @@ import { ROOT_REPLACEMENT } from "../../../src/operator/proposals/kinds/root-rep
 import {
   type RootWork,
   adoptCertificates,
+  nameSpare,
   proposeReplacement,
   renewRoot,
   replaceRoot,
 } from "../../../src/operator/roots/root-operator.js";
+import { fingerprintOf } from "../../../src/base/runtime/mesh-file.js";
 import { p256HolderOf } from "../../../src/testing/keys.js";
 import { closeAll, serve as serveRoutes } from "../../base/net/server-fixture.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
@@ -79,7 +81,7 @@ describe("the founder of a mesh whose root key is stolen", function () {
     const { provider } = mesh.on;
     const served = await serve({ request: (asked) => hooks.beforeRequest().then(() => provider.request(asked)) });
     const ledger = await openLedger(mesh, [served.url]);
-    Object.assign(ledger.mesh, { rootCertificate: certificate });
+    Object.assign(ledger.mesh, { rootCertificate: certificate, rootFingerprint: fingerprintOf(certificate) });
     const send = ({ to, data }: { to: string; data: string }) => mesh.stranger.sendTransaction({ to, data });
     const { restore } = await mesh.on.networkHelpers.takeSnapshot();
     return {
@@ -311,11 +313,23 @@ describe("the founder of a mesh whose root key is stolen", function () {
     expect(await codeOf(renewRoot(founder))).to.equal("own-certificates-damaged");
   });
 
+  it("is warned by doctor while its folder lacks the root key or a spare key", async () => {
+    const [work, { operator: spare }] = [await world.folder(), await world.folder()];
+    const { folder, sealer } = work.operator;
+    const found = async () =>
+      (await checkRootKey(world.ledger, folder.path)).map((one) => `${one.level}: ${one.message}`).join();
+    expect(await found()).to.match(/^warning: .*neither the root key/);
+    await sealer.write(folder.file("root-key.sealed"), "root CA key", Uint8Array.of(1));
+    expect(await found()).to.match(/^warning: .*no record of a spare/);
+    await nameSpare(work, { ...spare, root: await createRoot(spare.folder.path, sealer, "Spare", work.now) });
+    expect(await found()).to.match(/^ok/);
+  });
+
   it("cannot give an option of a proposal beside --statement, nor names without --stolen", async () => {
     const replace = async (...words: string[]) =>
       (await swarmkeepInProcess(["mesh", "root", "replace", "--data", await scratchFolder(), ...words], {})).stderr;
     for (const option of [["--stolen"], ["--overlap", "1d"], ["--spare", "folder"], ["--domain", "example.test"]]) {
-      expect(await replace("--statement", "file", ...option)).to.match(/--statement .* cannot be used with/);
+      expect(await replace("--statement", "file", ...option)).to.contain("has no effect beside --statement");
     }
     expect(await replace("--statement", "file", "--yes")).to.contain("no root CA");
     expect(await replace("--domain", "example.test")).to.contain("only to the replacement of a stolen key");
