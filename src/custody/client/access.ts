@@ -31,7 +31,7 @@ export async function openAccess(
   const folder = await openKeys(path, passphrase);
   const { identity, ledger, directories } = folder;
   const trust = new ReputationStore(folder.trust, identity.pin);
-  const custodians = new CustodianClient(identity, trust, undefined, folder.settings);
+  const custodians = new CustodianClient(identity, trust, undefined, folder.settings, folder.addresses);
   const close = (): Promise<void> => {
     custodians.close();
     return trust.save();

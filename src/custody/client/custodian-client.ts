@@ -68,6 +68,7 @@ import {
 } from "../core/holdings.js";
 import { untilAborted } from "../../base/runtime/clock.js";
 import { FairQueue } from "../../base/runtime/work-queue.js";
+import { type Addresses, Locator } from "./locator.js";
 
 /**
  * Timeout for one step of a key generation or resharing. It is long, because a custodian with many shares computes for
@@ -107,6 +108,7 @@ export class CustodianClient {
   /**
    * Creates a client that connects to each custodian on first use.
    * @param connect replaces the connection to a custodian, for tests.
+   * @param addresses for finding custodians that have moved; by default only the addresses in records are used
    * @throws SwarmkeepError from `userOf`
    */
   constructor(
@@ -114,14 +116,20 @@ export class CustodianClient {
     trust?: ReputationStore,
     connect?: (options: ClientOptions) => Client,
     settings: ClientSettings = {},
+addresses?: Addresses,
   ) {
     const user = userOf(identity, settings);
-    this.#connections = new CustodianConnections(user, connect);
+    this.#connections = new CustodianConnections(user, connect, addresses && new Locator(identity, addresses));
     this.#operations = new Operations(this.#connections, trust);
     this.#delegated =
       settings.coordinator === "custodian" ? new DelegatedOperations(this.#connections, user) : undefined;
     this.user = user.id;
     this.trust = trust;
+  }
+
+  /** Creates a client that uses its own pin, and follows custodians to new addresses. */
+  static following(identity: TlsIdentity, addresses: Addresses): CustodianClient {
+    return new CustodianClient(identity, undefined, undefined, {}, addresses);
   }
 
   /** Aborts all requests, including those in flight. */

@@ -12,6 +12,7 @@ import { encodeEnvelope } from "../core/delegated-request.js";
 import { CUSTODY_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { ClientUser } from "./client-settings.js";
+import type { Locator } from "./locator.js";
 
 const TOO_MANY_REQUESTS = 429;
 /** Retry limit, which bounds requests without an abort signal: ten minutes at a Retry-After of one second. */
@@ -36,12 +37,15 @@ export class CustodianConnections {
   readonly #clients = new BoundedMap<string, Client>(MAXIMUM_CLIENTS, (client) => client.close());
   readonly #end = new AbortController();
   readonly #user: ClientUser;
+  readonly #locator: Locator | undefined;
 
   /**
    * Creates a client that connects to each custodian on first use.
    * @param connect replaces the connection to a custodian, for tests
+   * @param locator finds custodians that have moved
    */
-  constructor(user: ClientUser, connect: (options: ClientOptions) => Client = createClient) {
+  constructor(user: ClientUser, connect: (options: ClientOptions) => Client = createClient, locator?: Locator) {
+ this.#locator = locator;
     this.#connect = connect;
     this.#user = user;
   }
@@ -49,11 +53,13 @@ export class CustodianConnections {
   /** Aborts all requests, including those in flight. */
   abort(): void {
     this.#end.abort(new Error("the custody client is shutting down"));
+this.#locator?.close();
   }
 
   close(): void {
     for (const client of this.#clients.values()) client.close();
     this.#clients.clear();
+this.#locator?.close();
   }
 
   /**
@@ -82,6 +88,7 @@ export class CustodianConnections {
         endpoint: parseEndpoint(endpoint),
         trust: { kind: "pin", pin },
         credentials: () => this.#user.credentials(),
+...(this.#locator && { open: this.#locator.opener(pin) }),
       }),
     );
     try {

@@ -10,6 +10,7 @@ import { CustodianClient } from "./custodian-client.js";
 import type { RecoveryFile } from "./recovery-files.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { isCompleteVersion } from "../core/succession.js";
+import type { Addresses } from "./locator.js";
 
 /**
  * Whether an interrupted creation was never completed. The folder alone cannot show this, since it may be a backup
@@ -35,6 +36,7 @@ export async function deleteGivenUp(
   record: KeyRecord,
   next: KeyPlan,
   files: readonly RecoveryFile[],
+addresses: Addresses,
 ): Promise<void> {
   const { keyId, customer, custodians: targets } = record.plan;
   if (files.length === 0 || equalBytes(keyId, next.keyId)) return;
@@ -43,7 +45,7 @@ export async function deleteGivenUp(
   if (completed.some((one) => one.status === "fulfilled" && one.value !== undefined)) return;
   const digest = recordDigest(record);
   const subject = { record: digest, action: "delete", user: customer, digest } as const;
-  const approvers = files.map(({ identity, earlier }) => new CustodianClient(earlier?.identity ?? identity));
+  const approvers = files.map(({ identity, earlier }) => CustodianClient.following(earlier?.identity ?? identity, addresses));
   const deleteAt = async (target: Target): Promise<void> => {
     for (const approver of approvers) await approver.approve(target, keyId, digest, subject);
     await custodians.delete(target, keyId, false);

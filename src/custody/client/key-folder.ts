@@ -10,6 +10,7 @@
  * mesh.json         the mesh whose ledger lists the records, if there is one
  * account.sealed    the account that pays for updates of the key directory
  * directories/      cached copies of customers' key directories
+ * addresses/<pin>   the address to which a custodian has moved (address-book.ts)
  * trust.cbor        observations of custodians (reputation-store.ts)
  * choices/<name>.json   why the custodians of a key were chosen, if the user has not named them
  * weights/<name>.json   why they have their numbers of shares, if these were derived from trust
@@ -52,6 +53,9 @@ import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { type ClientSettings, readClientSettings } from "./client-settings.js";
 import { formerCreationTime } from "./compat/older-files.js";
 import { CHOICE, WEIGHINGS } from "./stored-inputs.js";
+import { targetsOf } from "../core/address.js";
+import { AddressBook } from "./address-book.js";
+import type { Addresses } from "./locator.js";
 
 export const KEYS_ROLE = "keys";
 const FILE = {
@@ -63,6 +67,7 @@ const FILE = {
   account: "account.sealed",
   directories: "directories",
   trust: "trust.cbor",
+addresses: "addresses",
   choices: "choices",
   weights: "weights",
   recovery: "recovery",
@@ -337,6 +342,12 @@ export class KeyFolder {
   /** Path of the reputation store's file. */
   get trust(): string {
     return join(this.path, FILE.trust);
+  }
+
+  /** The stored addresses of custodians that have moved, and the peers to ask for others. */
+  get addresses(): Required<Addresses> {
+    const plans = async () => (await this.all()).flatMap(({ record, pending }) => (record ?? pending?.record)?.plan ?? []);
+    return { book: new AddressBook(join(this.path, FILE.addresses)), keys: async () => (await plans()).map(targetsOf) };
   }
 
   /** Default folder for recovery files. */

@@ -30,6 +30,7 @@ import { isBegunWithoutNote, separateMacFile } from "./compat/older-files.js";
 import { CustodianClient } from "./custodian-client.js";
 import { exportedRecord } from "./exported-keys.js";
 import type { KeyFolder } from "./key-folder.js";
+import { targetsOf } from "../core/address.js";
 
 const FORMAT = "swarmkeep recovery 1";
 export const MAXIMUM_RECOVERY_BYTES = 65_536;
@@ -294,7 +295,9 @@ export async function recoveryPaths(
  */
 export async function connectAs(folder: KeyFolder, name: string, file: RecoveryFile): Promise<CustodianClient> {
   const { path } = file;
-  const custodians = new CustodianClient(file.identity);
+  const { book, keys } = folder.addresses;
+  const ofFile = file.record === undefined ? [] : [targetsOf(file.record.plan)];
+  const custodians = CustodianClient.following(file.identity, { book, keys: async () => [...ofFile, ...(await keys())] });
   try {
     const stored = (await folder.find(name))?.record;
     // Throw `key-unknown` if the key exists under another name, so that a typo does not add it twice.

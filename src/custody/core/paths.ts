@@ -24,6 +24,8 @@ export const CUSTODY_PATH = {
   /** A customer's keys and their labels (`holdings.ts`). */
   held: "/v1/custody/held",
   label: "/v1/custody/label",
+  /** Addresses of custodians that have moved (`address.ts`). */
+  address: "/v1/custody/address",
   /** Copies of directories (`directory-copy.ts`). */
   copy: "/v1/custody/copy",
   /** Requests made on behalf of an Ethereum account, or through a coordinating custodian (`delegated-request.ts`). */

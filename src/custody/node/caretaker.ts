@@ -32,7 +32,7 @@ import type { Mandates } from "./mandates.js";
 import type { HeldVersion, ShareVault } from "./share-vault.js";
 
 export interface CaretakerOptions extends ErasingOptions {
-  readonly custodian: Pick<Custodian, "run" | "finish">;
+  readonly custodian: Pick<Custodian, "run" | "finish" | "moves">;
   readonly vault: ShareVault;
   readonly mandates: Mandates;
   readonly identity: TlsIdentity;
@@ -67,7 +67,7 @@ export class Caretaker {
 
   constructor(options: CaretakerOptions) {
     this.#options = options;
-    this.#client = new CustodianClient(options.identity);
+    this.#client = CustodianClient.following(options.identity, { book: options.vault.addresses });
     const { identity } = options;
     const finish = (complete: CompleteRecord): Promise<void> => this.#finish(identity, complete);
     this.#leftovers = new Leftovers({ ...options, client: this.#client, pin: identity.pin, finish });
@@ -97,7 +97,7 @@ export class Caretaker {
         waiting.add(customer);
         if (!busy.has(customer)) busy.set(customer, serve(customer));
       }
-      await pause(1_000 * LOOK_SECONDS, AbortSignal.any([signal, this.#pause.signal]), clock);
+await Promise.all([pause(1_000 * LOOK_SECONDS, AbortSignal.any([signal, this.#pause.signal]), clock), this.#forgetAddresses()]);
     }
     await Promise.all(busy.values());
     this.#client.close();
@@ -114,13 +114,19 @@ export class Caretaker {
    */
   async look(): Promise<void> {
     await Promise.all([...this.#customers()].map((customer) => this.#lookAfter(customer)));
+    await this.#forgetAddresses();
+  }
+
+  #forgetAddresses(): Promise<void> {
+    const { custodian, log } = this.#options;
+    return custodian.moves.forgetFormerPeers().catch((error: unknown) => log.warn({ error }, "addresses of former peers could not be removed"));
   }
 
   /** Returns the hexadecimal pins of all customers for which this custodian holds any state. */
   #customers(): ReadonlySet<string> {
     const { vault, mandates } = this.#options;
-    const holding = [...vault.known.values()].map(({ customer }) => customer);
-    return new Set([...holding, ...mandates.followed.values(), ...mandates.contacts.customers]);
+    const keys = [...vault.known.values(), ...mandates.followed.values()];
+    return new Set([...keys.map(({ customer }) => customer), ...mandates.contacts.customers]);
   }
 
   async #lookAfter(customer: string): Promise<void> {
@@ -134,7 +140,7 @@ export class Caretaker {
         log.warn({ key: id, error }, "the shares of a custody key could not be replaced yet");
       }
     }
-    await this.#contact(customer);
+await Promise.all([this.#options.custodian.moves.announce(customer), this.#contact(customer)]);
     await this.#sweep(customer);
   }
 
@@ -151,7 +157,7 @@ export class Caretaker {
       if (isDue && creation !== undefined)
         await attempt(id, this.#leftovers.eraseGivenUp(id, creation, erasureTime(this.#options, now)));
     }
-    for (const [id, owner] of isDue ? mandates.followed : []) {
+    for (const [id, { customer: owner }] of isDue ? mandates.followed : []) {
       if (owner === customer) await attempt(id, this.#leftovers.follow(id));
     }
   }

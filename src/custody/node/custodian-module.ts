@@ -3,12 +3,12 @@ import type { Sealer } from "../../base/runtime/sealed-file.js";
 import type { DaemonHost, DaemonModule } from "../../committee/node/published.js";
 import { custodyRoutes } from "./custody-routes.js";
 import { openCustodian } from "./open-custodian.js";
-import type { CustodySettings } from "./settings.js";
+import type { CustodianSettings } from "./settings.js";
 import { WithoutLedger } from "./without-ledger.js";
 
 export async function openCustodianModule(
   host: DaemonHost,
-  settings: CustodySettings,
+  settings: CustodianSettings,
   sealer: Sealer,
 ): Promise<DaemonModule> {
   const custodian = await openCustodian({ ...host, settings, sealer });

@@ -65,8 +65,9 @@ import { ShareOperations } from "./share-operations.js";
 import { type ShareVault, readKey } from "./share-vault.js";
 import type { HeldDirectories } from "./held-directories.js";
 import { Holdings } from "./holdings.js";
+import { Moves, type MovesOptions } from "./moves.js";
 
-export interface CustodianOptions extends ErasingOptions, Pick<DelegatedRequestsOptions, "trust"> {
+export interface CustodianOptions extends ErasingOptions, Pick<DelegatedRequestsOptions, "trust">, Pick<MovesOptions, "endpoint"> {
   readonly vault: ShareVault;
   readonly mandates: Mandates;
   readonly identity: TlsIdentity;
@@ -94,6 +95,7 @@ export class Custodian {
   readonly orders: DelegatedRequests;
   readonly subkeys: HeldSubkeys;
   readonly holdings: Holdings;
+readonly moves: Moves;
   readonly directories: HeldDirectories;
   readonly #options: CustodianOptions;
   readonly #signer: MessageSigner;
@@ -113,6 +115,7 @@ export class Custodian {
     this.beacons = new Beacons({ ...options, signer: this.#signer });
     this.subkeys = new HeldSubkeys(options.vault, options.mandates, () => this.nowSeconds());
     this.holdings = new Holdings(options.vault);
+this.moves = new Moves(options);
     this.#runs = new RunSteps({
       ...options,
       signer: this.#signer,
@@ -372,7 +375,7 @@ export class Custodian {
     const { vault, mandates, maximumKeys = MAXIMUM_KEYS } = this.#options;
     const own = bytesToHex(customer);
     const held = [...vault.known.values()].filter((one) => one.customer === own).length;
-    const followed = [...mandates.followed].filter(([id, one]) => one === own && !vault.has(id)).length;
+    const followed = [...mandates.followed].filter(([id, one]) => one.customer === own && !vault.has(id)).length;
     if (held + followed < maximumKeys) return;
     throw new SwarmkeepError(`this custodian takes no more than ${maximumKeys} keys of one customer`, {
       kind: "environment",

@@ -40,10 +40,11 @@ import { versionUnknown } from "./key-versions.js";
 import { type OperationHandler, operationHandlers } from "./operation-handlers.js";
 import type { ShareOperations } from "./share-operations.js";
 import { type ShareVault, readKey } from "./share-vault.js";
+import { Locator } from "../client/locator.js";
 
 export interface DelegatedRequestsOptions {
   readonly operations: ShareOperations;
-  readonly vault: Pick<ShareVault, "key" | "inTurn" | "earlyOrders">;
+  readonly vault: Pick<ShareVault, "key" | "inTurn" | "earlyOrders" | "addresses">;
   readonly identity: TlsIdentity;
   readonly signatures: DeviceSignatures;
   readonly nowMilliseconds: () => number;
@@ -69,7 +70,8 @@ export class DelegatedRequests {
   constructor(options: DelegatedRequestsOptions) {
     this.#options = options;
     this.#handlers = operationHandlers(options.operations);
-    this.#connections = new CustodianConnections(userOf(options.identity));
+const locator = new Locator(options.identity, { book: options.vault.addresses });
+this.#connections = new CustodianConnections(userOf(options.identity), undefined, locator);
     this.#started = this.#now();
   }
 

@@ -5,7 +5,7 @@ import { CUSTODY_PATH } from "../core/paths.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
 import type { CalledRoute, DaemonHost, DaemonModule, ValidatorHost } from "../../committee/node/published.js";
 import { coSignDirectory, ofAnchors, ofRecords } from "./directory-signing.js";
-import { type CustodySettings, isCustodian } from "./settings.js";
+import { type CustodianSettings, isCustodian } from "./settings.js";
 
 /**
  * Opens the custodian, if configured. It must be the daemon's first module, because it serves before the ledger is
@@ -13,7 +13,7 @@ import { type CustodySettings, isCustodian } from "./settings.js";
  */
 export async function openCustody(
   host: DaemonHost,
-  settings: CustodySettings,
+  settings: CustodianSettings,
   sealer: Sealer | undefined,
 ): Promise<DaemonModule> {
   if (sealer === undefined || !isCustodian(host.folder, settings)) return { routes: [] };

@@ -24,7 +24,8 @@ import { Contacts } from "./contacts.js";
 import type { KeptKey } from "./kept-key.js";
 import { isBeside, isSameKey } from "./key-versions.js";
 import type { RepairFiles } from "./repair-files.js";
-import type { HeldVersion } from "./share-vault.js";
+import type { HeldVersion, KnownKey } from "./share-vault.js";
+import { targetsOf } from "../core/address.js";
 
 export interface MandatesOptions {
   readonly files: RepairFiles;
@@ -33,6 +34,8 @@ export interface MandatesOptions {
   /** Whether the ledger excludes the custodian with this pin, and the index of its device if the plan has one. */
   readonly isExcluded?: (pin: Uint8Array, device: number | undefined) => boolean;
 }
+
+type FollowedKey = Pick<KnownKey, "customer" | "targets">;
 
 /** Why a custodian is to be replaced. */
 export type Reason = "lie" | "revoked" | "silent";
@@ -43,14 +46,14 @@ const TOLERANCE_SECONDS = 300;
 export class Mandates {
   readonly contacts = new Contacts();
   readonly #options: MandatesOptions;
-  readonly #followed = new Map<string, string>();
+  readonly #followed = new Map<string, FollowedKey>();
 
   constructor(options: MandatesOptions) {
     this.#options = options;
   }
 
-  /** Maps each key with a standby record or intermediate records to its customer's hexadecimal pin. */
-  get followed(): ReadonlyMap<string, string> {
+  /** The keys with a standby record or intermediate records, by id. */
+  get followed(): ReadonlyMap<string, FollowedKey> {
     return this.#followed;
   }
 
@@ -89,7 +92,7 @@ export class Mandates {
   async #note(id: string): Promise<void> {
     const known = (await this.standby(id)) ?? (await this.steps(id)).at(-1);
     if (known === undefined) this.#followed.delete(id);
-    else this.#followed.set(id, bytesToHex(known.record.plan.customer));
+    else this.#followed.set(id, { customer: bytesToHex(known.record.plan.customer), targets: targetsOf(known.record.plan) });
   }
 
   /** Reasons to replace custodians of a key, by their position in its plan. */

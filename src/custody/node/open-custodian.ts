@@ -13,7 +13,7 @@ import { Custodian } from "./custodian.js";
 import { isExcluded } from "./exclusion.js";
 import { Mandates } from "./mandates.js";
 import { RepairFiles } from "./repair-files.js";
-import type { CustodySettings } from "./settings.js";
+import type { CustodianSettings } from "./settings.js";
 import { ShareVault } from "./share-vault.js";
 
 /** Interval between checks for deletions that are due. */
@@ -23,7 +23,7 @@ export interface CustodianParts extends ErasingOptions {
   readonly folder: DataFolder;
   readonly sealer: Sealer;
   readonly identity: TlsIdentity;
-  readonly settings: CustodySettings;
+  readonly settings: CustodianSettings;
   readonly clock: Clock;
   readonly log: Logger;
   /** The ledger's state as of the newest final block. */
@@ -48,6 +48,7 @@ export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
     vault,
     mandates,
     identity,
+endpoint: () => settings.endpoint,
     customers: settings.customers ?? [],
     signatures: nativeSignatures,
     nowMilliseconds: () => clock.now(),
@@ -71,6 +72,7 @@ export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
   atEnd(async () => {
     end.abort(new Error("the custodian stops"));
     custodian.orders.close();
+custodian.moves.close();
     await ended;
     await trust.save();
   });

@@ -12,6 +12,7 @@ import { type Custodian, type KeyPlan, positionOf, shareCount } from "../core/pl
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import type { KeptKey } from "./kept-key.js";
 import { parentOf } from "./key-versions.js";
+import type { AddressBook } from "../client/address-book.js";
 
 /** The digests of the records that each custodian holds, by hexadecimal pin. Silent custodians have no entry. */
 export type Roll = ReadonlyMap<string, readonly Uint8Array[]>;
@@ -64,12 +65,12 @@ export function isSafe({ next, witnesses, endangered, isLeaving }: Contest, roll
 }
 
 /** Asks the custodians of a contest for their versions, until the answers show that it is safe or all have arrived. */
-export async function callRoll(identity: TlsIdentity, contest: Contest): Promise<Roll> {
+export async function callRoll(identity: TlsIdentity, book: AddressBook, contest: Contest): Promise<Roll> {
   const roll = new Map([[bytesToHex(identity.pin), contest.held]]);
   const named = [...contest.endangered.flatMap(({ plan }) => plan.custodians), ...contest.witnesses];
   const peers = new Map(named.map((one) => [bytesToHex(one.pin), one]));
   peers.delete(bytesToHex(identity.pin));
-  const client = new CustodianClient(identity);
+  const client = CustodianClient.following(identity, { book });
   await Promise.allSettled(
     [...peers].map(async ([pin, target]) => {
       roll.set(pin, (await client.status(target, contest.next.plan.keyId)).records);

@@ -21,6 +21,11 @@ export interface CustodySettings {
   readonly attestation?: string;
 }
 
+export interface CustodianSettings extends CustodySettings {
+  /** The daemon's public `host:port`. */
+  readonly endpoint?: string;
+}
+
 const MAXIMUM_CUSTOMERS = 256;
 
 /**

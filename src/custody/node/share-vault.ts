@@ -43,6 +43,9 @@ import { type KnownRun, RunFiles } from "./run-files.js";
 import { CUSTODY_FOLDER } from "./settings.js";
 import { HeldDirectories } from "./held-directories.js";
 import { LabelFiles } from "./label-files.js";
+import { AddressBook } from "../client/address-book.js";
+import { targetsOf } from "../core/address.js";
+import type { Target } from "../core/mandate.js";
 
 /** A complete version of a key, without the shares. */
 export interface HeldVersion extends CompleteRecord {
@@ -66,6 +69,8 @@ export const ALL_VERSIONS = MAXIMUM_VERSIONS + 2 * RESERVED_VERSIONS + HANDOVER_
 export interface KnownKey {
   /** The customer's TLS pin, in hexadecimal. */
   readonly customer: string;
+  /** Its custodians, including those on standby. */
+readonly targets: readonly Target[];
   /** Scheduled deletion time in seconds since 1970, or 0. */
   readonly deletion: number;
   readonly chosen: KeyRecord | undefined;
@@ -117,6 +122,7 @@ export class ShareVault {
   readonly approvals: OperationApprovals;
   readonly directories: HeldDirectories;
   readonly labels: LabelFiles;
+readonly addresses: AddressBook;
   readonly earlyOrders: EarlyOrders;
   readonly #turns = new KeyedQueues();
 
@@ -130,6 +136,7 @@ export class ShareVault {
     const customers = (): Set<string> => new Set([...this.#known.values()].map(({ customer }) => customer));
     this.directories = new HeldDirectories(inside("directories"), customers);
     this.labels = new LabelFiles(inside("labels"));
+this.addresses = new AddressBook(join(parent, "addresses"));
     this.earlyOrders = new EarlyOrders(join(parent, "early-orders.json"));
     this.#sealer = sealer;
   }
@@ -205,7 +212,7 @@ export class ShareVault {
     else this.#mandated.set(id, held);
     const isCreation = complete === undefined && versions.length === 1 && record.plan.previous === null;
     const creation = isCreation ? held : undefined;
-    this.#known.set(id, { customer: bytesToHex(record.plan.customer), deletion, chosen, creation });
+    this.#known.set(id, { customer: bytesToHex(record.plan.customer), targets: targetsOf(record.plan), deletion, chosen, creation });
   }
 
   async keep(id: string, kept: KeptKey): Promise<void> {

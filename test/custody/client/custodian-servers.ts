@@ -113,6 +113,7 @@ export class CustodianServer {
       onAccused: () => this.onAccused?.(),
       identity: this.identity,
       customers: this.#customers,
+endpoint: () => this.endpoint,
       signatures: nativeSignatures,
       nowMilliseconds: () => this.#clock.now(),
     });
@@ -130,6 +131,15 @@ export class CustodianServer {
     });
     this.#port = server.port;
     this.#running = { server, folder, vault };
+  }
+
+  /** Starts again on another port, by default a free one. */
+  async move(port = 0): Promise<void> {
+    const before = this.#port;
+    await this.stop();
+    this.#port = port;
+    await this.start();
+    if (port === 0 && this.#port === before) await this.move();
   }
 
   /** Gives it shares as if it had received them in a run. */
@@ -179,6 +189,7 @@ export class CustodianServer {
     const running = this.#running;
     this.#running = undefined;
     this.custodian?.orders.close();
+this.custodian?.moves.close();
     await running?.server.close(0);
     running?.vault.wipe();
     await running?.folder.close();
@@ -204,6 +215,7 @@ export async function openKeysClient(
     new ReputationStore(folder.trust, folder.identity.pin),
     undefined,
     folder.settings,
+folder.addresses,
   );
   const pin = Buffer.from(folder.identity.pin).toString("hex");
   return { folder, custodians, pin, close: () => custodians.close() };

@@ -130,6 +130,7 @@ import { sharedKeys } from "./shared-key-fixture.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
 import { custodians, planOf, recordKeys } from "./custodians.js";
 import { decodeDirectoryCopy, encodeDirectoryCopy } from "../../../src/custody/core/directory-copy.js";
+import { decodeAddressMessage, encodeAddressMessage } from "../../../src/custody/core/address.js";
 
 const shares = [1, 1, 1, 1];
 const all = custodians(shares);
@@ -455,6 +456,7 @@ export const custodyTargets: readonly FuzzTarget[] = [
     decodeApproveRequest,
     encodeApproveRequest,
   ),
+fuzzTarget("decodeAddressMessage", [null, "one.example:7450"].map((endpoint) => encodeAddressMessage({ pin: digest, endpoint })), decodeAddressMessage, encodeAddressMessage),
   fuzzTarget("decodeGrant", [grant], decodeGrant, encodeGrant),
   fuzzTarget(
     "decodeDelegatedRequest",

@@ -209,6 +209,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/custody/ecdsa": CUSTODY,
   "POST /v1/custody/status": CUSTODY,
   "POST /v1/custody/beacon": { access: "key" },
+  "POST /v1/custody/address": { access: "key" },
   "POST /v1/custody/delete": CUSTODY,
   "POST /v1/custody/change": CUSTODY,
   "POST /v1/custody/report": CUSTODY,

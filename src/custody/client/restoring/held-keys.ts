@@ -20,6 +20,7 @@ import { findSubkeys } from "../whole-key/finding.js";
 import { labelOf } from "./labels.js";
 import { learnKeys } from "./learning.js";
 import { confirmedRecord, isGone, surveyKeys } from "./survey.js";
+import { Locator } from "../locator.js";
 
 export interface HeldEntry {
   /** The key id in hexadecimal. */
@@ -39,11 +40,15 @@ export interface HeldEntry {
 const MAXIMUM_FETCHED = 256;
 const KEYS_AT_ONCE = 16;
 
-/** Adds what the folder lacks, and lists all keys of this customer. `warnings` name the sources that did not answer. */
+/**
+ * Adds what the folder lacks, and lists all keys of this customer. `warnings` name the sources that did not answer.
+ * @param custodians further custodians to ask, or new addresses of known ones, which are stored
+ */
 export async function heldKeys(
   access: KeyAccess,
   custodians: readonly Target[],
 ): Promise<{ readonly keys: readonly HeldEntry[]; readonly warnings: readonly string[] }> {
+  const unreached = await new Locator(access.folder.identity, access.folder.addresses).adopt(custodians);
   await learnKeys(access, { custodians });
   const survey = await surveyKeys(access, custodians);
   const { known, listed, reports, ledgerProblem } = survey;
@@ -70,6 +75,9 @@ export async function heldKeys(
     warnings: [
       ...(reports.length === 0 ? ["this folder knows no custodian: name one with --custodian"] : []),
       ...(ledgerProblem === undefined ? [] : [`the ledger was not read: ${ledgerProblem}`]),
+      ...[...unreached]
+        .filter(([target]) => !reports.some((one) => one.problem && one.target.endpoint === target.endpoint))
+        .map(([{ endpoint }, { message }]) => `${endpoint} was not stored as an address: ${message}`),
       ...reports.flatMap(({ target, problem }) => (problem ? `${target.endpoint} has sent no list: ${problem}` : [])),
     ],
   };

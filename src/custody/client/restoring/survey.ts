@@ -71,7 +71,11 @@ export async function surveyKeys(access: Access, others: readonly Target[] = [])
     ledgerProblem = (error as Error).message;
   }
   const distinct = new Map(targets.map((target) => [`${bytesToHex(target.pin)} ${target.endpoint}`, target]));
-  const reports = await Promise.all([...distinct.values()].map((target) => reportOf(access, target)));
+  const answers = await Promise.all([...distinct.values()].map((target) => reportOf(access, target)));
+  // A custodian that has moved answers under both of its addresses.
+  const answered = new Set<string>();
+  const isFirst = (name: string): boolean => answered.size < answered.add(name).size;
+  const reports = answers.filter(({ target, problem }) => problem !== undefined || isFirst(bytesToHex(target.pin)));
   return { known, released, listed, ledgerProblem, targets, reports };
 }
 

@@ -349,7 +349,7 @@ export class WholeKey {
     if (other === undefined || isAmong(approvers, this.#access.custodians.user) || !isAmong(approvers, other.pin)) {
       return work(record, this.#access);
     }
-    const access = { ...this.#access, custodians: new CustodianClient(other) };
+    const access = { ...this.#access, custodians: CustodianClient.following(other, this.#access.folder.addresses) };
     try {
       await work(await newestRecord(access, name), access);
     } finally {
