@@ -3,12 +3,12 @@
  * or a custodian coordinates operations.
  */
 import { X509Certificate, createPrivateKey } from "node:crypto";
-import { readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 import { verifyMessage } from "ethers";
 
-import { fromHex0x } from "../../base/encoding/hex.js";
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { parsePem } from "../../base/encoding/pem.js";
 import * as v from "../../base/encoding/schema.js";
 import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
@@ -17,6 +17,10 @@ import type { ClientCredentials } from "../../base/net/connection.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { isTwin, originalOf } from "../../ca/core/issuer/twin.js";
+import { DEVICE_GRANT_FILE, decodeDeviceGrant, isGrantedTo } from "../core/device-grant.js";
 
 const FILE = "client.json";
 const MAXIMUM_FILE_BYTES = 16_384;
@@ -44,8 +48,8 @@ export interface ClientUser {
   readonly id: Uint8Array;
   /** Returns the TLS client credentials. The same object is returned until the certificate is renewed. */
   credentials(): ClientCredentials;
-  /** The encoded authorisation, if the client acts for an Ethereum account. */
-  readonly grant?: Uint8Array;
+  /** The encoded authorisation, if the client acts for an Ethereum account, or for a device without its key. */
+  readonly grant?: Uint8Array | undefined;
 }
 
 const HEX = v.text("0x and hexadecimal digits", /^0x([0-9a-f]{2})+$/i);
@@ -85,8 +89,8 @@ export async function changeClientSettings(folder: string, changes: ClientSettin
  * @throws SwarmkeepError `device-files`
  */
 export function userOf({ key, certificate, pin }: TlsIdentity, { device, account }: ClientSettings = {}): ClientUser {
-  if (device !== undefined) return deviceIn(device);
   const credentials = { key, chain: [certificate] };
+  if (device !== undefined) return deviceIn(device, credentials, pin);
   return { id: pin, credentials: () => credentials, ...(account && accountOf(account)) };
 }
 
@@ -115,42 +119,77 @@ export function expectGrantFor(
 }
 
 /** Returns the identity of the device whose TLS files are in `folder`. The files are read again after each renewal. */
-function deviceIn(folder: string): ClientUser {
-  let current = readDevice(folder);
+function deviceIn(folder: string, own: ClientCredentials, pin: Uint8Array): ClientUser {
+  let current = readDevice(folder, pin);
+  const newest = (): DeviceProof => {
+    try {
+      if (changeTimes(folder) !== current.changed) current = readDevice(folder, pin);
+    } catch {
+      // During a renewal the key is written before its certificate, so the files may not match yet. Keep the previous
+      // credentials: custodians reject them once they expire.
+    }
+    return current;
+  };
   return {
     id: deviceUser(current.index),
-    credentials() {
-      try {
-        if (statSync(join(folder, "tls.crt")).mtimeMs !== current.changed) current = readDevice(folder);
-      } catch {
-        // During a renewal the key is written before its certificate, so the files may not match yet. Keep the previous
-        // credentials: custodians reject them once they expire.
-      }
-      return current.credentials;
+    credentials: () => newest().credentials ?? own,
+    get grant() {
+      return newest().grant;
     },
   };
 }
 
-function readDevice(folder: string) {
+/** A device's certificate with its key, or else its grant. */
+interface DeviceProof {
+  readonly changed: string;
+  readonly index: number;
+  readonly credentials?: ClientCredentials;
+  readonly grant?: Uint8Array;
+}
+
+function changeTimes(folder: string): string {
+  return ["tls.crt", DEVICE_GRANT_FILE].map((name) => statSync(join(folder, name), { throwIfNoEntry: false })?.mtimeMs).join();
+}
+
+function readDevice(folder: string, pin: Uint8Array): DeviceProof {
   try {
-    const path = join(folder, "tls.crt");
-    const changed = statSync(path).mtimeMs;
-    const chain = parsePem(readFileSync(path, "utf8")).map(({ der }) => der);
-    const key = createPrivateKey(readFileSync(join(folder, "tls.key")));
-    const [own = new Uint8Array()] = chain;
-    if (!new X509Certificate(own).checkPrivateKey(key)) throw new Error("tls.key is not the key of tls.crt");
-    return { changed, index: decodeDeviceCertificate(own).index, credentials: { key, chain } };
+    const changed = changeTimes(folder);
+    try {
+      return { changed, ...readKeyPair(folder) };
+    } catch (error) {
+      if (!existsSync(join(folder, DEVICE_GRANT_FILE))) throw error;
+      return { changed, ...readGrant(folder, pin) };
+    }
   } catch (cause) {
     throw new SwarmkeepError(
       `${folder} does not have the certificate and key of a device: ${(cause as Error).message}`,
       {
         kind: "environment",
         code: "device-files",
-        advice:
-          "Name the folder to which `swarmkeep device run` writes tls.crt and tls.key: `swarmkeep keys identify --tls-folder`.",
+        advice: `Give \`swarmkeep keys identify --tls-folder\` the folder that \`swarmkeep device run\` writes. For a key in a token or a TPM, run the latter with --custody-client ${toHex0x(pin)}.`,
         details: { folder },
         cause,
       },
     );
   }
+}
+
+function readKeyPair(folder: string): Omit<DeviceProof, "changed"> {
+  const chain = parsePem(readFileSync(join(folder, "tls.crt"), "utf8")).map(({ der }) => der);
+  const key = createPrivateKey(readFileSync(join(folder, "tls.key")));
+  const [own = new Uint8Array()] = chain;
+  if (!new X509Certificate(own).checkPrivateKey(key)) throw new Error("tls.key is not the key of tls.crt");
+  return { index: indexIn(own), credentials: { key, chain } };
+}
+
+function readGrant(folder: string, pin: Uint8Array): Omit<DeviceProof, "changed"> {
+  const grant = Uint8Array.from(readFileSync(join(folder, DEVICE_GRANT_FILE)));
+  const decoded = decodeDeviceGrant(grant);
+  if (!isGrantedTo(pin, decoded, nativeSignatures)) throw new Error(`${DEVICE_GRANT_FILE} is for another client`);
+  return { index: indexIn(decoded.certificate), grant };
+}
+
+function indexIn(certificate: Uint8Array): number {
+  const x509 = decodeX509Certificate(certificate, "certificate");
+  return decodeDeviceCertificate(isTwin(x509) ? originalOf(x509) : certificate).index;
 }

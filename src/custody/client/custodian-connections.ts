@@ -13,6 +13,7 @@ import { CUSTODY_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { ClientUser } from "./client-settings.js";
 import type { Locator } from "./locator.js";
+import { custodianWithoutDeviceGrants } from "./compat/device-grants.js";
 
 const TOO_MANY_REQUESTS = 429;
 /** Retry limit, which bounds requests without an abort signal: ten minutes at a Retry-After of one second. */
@@ -96,7 +97,7 @@ this.#locator?.close();
       return (await client.request({ method: "POST", ...request, ...this.#inNameOfUser(path, request.body), signal }))
         .body;
     } catch (error) {
-      throw refusalOf(endpoint, error);
+      throw refusalOf(endpoint, custodianWithoutDeviceGrants(endpoint, this.#user.grant, error));
     }
   }
 
@@ -106,7 +107,7 @@ this.#locator?.close();
   }
 
   /**
-   * If the client acts for an Ethereum account, wraps the request with that account's signed authorisation. Requests to
+   * If the client acts by the grant of an Ethereum account or a device, wraps the request with that grant. Requests to
    * a coordinating custodian already contain it.
    */
   #inNameOfUser(path: string, body: Uint8Array): { readonly path: string; readonly body: Uint8Array } {

@@ -15,7 +15,7 @@ import { TAG } from "../../base/statements/tags.js";
 import type { Custodian, KeyPlan } from "./plan.js";
 import { ECDSA_BODY_BYTES } from "./ecdsa-requests.js";
 import { MAXIMUM_MESSAGE_BYTES } from "./requests.js";
-import { GRANT_BYTES } from "./users.js";
+import { CERTIFICATE_BYTES, DEVICE_GRANT_BYTES } from "./device-grant.js";
 
 export interface DelegatedRequest {
   readonly keyId: Uint8Array;
@@ -33,7 +33,7 @@ export interface DelegatedRequest {
   readonly nonce: Uint8Array;
   /** The certificate with which the client connects, DER. */
   readonly certificate: Uint8Array;
-  /** The encoded authorisation, if the client acts for an Ethereum account. */
+  /** The encoded grant, if the client acts for an Ethereum account or a device by one. */
   readonly grant: Uint8Array | null;
 }
 
@@ -45,9 +45,8 @@ export const ORDER_SECONDS = 60;
 /** The coordinator of a key changes after this time. */
 export const TURN_SECONDS = 600;
 
-const CERTIFICATE_BYTES = 4_096;
-const ORDER_BYTES = CERTIFICATE_BYTES + 512;
-/** Size in bytes of the largest request with a delegated request or an Ethereum account's authorisation. */
+const ORDER_BYTES = CERTIFICATE_BYTES + DEVICE_GRANT_BYTES + 512;
+/** Size in bytes of the largest request with a delegated request or a grant. */
 export const ENVELOPE_BYTES = ECDSA_BODY_BYTES + ORDER_BYTES + 128;
 
 const readDelegatedRequest = tuple<SignedDelegatedRequest>({
@@ -59,7 +58,7 @@ const readDelegatedRequest = tuple<SignedDelegatedRequest>({
   time: uint(),
   nonce: bytes(16),
   certificate: bytes(1, CERTIFICATE_BYTES),
-  grant: nullable(bytes(1, GRANT_BYTES)),
+  grant: nullable(bytes(1, DEVICE_GRANT_BYTES)),
   signature: bytes(64),
 });
 
@@ -102,11 +101,11 @@ export function decodeCoordinateRequest(encoded: Uint8Array): CoordinateRequest 
 }
 
 /**
- * Wraps a request that is made on behalf of another user, authorised by an Ethereum account's signature or a delegated
+ * Wraps a request that is made on behalf of another user, authorised by a grant or a delegated
  * request.
  */
 export interface Envelope {
-  /** The encoded Ethereum account's authorisation or delegated request. */
+  /** The encoded grant or delegated request. */
   readonly authority: Uint8Array;
   readonly path: string;
   readonly body: Uint8Array;

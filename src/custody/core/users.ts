@@ -67,14 +67,14 @@ export interface Grant {
 /** A grant cannot be revoked, so its lifetime is limited to a year. */
 export const GRANT_SECONDS = 366 * 86_400;
 export const GRANT_BYTES = 80;
-const LATEST = 253_402_300_799;
+export const LATEST_END = 253_402_300_799;
 
 /** Message that the account signs, and its wallet shows. @param client pin of the client's key */
 export function grantText(client: Uint8Array, until: number): string {
   return `The client ${toHex0x(client)} may use keys in the custody of Swarmkeep as this account until ${when(until)}.`;
 }
 
-const readGrant = tuple<Grant>({ until: uint(LATEST), signature: bytes(65) });
+const readGrant = tuple<Grant>({ until: uint(LATEST_END), signature: bytes(65) });
 
 export function encodeGrant({ until, signature }: Grant): Uint8Array {
   return encodeCbor([until, signature]);

@@ -1,6 +1,6 @@
 /**
- * Identifies the user of a request by its TLS client key, its device certificate, or an Ethereum account's signed
- * authorisation of the client (its "grant").
+ * Identifies the user of a request by its TLS client key, its device certificate, or the authorisation
+ * ("grant") that an Ethereum account or a device has signed for the client.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { verifyMessage } from "ethers";
@@ -12,10 +12,13 @@ import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { tlsKeyPin } from "../../base/net/tls-identity.js";
 import { type Caller, idsOf } from "../core/caller.js";
-import { accountUser, decodeGrant, deviceUser, expectValidGrant, grantText, invalidGrant } from "../core/users.js";
+import { accountUser, decodeGrant, deviceUser, expectValidGrant, grantText, invalidGrant, isPin } from "../core/users.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type CallerOptions, expectClientKey, expectRecentRevocations } from "../../committee/node/published.js";
 import { callerOf } from "../../ca/node/published.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { when } from "../../base/statements/time.js";
+import { DEVICE_GRANT_SECONDS, decodeDeviceGrant, isDeviceGrant, isGrantedTo } from "../core/device-grant.js";
 
 /** Returns the ids for a certificate. The caller must check that the client holds the certificate's private key. */
 export type Identify = (certificate: Uint8Array | undefined) => Caller;
@@ -68,6 +71,30 @@ function pinOf(shown: Uint8Array | undefined): Uint8Array {
   return pin.slice();
 }
 
+/**
+ * Returns the account or device that has signed a grant for the calling client.
+ * @throws SwarmkeepError `custody-grant`; Refusal `malformed`; the errors of `identify`
+ */
+export function grantingUser(encoded: Uint8Array, caller: Caller, nowSeconds: number, identify: Identify): Caller {
+  if (!isDeviceGrant(encoded)) return grantingAccount(encoded, caller, nowSeconds);
+  const grant = decodeDeviceGrant(encoded);
+  const { until } = grant;
+  if (until < nowSeconds) throw invalidDeviceGrant(`ended at ${when(until)}`);
+  if (until > nowSeconds + DEVICE_GRANT_SECONDS.maximum) throw invalidDeviceGrant(`is valid until ${when(until)}, which is over eight days`);
+  if (!isPin(caller.user) || !isGrantedTo(caller.user, grant, nativeSignatures)) throw invalidDeviceGrant("is not signed for this client");
+  const { user, aliases = [] } = identify(grant.certificate);
+  if (isPin(user)) throw invalidDeviceGrant("has no certificate of a device");
+  return { user, aliases: [caller.user, ...aliases] };
+}
+
+function invalidDeviceGrant(problem: string): SwarmkeepError {
+  return new SwarmkeepError(`the grant of the device ${problem}`, {
+    kind: "refused",
+    code: "custody-grant",
+    advice: "Check the device's clock, and that `swarmkeep device run` is running with this client's pin as --custody-client.",
+  });
+}
+
 /** Caches the signers of grants, because recovering an address takes longer than a key operation. */
 const accounts = new BoundedMap<string, Uint8Array>(1_024);
 
@@ -76,7 +103,7 @@ const accounts = new BoundedMap<string, Uint8Array>(1_024);
  * client's grant recovers to an unrelated address that no policy names.
  * @throws SwarmkeepError `custody-grant`; Refusal `malformed`
  */
-export function grantingAccount(encoded: Uint8Array, caller: Caller, nowSeconds: number): Caller {
+function grantingAccount(encoded: Uint8Array, caller: Caller, nowSeconds: number): Caller {
   const client = caller.user;
   const grant = decodeGrant(encoded);
   expectValidGrant(grant, nowSeconds);

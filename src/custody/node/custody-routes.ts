@@ -15,7 +15,7 @@ import { encodeSubkeys } from "../core/subkeys.js";
 import type { Route } from "../../base/net/server.js";
 import { CUSTODY_PATH } from "../core/paths.js";
 import type { CallerOptions } from "../../committee/node/published.js";
-import { type Identify, grantingAccount, identifier } from "./callers.js";
+import { type Identify, grantingUser, identifier } from "./callers.js";
 import type { Custodian } from "./custodian.js";
 import { type OperationHandler, operationHandlers } from "./operation-handlers.js";
 import { COPY_BYTES } from "../core/directory-copy.js";
@@ -62,8 +62,8 @@ export function custodyRoutes(
       async (encoded, client) => {
         const { authority, path, body } = decodeEnvelope(encoded);
         const answer = ofUsers.get(path);
-        if (answer === undefined) throw malformed("envelope.path", "is not a request that an account can make");
-        return answer(body, grantingAccount(authority, client, custodian.nowSeconds()));
+        if (answer === undefined) throw malformed("envelope.path", "is not a request that a grant permits");
+        return answer(body, grantingUser(authority, client, custodian.nowSeconds(), identify));
       },
     ],
   ]);

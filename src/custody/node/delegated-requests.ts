@@ -34,7 +34,7 @@ import type { ReputationStore } from "../client/reputation-store.js";
 import { CUSTODY_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
-import { type Identify, grantingAccount } from "./callers.js";
+import { type Identify, grantingUser } from "./callers.js";
 import { versionOf } from "./kept-key.js";
 import { versionUnknown } from "./key-versions.js";
 import { type OperationHandler, operationHandlers } from "./operation-handlers.js";
@@ -151,7 +151,7 @@ this.#connections = new CustodianConnections(userOf(options.identity), undefined
       throw invalidRequest("is not signed by its client");
     }
     const client = identify(certificate);
-    return grant === null ? client : grantingAccount(grant, client, now);
+    return grant === null ? client : grantingUser(grant, client, now, identify);
   }
 
   /** The record that a delegated request names, without its shares. */

@@ -131,6 +131,7 @@ import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
 import { custodians, planOf, recordKeys } from "./custodians.js";
 import { decodeDirectoryCopy, encodeDirectoryCopy } from "../../../src/custody/core/directory-copy.js";
 import { decodeAddressMessage, encodeAddressMessage } from "../../../src/custody/core/address.js";
+import { decodeDeviceGrant, encodeDeviceGrant } from "../../../src/custody/core/device-grant.js";
 
 const shares = [1, 1, 1, 1];
 const all = custodians(shares);
@@ -457,6 +458,7 @@ export const custodyTargets: readonly FuzzTarget[] = [
     encodeApproveRequest,
   ),
 fuzzTarget("decodeAddressMessage", [null, "one.example:7450"].map((endpoint) => encodeAddressMessage({ pin: digest, endpoint })), decodeAddressMessage, encodeAddressMessage),
+fuzzTarget("decodeDeviceGrant", [encodeDeviceGrant({ until: 1_800_000_000, certificate: digest, signature: new Uint8Array(64) })], decodeDeviceGrant, encodeDeviceGrant),
   fuzzTarget("decodeGrant", [grant], decodeGrant, encodeGrant),
   fuzzTarget(
     "decodeDelegatedRequest",
