@@ -86,6 +86,8 @@ export const TAG = {
   custodyAuditHead: "swarmkeep/custody-audit-head/v1",
   custodyAnchor: "swarmkeep/custody-anchor/v1",
   custodyBeacon: "swarmkeep/custody-beacon/v1",
+  /** A device's permission for a custody client to act in its name. */
+  custodyDeviceGrant: "swarmkeep/custody-device-grant/v1",
   /** A client's request to a coordinator, and the sequence in which custodians act as coordinator. */
   custodyOrder: "swarmkeep/custody-order/v1",
   custodyTurn: "swarmkeep/custody-turn/v1",

@@ -22,7 +22,9 @@ export function registerHeld(group: Command): void {
   withSources(
     group
       .command("held")
-      .description("list the keys that custodians hold for this client, add those that its folder lacks, and store the given addresses")
+      .description(
+        "list the keys that custodians hold for this client, add those that its folder lacks, and store the given addresses",
+      )
       .option("--forget <id...>", "stop waiting for these keys or versions, which the folder lacks; deletes nothing"),
   ).action(
     action<SourceOptions & { readonly forget?: readonly string[] }>(async (context, options) => {

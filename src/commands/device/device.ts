@@ -152,6 +152,10 @@ export function register(group: Command): void {
       "--hook <command>",
       "shell command to run at the start and after each change, for example to reload a server",
     )
+    .option(
+      "--custody-client <pin>",
+      "let this client of `swarmkeep keys` act as the device, whose key is in a token or TPM",
+    )
     .option("--once", "renew if that is due, write the files, and exit; fails unless they are valid")
     .action(action(runDevice));
 
@@ -358,11 +362,13 @@ interface RunOptions extends DiscoverOptions, AnnounceOptions, FileOptions {
   readonly out: string;
   readonly hook?: string;
   readonly once?: boolean;
+  readonly custodyClient?: string;
 }
 
 async function runDevice(context: CommandContext, options: RunOptions): Promise<void> {
   limitYoungGeneration();
-  const { out: folder, hook, once = false } = options;
+  const { out: folder, hook, once = false, custodyClient: pin } = options;
+  const custodyClient = pin === undefined ? undefined : parseHex(pin, "--custody-client", 32);
   const failed = (error: unknown): void => {
     process.stderr.write(renderError(asSwarmkeepError(error), context.globals.json === true));
   };
@@ -375,7 +381,7 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
   const besideNeighbours = neighbourService(context, options, !once);
   const sources = { ...discoveryOf(options), mirrors: options.mirror };
   await withDevice(context, sources, async ({ agent, keystore }, signal) => {
-    const common = { ...settings, agent, keystore, folder, hook, onWarning };
+    const common = { ...settings, agent, keystore, folder, hook, custodyClient, onWarning };
     const onEvent = (event: TlsFolderEvent): void => {
       if (event.event === "written") written(event.files);
       else failed(event.error);

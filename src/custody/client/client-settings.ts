@@ -148,7 +148,9 @@ interface DeviceProof {
 }
 
 function changeTimes(folder: string): string {
-  return ["tls.crt", DEVICE_GRANT_FILE].map((name) => statSync(join(folder, name), { throwIfNoEntry: false })?.mtimeMs).join();
+  return ["tls.crt", DEVICE_GRANT_FILE]
+    .map((name) => statSync(join(folder, name), { throwIfNoEntry: false })?.mtimeMs)
+    .join();
 }
 
 function readDevice(folder: string, pin: Uint8Array): DeviceProof {

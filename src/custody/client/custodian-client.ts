@@ -116,7 +116,7 @@ export class CustodianClient {
     trust?: ReputationStore,
     connect?: (options: ClientOptions) => Client,
     settings: ClientSettings = {},
-addresses?: Addresses,
+    addresses?: Addresses,
   ) {
     const user = userOf(identity, settings);
     this.#connections = new CustodianConnections(user, connect, addresses && new Locator(identity, addresses));

@@ -46,7 +46,7 @@ export class CustodianConnections {
    * @param locator finds custodians that have moved
    */
   constructor(user: ClientUser, connect: (options: ClientOptions) => Client = createClient, locator?: Locator) {
- this.#locator = locator;
+    this.#locator = locator;
     this.#connect = connect;
     this.#user = user;
   }
@@ -54,13 +54,13 @@ export class CustodianConnections {
   /** Aborts all requests, including those in flight. */
   abort(): void {
     this.#end.abort(new Error("the custody client is shutting down"));
-this.#locator?.close();
+    this.#locator?.close();
   }
 
   close(): void {
     for (const client of this.#clients.values()) client.close();
     this.#clients.clear();
-this.#locator?.close();
+    this.#locator?.close();
   }
 
   /**
@@ -89,7 +89,7 @@ this.#locator?.close();
         endpoint: parseEndpoint(endpoint),
         trust: { kind: "pin", pin },
         credentials: () => this.#user.credentials(),
-...(this.#locator && { open: this.#locator.opener(pin) }),
+        ...(this.#locator && { open: this.#locator.opener(pin) }),
       }),
     );
     try {

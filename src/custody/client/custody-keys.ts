@@ -415,7 +415,8 @@ export async function carryOut(
   const stored = await folder.find(name);
   const begun = previous === undefined ? stored?.pending : undefined;
   // Delete the shares of an abandoned attempt, unless it has receipts: the ledger may then already list it.
-  if (begun !== undefined && begun.receipts === undefined) await deleteGivenUp(custodians, begun.record, plan, files, folder.addresses);
+  if (begun !== undefined && begun.receipts === undefined)
+    await deleteGivenUp(custodians, begun.record, plan, files, folder.addresses);
   for (const file of files) await writeRecoveryFile({ ...file, record: pending.record });
   await folder.write(name, { record: previous, pending, unfinished: stored?.unfinished });
   return completedRecord(access, name);

@@ -36,7 +36,7 @@ export async function deleteGivenUp(
   record: KeyRecord,
   next: KeyPlan,
   files: readonly RecoveryFile[],
-addresses: Addresses,
+  addresses: Addresses,
 ): Promise<void> {
   const { keyId, customer, custodians: targets } = record.plan;
   if (files.length === 0 || equalBytes(keyId, next.keyId)) return;
@@ -45,7 +45,9 @@ addresses: Addresses,
   if (completed.some((one) => one.status === "fulfilled" && one.value !== undefined)) return;
   const digest = recordDigest(record);
   const subject = { record: digest, action: "delete", user: customer, digest } as const;
-  const approvers = files.map(({ identity, earlier }) => CustodianClient.following(earlier?.identity ?? identity, addresses));
+  const approvers = files.map(({ identity, earlier }) =>
+    CustodianClient.following(earlier?.identity ?? identity, addresses),
+  );
   const deleteAt = async (target: Target): Promise<void> => {
     for (const approver of approvers) await approver.approve(target, keyId, digest, subject);
     await custodians.delete(target, keyId, false);

@@ -67,7 +67,7 @@ const FILE = {
   account: "account.sealed",
   directories: "directories",
   trust: "trust.cbor",
-addresses: "addresses",
+  addresses: "addresses",
   choices: "choices",
   weights: "weights",
   recovery: "recovery",
@@ -346,7 +346,8 @@ export class KeyFolder {
 
   /** The stored addresses of custodians that have moved, and the peers to ask for others. */
   get addresses(): Required<Addresses> {
-    const plans = async () => (await this.all()).flatMap(({ record, pending }) => (record ?? pending?.record)?.plan ?? []);
+    const plans = async () =>
+      (await this.all()).flatMap(({ record, pending }) => (record ?? pending?.record)?.plan ?? []);
     return { book: new AddressBook(join(this.path, FILE.addresses)), keys: async () => (await plans()).map(targetsOf) };
   }
 

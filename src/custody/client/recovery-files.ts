@@ -297,7 +297,10 @@ export async function connectAs(folder: KeyFolder, name: string, file: RecoveryF
   const { path } = file;
   const { book, keys } = folder.addresses;
   const ofFile = file.record === undefined ? [] : [targetsOf(file.record.plan)];
-  const custodians = CustodianClient.following(file.identity, { book, keys: async () => [...ofFile, ...(await keys())] });
+  const custodians = CustodianClient.following(file.identity, {
+    book,
+    keys: async () => [...ofFile, ...(await keys())],
+  });
   try {
     const stored = (await folder.find(name))?.record;
     // Throw `key-unknown` if the key exists under another name, so that a typo does not add it twice.

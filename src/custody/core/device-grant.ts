@@ -50,7 +50,10 @@ export function decodeDeviceGrant(encoded: Uint8Array): DeviceGrant {
 }
 
 /** @param client pin of the client's key */
-export function deviceGrantToSign(client: Uint8Array, { until, certificate }: Omit<DeviceGrant, "signature">): Uint8Array {
+export function deviceGrantToSign(
+  client: Uint8Array,
+  { until, certificate }: Omit<DeviceGrant, "signature">,
+): Uint8Array {
   return concatBytes(utf8ToBytes(TAG.custodyDeviceGrant), encodeCbor([client, until, certificate]));
 }
 

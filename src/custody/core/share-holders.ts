@@ -60,7 +60,8 @@ export function asTooFew({ plan }: KeyRecord, error: unknown, earlier: readonly 
     {
       kind: "network",
       code: "custody-too-few",
-      advice: "Try again when more custodians can be reached. If they have moved, run `swarmkeep keys held --custodian pin@host:port`.",
+      advice:
+        "Try again when more custodians can be reached. If they have moved, run `swarmkeep keys held --custodian pin@host:port`.",
       details: { good, needed, missing },
       cause: error,
     },

@@ -12,7 +12,15 @@ import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { tlsKeyPin } from "../../base/net/tls-identity.js";
 import { type Caller, idsOf } from "../core/caller.js";
-import { accountUser, decodeGrant, deviceUser, expectValidGrant, grantText, invalidGrant, isPin } from "../core/users.js";
+import {
+  accountUser,
+  decodeGrant,
+  deviceUser,
+  expectValidGrant,
+  grantText,
+  invalidGrant,
+  isPin,
+} from "../core/users.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type CallerOptions, expectClientKey, expectRecentRevocations } from "../../committee/node/published.js";
 import { callerOf } from "../../ca/node/published.js";
@@ -80,8 +88,10 @@ export function grantingUser(encoded: Uint8Array, caller: Caller, nowSeconds: nu
   const grant = decodeDeviceGrant(encoded);
   const { until } = grant;
   if (until < nowSeconds) throw invalidDeviceGrant(`ended at ${when(until)}`);
-  if (until > nowSeconds + DEVICE_GRANT_SECONDS.maximum) throw invalidDeviceGrant(`is valid until ${when(until)}, which is over eight days`);
-  if (!isPin(caller.user) || !isGrantedTo(caller.user, grant, nativeSignatures)) throw invalidDeviceGrant("is not signed for this client");
+  if (until > nowSeconds + DEVICE_GRANT_SECONDS.maximum)
+    throw invalidDeviceGrant(`is valid until ${when(until)}, which is over eight days`);
+  if (!isPin(caller.user) || !isGrantedTo(caller.user, grant, nativeSignatures))
+    throw invalidDeviceGrant("is not signed for this client");
   const { user, aliases = [] } = identify(grant.certificate);
   if (isPin(user)) throw invalidDeviceGrant("has no certificate of a device");
   return { user, aliases: [caller.user, ...aliases] };
@@ -91,7 +101,8 @@ function invalidDeviceGrant(problem: string): SwarmkeepError {
   return new SwarmkeepError(`the grant of the device ${problem}`, {
     kind: "refused",
     code: "custody-grant",
-    advice: "Check the device's clock, and that `swarmkeep device run` is running with this client's pin as --custody-client.",
+    advice:
+      "Check the device's clock, and that `swarmkeep device run` is running with this client's pin as --custody-client.",
   });
 }
 

@@ -97,7 +97,10 @@ export class Caretaker {
         waiting.add(customer);
         if (!busy.has(customer)) busy.set(customer, serve(customer));
       }
-await Promise.all([pause(1_000 * LOOK_SECONDS, AbortSignal.any([signal, this.#pause.signal]), clock), this.#forgetAddresses()]);
+      await Promise.all([
+        pause(1_000 * LOOK_SECONDS, AbortSignal.any([signal, this.#pause.signal]), clock),
+        this.#forgetAddresses(),
+      ]);
     }
     await Promise.all(busy.values());
     this.#client.close();
@@ -119,7 +122,9 @@ await Promise.all([pause(1_000 * LOOK_SECONDS, AbortSignal.any([signal, this.#pa
 
   #forgetAddresses(): Promise<void> {
     const { custodian, log } = this.#options;
-    return custodian.moves.forgetFormerPeers().catch((error: unknown) => log.warn({ error }, "addresses of former peers could not be removed"));
+    return custodian.moves
+      .forgetFormerPeers()
+      .catch((error: unknown) => log.warn({ error }, "addresses of former peers could not be removed"));
   }
 
   /** Returns the hexadecimal pins of all customers for which this custodian holds any state. */
@@ -140,7 +145,7 @@ await Promise.all([pause(1_000 * LOOK_SECONDS, AbortSignal.any([signal, this.#pa
         log.warn({ key: id, error }, "the shares of a custody key could not be replaced yet");
       }
     }
-await Promise.all([this.#options.custodian.moves.announce(customer), this.#contact(customer)]);
+    await Promise.all([this.#options.custodian.moves.announce(customer), this.#contact(customer)]);
     await this.#sweep(customer);
   }
 

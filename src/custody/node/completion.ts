@@ -137,7 +137,8 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
     });
   // Peers are asked without the key's lock, since they may be asking this custodian at the same time.
   return attempt(new Map()).then(async (contest) => {
-    if (contest && (await attempt(await callRoll(identity, vault.addresses, contest)))) throw versionUnknown(plan.version);
+    if (contest && (await attempt(await callRoll(identity, vault.addresses, contest))))
+      throw versionUnknown(plan.version);
   });
 }
 

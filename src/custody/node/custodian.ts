@@ -67,7 +67,8 @@ import type { HeldDirectories } from "./held-directories.js";
 import { Holdings } from "./holdings.js";
 import { Moves, type MovesOptions } from "./moves.js";
 
-export interface CustodianOptions extends ErasingOptions, Pick<DelegatedRequestsOptions, "trust">, Pick<MovesOptions, "endpoint"> {
+export interface CustodianOptions
+  extends ErasingOptions, Pick<DelegatedRequestsOptions, "trust">, Pick<MovesOptions, "endpoint"> {
   readonly vault: ShareVault;
   readonly mandates: Mandates;
   readonly identity: TlsIdentity;
@@ -95,7 +96,7 @@ export class Custodian {
   readonly orders: DelegatedRequests;
   readonly subkeys: HeldSubkeys;
   readonly holdings: Holdings;
-readonly moves: Moves;
+  readonly moves: Moves;
   readonly directories: HeldDirectories;
   readonly #options: CustodianOptions;
   readonly #signer: MessageSigner;
@@ -115,7 +116,7 @@ readonly moves: Moves;
     this.beacons = new Beacons({ ...options, signer: this.#signer });
     this.subkeys = new HeldSubkeys(options.vault, options.mandates, () => this.nowSeconds());
     this.holdings = new Holdings(options.vault);
-this.moves = new Moves(options);
+    this.moves = new Moves(options);
     this.#runs = new RunSteps({
       ...options,
       signer: this.#signer,

@@ -53,7 +53,7 @@ export function custodyRoutes(
     ...ofUsers,
     [CUSTODY_PATH.run, (body, { user }) => custodian.run(body, user)],
     [CUSTODY_PATH.finish, (body, { user }) => custodian.finish(body, user).then(() => encodeCbor(null))],
-[CUSTODY_PATH.address, (body, { user }) => custodian.moves.answer(body, user)],
+    [CUSTODY_PATH.address, (body, { user }) => custodian.moves.answer(body, user)],
     [CUSTODY_PATH.held, async (_, { user }) => encodeHoldings(custodian.holdings.list(user))],
     [CUSTODY_PATH.label, async (body, { user }) => encodeLabelMessage(await custodian.holdings.label(body, user))],
     [CUSTODY_PATH.ordered, (body, { user }) => custodian.orders.perform(decodeEnvelope(body), user, identify)],

@@ -70,8 +70,8 @@ export class DelegatedRequests {
   constructor(options: DelegatedRequestsOptions) {
     this.#options = options;
     this.#handlers = operationHandlers(options.operations);
-const locator = new Locator(options.identity, { book: options.vault.addresses });
-this.#connections = new CustodianConnections(userOf(options.identity), undefined, locator);
+    const locator = new Locator(options.identity, { book: options.vault.addresses });
+    this.#connections = new CustodianConnections(userOf(options.identity), undefined, locator);
     this.#started = this.#now();
   }
 

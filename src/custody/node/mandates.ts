@@ -92,7 +92,11 @@ export class Mandates {
   async #note(id: string): Promise<void> {
     const known = (await this.standby(id)) ?? (await this.steps(id)).at(-1);
     if (known === undefined) this.#followed.delete(id);
-    else this.#followed.set(id, { customer: bytesToHex(known.record.plan.customer), targets: targetsOf(known.record.plan) });
+    else
+      this.#followed.set(id, {
+        customer: bytesToHex(known.record.plan.customer),
+        targets: targetsOf(known.record.plan),
+      });
   }
 
   /** Reasons to replace custodians of a key, by their position in its plan. */

@@ -48,7 +48,7 @@ export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
     vault,
     mandates,
     identity,
-endpoint: () => settings.endpoint,
+    endpoint: () => settings.endpoint,
     customers: settings.customers ?? [],
     signatures: nativeSignatures,
     nowMilliseconds: () => clock.now(),
@@ -72,7 +72,7 @@ endpoint: () => settings.endpoint,
   atEnd(async () => {
     end.abort(new Error("the custodian stops"));
     custodian.orders.close();
-custodian.moves.close();
+    custodian.moves.close();
     await ended;
     await trust.save();
   });

@@ -70,7 +70,7 @@ export interface KnownKey {
   /** The customer's TLS pin, in hexadecimal. */
   readonly customer: string;
   /** Its custodians, including those on standby. */
-readonly targets: readonly Target[];
+  readonly targets: readonly Target[];
   /** Scheduled deletion time in seconds since 1970, or 0. */
   readonly deletion: number;
   readonly chosen: KeyRecord | undefined;
@@ -122,7 +122,7 @@ export class ShareVault {
   readonly approvals: OperationApprovals;
   readonly directories: HeldDirectories;
   readonly labels: LabelFiles;
-readonly addresses: AddressBook;
+  readonly addresses: AddressBook;
   readonly earlyOrders: EarlyOrders;
   readonly #turns = new KeyedQueues();
 
@@ -136,7 +136,7 @@ readonly addresses: AddressBook;
     const customers = (): Set<string> => new Set([...this.#known.values()].map(({ customer }) => customer));
     this.directories = new HeldDirectories(inside("directories"), customers);
     this.labels = new LabelFiles(inside("labels"));
-this.addresses = new AddressBook(join(parent, "addresses"));
+    this.addresses = new AddressBook(join(parent, "addresses"));
     this.earlyOrders = new EarlyOrders(join(parent, "early-orders.json"));
     this.#sealer = sealer;
   }
@@ -212,7 +212,13 @@ this.addresses = new AddressBook(join(parent, "addresses"));
     else this.#mandated.set(id, held);
     const isCreation = complete === undefined && versions.length === 1 && record.plan.previous === null;
     const creation = isCreation ? held : undefined;
-    this.#known.set(id, { customer: bytesToHex(record.plan.customer), targets: targetsOf(record.plan), deletion, chosen, creation });
+    this.#known.set(id, {
+      customer: bytesToHex(record.plan.customer),
+      targets: targetsOf(record.plan),
+      deletion,
+      chosen,
+      creation,
+    });
   }
 
   async keep(id: string, kept: KeptKey): Promise<void> {

@@ -32,7 +32,13 @@ export interface CustodyGrantOptions {
 }
 
 /** Signs a new grant if that is due. @throws the errors of the keystore, and those of files */
-export async function keepCustodyGrant({ folder, keystore, client, chain, nowSeconds }: CustodyGrantOptions): Promise<void> {
+export async function keepCustodyGrant({
+  folder,
+  keystore,
+  client,
+  chain,
+  nowSeconds,
+}: CustodyGrantOptions): Promise<void> {
   const path = join(folder, DEVICE_GRANT_FILE);
   const { raw, publicKey } = new X509Certificate(chain);
   const next = { until: Math.floor(nowSeconds) + DEVICE_GRANT_SECONDS.standard, certificate: Uint8Array.from(raw) };
@@ -40,7 +46,8 @@ export async function keepCustodyGrant({ folder, keystore, client, chain, nowSec
     .then((content) => content && decodeDeviceGrant(Uint8Array.from(content)))
     .catch(() => undefined);
   const isRecent = known !== undefined && Math.abs(next.until - known.until) < RENEWAL_SECONDS;
-  if (isRecent && equalBytes(known.certificate, next.certificate) && isGrantedTo(client, known, nativeSignatures)) return;
+  if (isRecent && equalBytes(known.certificate, next.certificate) && isGrantedTo(client, known, nativeSignatures))
+    return;
   const key = readSubjectPublicKeyInfo(new DerReader(publicKey.export({ format: "der", type: "spki" }), "key"));
   const signature = await (await keystore.find(key)).sign(deviceGrantToSign(client, next));
   // The grant is no secret: only the holder of the client's key can use it.

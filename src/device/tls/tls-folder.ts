@@ -10,6 +10,7 @@
  * root.pem     with p256: the root alone; removed at a return to ed25519
  * tls.pem      on request: tls.crt and tls.key in one file
  * tls.p12      on request: PKCS#12 (tls-pkcs12.ts)
+ * custody.grant  on request: lets a custody client act as this device (custody-grant.ts)
  * ```
  */
 import { createPrivateKey, X509Certificate } from "node:crypto";
@@ -79,7 +80,7 @@ export const COMBINED_PEM: TlsForm = {
 
 export interface TlsFolderOptions extends IssuerOptions {
   readonly agent: Agent;
-  readonly keystore: Pick<SealedKeystore, "privateKey">;
+  readonly keystore: Pick<SealedKeystore, "privateKey"> & Partial<Pick<SealedKeystore, "find">>;
   readonly folder: string;
   /**
    * `false` is for a device that verifies no peers: it fetches no revocation list, and checks only whether it is itself
@@ -87,6 +88,8 @@ export interface TlsFolderOptions extends IssuerOptions {
    */
   readonly crl?: boolean | undefined;
   readonly forms?: readonly TlsForm[];
+  /** Pin of a custody client that may use keys as this device without tls.key. Needs `keystore.find`. */
+  readonly custodyClient?: Uint8Array | undefined;
   /** Shell command; SWARMKEEP_FOLDER has the folder, and SWARMKEEP_CHANGED the names of new files, if any. */
   readonly hook?: string | undefined;
   /** Seconds between checks for a newer list (fewer before it expires), or of the device's standing if `crl` is false. */
@@ -221,7 +224,23 @@ export async function writeMaterial(options: TlsFolderOptions, partial: PartialT
   const previous = material === undefined && changes.has("tls.crt") && (await readIfPresent(join(folder, "tls.crt")));
   if (previous && (await storedPair(folder, Buffer.from(previous).toString()))) obsolete.push("tls.key");
   await applyChanges(options, changes, obsolete);
+  await grantCustody(options, chain);
   return [...changes.keys()];
+}
+
+/** A token that cannot sign only causes a warning, so that the hook still runs for the other files. */
+async function grantCustody(options: TlsFolderOptions, chain: string): Promise<void> {
+  const { agent, folder, keystore, custodyClient: client } = options;
+  if (client === undefined) return;
+  const find = keystore.find?.bind(keystore);
+  if (find === undefined) throw new TypeError("custodyClient needs a keystore with the method find");
+  const { keepCustodyGrant } = await import("./custody-grant.js");
+  try {
+    await keepCustodyGrant({ folder, keystore: { find }, client, chain, nowSeconds: agent.now() });
+  } catch (error) {
+    if (!(error instanceof SwarmkeepError)) throw error;
+    options.onWarning?.(error);
+  }
 }
 
 /** Returns the new content of each file that differs from the folder's. Forms are left out without `material`. */

@@ -52,6 +52,7 @@ describe("custodians that change their address", () => {
   }
 
   async function signThroughCoordinator(): Promise<void> {
+    world.clock.set(Date.now());
     const { identity, addresses } = world.owner.folder;
     const client = new CustodianClient(identity, undefined, undefined, { coordinator: "custodian" }, addresses);
     await client.sign(record, MESSAGE).finally(() => client.close());

@@ -113,7 +113,7 @@ export class CustodianServer {
       onAccused: () => this.onAccused?.(),
       identity: this.identity,
       customers: this.#customers,
-endpoint: () => this.endpoint,
+      endpoint: () => this.endpoint,
       signatures: nativeSignatures,
       nowMilliseconds: () => this.#clock.now(),
     });
@@ -189,7 +189,7 @@ endpoint: () => this.endpoint,
     const running = this.#running;
     this.#running = undefined;
     this.custodian?.orders.close();
-this.custodian?.moves.close();
+    this.custodian?.moves.close();
     await running?.server.close(0);
     running?.vault.wipe();
     await running?.folder.close();
@@ -215,7 +215,7 @@ export async function openKeysClient(
     new ReputationStore(folder.trust, folder.identity.pin),
     undefined,
     folder.settings,
-folder.addresses,
+    folder.addresses,
   );
   const pin = Buffer.from(folder.identity.pin).toString("hex");
   return { folder, custodians, pin, close: () => custodians.close() };

@@ -1,6 +1,6 @@
 /** Devices and accounts as users of a key. */
 import { type KeyObject, createPublicKey, generateKeyPairSync } from "node:crypto";
-import { mkdir, utimes, writeFile } from "node:fs/promises";
+import { mkdir, readFile, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -9,7 +9,7 @@ import { Wallet, getBytes } from "ethers";
 
 import { equalBytes } from "../../../src/base/crypto/bytes.js";
 import { DerReader } from "../../../src/base/encoding/der.js";
-import { pem } from "../../../src/base/encoding/pem.js";
+import { parsePem, pem } from "../../../src/base/encoding/pem.js";
 import { readSubjectPublicKeyInfo } from "../../../src/base/encoding/public-key-info.js";
 import { meshAuthority } from "../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
@@ -37,6 +37,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { context } from "../../est/node/est-world.js";
 import { deleteApproved } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
+import { madeTwins, twinOf } from "../../ca/core/issuer/made-twins.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
 const [DEVICE, REVOKED] = [7, 1];
@@ -153,6 +154,16 @@ describe("users of a key in custody", () => {
     projection.apply(ledgerEvent("revocations", "Held", { entries }, { blockNumber: 2 }));
     expect(await signsAs({ device })).to.equal("revoked");
     expect(codeOfCall(() => clientAs({ device: path }))).to.equal("device-files");
+  });
+
+  it("are devices with a certificate of the P-256 issuer", async () => {
+    const device = await deviceFolder(DEVICE, {}, false);
+    const [original] = parsePem(await readFile(join(device, "tls.crt"), "utf8"));
+    await writeFile(
+      join(device, "tls.crt"),
+      pem("CERTIFICATE", twinOf(original?.der as Uint8Array, (await madeTwins(NOW)).newer)),
+    );
+    expect(await signsAs({ device })).to.equal(WORKED);
   });
 
   it("are no devices while the custodians' revocation list is older than a head's lifetime", async () => {

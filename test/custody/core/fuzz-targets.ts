@@ -457,8 +457,18 @@ export const custodyTargets: readonly FuzzTarget[] = [
     decodeApproveRequest,
     encodeApproveRequest,
   ),
-fuzzTarget("decodeAddressMessage", [null, "one.example:7450"].map((endpoint) => encodeAddressMessage({ pin: digest, endpoint })), decodeAddressMessage, encodeAddressMessage),
-fuzzTarget("decodeDeviceGrant", [encodeDeviceGrant({ until: 1_800_000_000, certificate: digest, signature: new Uint8Array(64) })], decodeDeviceGrant, encodeDeviceGrant),
+  fuzzTarget(
+    "decodeAddressMessage",
+    [null, "one.example:7450"].map((endpoint) => encodeAddressMessage({ pin: digest, endpoint })),
+    decodeAddressMessage,
+    encodeAddressMessage,
+  ),
+  fuzzTarget(
+    "decodeDeviceGrant",
+    [encodeDeviceGrant({ until: 1_800_000_000, certificate: digest, signature: new Uint8Array(64) })],
+    decodeDeviceGrant,
+    encodeDeviceGrant,
+  ),
   fuzzTarget("decodeGrant", [grant], decodeGrant, encodeGrant),
   fuzzTarget(
     "decodeDelegatedRequest",

@@ -126,7 +126,7 @@ async function dealOnce(
     const isSame = isSameKey(pending.record.plan, plan);
     if (isSame && (await tryCompletePending(access, name)).record !== undefined) return;
     if (isSame) ({ plan, files } = await firstPlan(access, name, key, false));
-    await deleteGivenUp(access.custodians, pending.record, plan, files);
+    await deleteGivenUp(access.custodians, pending.record, plan, files, access.folder.addresses);
   }
   const engine = isEcdsa(kind) ? await loadEcdsaEngine() : undefined;
   const ecdsa = engine && new Secrets(engine, curveOf(plan), random);
