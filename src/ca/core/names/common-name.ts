@@ -2,16 +2,26 @@
  * Common names that registrars choose (docs/protocol/certificates.md, section 2.4). Brokers and clouds take a common
  * name as a device's identity, so each one belongs to at most one registrar, by a grant.
  */
+import { addressBytes, addressText } from "../../../base/encoding/ip-address.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { isHostName } from "../../../base/encoding/x509/name-spaces.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { isCommonName } from "../x509/subject.js";
 import type { DeviceNaming } from "./device-names.js";
-import { type RightsBesideHosts, asCommonName, grantedUntil, isCommonNameSpace, nameRefused } from "./name-grants.js";
+import {
+  type RightsBesideHosts,
+  asCommonName,
+  grantedUntil,
+  isCommonNameSpace,
+  isPermitted,
+  nameRefused,
+} from "./name-grants.js";
 
 /** A name is no longer certified this close to its grant's expiry, because the certificate would expire at once. */
 const LAST_SECONDS = 300;
 const VALIDATOR_NAME = /^0x[0-9a-f]{40}$/;
+/** An EUI-64 with colons also reads as an IPv6 address, but one in the reserved block ::/8. */
+const HARDWARE_ADDRESS = /^[0-9a-f]{2}(?::[0-9a-f]{2}){7}$/;
 const OTHER_NAME = "The fleet's registrar chooses other names with `swarmkeep fleet common-name`.";
 
 /** Returns the name space of a text such as `lamp-*`. @throws SwarmkeepError `bad-common-name` */
@@ -37,8 +47,14 @@ export function commonNameUntil(name: string, rights: RightsBesideHosts): number
     );
   }
   const lower = name.toLowerCase();
-  if (VALIDATOR_NAME.test(lower) || rights.hosts.includes(lower)) {
+  const bytes = lower.includes(":") ? addressBytes(lower) : undefined;
+  const address = bytes && addressText(bytes);
+  if (VALIDATOR_NAME.test(lower) || rights.hosts.includes(address ?? lower)) {
     throw nameRefused(name, "it is reserved for validators", OTHER_NAME);
+  }
+  // Some clients, such as libpq, compare the address of their server with its common name.
+  if (address !== undefined && (!HARDWARE_ADDRESS.test(lower) || isPermitted(address, rights.permitted))) {
+    return grantedUntil(address, rights);
   }
   if (!lower.includes(".") && !rights.permitted.includes(lower)) return grantedUntil(asCommonName(name), rights);
   // A name with a dot needs a grant for that domain, because other certificates have DNS names as their common name,

@@ -70,6 +70,21 @@ describe("a common name", () => {
     expect(serverNameSpaces(rightsOf("first"))).to.deep.equal(["a.example.com", "lan"]);
   });
 
+  it("needs a grant of the range if it is an IPv6 address, in any spelling", async () => {
+    const range = { grantId: 9, registrar: "first", space: "fd00:20::/32", expiry: END };
+    const rights = { grants: [...grants, range], permitted: [range.space], hosts: ["fd00:20::1", "::1"] };
+    const verdict = (name: string, registrar: string) => codeOf(() => commonNameUntil(name, { ...rights, registrar }));
+    for (const name of ["fd00:20::5", "FD00:0020:0:0:0:0:0:5"]) {
+      expect([await verdict(name, "first"), await verdict(name, "second")]).to.deep.equal(["done", "name-not-allowed"]);
+    }
+    for (const name of ["fd00:21::5", "fd00:20:0::1", "0::ffff:a14:5", "00:00:00:00:00:00:00:01"]) {
+      for (const registrar of ["first", "second"])
+        expect(await verdict(name, registrar), name).to.equal("name-not-allowed");
+    }
+    for (const hardware of ["00:1b:44:11:3a:b7", "00:1B:44:FF:FE:11:3A:B7"])
+      expect(await verdict(hardware, "second")).to.equal("done");
+  });
+
   it("is never the default name of a device or validator, and has no special characters", async () => {
     const defaults = [`7.${authority.label}.swarm.internal`, `0x${"aB".repeat(20)}`, "localhost"];
     for (const name of [...defaults, "10.0.0.1", "a/#", "a,CN=lamp-7", " lamp-7", "x".repeat(65)]) {
