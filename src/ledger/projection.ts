@@ -8,6 +8,7 @@ import { ZeroAddress, toBeHex } from "ethers";
 
 import { refill } from "../base/collections/maps.js";
 import type { MeshFile } from "../base/runtime/mesh-file.js";
+import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
 import type { WeightInputs } from "../base/statements/weight.js";
 import { deviceOfOperator } from "../base/statements/device-operator.js";
 import { RevocationBitmap } from "./bitmap.js";
@@ -62,6 +63,9 @@ export interface Slash {
 
 /** An empty bit mask, for a revocation entry that specifies only a word number. */
 const ZERO_MASK = "0".repeat(64);
+
+/** A registrar's records may be dated the clock skew before its tenure begins, and as long after it ends. */
+const TENURE_SECONDS = 2 * CLOCK_SKEW_SECONDS + 1;
 
 export class Projection {
   /** Set by the reader, and not saved. Without it, no cross-certificate is in service. */
@@ -146,9 +150,15 @@ export class Projection {
     for (const state of this.#parts.values()) state.apply(event);
   }
 
-  /** Records the time of a transfer, before its event is applied. Another grant of the same account changes nothing. */
+  /**
+   * Records the time of a transfer, before its event is applied. Another grant of the same account changes nothing. A
+   * transfer that closely follows another is dated later, so that no record from before the first passes as a new one.
+   */
   dateTransfer({ fleetId, registrar }: LedgerEventNamed<"FleetTransferred">["args"], time: number): void {
-    if (this.fleets.get(fleetId)?.registrar !== registrar) this.registrarSince.set(fleetId, time);
+    if (this.fleets.get(fleetId)?.registrar === registrar) return;
+    // Limited to `time`, or a series of transfers could keep the last registrar waiting for long.
+    const previous = Math.min(time, this.registrarSince.get(fleetId) ?? -Infinity);
+    this.registrarSince.set(fleetId, Math.max(time, previous + TENURE_SECONDS));
   }
 
   /** Discards history that no member needs any more (docs/protocol/ledger.md, section 2.2). */

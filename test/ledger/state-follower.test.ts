@@ -302,8 +302,10 @@ describe("the start of a reader of the ledger", function () {
     await giveGrant(next, next.stranger.address);
     const [last, others] = [await prepare(next), await next.fleets.grantCount()];
     await transferFleet(next, 2n, others);
+    // A transfer is dated at least 121 s after the previous one.
+    returned = (await next.on.networkHelpers.time.latest()) + 121;
     await transferFleet(next, 2n, others - 1n);
-    returned = await next.on.networkHelpers.time.latest();
+    returned = Math.max(returned, await next.on.networkHelpers.time.latest());
     await next.on.networkHelpers.time.increase(600);
     // Neither the transfers that a move repeats nor a new grant of the same account end the last period.
     await last.groupKeys.takeOver();

@@ -22,7 +22,7 @@ import {
 } from "../../ca/core/enrolment-codes.js";
 import { firstBootEnd } from "../../ca/core/first-boot.js";
 import { filePerRecord } from "../../ca/node/replication/record-files.js";
-import { type RecordKind, RecordStore } from "../../ca/node/replication/record-store.js";
+import { type RecordKind, RecordStore, outdated } from "../../ca/node/replication/record-store.js";
 import { OlderCodes } from "./compat/older-codes.js";
 
 /** A device has at most this many valid codes: those that expire last. */
@@ -60,6 +60,14 @@ function isFirstBootOver({ code, list }: ListedCode, ofDevice: readonly ListedCo
   if (end === undefined) return false;
   return (
     end <= now || ofDevice.some((other) => other.list.expiry > list.expiry && firstBootEnd(other.code) !== undefined)
+  );
+}
+
+function tooManyCodes({ expiry, fleetId }: CodeList, code: EnrolmentCode | undefined): Error {
+  return refused(
+    "too-many-codes",
+    `device ${code?.index} already has ${CODES_PER_DEVICE} codes that expire at ${when(expiry)} or later, or fleet ${fleetId} has no room for more`,
+    "Choose a longer --lifetime, or wait until codes have expired: a device keeps those that expire last.",
   );
 }
 
@@ -111,17 +119,30 @@ export class CodeStore {
   /**
    * Stores codes of a fleet that its registrar signed.
    * @returns their number
-   * @throws Refusal `malformed`; SwarmkeepError `bad-expiry`, `too-many-codes`, and the errors of `expectOfRegistrar`
+   * @throws Refusal `malformed`; SwarmkeepError `bad-expiry`, `too-many-codes`, `record-outdated`, and the errors of
+   *   `expectOfRegistrar`
    */
   async take(body: Uint8Array): Promise<number> {
+    const list = this.#decode(body);
+    this.#check(list, 0);
+    // Checked before storing, since a refused list must not cancel codes, and afterwards for concurrent uploads.
+    this.#expectEffective(list);
     const [stored] = await this.store.put([body]);
-    const list = stored ?? this.#decode(body);
-    if (stored !== undefined && !this.#isDisplaced(list)) return list.codes.length;
-    throw refused(
-      "too-many-codes",
-      `device ${list.codes[0]?.index} already has ${CODES_PER_DEVICE} codes that expire at ${when(list.expiry)} or later, or fleet ${list.fleetId} has no room for more`,
-      "Choose a longer --lifetime, or wait until codes have expired: a device keeps those that expire last.",
-    );
+    if (stored === undefined) throw tooManyCodes(list, list.codes[0]);
+    this.#expectEffective(stored);
+    return list.codes.length;
+  }
+
+  /** Checks that each code of an upload is valid, and that a first-boot code cancels the device's other ones. */
+  #expectEffective(list: CodeList): void {
+    const isRival = (other: ListedCode): boolean =>
+      other.list.key !== list.key && other.list.expiry >= list.expiry && firstBootEnd(other.code) !== undefined;
+    for (const code of list.codes) {
+      if (firstBootEnd(code) !== undefined && this.#validOf(code.index).some(isRival)) {
+        throw outdated(`another first-boot code of device ${code.index}`);
+      }
+      if (this.#isDisplacedFor(code.index, list)) throw tooManyCodes(list, code);
+    }
   }
 
   /** Returns the valid code of a device with these characters, used or not. @param now seconds since 1970 */
@@ -167,11 +188,13 @@ export class CodeStore {
    * later.
    */
   #isDisplaced(list: CodeList): boolean {
-    return list.codes.every(({ index }) => {
-      const last =
-        this.#codesOf(index).length < CODES_PER_DEVICE ? undefined : this.#validOf(index)[CODES_PER_DEVICE - 1];
-      return last !== undefined && latestFirst(last.list, list) < 0;
-    });
+    return list.codes.every(({ index }) => this.#isDisplacedFor(index, list));
+  }
+
+  #isDisplacedFor(index: number, list: CodeList): boolean {
+    const last =
+      this.#codesOf(index).length < CODES_PER_DEVICE ? undefined : this.#validOf(index)[CODES_PER_DEVICE - 1];
+    return last !== undefined && latestFirst(last.list, list) < 0;
   }
 
   /**

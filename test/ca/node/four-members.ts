@@ -55,7 +55,12 @@ export async function callRoute(
   for (const route of routes.filter((one) => one.method === method)) {
     const found = new RegExp(`^${route.path.replace(/:(\w+)/, "(?<$1>[^/]+)")}$`).exec(pathname);
     if (found === null) continue;
-    const exchange = { body, query: new Map(searchParams), parameters: found.groups ?? {} };
+    const exchange = {
+      body,
+      query: new Map(searchParams),
+      parameters: found.groups ?? {},
+      peer: { address: "127.0.0.1" },
+    };
     return (await route.handle(exchange as unknown as Exchange, { kind: "validator" } as Caller)).body;
   }
   throw failure("usage", "not-found");

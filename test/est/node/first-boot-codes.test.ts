@@ -92,7 +92,7 @@ describe("a validator with the code of a device's first boot", () => {
   });
 
   it("refuses a code after a later one for the first boot, also when that has ended", async () => {
-    await give("replayed", firstBootKeyHash(NOW + 900), NOW + 999);
+    expect(await codeOf(give("replayed", firstBootKeyHash(NOW + 900), NOW + 999))).to.equal("record-outdated");
     await give("for a known key", new Uint8Array(32).fill(1), NOW + 2_000);
     expect(world.service.codes.find(BASE, "replayed", NOW)).to.equal(undefined);
     expect(world.service.codes.find(BASE, ticket, NOW)).to.include({ index: BASE });
@@ -103,8 +103,9 @@ describe("a validator with the code of a device's first boot", () => {
   });
 
   it("lets EST enrol any key only with a code that says so", async () => {
-    await give("any key", firstBootKeyHash(NOW + 30), NOW + 1_000);
-    const found = [ticket, "any key"].map((characters) => world.service.codes.find(BASE, characters, NOW));
+    const found = [world.service.codes.find(BASE, ticket, NOW)];
+    await give("any key", firstBootKeyHash(NOW + 30), NOW + 1_001);
+    found.push(world.service.codes.find(BASE, "any key", NOW));
     expect(found.map((code) => code && isForAnyKey(code))).to.deep.equal([false, true]);
   });
 

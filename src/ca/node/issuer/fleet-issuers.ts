@@ -118,7 +118,9 @@ export class FleetIssuers {
         bodyBytes: MAXIMUM_FLEET_ISSUER_LENGTH,
         handle: async (exchange) => {
           limited(exchange);
-          return { body: encodeCbor((await this.take(exchange.body)).issued) };
+          const { issued } = await this.take(exchange.body);
+          this.store.expectEffective(exchange.body);
+          return { body: encodeCbor(issued) };
         },
       },
       this.#listing,

@@ -32,7 +32,9 @@ export function hostNameRoutes({ book, pages, limited }: HostNameRouteOptions): 
       path: CA_PATH.hostNames,
       handle: async (exchange) => {
         limited(exchange);
-        return { body: encodeCbor((await book.take(exchange.body)).issued) };
+        const { issued } = await book.take(exchange.body);
+        book.store.expectEffective(exchange.body);
+        return { body: encodeCbor(issued) };
       },
     },
     {
@@ -55,7 +57,10 @@ export function hostNameRoutes({ book, pages, limited }: HostNameRouteOptions): 
       bodyBytes: MAXIMUM_DEVICE_PAGES_LENGTH,
       handle: async (exchange) => {
         limited(exchange);
-        for (const page of decodeDevicePages(exchange.body)) await ofKind.take(page);
+        for (const page of decodeDevicePages(exchange.body)) {
+          await ofKind.take(page);
+          ofKind.store.expectEffective(page);
+        }
         return { body: encodeCbor(null) };
       },
     })),

@@ -9,7 +9,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { Pace } from "../../../base/runtime/pace.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
-import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { GROUP_COUNT, ID_LENGTH, type Rank, outranks } from "../../core/replication.js";
 import type { RecordFiles } from "./record-files.js";
 
@@ -89,6 +89,14 @@ export const lowestFirst = (value: number): number => Number.MAX_SAFE_INTEGER - 
 
 export const isDamaged = (error: unknown): boolean =>
   error instanceof SwarmkeepError && error.code === "record-damaged";
+
+/** Returns the refusal of an upload that would have no effect. @param what names the record in force */
+export const outdated = (what: string): SwarmkeepError =>
+  refused(
+    "record-outdated",
+    `this validator has ${what} with the same time or a later one, so the upload would have no effect`,
+    "Check the clocks of the registrar's machines, and run the command again in a minute.",
+  );
 
 export class RecordStore<T> {
   readonly kind: RecordKind<T>;
@@ -189,6 +197,15 @@ export class RecordStore<T> {
     if (this.kind.admit) await this.#admit(entries);
     await this.#store(entries.filter(({ id, rank }) => this.wants(id, rank)));
     return entries.map(({ key }) => this.find(key)?.record);
+  }
+
+  /**
+   * Checks an upload after `put`, so that a withdrawal without effect is not acknowledged.
+   * @throws SwarmkeepError `record-outdated` if another version outranks it
+   */
+  expectEffective(encoded: Uint8Array): void {
+    const { key, rank } = this.#decode(encoded);
+    if (outranks(this.find(key)?.rank ?? rank, rank)) throw outdated(`another record ${key} of ${this.kind.name}`);
   }
 
   /**

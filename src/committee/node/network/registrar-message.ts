@@ -47,7 +47,7 @@ export function expectOfRegistrar(projection: Projection, message: RegistrarMess
     throw refused(
       "not-registrar",
       `the ${what} of fleet ${fleetId} were signed at ${when(issued)}, before the fleet's last change of registrar`,
-      "Check the clock of the registrar's machine, and sign them again.",
+      "Check the clock of the registrar's machine, and sign them again in a minute.",
     );
   }
   for (const { index } of devices) {

@@ -17,13 +17,14 @@ import { nativeSignatures } from "../../../../src/base/runtime/device-signatures
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
-import { hostNameRoutes } from "../../../../src/ca/node/names/host-name-routes.js";
+import { estRegistrarRoutes } from "../../../../src/est/node/registrar-routes.js";
 import { EstService } from "../../../../src/est/node/service.js";
 import { FleetIssuers } from "../../../../src/ca/node/issuer/fleet-issuers.js";
 import { CHAIN_PATH, type IssuerChain } from "../../../../src/ca/core/issuer/chain.js";
 import type { RootDocument } from "../../../../src/ca/node/issuer/root-document.js";
 import { openRootDocuments } from "../../../../src/ca/node/issuer/root-documents.js";
 import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
+import type { IssuingOptions } from "../../../../src/ca/node/issuing/issuing.js";
 import { RECORD_PATHS } from "../../../../src/ca/node/replication/carrying.js";
 import { Replication } from "../../../../src/ca/node/replication/replication.js";
 import { RevokedStore } from "../../../../src/ca/node/revocation/revoked-store.js";
@@ -53,6 +54,18 @@ export interface Call {
   answer(): Promise<Uint8Array>;
 }
 
+/** Parts that a subclass adds to a validator. */
+export interface FurtherParts {
+  readonly issuing?: Partial<IssuingOptions>;
+  readonly routes?: readonly CalledRoute[];
+}
+
+export interface BasicParts {
+  readonly issued: IssuedStore;
+  readonly replication: Replication;
+  readonly connect: (accounts: ReadonlyMap<number, string>) => Peers;
+}
+
 export type RecordValidator = Awaited<ReturnType<RecordMesh["open"]>>;
 
 export class RecordMesh {
@@ -66,13 +79,13 @@ export class RecordMesh {
   readonly warnings: string[] = [];
   committee: readonly number[] = [];
   network = (call: Call): Promise<Uint8Array> => call.answer();
+  readonly seats: TestMember[];
   readonly #top: string;
-  readonly #seats: TestMember[];
   #epoch = 0n;
   #rotatedAt = NOW;
 
-  private constructor(world: EstWorld, top: string) {
-    [this.world, this.#top, this.#seats] = [world, top, fourMembers(world)];
+  protected constructor(world: EstWorld, top: string) {
+    [this.world, this.#top, this.seats] = [world, top, fourMembers(world)];
   }
 
   static async found(committee: readonly number[]): Promise<RecordMesh> {
@@ -88,6 +101,8 @@ export class RecordMesh {
   pathOf(number: number): string {
     return join(this.#top, `${number}`);
   }
+
+  protected furtherParts?(number: number, parts: BasicParts): FurtherParts;
 
   async open(number: number) {
     const { clock, world } = this;
@@ -109,8 +124,10 @@ export class RecordMesh {
       clock,
       log,
     });
-    const issuing = { ...world.issuing, issued, replication, devices: new TokenBuckets({ perSecond: 99, burst: 999 }) };
-    const office = () => ({ signing: this.#seats[this.committee.indexOf(number)] });
+    const further = this.furtherParts?.(number, { issued, replication, connect });
+    const devices = new TokenBuckets({ perSecond: 99, burst: 999 });
+    const issuing = { ...world.issuing, issued, replication, devices, ...further?.issuing };
+    const office = () => ({ signing: this.seats[this.committee.indexOf(number)] });
     const est = await EstService.open({ ...issuing, folder, office } as never);
     const state = { hasSeat: false, isReady: false };
     const revoked = await RevokedStore.open({
@@ -132,7 +149,8 @@ export class RecordMesh {
       ...revoked.routes,
       ...issuers.routes(limited),
       ...documents.routes,
-      ...hostNameRoutes({ book: est.hostNames, pages: est.naming.pages, limited }),
+      ...estRegistrarRoutes(est, limited),
+      ...(further?.routes ?? []),
     ] as CalledRoute[];
     const request = (target: string, body?: Uint8Array) => callRoute(routes, body ? "POST" : "GET", target, body);
     return Object.assign(state, {
@@ -145,6 +163,7 @@ export class RecordMesh {
       issuers,
       documents,
       chainRecords,
+      routes,
       request,
     });
   }
@@ -163,7 +182,7 @@ export class RecordMesh {
     for (const validator of numbers.map((number) => this.at(number))) {
       const seat = this.committee.indexOf(validator.number);
       Object.assign(validator, { hasSeat: seat >= 0, isReady: false });
-      Object.assign(this.#seats[seat] ?? {}, { topics: { [FROST_KIND.est]: validator.est.topic } });
+      Object.assign(this.seats[seat] ?? {}, { topics: { [FROST_KIND.est]: validator.est.topic } });
       const office = this.world.signingStatus.projection.office as Office;
       validator.replication.begin({ office, age: this.world.now - this.#rotatedAt, isDisputed: false });
       void validator.replication.whenReady().then(() => (validator.isReady = true));
