@@ -7,6 +7,10 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { parse } from "csv-parse/sync";
 
+import { SOFTWARE } from "../../src/attestation/evidence/kinds/software.js";
+import { softwareSource } from "../../src/attestation/client/collectors/software.js";
+import { formatPolicyFile } from "../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../src/attestation/evidence/policy-making.js";
 import { pem } from "../../src/base/encoding/pem.js";
 import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
 import { systemClock } from "../../src/base/runtime/clock.js";
@@ -25,7 +29,7 @@ import { run, withTool } from "../tools.js";
 import { SCOPE, untilRead } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
-import { PASSPHRASE } from "./waiting.js";
+import { PASSPHRASE, eventually } from "./waiting.js";
 
 const MODULES = ["/usr/lib/softhsm/libsofthsm2.so", "/usr/lib/x86_64-linux-gnu/softhsm/libsofthsm2.so"];
 
@@ -128,6 +132,30 @@ describe("devices that make their key at first boot", () => {
       const { expires } = await agent[operation]().finally(() => agent.close());
       expect(expires - Date.now() / 1000).to.be.within(0, 660);
     }
+  });
+
+  it("attests when its fleet gets a policy, and before its enrolment from then on", async () => {
+    await provision("gates", "agent", ["G-1", "G-2"]);
+    const { stdout } = await done("registrar", "--json", "fleet", "register", "gates", "--maximum-lifetime=2h");
+    await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
+    async function enrol(serial: string): Promise<void> {
+      const [code, provisioning] = [path(`${serial}.txt`), path("registrar", "batches", "gates", "first-boot.json")];
+      await done("registrar", "fleet", "code", "gates", `--device=${serial}`, `--out=${code}`);
+      await done(serial, "device", "init", `--provisioning=${provisioning}`, `--code-file=${code}`);
+      await done(serial, "device", "enroll", "--lifetime=2h", "--evidence=software", `--file=${path("root.pem")}`);
+    }
+    await enrol("G-1");
+    const { evidence } = await softwareSource([path("root.pem")], p256Holder("any"))(new Uint8Array(32));
+    await writeFile(path("policy.json"), formatPolicyFile(policyFor(SOFTWARE, SOFTWARE.verify(evidence, 0), 3_600)));
+    const set = ["attest", "policy", "set", path("policy.json"), `--fleet=${JSON.parse(stdout).fleet}`];
+    expect((await done("registrar", ...set)).stdout).to.include("are held from 24 hours");
+    await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
+    await eventually("the enrolled device has attested", async () => {
+      await done("G-1", "device", "run", "--once", `--out=${path("gate-tls")}`);
+      return existsSync(path("G-1", "attestation.cbor")) || undefined;
+    });
+    await enrol("G-2");
+    expect(await readdir(path("G-2"))).to.include("attestation.cbor");
   });
 
   withTool("curl", "a stock EST client", () => {

@@ -5,6 +5,7 @@ import type { AddressInfo } from "node:net";
 
 import { expect } from "chai";
 
+import { absenceNotice } from "../../src/attestation/core/absence-notice.js";
 import { SOFTWARE } from "../../src/attestation/evidence/kinds/software.js";
 import { TPM2 } from "../../src/attestation/evidence/kinds/tpm2.js";
 import { encodePolicy, policyDigest } from "../../src/attestation/evidence/policy.js";
@@ -12,7 +13,7 @@ import { AttestationReader } from "../../src/explorer/attestation-reader.js";
 import { Database } from "../../src/explorer/database.js";
 import { type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
 import type { Page } from "../../src/explorer/lines.js";
-import { TABLES } from "../../src/explorer/views/attestation/table.js";
+import { type BatchRow, TABLES, addRecords, nextUnread } from "../../src/explorer/views/attestation/table.js";
 import type {
   AttestationTotals,
   BatchLine,
@@ -208,6 +209,17 @@ describe("the explorer's attested devices", () => {
     expect(await state()).to.deep.equal([true, 1]);
     await own.release(BATCH, [0], [1n << 9n]);
     expect(await state()).to.deep.equal([false, 0]);
+  });
+});
+
+describe("a notice of absence in the explorer", () => {
+  it("does not count as a device's record", async () => {
+    const database = await Database.open(":memory:");
+    database.exec(TABLES);
+    database.run("INSERT INTO attestationBatches VALUES (1, 1, '0x11', 0, 1, 1, '')");
+    addRecords(database, nextUnread(database, 0) as BatchRow, [absenceNotice(7, 1)]);
+    expect([database.all("SELECT * FROM attestationRecords"), nextUnread(database, 0)]).to.deep.equal([[], undefined]);
+    database.close();
   });
 });
 

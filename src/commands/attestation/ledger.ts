@@ -12,6 +12,7 @@ import {
   readFleetAppraisalPolicy,
   readLogTotals,
 } from "../../attestation/ledger/attestation-log.js";
+import { allowanceFor } from "../../attestation/ledger/policy-schedule.js";
 import {
   expectFleet,
   setAppraisalPolicy,
@@ -87,9 +88,14 @@ async function setPolicy(context: CommandContext, options: SetOptions, file?: st
       );
       const policy = file === undefined ? "none" : toHex0x(policyDigest(encoded));
       const facts = { fleet: fleetId, policy, changed: receipt !== undefined, gas: receipt?.gasUsed ?? 0n };
-      context.print(facts, describe(facts));
+      context.print(facts, describe(parsed ? { ...facts, deadline: deadlineInWords(parsed.maximumAge) } : facts));
     });
   });
+}
+
+function deadlineInWords(maximumAge: number): string {
+  const hours = Math.floor(allowanceFor(maximumAge) / 3_600);
+  return `devices that have not attested, such as EST and ACME clients, are held from ${hours} hours after the fleet's first policy`;
 }
 
 interface ShowOptions {
