@@ -16,6 +16,8 @@ import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js
 import { systemClock } from "../../src/base/runtime/clock.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { proofOfCode } from "../../src/ca/client/provisioning/code-proof.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/provisioning/identity.js";
 import { openSealedKeystore } from "../../src/ca/client/provisioning/keystore.js";
 import { openDeviceStore, readProvisioning } from "../../src/device/store.js";
 import { decodeProvisioning } from "../../src/ca/client/provisioning/provisioning.js";
@@ -145,7 +147,10 @@ describe("devices that make their key at first boot", () => {
       await done(serial, "device", "enroll", "--lifetime=2h", "--evidence=software", `--file=${path("root.pem")}`);
     }
     await enrol("G-1");
-    const { evidence } = await softwareSource([path("root.pem")], p256Holder("any"))(new Uint8Array(32));
+    const { evidence } = await softwareSource(
+      [path("root.pem")],
+      softwareIdentity(generateDeviceKey(KEY_TYPE.p256)),
+    )(new Uint8Array(32));
     await writeFile(path("policy.json"), formatPolicyFile(policyFor(SOFTWARE, SOFTWARE.verify(evidence, 0), 3_600)));
     const set = ["attest", "policy", "set", path("policy.json"), `--fleet=${JSON.parse(stdout).fleet}`];
     expect((await done("registrar", ...set)).stdout).to.include("are held from 24 hours");
