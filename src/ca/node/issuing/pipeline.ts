@@ -7,10 +7,10 @@
  */
 import { expectToken } from "../../../base/net/server-errors.js";
 import type { FrostTopicRequest, FrostTopic, FrostTopicAnswer } from "../../../committee/node/published.js";
-import type { DeviceSerial } from "../../core/issuance-rules.js";
+import { type DeviceSerial, expectDevice } from "../../core/issuance-rules.js";
 import type { CertificateFacts } from "../record/certificate-log.js";
 import { FORM, type Form } from "./issued-store.js";
-import type { IssuingOptions } from "./issuing.js";
+import { type IssuingOptions, issuanceLedger } from "./issuing.js";
 import { type LateRepeat, assertSignedInTime } from "./late-repeats.js";
 
 /** A certificate whose requester is proven, and which the fleet's policy permits. */
@@ -59,6 +59,10 @@ export async function prepareClaim(
   for (const [form, message] of forms) issued.expectFree(serial, message, form);
 
   return async () => {
+    // A collector can delay this step. If the device was revoked meanwhile, this member may have denied the serial in
+    // its report for a CRL.
+    const { projection, finalised } = signingStatus.inOffice();
+    if (projection.bitmap.lists(serial.index)) expectDevice(issuanceLedger(projection, finalised), serial.index);
     // A used proof must not consume a serial, and a taken serial must not consume the proof.
     singleUse?.assertUnused?.();
     const mayBeTaken = singleUse !== undefined && issued.nextSerial(serial.index, serial.period) > serial.k;

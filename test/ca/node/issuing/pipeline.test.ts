@@ -6,6 +6,7 @@ import { refused } from "../../../../src/base/statements/errors.js";
 import { FORM, IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import type { IssuingOptions } from "../../../../src/ca/node/issuing/issuing.js";
 import { type CertificateToSign, certificateTopic } from "../../../../src/ca/node/issuing/pipeline.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { codeOf, errorOf } from "../../../errors.js";
 import { NOW, certificateFields, seed } from "../../core/fixtures.js";
@@ -31,7 +32,7 @@ describe("the issuance pipeline", () => {
   const agreeing = () => ({
     devices: new TokenBuckets({ perSecond: 1, burst: BURST, now: () => 0 }),
     inheritance: { learn: async (_serial: typeof serial): Promise<void> => undefined },
-    signingStatus: { inOffice: () => ({ finalised: { number: 1 } }) },
+    signingStatus: { inOffice: () => ({ projection: new Projection(), finalised: { number: 1 } }) },
     prover: { prove: async (_index: number, _block: unknown): Promise<void> => undefined },
     singleUse: { assertUnused: (): void => undefined, markUsed: async (): Promise<unknown> => uses++ },
   });
@@ -85,7 +86,8 @@ describe("the issuance pipeline", () => {
 
   it("proves the device's status at the block that is final after the wait for inherited claims", async () => {
     const proven: unknown[] = [];
-    world.inheritance.learn = async () => void (world.signingStatus.inOffice = () => ({ finalised: { number: 2 } }));
+    world.inheritance.learn = async () =>
+      void (world.signingStatus.inOffice = () => ({ projection: new Projection(), finalised: { number: 2 } }));
     world.prover.prove = async (...asked) => void proven.push(asked);
     await prepare();
     expect(proven).to.deep.equal([[INDEX, { number: 2 }]]);
