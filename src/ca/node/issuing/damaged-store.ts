@@ -4,6 +4,7 @@ import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { makeFolder, syncFolder } from "../../../base/runtime/atomic-file.js";
+import { restoredAt } from "../../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { isDamage } from "../../../base/runtime/sqlite-store.js";
@@ -18,7 +19,7 @@ import { hasContent, hasJournal } from "../compat/issued-journal.js";
 export async function openOrReplaceStore(root: string, log: Logger): Promise<IssuedStore> {
   const folder = join(root, "issued");
   const found = isGone(root, folder) ? "it is missing or empty" : await openChecked(folder);
-  if (typeof found !== "string") return found;
+  if (typeof found !== "string") return withGapOfRestore(found, root);
 
   // The new folder is renamed into place only after it is marked as lost, so that a crash cannot leave an empty
   // database that looks complete.
@@ -35,6 +36,18 @@ export async function openOrReplaceStore(root: string, log: Logger): Promise<Iss
   await syncFolder(root);
   log.error({ aside }, `the database of certificates is rebuilt from the other members: ${found}`);
   return IssuedStore.open(folder);
+}
+
+/** Notes that a restored database lacks the certificates since its backup, until a later handover has copied them. */
+async function withGapOfRestore(issued: IssuedStore, root: string): Promise<IssuedStore> {
+  try {
+    const [restored, { through, begins }] = [(await restoredAt(root)) ?? 0, issued.state];
+    if (restored > Math.max(through, begins ?? 0)) await issued.remember({ begins: restored });
+    return issued;
+  } catch (error) {
+    await issued.close();
+    throw error;
+  }
 }
 
 /**

@@ -150,8 +150,12 @@ export class Handover {
     const { issued, office, before, time, periodSeconds } = this.#options;
     await this.takeOver("certificates");
     const isWhole = this.#lacking.size === 0;
-    const earliest = Math.min(this.#begins, issued.state.begins ?? Infinity, this.#since.claims * periodSeconds);
-    const begins = isWhole ? earliest : time;
+    const { begins: own, through } = issued.state;
+    // The copy began at `through`. It continues this member's record only if neither has a later gap.
+    const isContinued = own !== null && (this.#begins === Infinity || Math.max(own, this.#begins) <= through);
+    const copied = isWhole ? Math.min(isContinued ? own : this.#begins, this.#since.claims * periodSeconds) : time;
+    // The previous committee cannot fill a gap in the present term.
+    const begins = own !== null && own > time ? own : copied;
     // If too few previous members answered, the progress is not stored, so the next handover asks them again.
     // Committees before the previous one have already had that second chance.
     await issued.remember(

@@ -115,7 +115,8 @@ export class Inheritance {
     if (holdsSeat) this.#readFellows(office, before?.office);
     if (!holdsSeat || (done === name && issued.state.known === name)) return;
     if (before === undefined) {
-      await issued.remember({ known: name, through: time, begins: office.generation === 1n ? 0 : time });
+      const begins = Math.max(issued.state.begins ?? 0, office.generation === 1n ? 0 : time);
+      await issued.remember({ known: name, through: time, begins });
       await this.#write(office);
       return;
     }
@@ -198,6 +199,14 @@ export class Inheritance {
   get warning(): string | undefined {
     const { issued, signingStatus } = this.#options;
     return issued.state.isLost && signingStatus.signer !== undefined ? stillRebuilding().message : undefined;
+  }
+
+  /** The time since which this member's record of certificates has no gaps; undefined while it is being copied. */
+  get recordBegins(): number | undefined {
+    const { isLost, lacksSerials, known, begins } = this.#options.issued.state;
+    if (isLost || lacksSerials || begins === null) return undefined;
+    const pending = this.#pending;
+    return pending === undefined || known === officeName(pending.office) || begins >= pending.time ? begins : undefined;
   }
 
   /** The index below which this validator has taken over the certificates of all devices. */

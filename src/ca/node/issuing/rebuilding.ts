@@ -83,7 +83,8 @@ export class Rebuilding {
             this.#current,
           );
       }
-      await issued.remember({ isLost: false, begins: this.#begins ?? issued.state.begins });
+      // If at most f members have a record left, all signers may have forgotten a certificate.
+      await issued.remember({ isLost: false, begins: this.#begins ?? issued.state.lostAt ?? null });
     };
     await retry(rebuild, { delayAfter, clock, signal });
     log.warn({}, "the database of certificates was rebuilt");
@@ -123,7 +124,7 @@ export class Rebuilding {
         confirmedCertificates(countsOf(reports), liars),
         (entry) => (witnesses.get(entry) ?? 0) >= t - lost,
       );
-      this.#begins ??= beginningOf(reports, liars);
+      this.#begins ??= beginningOf(reports, f);
     }
     const inHandover = reports.filter(({ known }) => known !== officeName(office)).length;
     if (members === this.#current && this.#previous !== undefined && inHandover > liars) {
