@@ -7,6 +7,7 @@ import { attestationCatchUpSeconds, attestationRecordBytes } from "./offchain/at
 import { verdictFigures } from "./offchain/attestationVerdicts.js";
 import { certificateBytes } from "./offchain/certificateBytes.js";
 import { chosenOverRandomCustodians } from "./offchain/chosenOverRandomCustodians.js";
+import { crlBytesPerDevice, crlSeconds100k } from "./offchain/crl100k.js";
 import { crlBytes1M1pct, crlMilliseconds1M1pct } from "./offchain/crl1M1pct.js";
 import { custodyOperations } from "./offchain/custodyOperations.js";
 import { custodyRepairSeconds } from "./offchain/custodyRepairSeconds.js";
@@ -86,6 +87,8 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   mutualTlsHandshakesOverPlain,
   crlBytes1M1pct,
   crlMilliseconds1M1pct,
+  crlBytesPerDevice,
+  crlSeconds100k,
   provisionedPerSecond,
   inventoryMegabytes1M,
   shardGenerationOverBareCalls,

@@ -18,12 +18,14 @@ import { installAgent } from "./agents.js";
 import { addressOf } from "./est-requests.js";
 import { withMesh } from "./local-mesh.js";
 import { eachServersTime, processorTime } from "./processor-time.js";
-import { REVOKED_EVERY, fetched, listsDevice, revokeAll } from "./revoked-million.js";
+import { REVOKED_EVERY, fetched, listsDevice, onePercentOf, revokeAll } from "./revoked-million.js";
 import { scatteredDevices } from "./scattered-devices.js";
+import { recordCertificates, startValidators, stopValidators } from "./stored-records.js";
 import { TrafficMeter } from "./traffic-meter.js";
 import { CLOCK_SKEW_SECONDS } from "../../src/base/statements/cose.js";
 
 const DAY = 86_400;
+const PERIOD = Math.floor(Date.now() / 1000 / DAY);
 const MILLION = 1_000_000;
 const AGENTS = 2_000;
 const VERIFIER_SHARE = 0.01;
@@ -64,7 +66,7 @@ async function withEach(group: readonly Open[], work: (agent: Agent) => Promise<
 /** Returns when the list names the devices. Blocks come faster until then. */
 async function revoke(local: LocalMesh, indexes: readonly number[]): Promise<void> {
   await local.ledger.endpoint.send("evm_setIntervalMining", [1]);
-  const isListed = listsDevice(local, indexes.at(-1) as number, Math.floor(Date.now() / 1000 / DAY));
+  const isListed = listsDevice(local, indexes.at(-1) as number, PERIOD);
   await revokeAll(local, indexes);
   console.error(`the list has ${(await fetched(local, CA_PATH.crl, isListed)).length} bytes`);
   await local.ledger.endpoint.send("evm_setIntervalMining", [BLOCK_SECONDS]);
@@ -72,10 +74,10 @@ async function revoke(local: LocalMesh, indexes: readonly number[]): Promise<voi
 
 async function enrolledAgents(local: LocalMesh, count: number, meter: TrafficMeter): Promise<Open[]> {
   const devices = await scatteredDevices(local, Math.ceil(1.03 * count) + 2, { count: MILLION, policy: POLICY });
-  await revoke(
-    local,
-    Array.from({ length: MILLION / REVOKED_EVERY }, (_, i) => i * REVOKED_EVERY),
-  );
+  await stopValidators(local);
+  await recordCertificates(local, [...onePercentOf(MILLION), 1, REVOKED_EVERY + 1], PERIOD);
+  await startValidators(local);
+  await revoke(local, onePercentOf(MILLION));
   const good = devices.filter(({ provisioning }) => provisioning.index % REVOKED_EVERY > 1).slice(0, count);
   const agents: Open[] = [];
   for (const [i, device] of good.entries())

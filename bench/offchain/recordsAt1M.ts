@@ -16,16 +16,22 @@ import { FLEET_POLICY } from "../../src/demo/fleet-story.js";
 import type { Agent } from "../../src/device/agent.js";
 import { provideIssuer } from "../../src/local/local-issuer.js";
 import { type LocalMesh, holdEpoch, until } from "../../src/local/local-mesh.js";
-import { validatorFolder } from "../../src/local/validator-folders.js";
-import { startValidatorProcess } from "../../src/local/validator-process.js";
 import type { OffchainFigure } from "../figure.js";
 import { median, seconds } from "../ratio.js";
 import { installAgent } from "./agents.js";
 import { type Failures, addressOf, estPort, estRequestsOf, followingRetryAfter } from "./est-requests.js";
 import { silent, withMesh } from "./local-mesh.js";
 import { provisionFleet } from "./provisioned-devices.js";
-import { REVOKED_EVERY, explorerFigures, fetched, peakMegabytes, revokeOnePercent } from "./revoked-million.js";
+import {
+  REVOKED_EVERY,
+  explorerFigures,
+  fetched,
+  onePercentOf,
+  peakMegabytes,
+  revokeOnePercent,
+} from "./revoked-million.js";
 import { scatteredDevices } from "./scattered-devices.js";
+import { issuedOf, recordCertificates, startValidators, stopValidators } from "./stored-records.js";
 
 /** Together with the batch of `ASKING` devices, this makes a million. */
 const DEVICES = 999_936;
@@ -33,7 +39,7 @@ const ASKING = 64;
 /** Certificates of 12 hours are renewed three times a day; every second device has both forms. */
 const RENEWALS = 3;
 const DAY = 86_400;
-/** The default of `fleet register`. A revoked device has this many serials for each of two periods on a list. */
+/** The default of `fleet register`. */
 const QUOTA = 4;
 const BETWEEN_MILLISECONDS = 500;
 /** The handover goes on for longer, with pages of the same size. */
@@ -50,11 +56,6 @@ const PARAMETERS = {
   headLifetimeSeconds: 600,
   certificatePeriodSeconds: DAY,
 };
-
-const issuedOf = ({ workspace }: LocalMesh, number: number): string =>
-  join(validatorFolder(workspace, number), "issued");
-const logOf = ({ workspace }: LocalMesh, number: number): string =>
-  workspace.folder.file("logs", `validator-${number}.log`);
 
 type Enrol = () => Promise<void>;
 
@@ -100,11 +101,11 @@ async function fill(folder: string, devices: number, period: number): Promise<vo
 
 /** Stops the validators, gives three of them the records, and starts all with a probe of their event loop. */
 async function restartWithRecords(local: LocalMesh, devices: number, period: number, pauses: string): Promise<void> {
-  const { workspace, running } = local;
-  await Promise.all(running.validators.splice(0).map((validator) => validator.stop()));
+  await stopValidators(local);
   await fill(issuedOf(local, 1), devices, period);
   for (const number of [2, 3])
     await copyFile(join(issuedOf(local, 1), "issued.sqlite"), join(issuedOf(local, number), "issued.sqlite"));
+  await recordCertificates(local, onePercentOf(DEVICES), period);
   for (const number of [1, 2, 3, 4]) {
     // Simulate a day in office, so that the next handover requests that day's certificates.
     const book = await IssuedStore.open(issuedOf(local, number));
@@ -114,20 +115,7 @@ async function restartWithRecords(local: LocalMesh, devices: number, period: num
   const probe = `--import ${new URL("loop-pauses.js", import.meta.url).href}`;
   const { NODE_OPTIONS = "" } = process.env;
   Object.assign(process.env, { NODE_OPTIONS: `${NODE_OPTIONS} ${probe}`, SWARMKEEP_BENCH_PAUSES: pauses });
-  await Promise.all(
-    [1, 2, 3, 4].map(async (number) => {
-      const started = await startValidatorProcess({
-        name: `validator ${number}`,
-        dataFolder: validatorFolder(workspace, number),
-        meshFile: workspace.folder.file("operator", "mesh.json"),
-        passphraseFile: workspace.passphraseFile,
-        logFile: logOf(local, number),
-        signal: running.stop.signal,
-        holdsEpoch: true,
-      });
-      running.validators.push(started);
-    }),
-  );
+  await startValidators(local);
   Object.assign(process.env, { NODE_OPTIONS });
 }
 

@@ -21,6 +21,9 @@ export const REVOKED_EVERY = 100;
 const MAXIMUM_SECONDS = 600;
 const MAXIMUM_BYTES = 64 << 20;
 
+export const onePercentOf = (devices: number): number[] =>
+  Array.from({ length: Math.ceil(devices / REVOKED_EVERY) }, (_, i) => i * REVOKED_EVERY);
+
 /** Returns the highest resident memory of a process so far. Linux only. */
 export async function peakMegabytes(pid: number): Promise<number> {
   return (Number(/^VmHWM:\s+(\d+) kB$/m.exec(await readFile(`/proc/${pid}/status`, "utf8"))?.[1]) * 1024) / 1e6;
@@ -70,7 +73,7 @@ export async function revokeOnePercent(
   devices: number,
   period: number,
 ): Promise<{ last: number; figures: Record<string, number> }> {
-  const indexes = Array.from({ length: Math.ceil(devices / REVOKED_EVERY) }, (_, i) => i * REVOKED_EVERY);
+  const indexes = onePercentOf(devices);
   await revokeAll(local, indexes);
   const last = indexes.at(-1) as number;
   const hasLast = listsDevice(local, last, period);

@@ -46,7 +46,7 @@ export interface CaParts {
   readonly signal: AbortSignal;
 }
 
-export interface CaModule extends ValidatorModule, Pick<CaTerm, "takeSignature"> {
+export interface CaModule extends ValidatorModule, Pick<CaTerm, "takeSignature" | "lists"> {
   readonly est: EstService;
   readonly acme: AcmeService;
   readonly agentProofs: AgentProofs;
@@ -131,6 +131,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     fleetIssuers,
     files: [...revocationRoutes(stores), plainBundleRoute(issuing, stores)],
     takeSignature: inTerm.takeSignature,
+    lists: inTerm.lists,
     termHooks: {
       ...inTerm.hooks,
       async prepare(takeover) {

@@ -33,7 +33,7 @@ import { deviceRoot } from "../shards/keys/derivation.js";
 
 const DAY = 86_400;
 /**
- * Certificate lifetime in seconds. A CRL lists every serial that a revoked device may have, which limits the lifetime
+ * Certificate lifetime in seconds. A CRL can list every serial that a revoked device may have, which limits the lifetime
  * for a given quota.
  */
 const LIFETIME = 43_200;

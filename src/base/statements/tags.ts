@@ -28,6 +28,7 @@ export const TAG = {
   rootHistory: "swarmkeep/root-history/v1",
   issuerChain: "swarmkeep/issuer-chain/v1",
   relayedRenewal: "swarmkeep/relayed-renewal/v1",
+  crlReport: "swarmkeep/crl-report/v1",
   certifiedKey: "swarmkeep/certified-key/v1",
   renewedKey: "swarmkeep/renewed-key/v1",
   preSharedKey: "swarmkeep/psk/v1",

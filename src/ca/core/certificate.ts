@@ -16,7 +16,7 @@ import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import { type SignatureChecks, verifyByGroup } from "../../base/encoding/signatures.js";
 import { type GenerationTrust, keysOf } from "../../committee/core/succession.js";
 import { when } from "../../base/statements/time.js";
-import { periodSerials } from "./period-serials.js";
+import { meshSerials } from "./mesh-serials.js";
 
 /** Maximum length of a certificate in bytes. */
 export const MAXIMUM_CERTIFICATE_LENGTH = 300;
@@ -63,7 +63,7 @@ export interface SerialFields {
  * ```
  */
 export function certificateSerial({ meshId, index, period, k }: SerialFields): Uint8Array {
-  return periodSerials({ meshId, index, period }, sha256)(k);
+  return meshSerials(meshId, sha256)(index, period, k);
 }
 
 /**

@@ -1,15 +1,13 @@
 /**
- * Content of a certificate revocation list (docs/protocol/certificates.md, section 4.1), as a function of the ledger at
- * a head's block.
+ * Content of a certificate revocation list (docs/protocol/certificates.md, section 4.1).
  *
- * No record of issued certificates is needed: the possible serials of a device follow from its index, the period and
- * the quota. A device is listed from its revocation until its last possible certificate has expired, with all serials
- * that may be unexpired.
+ * The possible serials of a device follow from its index, the period and the quota. A CRL has those of them that the
+ * members' reports select (`crl-reports.ts`), from the device's revocation until the certificate has expired.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
 import type { Hash } from "../../base/crypto/merkle.js";
-import { periodSerials } from "./period-serials.js";
+import { meshSerials } from "./mesh-serials.js";
 import type { CrlEntry } from "./x509/x509-crl.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { MAXIMUM_SERIALS_PER_DEVICE } from "../../base/statements/x509.js";
@@ -35,13 +33,17 @@ export interface ListedDevice extends Lifetimes {
   readonly since: number;
   /** Held but not revoked, so it may be released. */
   readonly held: boolean;
+  /** The serials to list, as ascending positions in the order of period and k. By default all possible ones. */
+  readonly positions?: readonly number[] | undefined;
+  /** The result of `periodsOf`, if the caller has it. */
+  readonly periods?: readonly number[];
 }
 
 /**
  * Returns the periods whose certificates of a revoked device may be unexpired at a list's time, ascending.
  * @param issued time of the list, seconds since 1970
  */
-function periodsOf(device: ListedDevice, issued: number, times: CrlTimes): number[] {
+export function periodsOf(device: Lifetimes & Pick<ListedDevice, "since">, issued: number, times: CrlTimes): number[] {
   const periods = new Set<number>();
   for (const { lifetime, span } of tiersOf(device, times)) {
     // The certificates of a period p have expired if (p + 1) * seconds + slack + lifetime <= issued.
@@ -54,7 +56,7 @@ function periodsOf(device: ListedDevice, issued: number, times: CrlTimes): numbe
 
 /** Returns whether a CRL issued at `issued` still has entries for this revoked or held device. */
 export function isOnList(device: ListedDevice, issued: number, times: CrlTimes): boolean {
-  return periodsOf(device, issued, times).length > 0;
+  return (device.periods ?? periodsOf(device, issued, times)).length > 0;
 }
 
 /**
@@ -79,13 +81,14 @@ export function* crlEntries(
   reason?: "removeFromCRL",
   hash: Hash = sha256,
 ): Generator<CrlEntry> {
+  const serialOf = meshSerials(meshId, hash);
   for (const device of devices) {
-    const { index, since, held, quota } = device;
-    for (const period of periodsOf(device, issued, times)) {
-      const serialOf = periodSerials({ meshId, index, period }, hash);
-      for (let k = 0; k < quota; k++) {
-        yield { serial: serialOf(k), revoked: since, reason: reason ?? (held ? "certificateHold" : undefined) };
-      }
+    const { index, since, held, quota, periods = periodsOf(device, issued, times) } = device;
+    for (const position of device.positions ?? Array.from({ length: periods.length * quota }).keys()) {
+      const period = periods[Math.floor(position / quota)];
+      if (period === undefined) break;
+      const serial = serialOf(index, period, position % quota);
+      yield { serial, revoked: since, reason: reason ?? (held ? "certificateHold" : undefined) };
     }
   }
 }

@@ -43,6 +43,8 @@ export const CA_PATH = {
   signed: "/v1/signed",
   /** Revocations of single certificates (`revoked-certificates.ts`). */
   revokedCertificates: "/v1/revoked-certificates",
+  /** Members' reports of the serials for a CRL (`crl-reports.ts`). */
+  crlReport: "/v1/crl-report",
   /** Replication of records between validators (`replication.ts`). */
   replicationSummary: "/v1/replication",
   replicationListing: "/v1/replication/listing",

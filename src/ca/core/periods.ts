@@ -1,5 +1,5 @@
 /**
- * The periods from which serials are derived (docs/protocol/certificates.md, section 4.1). A CRL lists every serial
+ * The periods from which serials are derived (docs/protocol/certificates.md, section 4.1). A CRL can list every serial
  * that a revoked device may hold. To keep that number small, a long-lived certificate is assigned to a long period,
  * which spans several ordinary ones. A long period is numbered after its last ordinary period, so that members, which
  * delete used serials by period number, keep them until it ends.

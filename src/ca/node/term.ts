@@ -26,7 +26,7 @@ import type { Replication, TermStart } from "./replication/replication.js";
 import type { Stores } from "./stores.js";
 
 export interface CaTermOptions {
-  readonly stores: Pick<Stores, "heads" | "files" | "listPath" | "roots">;
+  readonly stores: Pick<Stores, "issued" | "heads" | "files" | "listPath" | "roots">;
   readonly inheritance: Inheritance;
   readonly revoked: RevokedStore;
   readonly replication: Replication;
@@ -38,6 +38,8 @@ export interface CaTermOptions {
 
 export interface CaTerm {
   readonly hooks: TermHooks;
+  /** Has a warning for health checks while the CRL is full. */
+  readonly lists: { readonly warning: string | undefined };
   /** Routes for the other members. */
   readonly routes: readonly CalledRoute[];
   /** Stores a signature that another member has collected. @throws as `expectOffice` and `FrostObjects.take` */
@@ -70,6 +72,11 @@ export function caTerm(
   }
   return {
     takeSignature,
+    lists: {
+      get warning() {
+        return maker?.frost.warning;
+      },
+    },
     hooks: {
       async prepare({ office, before, time, holdsSeat }) {
         times = { start: await blockTime(projection, source, projection.genesis?.blockNumber ?? 0), since: time };
@@ -83,6 +90,8 @@ export function caTerm(
           ...common,
           ...seat,
           since: times.since,
+          issued: stores.issued,
+          inheritance,
           revoked,
           replication,
           signingStatus,
@@ -114,6 +123,14 @@ export function caTerm(
         handle: ({ parameters }) => {
           term().expectOffice();
           return { body: (maker as HeadMaker).frost.agreement.proposal(parameters["digest"] ?? "") };
+        },
+      },
+      {
+        method: "POST",
+        path: CA_PATH.crlReport,
+        handle: async ({ body }) => {
+          term().expectOffice();
+          return { body: await (maker as HeadMaker).frost.report(body) };
         },
       },
       {

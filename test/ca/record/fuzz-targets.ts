@@ -1,3 +1,4 @@
+import * as reports from "../../../src/ca/core/crl-reports.js";
 import { claimEntry } from "../../../src/ca/record/entries.js";
 import * as pages from "../../../src/ca/record/pages.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
@@ -6,7 +7,26 @@ export function recordTargets(): FuzzTarget[] {
   const range = { from: 5, to: 900 };
   const entries = [5, 7].map((index) => claimEntry({ index, period: 9, k: 0, digest: new Uint8Array(32) }));
   const access = { fleetId: 1, expiry: 1_900_000_000, signature: new Uint8Array(65) };
+  const [packed, digest] = [reports.encodePlaces(Float64Array.of(0, 257, 2 ** 47)), new Uint8Array(32)];
   return [
+    fuzzTarget(
+      "decodeCrlReport",
+      [reports.encodeCrlReport({ seat: 2, packed, signature: new Uint8Array(96) })],
+      reports.decodeCrlReport,
+      reports.encodeCrlReport,
+    ),
+    fuzzTarget("decodePlaces", [packed], reports.decodePlaces, reports.encodePlaces),
+    fuzzTarget(
+      "decodeReportRequest",
+      [null, digest].map((wanted) => reports.encodeReportRequest({ number: 7, digest: wanted })),
+      reports.decodeReportRequest,
+      reports.encodeReportRequest,
+    ),
+    fuzzTarget(
+      "decodeCrlProposal",
+      [reports.encodeCrlProposal({ single: digest, reports: [digest, digest] }) as Uint8Array],
+      reports.decodeCrlProposal,
+    ),
     fuzzTarget(
       "decodeHandoverRequest",
       [pages.encodeHandoverRequest({ ceremony: 3, table: "refusals", ...range, since: 70 })],

@@ -4,7 +4,6 @@
  * signature and sends it to the others; if it does not, the next one does.
  */
 import { type DrlHead, type HeadTrust, drlHeadToSign } from "../../core/drl.js";
-import type { SignatureChecks } from "../../../base/encoding/signatures.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { checkSignedBySwarm, signedBySwarm } from "../../core/x509/x509-authority.js";
 import { MAXIMUM_CRL_LENGTH, readCrlFrame } from "../../core/x509/x509-crl.js";
@@ -12,6 +11,7 @@ import { overloaded } from "../../../base/net/server-errors.js";
 import { pause } from "../../../base/runtime/clock.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
+import { decodeCrlProposal, decodeReportRequest, encodeCrlProposal } from "../../core/crl-reports.js";
 import { CA_PATH } from "../../core/paths.js";
 import {
   FROST_KIND,
@@ -34,6 +34,7 @@ import { refusalsIn } from "../issuing/collecting.js";
 import type { Replicating } from "../replication/replication.js";
 import { ListAgreement, type Listed } from "./list-agreement.js";
 import type { RevokedStore } from "./revoked-store.js";
+import { type Selection, SerialAgreement, type SerialAgreementOptions } from "./serial-agreement.js";
 import type { HeadStore } from "./head-store.js";
 import type { ListKind, RevocationFiles } from "./revocation-files.js";
 import type { FileName, PublishedFile, X509Files } from "./x509-files.js";
@@ -50,8 +51,10 @@ const FILE: Readonly<Partial<Record<ResultKind, FileName>>> = {
 
 /** Minimum time between two attempts to complete a head. */
 const RETRY_MILLISECONDS = 10_000;
+/** Longest wait of the next head for a long CRL, in seconds and as a part of a head's lifetime. */
+const LIST_WAIT = { seconds: 60, part: 1 / 4 } as const;
 
-export interface FrostObjectsOptions extends Omit<FrostSigning, "topics"> {
+export interface FrostObjectsOptions extends Omit<FrostSigning, "topics">, SerialAgreementOptions {
   readonly signingStatus: SigningStatus;
   readonly heads: HeadStore;
   readonly files: X509Files;
@@ -60,7 +63,6 @@ export interface FrostObjectsOptions extends Omit<FrostSigning, "topics"> {
   readonly revoked: RevokedStore;
   readonly replication: Pick<Replicating, "whenReady" | "refresh">;
   readonly trust: HeadTrust;
-  readonly checks: SignatureChecks;
   /** Executes `work` when this member's turn comes, unless it is done by then. */
   readonly inTurn: (
     number: number,
@@ -75,6 +77,10 @@ export class FrostObjects {
   /** Messages that this member signs on others' request. */
   readonly topics: FrostTopics;
   readonly agreement: ListAgreement;
+  /** The agreement on the serials of the newest head. */
+  #serials: SerialAgreement | undefined;
+  /** The registrars whose entries did not all fit into the last list. */
+  #crowded: readonly string[] = [];
   /** The last head for which this member had to collect a signature. Its further objects wait for no turn. */
   #leading: number | undefined;
   /** The number of running calls of `sign` and `complete`. */
@@ -89,7 +95,10 @@ export class FrostObjects {
     const list = (kind: ListKind) => ({
       [kind]: async ({ number, seat, request }: FrostCommitRequest) => {
         await options.replication.whenReady();
-        const message = await this.#list(kind, number, await this.agreement.accept(this.#head(number), seat, request));
+        const proposal = decodeCrlProposal(request);
+        const single = await this.agreement.accept(this.#head(number), seat, proposal.single);
+        const selection = await this.#serialsOf(number).accept(seat, proposal.reports);
+        const message = await this.#list(kind, number, single, selection);
         if (message !== undefined) return { message };
         throw unknown(`there is no delta CRL ${number}`);
       },
@@ -105,6 +114,30 @@ export class FrostObjects {
       [FROST_KIND.firstAuthority]: () =>
         ofRoot(options.roots && firstAuthorityOf(options.roots, options.committee.generation)),
     };
+  }
+
+  /** A warning for health checks while the CRL is full. */
+  get warning(): string | undefined {
+    if (this.#crowded.length === 0) return undefined;
+    return `the CRL is full, and may omit revoked certificates of these registrars or cancelled grants: ${this.#crowded.join(", ")}`;
+  }
+
+  /**
+   * Returns whether the next head has to wait for the CRL of this one. A registrar that causes a head at every tick
+   * could otherwise prevent every list that takes longer than a tick.
+   * @param time of the finalised block, in seconds since 1970
+   */
+  isAwaited(number: number, time: number): boolean {
+    if (this.#serials?.head.number !== number || !this.#serials.mayBeLong) return false;
+    const { issued, expires } = this.#serials.head;
+    const wait = Math.min(LIST_WAIT.seconds, LIST_WAIT.part * (expires - issued));
+    return this.#numberOf("crl") !== number && time < issued + wait;
+  }
+
+  /** Answers a member's request for a report. @throws SwarmkeepError `statement-unknown`; as `SerialAgreement.answer` */
+  report(body: Uint8Array): Promise<Uint8Array> {
+    const { number, digest } = decodeReportRequest(body);
+    return this.#serialsOf(number).answer(digest);
   }
 
   /** Signs the objects of a head that has its BLS signature. */
@@ -170,11 +203,14 @@ export class FrostObjects {
     const { trust, checks } = this.#options;
     const name = FILE[kind] as FileName;
     await this.#options.replication.whenReady();
-    for (const single of this.agreement.known(this.#head(number))) {
-      const message = await this.#list(kind, number, single);
-      if (message === undefined) throw unknown(`there is no delta CRL ${number}`);
-      if (checks.device.verifyEd25519(trust.keys.ed25519, message, signature)) {
-        return this.#putList(name, signedBySwarm(message, signature));
+    const { own, accepted } = this.#serialsOf(number).known;
+    for (const selection of [accepted, own].filter((one) => one !== undefined)) {
+      for (const single of this.agreement.known(this.#head(number))) {
+        const message = await this.#list(kind, number, single, selection);
+        if (message === undefined) throw unknown(`there is no delta CRL ${number}`);
+        if (checks.device.verifyEd25519(trust.keys.ed25519, message, signature)) {
+          return this.#putList(name, signedBySwarm(message, signature));
+        }
       }
     }
     const isMissing = (): boolean => this.#numberOf(name) !== number;
@@ -183,7 +219,7 @@ export class FrostObjects {
     if (isMissing()) throw badSignature(name, number);
   }
 
-  /** Downloads a CRL that t other members signed with a set of revoked certificates that differs from this member's. */
+  /** Downloads a CRL that t other members signed with entries that differ from this member's. */
   async #download(kind: ListKind, number: number): Promise<void> {
     const { peers, trust, checks, replication, log } = this.#options;
     const name = kind === FROST_KIND.crl ? "crl" : "deltaCrl";
@@ -222,7 +258,8 @@ export class FrostObjects {
   async #signList(kind: ListKind, head: DrlHead, signal: AbortSignal, isNewer: () => boolean): Promise<void> {
     await this.#options.replication.whenReady();
     // Build the CRL before the first signing request. Skip it if there is none, as for an early delta CRL.
-    if ((await this.#list(kind, head.number, this.agreement.propose(head))) === undefined) return;
+    const [single, selection] = [this.agreement.propose(head), await this.#serialsOf(head.number).propose()];
+    if ((await this.#list(kind, head.number, single, selection)) === undefined) return;
     const name = FILE[kind] as FileName;
     await this.#inTurn(kind, head.number, head.number, signal, () => isNewer() || this.#numberOf(name) === head.number);
   }
@@ -286,7 +323,7 @@ export class FrostObjects {
   async #collect(kind: ResultKind, number: number, signal: AbortSignal): Promise<Uint8Array> {
     const isList = kind === FROST_KIND.crl || kind === FROST_KIND.deltaCrl;
     const sign = async (): Promise<Uint8Array> => {
-      const order = { kind, number, request: isList ? this.agreement.propose(this.#head(number)).digest : undefined };
+      const order = { kind, number, request: isList ? await this.#proposal(number) : undefined };
       return (await signByCommittee({ ...this.#options, topics: this.topics }, order, signal)).signature;
     };
     try {
@@ -298,6 +335,22 @@ export class FrostObjects {
     }
   }
 
+  async #proposal(number: number): Promise<Uint8Array | undefined> {
+    const { reports } = await this.#serialsOf(number).propose();
+    return encodeCrlProposal({ single: this.agreement.propose(this.#head(number)).digest, reports });
+  }
+
+  #serialsOf(number: number): SerialAgreement {
+    const { lists, signingStatus } = this.#options;
+    const head = { ...this.#head(number) };
+    if (this.#serials?.head.number === number) return this.#serials;
+    const { finalised } = signingStatus.inOffice();
+    // A report from before the head's block would deny the serials of devices that were revoked since.
+    if (finalised.number < head.blockNumber) throw unknown(`this member has not read the block of head ${number}`);
+    const listed = () => lists.devicesOf(head, finalised);
+    return (this.#serials = new SerialAgreement(this.#options, head, listed, (crowded) => (this.#crowded = crowded)));
+  }
+
   #head(number: number): DrlHead {
     const { heads, trust, checks } = this.#options;
     const newest = heads.newestBy(trust, checks);
@@ -305,10 +358,10 @@ export class FrostObjects {
     throw unknown(`head ${number} is not the newest one at this member`);
   }
 
-  async #list(kind: ListKind, number: number, single: Listed): Promise<Uint8Array | undefined> {
+  async #list(kind: ListKind, number: number, single: Listed, { places }: Selection): Promise<Uint8Array | undefined> {
     const { lists, signingStatus } = this.#options;
     const { finalised } = signingStatus.inOffice();
-    return lists.toSign(kind, this.#head(number), finalised, single);
+    return lists.toSign(kind, this.#head(number), finalised, single, places);
   }
 
   #authority(generation: number): Uint8Array {

@@ -50,7 +50,10 @@ import type { X509Files } from "./x509-files.js";
 /** Minimum milliseconds between the turns of two members. */
 const TURN_MILLISECONDS = 1_000 * POSTING_TURN.seconds;
 
-export interface HeadMakerOptions extends Pick<FrostObjectsOptions, "revoked" | "replication" | "roots"> {
+export interface HeadMakerOptions extends Pick<
+  FrostObjectsOptions,
+  "revoked" | "replication" | "roots" | "issued" | "inheritance"
+> {
   readonly context: MeshContext;
   readonly projection: Projection;
   readonly signingStatus: SigningStatus;
@@ -141,7 +144,9 @@ export class HeadMaker {
     const changed = (from: number, to: number): boolean =>
       projection.listDiffers(from, to) || projection.officeAt(from) !== projection.officeAt(to);
     const due = await this.#ticks.newestDueHead(this.#done, finalised, changed);
-    if (due === undefined) return this.#completeNewest(finalised);
+    if (due === undefined || this.frost.isAwaited(this.#done, finalised.timestamp)) {
+      return this.#completeNewest(finalised);
+    }
     // Fetch the block's hash before casting any vote, so that the votes of a tick are cast together and share one disk
     // write and one request.
     const { hash } = await source.knownBlock(due.blockNumber);

@@ -1,8 +1,8 @@
 /**
  * Certificate revocation lists for TLS software, created with every head (docs/protocol/certificates.md, section 4.1)
- * from the ledger at the head's block and the agreed set of individually revoked certificates, so that all members
- * build the same bytes. The complete list has the head's number and times; the delta CRL has the changes since an
- * earlier scheduled head.
+ * from the ledger at the head's block, the agreed serials and the agreed set of individually revoked certificates, so
+ * that all members build the same bytes. The complete list has the head's number and times; the delta CRL has the
+ * changes since an earlier scheduled head.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -11,16 +11,14 @@ import { Pace } from "../../../base/runtime/pace.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import type { DrlHead } from "../../core/drl.js";
 import { type CrlEntry, crlEntryPieces, crlOfPieces } from "../../core/x509/x509-crl.js";
-import type { ListedBit } from "../../../ledger/bitmap.js";
-import type { Fleet, Projection } from "../../../ledger/projection.js";
 import type { TickClock } from "../../../ledger/ticks.js";
-import { type ListedDevice, crlEntries, datedEntries, isX509Offered, listChanges } from "../../core/crl.js";
-import type { Lifetimes } from "../../core/periods.js";
+import { type ListedDevice, crlEntries, datedEntries, listChanges } from "../../core/crl.js";
+import { type Places, encodePlaces } from "../../core/crl-reports.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
 import { neededAuthority } from "../issuing/authority.js";
 import type { FinalisedBlock } from "../../../committee/node/published.js";
 import type { Listed } from "./list-agreement.js";
-import { crlTimesOf } from "../issuing/fleet-periods.js";
+import { type LedgerTimes, ListedDevices, STATE } from "./listed-devices.js";
 
 export type ListKind = typeof FROST_KIND.crl | typeof FROST_KIND.deltaCrl;
 
@@ -33,13 +31,10 @@ const DELTA_HEADS = 6;
 const LATE_SECONDS = 300;
 const NONE: Listed = { records: [], digest: undefined };
 
-export interface RevocationFilesOptions {
-  readonly projection: Projection;
+export interface RevocationFilesOptions extends LedgerTimes {
   readonly ticks: TickClock;
   readonly generation: number;
   readonly meshId: Uint8Array;
-  /** Returns the time of a finalised block in seconds since 1970. */
-  readonly timeOf: (block: number) => Promise<number>;
 }
 
 export class RevocationFiles {
@@ -54,15 +49,30 @@ export class RevocationFiles {
   /**
    * Returns the TBSCertList of a head; undefined for a delta CRL whose base would be before the mesh began. @throws
    * SwarmkeepError `no-bundle` before the root has certified the group keys
+   * @param places the devices' serials; by default all possible ones
    */
-  toSign(kind: ListKind, head: DrlHead, finalised: FinalisedBlock, single = NONE): Promise<Uint8Array | undefined> {
-    const name = `${kind} ${head.number} ${bytesToHex(single.digest ?? new Uint8Array())}`;
+  toSign(
+    kind: ListKind,
+    head: DrlHead,
+    finalised: FinalisedBlock,
+    single = NONE,
+    places?: Places,
+  ): Promise<Uint8Array | undefined> {
+    const digests = [single.digest, places && nativeSha256(encodePlaces(places))];
+    const name = [kind, head.number, ...digests.map((digest) => digest && bytesToHex(digest))].join();
     return this.#made.remember(name, () => {
-      const list = this.#make(kind, head, finalised, single);
+      const list = this.#make(kind, head, finalised, single, places);
       // Do not cache failures.
       list.catch(() => this.#made.delete(name));
       return list;
     });
+  }
+
+  /** Returns the devices that a head's lists can have. */
+  async devicesOf(head: DrlHead, finalised: FinalisedBlock): Promise<ListedDevices> {
+    const base = this.#base(head.number);
+    const baseBlock = base < 1 ? undefined : await this.#options.ticks.referenceBlock(base, finalised);
+    return new ListedDevices(this.#options, head, baseBlock);
   }
 
   async #make(
@@ -70,27 +80,31 @@ export class RevocationFiles {
     head: DrlHead,
     finalised: FinalisedBlock,
     single: Listed,
+    places: Places | undefined,
   ): Promise<Uint8Array | undefined> {
     const { projection, generation, meshId, ticks } = this.#options;
     const { authority } = neededAuthority(projection, generation);
     const { number, issued: thisUpdate, expires: nextUpdate } = head;
-    const times = crlTimesOf(projection);
-    const after = await this.#listed(head.blockNumber);
+    const base = kind === FROST_KIND.crl ? undefined : this.#base(number);
+    if (base !== undefined && base < 1) return undefined;
+    const listed =
+      base === undefined ? new ListedDevices(this.#options, head, undefined) : await this.devicesOf(head, finalised);
+    const { times } = listed;
+    const [added, removed]: [ListedDevice[], ListedDevice[]] = [[], []];
+    for await (const { word, devices } of listed.selected(places)) {
+      const before = base === undefined ? [] : await listed.atBase(word);
+      const after = devices.filter(({ state }) => state !== STATE.released);
+      const released = devices.filter(({ state }) => state === STATE.released);
+      const changes = listChanges({ before, after, released }, thisUpdate, times);
+      added.push(...changes.added);
+      removed.push(...changes.removed);
+    }
     const entriesOf = (devices: readonly ListedDevice[], reason?: "removeFromCRL"): Iterable<CrlEntry> =>
       crlEntries(meshId, devices, thisUpdate, times, reason, nativeSha256);
-    const encode = async (base: number | undefined, entries: Iterable<CrlEntry>): Promise<Uint8Array> => {
-      const pieces = await new Pace("urgent").collect(crlEntryPieces(datedEntries(entries, thisUpdate, times)));
-      return crlOfPieces({ number, thisUpdate, nextUpdate, base }, pieces, authority);
-    };
-    if (kind === FROST_KIND.crl) return encode(undefined, withSingle([entriesOf(after)], single, 0));
-    const base = this.#base(number);
-    if (base < 1) return undefined;
-    const baseBlock = await ticks.referenceBlock(base, finalised);
-    const before = await this.#listed(baseBlock);
-    const released = await this.#released(baseBlock, head.blockNumber);
-    const { added, removed } = listChanges({ before, after, released }, thisUpdate, times);
-    const since = thisUpdate - (number - base) * ticks.parameters.tickSeconds - LATE_SECONDS;
-    return encode(base, withSingle([entriesOf(added), entriesOf(removed, "removeFromCRL")], single, since));
+    const since = base === undefined ? 0 : thisUpdate - (number - base) * ticks.parameters.tickSeconds - LATE_SECONDS;
+    const entries = withSingle([entriesOf(added), entriesOf(removed, "removeFromCRL")], single, since);
+    const pieces = await new Pace("urgent").collect(crlEntryPieces(datedEntries(entries, thisUpdate, times)));
+    return crlOfPieces({ number, thisUpdate, nextUpdate, base }, pieces, authority);
   }
 
   #base(number: number): number {
@@ -98,51 +112,6 @@ export class RevocationFiles {
     const each = headSeconds / tickSeconds;
     return (Math.floor(number / each) - DELTA_HEADS) * each;
   }
-
-  /** Returns devices that are revoked or held at the end of `block`. */
-  #listed(block: number): Promise<ListedDevice[]> {
-    return this.#devices((word) => this.#options.projection.bitmap.listedSince(word, block));
-  }
-
-  /** Returns devices that were held after any block from `from` to `to` and are released at the end of `to`. */
-  #released(from: number, to: number): Promise<ListedDevice[]> {
-    const { bitmap } = this.#options.projection;
-    return this.#devices((word) => bitmap.releasedBetween(word, from, to).map((bit) => ({ ...bit, held: true })));
-  }
-
-  /** Returns the devices of these bits that can have X.509 certificates, ascending. */
-  async #devices(bitsOf: (word: number) => readonly ListedBit[]): Promise<ListedDevice[]> {
-    const { projection } = this.#options;
-    const times = crlTimesOf(projection);
-    const lifetimesOf = lifetimesByIndex(projection);
-    const [devices, pace] = [[] as ListedDevice[], new Pace("urgent")];
-    for (const word of projection.bitmap.touchedWords()) {
-      await pace.step();
-      for (const { bit, since, held } of bitsOf(word)) {
-        const index = 256 * word + bit;
-        const policy = lifetimesOf(index);
-        // Skip fleets without X.509, and bits without a device at the end of a batch's last word.
-        if (policy === undefined || !isX509Offered(policy, times)) continue;
-        devices.push({ index, since: await this.#options.timeOf(since), held, ...policy });
-      }
-    }
-    return devices;
-  }
-}
-
-/** Returns a function that finds the limits of a device's certificates, also if a move did not copy its batch. */
-function lifetimesByIndex(projection: Projection): (index: number) => Lifetimes | undefined {
-  let uncopied: readonly Fleet[] | undefined;
-  const fleetOf = (index: bigint): Fleet | undefined => {
-    const batch = projection.batchOf(index);
-    if (batch !== undefined) return projection.fleets.get(batch.fleetId);
-    uncopied ??= projection.uncopiedFleets();
-    return uncopied.find(({ batches }) => batches.some(({ base, count }) => base <= index && index < base + count));
-  };
-  return (index) => {
-    const policy = fleetOf(BigInt(index))?.policy;
-    return policy && { maximumLifetime: Number(policy.maximumLifetime), quota: Number(policy.quota) };
-  };
 }
 
 /**

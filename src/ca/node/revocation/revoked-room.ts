@@ -1,7 +1,7 @@
 /** Shares the room for revoked certificates among registrars (docs/protocol/certificates.md, section 4.3). */
 import { ZeroAddress } from "ethers";
 
-import type { Projection } from "../../../ledger/projection.js";
+import type { Fleet, Projection } from "../../../ledger/projection.js";
 import type { RevocationFields } from "../../core/revoked-certificates.js";
 
 export type Fleets = Pick<Projection, "batchOf" | "fleets">;
@@ -10,7 +10,11 @@ export type Fleets = Pick<Projection, "batchOf" | "fleets">;
 export function shareOf(index: number, ledger: Fleets): string | undefined {
   const batch = ledger.batchOf(BigInt(index));
   const fleet = batch && ledger.fleets.get(batch.fleetId);
-  return fleet?.registrar === ZeroAddress ? String(fleet.grantId) : fleet?.registrar.toLowerCase();
+  return fleet && shareOfFleet(fleet);
+}
+
+export function shareOfFleet({ registrar, grantId }: Fleet): string {
+  return registrar === ZeroAddress ? String(grantId) : registrar.toLowerCase();
 }
 
 /**

@@ -100,6 +100,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "GET /v1/revoked-certificates": VALIDATOR,
   "POST /v1/revoked-certificates": { access: "validator", authority: "swarm" },
   "GET /v1/revoked-certificates/:digest": MEMBER,
+  "POST /v1/crl-report": MEMBER,
   "GET /crl/mesh.crl": openOn("main", "plain"),
   "GET /crl/mesh-delta.crl": openOn("main", "plain"),
 

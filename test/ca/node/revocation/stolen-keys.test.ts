@@ -86,6 +86,16 @@ describe("a recovered committee's member with a thief's head in its folder", () 
     expect(await codeOf(sign())).to.equal("statement-unknown");
   });
 
+  it("votes on no head while the CRL of the previous one is awaited", async () => {
+    const { maker, votes, stored } = await seated(TICK - 1, byThief);
+    for (const isAwaited of [true, false]) {
+      maker.frost.isAwaited = () => isAwaited;
+      await maker.advance(blockAt(TICK + 1) as never);
+      expect(votes).to.deep.equal(isAwaited ? [] : [TICK]);
+    }
+    await stored;
+  });
+
   it("repeats no tick from before its term, and none that its own keys have signed", async () => {
     const earlier = await seated(TICK - 1, byThief);
     await earlier.maker.advance(blockAt(TICK) as never);

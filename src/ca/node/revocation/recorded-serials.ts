@@ -1,0 +1,103 @@
+/** Reads the content of a member's report for a CRL from its record of certificates. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { nativeSha256 } from "../../../base/runtime/sha256.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
+import { periodsOf } from "../../core/crl.js";
+import { placeOf } from "../../core/crl-reports.js";
+import { CrlRoom, type FittedEntries } from "../../core/crl-room.js";
+import { type SerialOf, meshSerials } from "../../core/mesh-serials.js";
+import { periodAt, slack, spanOf } from "../../core/periods.js";
+import { type Entry, byDevice, certificateOf, deviceOf, isMark } from "../../record/entries.js";
+import type { IssuedStore } from "../issuing/issued-store.js";
+import { type HeadDevice, type ListedDevices, WORD_DEVICES, rankOf } from "./listed-devices.js";
+
+export interface MemberRecord {
+  readonly meshId: Uint8Array;
+  readonly issued: Pick<IssuedStore, "store" | "certificates">;
+  /** The time since which the record has no gaps, in seconds since 1970; 0 if it has none at all. */
+  readonly begins: number;
+}
+
+/** Returns the serials that a member cannot deny: those in its record, and all that a gap in the record could hide. */
+export async function recordedSerials(
+  listed: ListedDevices,
+  { meshId, issued, begins }: MemberRecord,
+  room = new CrlRoom(),
+): Promise<FittedEntries> {
+  // Wait for the claims that were queued before this member learned of a revocation.
+  await issued.store.writeUnsynced(() => undefined);
+  const [inGap, serialOf] = [gapFinder(listed, begins), meshSerials(meshId, nativeSha256)];
+  for await (const word of listed.words()) {
+    const entries = entriesOfWord(issued, word);
+    if (entries.size === 0 && begins === 0) continue;
+    for (const device of await listed.inWord(word)) {
+      const { index, registrar } = device;
+      const [sure, doubtful] = [rankOf(device, false), rankOf(device, true)];
+      if (room.isFull(registrar, sure)) continue;
+      const used = positionsOf(entries.get(index) ?? [], device, listed, serialOf);
+      for (const position of used) room.add(registrar, sure, placeOf(index, position));
+      if (begins === 0 || room.isFull(registrar, doubtful)) continue;
+      for (const position of await inGap(device)) {
+        if (!used.has(position)) room.add(registrar, doubtful, placeOf(index, position));
+      }
+    }
+  }
+  return room.fit();
+}
+
+function entriesOfWord({ certificates }: MemberRecord["issued"], word: number): Map<number, readonly Entry[]> {
+  const found = new Map<number, readonly Entry[]>();
+  for (let [from, to] = [word * WORD_DEVICES, (word + 1) * WORD_DEVICES]; from < to;) {
+    const { entries, end } = certificates.page({ from, to }, 0);
+    for (const own of byDevice(entries)) found.set(deviceOf(own[0] as Entry), own);
+    from = end;
+  }
+  return found;
+}
+
+/** Returns the positions of a device's unexpired certificates. The record has their serials, but not period and k. */
+function positionsOf(
+  entries: readonly Entry[],
+  device: HeadDevice,
+  { head, times }: ListedDevices,
+  serialOf: SerialOf,
+): Set<number> {
+  const { index, periods, quota } = device;
+  const [open, likely, found] = [new Set<string>(), new Set<number>(), new Set<number>()];
+  for (const entry of entries) {
+    const { serial, notBefore, expires, way } = certificateOf(entry);
+    if (isMark(entry) || (way !== "unknown" && expires + slack(times) <= head.issued)) continue;
+    open.add(serial);
+    likely.add(periods.indexOf(periodAt(notBefore, times, spanOf(device, times, expires - notBefore))));
+  }
+  likely.delete(-1);
+  const search = (among: readonly number[]): void => {
+    for (let k = 0; k < quota && open.size > 0; k++) {
+      for (const at of among) {
+        if (open.delete(bytesToHex(serialOf(index, periods[at] as number, k)))) found.add(at * quota + k);
+      }
+    }
+  };
+  search([...likely]);
+  // A certificate can begin just outside its period.
+  if (open.size > 0) search([...periods.keys()].filter((at) => !likely.has(at)));
+  return found;
+}
+
+/** Returns a function that lists the positions that a device can have used between its registration and `begins`. */
+function gapFinder({ ledger, head, times }: ListedDevices, begins: number): (device: HeadDevice) => Promise<number[]> {
+  // A handover rounds `begins` down to a period, and a migrated record has no expiry times for two periods.
+  const end = begins + 2 * times.certificatePeriodSeconds + CLOCK_SKEW_SECONDS;
+  const registrations = new Map<number, number>();
+  return async (device) => {
+    const { periods, quota, registeredIn } = device;
+    // The ledger node may have pruned the block.
+    const registered = registrations.get(registeredIn) ?? (await ledger.timeOf(registeredIn).catch(() => 0));
+    registrations.set(registeredIn, registered);
+    if (registered > end) return [];
+    return periodsOf({ ...device, since: Math.min(device.since, end) }, head.issued, times)
+      .filter((period) => period >= periodAt(registered - CLOCK_SKEW_SECONDS, times))
+      .flatMap((period) => Array.from({ length: quota }, (_, k) => periods.indexOf(period) * quota + k));
+  };
+}

@@ -1,0 +1,31 @@
+/** Selects the serials of a head's CRLs from members' reports. Equal reports give every member the same result. */
+import type { Quorum } from "../../../base/statements/quorum.js";
+import { type Places, placeOf, reportedBy } from "../../core/crl-reports.js";
+import { CRL_ROOM, CrlRoom, type FittedEntries } from "../../core/crl-room.js";
+import { type ListedDevices, rankOf } from "./listed-devices.js";
+
+/** Returns the places that fewer than t members deny. @param reports of at least t different members */
+export function undenied(reports: readonly Places[], { t }: Pick<Quorum, "t">): Places {
+  return reportedBy(reports.length - t + 1, reports);
+}
+
+/** Returns the undenied places that fit into a CRL. Those that only dishonest members may have reported are cut first. */
+export async function selectSerials(
+  listed: ListedDevices,
+  reports: readonly Places[],
+  quorum: Pick<Quorum, "t" | "f">,
+  size = CRL_ROOM,
+): Promise<FittedEntries> {
+  const places = undenied(reports, quorum);
+  if (places.length <= size) return { places, crowded: [] };
+  const [room, confirmed] = [new CrlRoom(size), new Set(reportedBy(quorum.f + 1, reports))];
+  for await (const { devices } of listed.selected(places)) {
+    for (const device of devices) {
+      for (const position of device.positions ?? []) {
+        const place = placeOf(device.index, position);
+        room.add(device.registrar, rankOf(device, !confirmed.has(place)), place);
+      }
+    }
+  }
+  return room.fit();
+}

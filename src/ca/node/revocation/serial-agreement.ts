@@ -1,0 +1,252 @@
+/**
+ * Agrees on the devices' serials in the CRLs of one head (docs/protocol/certificates.md, section 4.1). Each member
+ * fetches the others' signed reports, and the collector proposes at least t of them. No such choice omits a certificate.
+ * A signer refuses a choice that gives a much longer list than its own. It chooses only once, so every honest member
+ * accepts the shortest choice of an honest member.
+ */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { lacks } from "../../../base/compat/peer.js";
+import type { SignatureChecks } from "../../../base/encoding/signatures.js";
+import { seconds } from "../../../base/runtime/clock.js";
+import { retry } from "../../../base/runtime/retry.js";
+import { nativeSha256 } from "../../../base/runtime/sha256.js";
+import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
+import type { FrostSigning } from "../../../committee/node/published.js";
+import {
+  MAXIMUM_REPORT_LENGTH,
+  type Places,
+  decodeCrlReport,
+  encodeCrlReport,
+  encodeReportRequest,
+  encodePlaces,
+  reportToSign,
+  reportedBy,
+  decodePlaces,
+} from "../../core/crl-reports.js";
+import type { DrlHead } from "../../core/drl.js";
+import { CA_PATH } from "../../core/paths.js";
+import type { ListedDevices } from "./listed-devices.js";
+import { type MemberRecord, recordedSerials } from "./recorded-serials.js";
+import { selectSerials, undenied } from "./selection.js";
+
+/** Number of unnecessary entries (150 kB) that a member accepts, rather than wait for a report or refuse a list. */
+export const TOLERATED_ENTRIES = 4_096;
+const REPORT_LIMITS = { maximumAnswerBytes: MAXIMUM_REPORT_LENGTH, timeoutMilliseconds: 30_000 } as const;
+/** How often, and for how long, a member that does not have the head yet is asked again, in milliseconds. */
+const BEHIND = { delay: 200, longest: 10_000 } as const;
+/** The part of a head's lifetime for which a long list waits for the handover of records. */
+const HANDOVER_WAIT = 1 / 4;
+
+export interface SerialAgreementOptions extends Pick<FrostSigning, "committee" | "signer" | "peers" | "clock"> {
+  readonly context: Pick<MemberRecord, "meshId">;
+  readonly issued: MemberRecord["issued"];
+  readonly inheritance: { readonly recordBegins: number | undefined };
+  readonly checks: SignatureChecks;
+  /** Timestamp of the block in which the committee took office. */
+  readonly since: number;
+}
+
+/** A verified report. */
+interface Report {
+  readonly seat: number;
+  readonly places: Places;
+  readonly encoded: Uint8Array;
+  /** SHA-256 of `encoded`. */
+  readonly digest: Uint8Array;
+}
+
+/** The serials of a CRL. Both fields are undefined for all possible serials, which needs no reports. */
+export interface Selection {
+  /** The digests of the reports. */
+  readonly reports: readonly Uint8Array[] | undefined;
+  readonly places: Places | undefined;
+}
+
+const ALL_POSSIBLE: Selection = { reports: undefined, places: undefined };
+
+/** Returns a function that runs `work` again only if it has failed. */
+function untilSuccess<T>(work: () => Promise<T>): () => Promise<T> {
+  let result: Promise<T> | undefined;
+  return () => {
+    if (result === undefined) (result = work()).catch(() => (result = undefined));
+    return result;
+  };
+}
+
+export class SerialAgreement {
+  readonly head: DrlHead;
+  /** This member's choice, and the last one of another member that it has accepted. */
+  readonly known: { own?: Selection; accepted?: Selection } = {};
+  /** Whether the list may be long, and take a while to build. Set by `propose`. */
+  mayBeLong = false;
+  readonly #options: SerialAgreementOptions;
+  readonly #listed: () => Promise<ListedDevices>;
+  readonly #onFitted: (crowded: readonly string[]) => void;
+  /** The report that each seat has sent to this member. */
+  readonly #reports = new Map<number, Report>();
+  readonly #possible = untilSuccess(async () => (await this.#listed()).countPossible(TOLERATED_ENTRIES));
+  readonly #ownReport = untilSuccess(() => this.#makeReport());
+  #crowded: readonly string[] = [];
+
+  /** Returns this member's choice. @throws SwarmkeepError `reports-pending` */
+  readonly propose = untilSuccess(async () => {
+    const { crowded, ...selection } = await this.#choose();
+    this.#onFitted([...new Set([...this.#crowded, ...crowded])]);
+    return (this.known.own = selection);
+  });
+
+  /** @param onFitted gets the registrars whose entries do not all fit */
+  constructor(
+    options: SerialAgreementOptions,
+    head: DrlHead,
+    listed: () => Promise<ListedDevices>,
+    onFitted: (crowded: readonly string[]) => void,
+  ) {
+    [this.#options, this.head, this.#listed, this.#onFitted] = [options, head, untilSuccess(listed), onFitted];
+  }
+
+  /** Returns this member's report, or one that it has proposed. @throws SwarmkeepError `reports-pending`, `proposal-unknown` */
+  async answer(digest: Uint8Array | null): Promise<Uint8Array> {
+    const report = digest === null ? await this.#ownReport() : this.#withDigest(digest);
+    if (report !== undefined) return report.encoded;
+    throw refused("proposal-unknown", "this member has proposed no such report", "Wait for the next head.");
+  }
+
+  /**
+   * Returns the serials that a collector proposes.
+   * @throws SwarmkeepError `bad-reports`, `list-inflated`, `reports-pending`, and those of the network; Refusal
+   */
+  async accept(collector: number, digests: Selection["reports"]): Promise<Selection> {
+    const selection = digests === undefined ? ALL_POSSIBLE : await this.#read(collector, digests);
+    const size = selection.places?.length ?? ((await this.#possible()) > TOLERATED_ENTRIES ? Infinity : 0);
+    const needed = size <= TOLERATED_ENTRIES ? size : ((await this.propose()).places?.length ?? Infinity);
+    if (size <= needed + TOLERATED_ENTRIES) return (this.known.accepted = selection);
+    throw refused(
+      "list-inflated",
+      `the proposal for list ${this.head.number} has far more than the ${needed} entries that the members' reports require`,
+      "Upgrade the proposing validator, and check that it reaches all members. Another member collects the list meanwhile.",
+    );
+  }
+
+  async #read(collector: number, digests: readonly Uint8Array[]): Promise<Selection> {
+    const { quorum } = this.#options.committee;
+    const reports = new Map<number, Places>();
+    for (const digest of digests) {
+      const { seat, places } = this.#withDigest(digest) ?? (await this.#fetch(collector, digest));
+      if (reports.has(seat)) throw this.#bad(`two reports of seat ${seat}`);
+      reports.set(seat, places);
+    }
+    if (reports.size < quorum.t) throw this.#bad(`${reports.size} reports instead of ${quorum.t}`);
+    const { places } = await selectSerials(await this.#listed(), [...reports.values()], quorum);
+    return { reports: digests, places };
+  }
+
+  async #choose(): Promise<Selection & { readonly crowded: readonly string[] }> {
+    const possible = await this.#possible();
+    this.mayBeLong = possible > TOLERATED_ENTRIES;
+    const reports = possible === 0 ? undefined : await this.#survey(!this.mayBeLong);
+    if (reports === undefined) return { ...ALL_POSSIBLE, crowded: [] };
+    const all = reports.map(({ places }) => places);
+    const fitted = await selectSerials(await this.#listed(), all, this.#options.committee.quorum);
+    return { ...fitted, reports: reports.map(({ digest }) => digest) };
+  }
+
+  /**
+   * Fetches reports until further ones could not shorten the list much.
+   * @param isShort whether the list of all possible serials is short, so that nothing is worth waiting for
+   * @returns undefined for that list
+   */
+  async #survey(isShort: boolean): Promise<Report[] | undefined> {
+    const { peers, signer, committee } = this.#options;
+    const { t, f } = committee.quorum;
+    const errors: unknown[] = [];
+    const outdated = (): number => errors.filter((error) => lacks("crl-reports", error)).length;
+    const open = new Map<number, Promise<number>>();
+    for (const seat of [signer.seat, ...peers.seats]) {
+      const asked = this.#ask(seat).catch((error: unknown) => errors.push(error));
+      open.set(
+        seat,
+        asked.then(() => seat),
+      );
+    }
+    while (open.size > 0) {
+      open.delete(await Promise.race(open.values()));
+      if (isShort && (outdated() > 0 || errors.some(isPending))) return undefined;
+      if (this.#reports.size < t) continue;
+      const all = [...this.#reports.values()].map(({ places }) => places);
+      const doubtful = undenied(all, { t }).length - reportedBy(f + 1, all).length;
+      if (doubtful <= TOLERATED_ENTRIES) return [...this.#reports.values()];
+    }
+    if (isShort) return undefined;
+    if (this.#reports.size + outdated() < t || (this.#isTermYoung() && errors.some(isPending))) {
+      throw pending(`only ${this.#reports.size} members have reported their serials for list ${this.head.number}`);
+    }
+    return this.#reports.size < t ? undefined : [...this.#reports.values()];
+  }
+
+  async #ask(seat: number): Promise<void> {
+    const { signer, clock } = this.#options;
+    if (this.#reports.has(seat)) return;
+    const delayAfter = (error: unknown): number | undefined =>
+      error instanceof SwarmkeepError && error.code === "statement-unknown" ? BEHIND.delay : undefined;
+    const report = await (seat === signer.seat
+      ? this.#ownReport()
+      : retry(() => this.#fetch(seat, null), { milliseconds: BEHIND.longest, delayAfter, clock }));
+    if (report.seat !== seat) throw this.#bad(`a report of seat ${report.seat} from seat ${seat}`);
+    this.#reports.set(seat, report);
+  }
+
+  async #fetch(from: number, digest: Uint8Array | null): Promise<Report> {
+    const { peers, committee, checks } = this.#options;
+    const request = encodeReportRequest({ number: this.head.number, digest });
+    const encoded = await peers.post(from, CA_PATH.crlReport, request, undefined, REPORT_LIMITS);
+    const { seat, packed, signature } = decodeCrlReport(encoded);
+    const key = committee.keys.verificationKeys.find((one) => one.seat === seat)?.g1;
+    if (key === undefined || !checks.bls.verify(key, reportToSign(this.head, seat, nativeSha256(packed)), signature)) {
+      throw this.#bad(`a report that seat ${seat} has not signed`);
+    }
+    return { seat, places: decodePlaces(packed), encoded, digest: nativeSha256(encoded) };
+  }
+
+  async #makeReport(): Promise<Report> {
+    const { context, issued, inheritance, signer } = this.#options;
+    const begins = inheritance.recordBegins ?? Infinity;
+    if (begins === Infinity && this.#isTermYoung())
+      throw pending("this member is still copying records of certificates");
+    const { places, crowded } = await recordedSerials(await this.#listed(), { meshId: context.meshId, issued, begins });
+    this.#crowded = crowded;
+    const [{ seat }, packed] = [signer, encodePlaces(places)];
+    const signature = signer.barePartial(reportToSign(this.head, seat, nativeSha256(packed)));
+    const encoded = encodeCrlReport({ seat, packed, signature });
+    return { seat, places, encoded, digest: nativeSha256(encoded) };
+  }
+
+  #withDigest(digest: Uint8Array): Report | undefined {
+    return [...this.#reports.values()].find((report) => bytesToHex(report.digest) === bytesToHex(digest));
+  }
+
+  #isTermYoung(): boolean {
+    const { clock, since } = this.#options;
+    return seconds(clock) < since + HANDOVER_WAIT * (this.head.expires - this.head.issued);
+  }
+
+  #bad(what: string): SwarmkeepError {
+    return refused(
+      "bad-reports",
+      `list ${this.head.number} cannot be built from ${what}`,
+      "Report this to the mesh's operators: a correct validator never sends that.",
+    );
+  }
+}
+
+function pending(message: string): SwarmkeepError {
+  return new SwarmkeepError(message, {
+    kind: "network",
+    code: "reports-pending",
+    advice:
+      "Wait for the next attempt, which follows within seconds. If it fails too, check that the members are running.",
+  });
+}
+
+const isPending = (error: unknown): boolean => error instanceof SwarmkeepError && error.code === "reports-pending";

@@ -1,0 +1,132 @@
+/** The serials that a member reports for a CRL, also if its record has gaps or the list is full. */
+import { rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { indexAt, placeOf } from "../../../../src/ca/core/crl-reports.js";
+import { CRL_ROOM, CrlRoom } from "../../../../src/ca/core/crl-room.js";
+import { MAXIMUM_CRL_LENGTH, crlEntryPieces, decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
+import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
+import { recordedSerials } from "../../../../src/ca/node/revocation/recorded-serials.js";
+import { selectSerials } from "../../../../src/ca/node/revocation/selection.js";
+import { hexOf, serialOf } from "../../../../src/ca/record/entries.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { applierTo } from "../../../ledger/support/events.js";
+import { NOW, meshId, signX509 } from "../../core/fixtures.js";
+import { NOW as FOUNDED, PERIOD_SECONDS, RecordMesh, down } from "../record/record-mesh.js";
+import { agreedList } from "./agreed-list.js";
+import { DAY, LARGE, SMALL, type YearLedger, issuedEntry, twoCertificatesEach, yearLedger } from "./year-ledger.js";
+
+describe("a member's report for a CRL", () => {
+  let ledger: YearLedger, issued: IssuedStore;
+  const devices = () => ledger.newLists().devicesOf(ledger.head, ledger.finalised);
+  async function listed(): Promise<string[]> {
+    const list = await agreedList({ ...ledger, lists: ledger.newLists(), stores: [issued, issued, issued] });
+    return decodeCrl(signX509(list)).entries.map(({ serial }) => hexOf(serial));
+  }
+  beforeEach(async () => {
+    [ledger, issued] = [await yearLedger(), await IssuedStore.open(await scratchFolder())];
+    ledger.flip("revoked", SMALL, 1);
+  });
+  afterEach(() => issued.close().then(removeScratchFolders));
+
+  it("has each certificate until one list after its end, whatever its lifetime and period", async () => {
+    const entries = [DAY, 30 * DAY, 365 * DAY].flatMap((lifetime) => [
+      issuedEntry(SMALL, NOW - lifetime - 1_800, { lifetime }),
+      issuedEntry(SMALL, NOW, { lifetime, k: 3, at: NOW - lifetime }),
+    ]);
+    await issued.certificates.store([...entries, issuedEntry(SMALL, NOW - 2 * DAY, { lifetime: DAY, k: 1 })]);
+    expect(await listed()).to.have.members(entries.map(serialOf));
+  });
+
+  it("covers certificates from before its record began, unless their batch is younger", async () => {
+    await issued.remember({ begins: NOW - 100 * DAY });
+    const forgotten = [100, 364].map((days) => serialOf(issuedEntry(SMALL, NOW - days * DAY, { k: 3 })));
+    expect(await listed())
+      .to.include.members(forgotten)
+      .and.not.include(serialOf(issuedEntry(SMALL)));
+    ledger.times.registered = NOW - 100 * DAY;
+    expect(await listed())
+      .to.include(forgotten[0])
+      .and.not.include(forgotten[1]);
+    ledger.times.registered = NOW - 97 * DAY;
+    expect(await listed()).to.deep.equal([]);
+  });
+
+  it("keeps a certificate whose batch a move did not copy", async () => {
+    await issued.certificates.store([issuedEntry(LARGE)]);
+    ledger = await yearLedger();
+    applierTo(ledger.projection)("anchor", "GenesisAccepted", { ...ledger.projection.genesis });
+    ledger.flip("revoked", LARGE, 1);
+    expect(ledger.projection.batchOf(BigInt(LARGE))).to.equal(undefined);
+    expect(await listed()).to.deep.equal([serialOf(issuedEntry(LARGE))]);
+  });
+
+  it("cuts a full list only at the registrar with the most entries, and its holds before its revocations", async () => {
+    await issued.certificates.store([issuedEntry(SMALL), ...twoCertificatesEach(300)]);
+    ledger.flip("held", LARGE, 256);
+    ledger.flip("revoked", LARGE + 256, 1);
+    const { places, crowded } = await recordedSerials(await devices(), { meshId, issued, begins: 0 }, new CrlRoom(5));
+    expect([...places].map(indexAt)).to.deep.equal([SMALL, LARGE, LARGE, LARGE + 256, LARGE + 256]);
+    expect(crowded).to.deep.equal([ledger.projection.fleets.get(2n)?.registrar]);
+    const invented = Float64Array.of(placeOf(LARGE, 0), placeOf(LARGE + 256, 0));
+    const selected = await selectSerials(await devices(), [places, places, invented], { t: 3, f: 1 }, 5);
+    expect(selected.places, "one member displaces nothing").to.deep.equal(places);
+  });
+
+  it("cannot make a list longer than devices accept", () => {
+    const longest = { serial: new Uint8Array(16).fill(255), revoked: 2 ** 32, reason: "certificateHold" } as const;
+    const [entry] = crlEntryPieces([longest]);
+    expect((CRL_ROOM + 65_536) * (entry as Uint8Array).length).to.be.below(MAXIMUM_CRL_LENGTH - 65_536);
+  });
+});
+
+describe("the time since which a member can deny serials", () => {
+  const FOUR = [1, 2, 3, 4];
+  const LATER = FOUNDED + 10 * PERIOD_SECONDS;
+  let mesh: RecordMesh;
+  const begins = (number: number): number | undefined => mesh.at(number).inheritance.recordBegins;
+  const restore = (number: number): Promise<void> =>
+    mesh.restart(number, () => writeFile(join(mesh.at(number).folder, "restored.json"), `{"restoredAt":${LATER}}`));
+  async function rotate(office: number[]): Promise<void> {
+    await mesh.time.advance(20_000 * PERIOD_SECONDS);
+    await mesh.rotate(office);
+    await mesh.settled(office, true);
+  }
+  beforeEach(async () => void (mesh = await RecordMesh.found(5)));
+  afterEach(removeScratchFolders);
+
+  it("is unknown during a handover", async () => {
+    expect(begins(1)).to.equal(0);
+    mesh.at(3).answer = mesh.at(4).answer = down;
+    await mesh.rotate([1, 2, 3, 5]);
+    expect([1, 5].map(begins)).to.deep.equal([undefined, undefined]);
+  });
+
+  it("is that of its restoration from a backup, until the next handover", async () => {
+    await restore(1);
+    expect(begins(1)).to.equal(LATER);
+    await rotate(FOUR);
+    await mesh.restart(1);
+    expect(begins(1)).to.equal(0);
+  });
+
+  it("moves for a returning member if the whole committee was restored meanwhile", async () => {
+    await mesh.rotate([2, 3, 4, 5]);
+    await mesh.settled([2, 3, 4, 5]);
+    for (const number of [2, 3, 4, 5]) await restore(number);
+    await rotate(FOUR);
+    expect(FOUR.map(begins)).to.deep.equal(FOUR.map(() => LATER));
+  });
+
+  it("is that of the loss if all signers may have lost their databases", async () => {
+    const { answer } = mesh.at(4);
+    mesh.at(4).answer = down;
+    for (const number of [1, 2, 3]) await mesh.restart(number, rm);
+    mesh.at(4).answer = answer;
+    for (const number of FOUR) await mesh.at(number).issued.forgetBefore(LATER);
+    await mesh.settled(FOUR, true);
+    expect([1, 2, 3].map(begins)).to.deep.equal([FOUNDED, FOUNDED, FOUNDED]);
+  });
+});
