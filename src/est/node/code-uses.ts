@@ -10,6 +10,7 @@ import { malformed } from "../../base/encoding/refusal.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { type CodeUse, decodeCodeUse, encodeCodeUse } from "../core/code-use.js";
 import { MAXIMUM_CODE_LIFETIME, hashOfCode } from "../../ca/core/enrolment-codes.js";
+import { isForAnyKey } from "../../ca/core/first-boot.js";
 import type { ApprovedEstRequest } from "../core/est-issuance.js";
 import type { IssuedStore } from "../../ca/node/issuing/issued-store.js";
 import { filePerRecord } from "../../ca/node/replication/record-files.js";
@@ -63,6 +64,11 @@ export class CodeUses {
     return uses;
   }
 
+  /** Returns whether any member is known to have signed for a code. */
+  has(code: OpenCode): boolean {
+    return this.store.find(keyOf(code)) !== undefined;
+  }
+
   /**
    * Returns whether the code of a request was used in an earlier term, or before this validator was restored or lost
    * its database.
@@ -73,6 +79,8 @@ export class CodeUses {
     const { replication, issued, restoredAt = -Infinity } = this.#options;
     const intactSince = Math.max(restoredAt, issued.state.lostAt ?? -Infinity);
     if (use.term >= replication.term && use.time > intactSince + CLOCK_SKEW_SECONDS) return false;
+    // Nobody has signed the record's request, so a retry is safe only if the code itself determines who chooses the key.
+    if (isForAnyKey(code)) return true;
     // Allow the retry of a use from the previous term only if this member's `UseStore` has been intact for the code's
     // whole life. A forged record could date a use from this term back to the previous one, and only that store would
     // reveal it.
