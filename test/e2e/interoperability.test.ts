@@ -317,8 +317,6 @@ describe("interoperability", () => {
       const before = await serialOf("0.pem");
       keepCertificate(0, renewed.body);
       expect(await serialOf("0.pem")).not.to.equal(before);
-      const stranger = await curl(est("simpleenroll", 2), ...post(base64Of(file("2.csr"))), ...shown);
-      expect(stranger.body).to.include("code: wrong-key");
       const unshown = await curl(est("simplereenroll", 2), ...post(base64Of(file("again.csr"))));
       expect(unshown.status, unshown.body).to.equal(401);
     });

@@ -6,18 +6,24 @@
  * key (`handshake-proof.ts`).
  */
 import { certificateSerial } from "../../ca/core/certificate.js";
-import { readRequestedNames } from "../../ca/core/x509/csr-names.js";
+import { asksForAuthority, readRequestedNames } from "../../ca/core/x509/csr-names.js";
 import { type CertificateRequest, verifyCertificateRequest } from "../../ca/core/x509/pkcs10.js";
 import { requestIdentity } from "../../ca/core/x509/request-identity.js";
 import { meshAuthority } from "../../ca/core/x509/x509-authority.js";
-import { type LeafFields, deviceCertificateToSign, splitNames } from "../../ca/core/x509/x509-leaf.js";
+import {
+  type DeviceCertificate,
+  type LeafFields,
+  deviceCertificateToSign,
+  splitNames,
+} from "../../ca/core/x509/x509-leaf.js";
 import { meshLabel } from "../../base/encoding/x509/x509-names.js";
-import { SwarmkeepError } from "../../base/statements/errors.js";
+import { isSameKey } from "../../base/encoding/same-key.js";
+import { SwarmkeepError, refused } from "../../base/statements/errors.js";
 import type { EnrolmentCode } from "../../ca/core/enrolment-codes.js";
 import { expectSerialNumber, ownNamesOf } from "../../ca/core/names/device-names.js";
 import { readSubjectValues } from "../../ca/core/x509/subject.js";
 import { type HostNames, certifiedNames } from "../../ca/core/names/host-names.js";
-import { type DeviceSerial, checkPolicy } from "../../ca/core/issuance-rules.js";
+import { type DeviceSerial, type IssuanceContext, checkPolicy } from "../../ca/core/issuance-rules.js";
 import { type EstRules, type Subject, proofsOf, subjectOf } from "./est-proofs.js";
 import type { EstProof, EstRequest } from "./est-request.js";
 import { chosenName } from "../../ca/core/names/common-name.js";
@@ -34,15 +40,16 @@ export interface ApprovedEstRequest<Code extends EnrolmentCode> {
   readonly identity: Uint8Array;
   /** The TLS handshake that issuing this certificate consumes. */
   readonly handshake: Subject<Code>["handshake"];
+  readonly context: IssuanceContext;
+  /** The certificate that a renewal presents. */
+  readonly renewed: DeviceCertificate | undefined;
+  /** Whether the key of that certificate has signed the requested one. */
+  readonly isKeyAgreed: boolean;
   /** The checked request. */
   readonly csr: CertificateRequest;
 }
 
-/**
- * Returns when a used request may obtain another certificate: after half of the first certificate's lifetime, in
- * seconds since 1970. Anyone who has seen the request can replay it, but that only certifies the device's own key
- * again, within its quota.
- */
+/** Returns when a certificate is due for renewal, so that a repeated request gets a new one, in seconds since 1970. */
 export function repeatableFrom({ notBefore, expires }: Pick<LeafFields, "notBefore" | "expires">): number {
   return notBefore + Math.floor((expires - notBefore) / 2);
 }
@@ -62,7 +69,7 @@ export function judgeEst<Code extends EnrolmentCode>(
 
 function orderFor<Code extends EnrolmentCode>(
   csr: CertificateRequest,
-  { context, deviceClass, names, code, handshake }: Subject<Code>,
+  { context, deviceClass, names, code, handshake, renewed, isKeyAgreed = false }: Subject<Code>,
   { trust, hostNamesOf, namingOf }: EstRules<Code>,
 ): ApprovedEstRequest<Code> {
   checkPolicy(context);
@@ -70,7 +77,7 @@ function orderFor<Code extends EnrolmentCode>(
   const { meshId, generation } = trust;
   const serial = certificateSerial({ meshId, index, period, k });
   const naming = namingOf?.(index);
-  const { granted, refused } = ownNamesOf(index, naming);
+  const { granted, refused: withheld } = ownNamesOf(index, naming);
   const serialNumber = naming?.serialNumber;
   if (serialNumber !== undefined) expectSerialNumber(readSubjectValues(csr, "serialNumber"), index, serialNumber);
   const chosen = chosenName(naming, notBefore);
@@ -85,44 +92,52 @@ function orderFor<Code extends EnrolmentCode>(
   const [asked, current] = [readRequestedNames(csr), splitNames(names)];
   // A renewal request repeats its certificate's names, so tolerate names that the device is no longer entitled to.
   const dns = asked.dns.filter((name) => !granted.has(name) && !current.ownNames.includes(name));
-  const [refusal] = dns.flatMap((name) => refused.get(name) ?? []);
+  const [refusal] = dns.flatMap((name) => withheld.get(name) ?? []);
   const hostNames = (): HostNames => hostNamesOf(context.device.fleetId);
   if (refusal !== undefined && !hostNames().dropsOthers) throw refusal;
   const device = { label: meshLabel(meshId), index, scope, names: current.requested };
   const wanted = certifiedNames({ ...asked, dns }, device, hostNames);
   const message = deviceCertificateToSign(fields, wanted, meshAuthority(trust));
-  return { serial: { index, period, k }, fields, message, code, handshake, identity: requestIdentity(csr), csr };
+  const proof = { code, handshake, renewed, isKeyAgreed };
+  return { serial: { index, period, k }, fields, message, context, ...proof, identity: requestIdentity(csr), csr };
 }
 
 /** Ranks errors by how useful they are to the client. On a tie, the first error is reported. */
-const USE = { rules: 4, code: 3, manifest: 2, certificate: 1, nothing: 0 } as const;
+const USE = { rules: 5, code: 4, manifest: 3, handshake: 2, certificate: 1, nothing: 0 } as const;
 
 /**
  * Tries each proof of identity in a request until a proof is valid. A request can carry several: a device may present a
  * factory or expired certificate in every handshake, and send a one-time code as well.
- * @param accept refuses a code or request that was already used
+ * @param accept refuses a proof that was already used or tried
  * @returns the approved request, and the valid proof
- * @throws the errors of `judgeEst` and `accept`: of several the most useful one
+ * @throws the errors of `judgeEst` and `accept`: of several the most useful one; SwarmkeepError `wrong-kind`
  */
 export function judgeProofs<Code extends EnrolmentCode>(
   { certificate, handshake, code, factory, ...request }: EstRequest,
   rules: EstRules<Code>,
-  accept: (order: ApprovedEstRequest<Code>) => void,
+  accept: (order: ApprovedEstRequest<Code>, proof: EstProof) => void,
 ): { readonly order: ApprovedEstRequest<Code>; readonly proof: EstProof } {
   const csr = verifyCertificateRequest(request.csr, rules.signatures);
+  if (asksForAuthority(csr)) {
+    throw refused(
+      "wrong-kind",
+      "the request has the basic constraint CA:TRUE, but a device cannot become a certificate authority",
+      "Request a certificate with CA:FALSE, and get the CA certificate from another issuer.",
+    );
+  }
+  const isEarly = (current: DeviceCertificate): boolean =>
+    isSameKey(current.key, csr.key) && rules.now < repeatableFrom(current);
   let best: { readonly use: number; readonly error: unknown } | undefined;
-  for (const proof of proofsOf({ certificate, handshake, code, factory }, rules.trust.meshId)) {
+  for (const proof of proofsOf({ certificate, handshake, code, factory }, rules.trust.meshId, isEarly)) {
     let isProven = false;
     try {
       const subject = subjectOf({ ...request, ...proof }, csr, rules);
       isProven = true;
       const order = orderFor(csr, subject, rules);
-      accept(order);
-      // Omit an unneeded handshake, since members on older versions reject requests that contain one.
-      const { handshake: _, ...others } = proof;
-      return { order, proof: order.handshake === undefined ? others : proof };
+      accept(order, proof);
+      return { order, proof };
     } catch (error) {
-      const use = isProven ? USE.rules : useOf(proof, error);
+      const use = isProven ? USE.rules : useOf(proof, error, best?.error);
       if (best === undefined || use > best.use) best = { use, error };
     }
   }
@@ -133,8 +148,11 @@ export function judgeProofs<Code extends EnrolmentCode>(
  * Rates the error of a failed proof. Errors about a code or a manifest proof rank highest, because the client supplied
  * those for this request, while it may present its certificate in every handshake.
  */
-function useOf({ certificate, code, factory }: EstProof, error: unknown): number {
+function useOf({ certificate, handshake, code, factory }: EstProof, error: unknown, earlier: unknown): number {
   if (code !== undefined) return USE.code;
+  // The error of a handshake matters only if a new key has needed it.
+  const isNewKey = earlier instanceof SwarmkeepError && earlier.code === "wrong-key";
+  if (handshake !== undefined) return isNewKey ? USE.handshake : USE.nothing;
   if (certificate !== undefined || factory !== undefined) return USE.certificate;
   return error instanceof SwarmkeepError && error.code === "no-proof" ? USE.nothing : USE.manifest;
 }

@@ -65,23 +65,30 @@ export interface Subject<Code> {
   /** The device's current names, used if the request contains no names. */
   readonly names: readonly string[];
   readonly code: Code | undefined;
-  /** Set if only the handshake connects the new key with the current one. */
+  /** Set if the proof includes a handshake, which makes it fresh and can authorise a new key. */
   readonly handshake?: ProvenHandshake;
+  /** The certificate that a renewal presents. */
+  readonly renewed?: DeviceCertificate;
+  /** Whether the key of that certificate has signed the requested one, in the attribute `renewal`. */
+  readonly isKeyAgreed?: boolean;
 }
 
 /**
  * Returns the proofs of a request separately, in the order in which they are tried. A certificate of another issuer
- * counts only as `factory`.
+ * counts only as `factory`. A handshake costs every signer two more verifications, so it comes last.
+ * @param isEarly whether the request renews a key before that is due, for which it needs the handshake
  */
-export function proofsOf({ certificate, handshake, code, factory }: EstProof, meshId: Uint8Array): readonly EstProof[] {
+export function proofsOf(
+  { certificate, handshake, code, factory }: EstProof,
+  meshId: Uint8Array,
+  isEarly: (current: DeviceCertificate) => boolean = () => false,
+): readonly EstProof[] {
   const isOwn = certificate !== undefined && isOfMesh(certificate, meshId);
+  const [own, listed] = [isOwn ? [{ certificate }] : [], factory === undefined ? [] : [{ factory }]];
   // The empty proof `{}` relies on the CSR's signature alone, which suffices if a manifest lists the CSR's key.
-  return [
-    ...(isOwn ? [{ certificate, handshake }] : []),
-    ...(code === undefined ? [] : [{ code }]),
-    {},
-    ...(factory === undefined ? [] : [{ factory, handshake }]),
-  ];
+  const plain = [...own, ...(code === undefined ? [] : [{ code }]), {}, ...listed];
+  const shown = handshake === undefined ? [] : [...own, ...listed].map((proof) => ({ ...proof, handshake }));
+  return isOwn && isEarly(presentedCertificate(certificate)) ? [...shown, ...plain] : [...plain, ...shown];
 }
 
 /**
@@ -160,27 +167,27 @@ function byCertificate<Code extends EnrolmentCode>(
   const { index, deviceClass, serial } = current;
   const agreed = renewalProofOf(csr);
   const proof = renewedKeyProof(trust.meshId, index, serial, csr.key);
-  const isBound =
-    isSameKey(csr.key, current.key) || (agreed !== undefined && verifyByDevice(current.key, proof, agreed, signatures));
-  let proven: ProvenHandshake | undefined;
-  if (!isBound) {
-    if (agreed !== undefined || handshake === undefined || serverKey === undefined) throw unsignedKey();
-    proven = verifyHandshake(handshake, current.key, { serverKey, clientCertificate: encoded, trust, now, signatures });
-  }
+  const isSame = isSameKey(csr.key, current.key);
+  const isKeyAgreed = !isSame && agreed !== undefined && verifyByDevice(current.key, proof, agreed, signatures);
+  const isBound = isSame || isKeyAgreed;
+  const server = serverKey && { serverKey, clientCertificate: encoded, trust, now, signatures };
+  const proven = handshake && server && verifyHandshake(handshake, current.key, server);
+  if (!isBound && (agreed !== undefined || proven === undefined)) throw unsignedKey();
   const context = contextOf(current);
   // A handshake does not cover the new key, so the contacted validator could substitute its own. A registrar forbids
   // such renewals by leaving the join method `csr` out of the fleet's policy.
-  if (proven !== undefined) checkJoinMethod(JOIN_METHOD.csr, context);
+  if (!isBound) checkJoinMethod(JOIN_METHOD.csr, context);
   checkRenewal(current, context, trust.lateRenewalUntil?.(index));
   // The first two names are standard for every device; the others were requested once, and remain.
-  return { context, deviceClass, names: current.names.slice(2), code: undefined, ...(proven && { handshake: proven }) };
+  const renewal = { names: current.names.slice(2), renewed: current, isKeyAgreed };
+  return { context, deviceClass, ...renewal, code: undefined, ...(proven && { handshake: proven }) };
 }
 
 function unsignedKey(): SwarmkeepError {
   return refused(
     "wrong-key",
     "the request is for a key other than the current certificate's, but not signed by that one",
-    "Use the same key; or send the request to simplereenroll with the certificate in the TLS handshake; or add the attribute `renewal` signed by the old key (docs/protocol/est.md, section 2).",
+    "Use the same key; or present the certificate in the TLS handshake; or add the attribute `renewal` signed by the old key (docs/protocol/est.md, section 2).",
   );
 }
 
@@ -229,17 +236,15 @@ function byFactoryKey<Code extends EnrolmentCode>(
       "Try again in a minute, or ask the registrar to run `swarmkeep fleet factory-keys`.",
     );
   }
-  let proven: ProvenHandshake | undefined;
-  if (!isSameKey(key, csr.key)) {
-    if (page.certifies !== CERTIFIES.anyKey || handshake === undefined || serverKey === undefined) {
-      throw refused(
-        "wrong-key",
-        `the factory certificate of device ${index} enrols only its own key`,
-        "Sign the request with that key, or ask the registrar to allow new keys with `swarmkeep fleet factory-keys BATCH --any-key`. A new key also needs a handshake of at most 16 kB.",
-      );
-    }
-    proven = verifyHandshake(handshake, key, { serverKey, trust, now, signatures });
+  const mayChangeKey = page.certifies === CERTIFIES.anyKey && handshake !== undefined && serverKey !== undefined;
+  if (!isSameKey(key, csr.key) && !mayChangeKey) {
+    throw refused(
+      "wrong-key",
+      `the factory certificate of device ${index} enrols only its own key`,
+      "Sign the request with that key, or ask the registrar to allow new keys with `swarmkeep fleet factory-keys BATCH --any-key`. A new key also needs a handshake of at most 16 kB.",
+    );
   }
+  const proven = handshake && serverKey && verifyHandshake(handshake, key, { serverKey, trust, now, signatures });
   const context = contextOf({ index, scope: page.scope });
   checkJoinMethod(JOIN_METHOD.csr, context);
   return { context, deviceClass: page.deviceClass, names: [], code: undefined, ...(proven && { handshake: proven }) };

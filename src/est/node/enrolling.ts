@@ -10,13 +10,12 @@ import { isForAnyKey } from "../../ca/core/first-boot.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { isDeviceKey } from "../../base/encoding/certified-key.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
-import { Refusal } from "../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { HttpError } from "../../base/net/error-body.js";
 import { expectToken } from "../../base/net/server-errors.js";
 import { tooFewToSign } from "../../ca/node/issuing/too-few.js";
 import { FROST_KIND } from "../../committee/core/member-messages.js";
-import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import { hashOfKey } from "../../ca/core/enrolment-codes.js";
 import { MAXIMUM_SERIALS_PER_DEVICE } from "../../base/statements/x509.js";
 import { certificateSerial } from "../../ca/core/certificate.js";
 import { judgedCertificate } from "../../ca/core/issuer/twin.js";
@@ -24,8 +23,8 @@ import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
 import type { HostNameRule } from "../../ca/core/names/host-name-rule.js";
 import type { DevicePage } from "../../ca/core/names/device-page.js";
 import { type HostNames, REFUSED } from "../../ca/core/names/host-names.js";
-import { judgeProofs, judgeEst, repeatableFrom } from "../core/est-issuance.js";
-import { type EstRules, presentedCertificate, signedCertificate } from "../core/est-proofs.js";
+import { judgeProofs, judgeEst } from "../core/est-issuance.js";
+import { type EstRules, presentedCertificate } from "../core/est-proofs.js";
 import { type EstProof, type EstRequest, decodeEstRequest, encodeEstRequest } from "../core/est-request.js";
 import { capabilitiesFor } from "../../ca/node/compat/abilities.js";
 import { neededAuthority } from "../../ca/node/issuing/authority.js";
@@ -33,6 +32,7 @@ import { type FrostTopic, type InOfficeParts, committeeTrust } from "../../commi
 import {
   collectCertificate,
   isRefusal,
+  isSlotConflict,
   withQuotaRetry,
   type CollectionRequest,
 } from "../../ca/node/issuing/collecting.js";
@@ -47,12 +47,13 @@ import type { RecentSlots } from "./compat/recent-slots.js";
 import {
   type JudgedRequest,
   type UseRecords,
-  assertOpen,
-  assertUnused,
+  isDelivered,
+  proofUsed,
   recordDelivery,
   recordUse,
 } from "./single-use.js";
-import { estRequesterOf } from "./requester.js";
+import { Authorisation, type ClaimedCertificate } from "./authorisation.js";
+import { credentialOf, estRequesterOf } from "./requester.js";
 import type { ForwardedNames } from "../../ca/core/names/device-names.js";
 import { type CertificateToSign, prepareSignature } from "../../ca/node/issuing/pipeline.js";
 
@@ -75,21 +76,24 @@ export interface EnrollingOptions extends IssuingOptions, UseRecords {
  * Returns the handler with which this member validates and signs an EST request, whichever member the client contacted.
  */
 export function estTopic(options: EnrollingOptions): FrostTopic {
-  const { replication, recentSlots, naming, nowSeconds } = options;
+  const { replication, inheritance, issued, recentSlots, naming, nowSeconds } = options;
   const members = () => options.office().signing;
   return async ({ request, number: rule, seat, tlsKey }) => {
     const decoded = decodeEstRequest(request ?? new Uint8Array());
     await replication.expectReady();
     const { order, lateness, ledger } = judgeForwarded(options, decoded, tlsKey);
+    await inheritance.learn(order.serial);
+    const authorisation = authorisationOf(options, order, decoded, tlsKey);
     const certificate: CertificateToSign = {
       serial: order.serial,
       x509: order.message,
       message: order.message,
       facts: { ...order.fields, way: "est" },
-      lateRepeat: lateness && { lateness, ledger, members },
+      // More than f members have reported an inherited claim, so an honest one has checked its start time.
+      lateRepeat: lateness && !issued.hasClaim(order.serial, order.message) ? { lateness, ledger, members } : undefined,
       singleUse: {
-        assertUnused: () => assertUnused(options, order, rule, nowSeconds()),
-        markUsed: () => recordUse(options, order, rule, nowSeconds()).then(() => naming.take(decoded)),
+        assertUnused: () => authorisation.assertSlot(rule, lateness !== undefined),
+        markUsed: () => recordUse(options, order, nowSeconds()).then(() => naming.take(decoded)),
       },
     };
     const prepared = await prepareSignature(options, certificate, seat);
@@ -113,6 +117,19 @@ function judgeForwarded(
   const namingOf = (index: number) => naming.ofForwarded(index, request);
   const rules = { ...rulesOf(options, hostNamesOf), namingOf, serverKey };
   return { ...judgeAlsoLate((ledger) => judgeEst(request, { ...rules, ledger }), rules.ledger), ledger: rules.ledger };
+}
+
+function authorisationOf(
+  options: EnrollingOptions,
+  order: JudgedRequest,
+  request: EstRequest,
+  serverKey: Uint8Array,
+): Authorisation {
+  return new Authorisation(
+    options,
+    order,
+    (slot) => judgeForwarded(options, { ...request, ...slot }, serverKey).order.message,
+  );
 }
 
 function rulesOf(
@@ -170,21 +187,25 @@ const SERIALS_MISSED = 8;
  */
 const SIGNING_MILLISECONDS = 60_000;
 
-/**
- * Returns the cache key of a certificate. It includes the device, because the same key and request can be used for two
- * devices.
- */
-function recentName({ identity, fields: { index, generation, scope } }: JudgedRequest): string {
-  return `${bytesToHex(identity)} ${index} ${generation} ${scope}`;
-}
+/** Refusals that concern one proof, so that another proof of the same request may succeed. */
+const OF_ONE_PROOF = [
+  "quota-exceeded",
+  "code-used",
+  "handshake-used",
+  "members-outdated",
+  "too-many-requests",
+  "in-progress",
+];
+
+const kindOf = (proof: EstProof): string => Object.keys(proof).join();
 
 type Accepted = ReturnType<typeof judgeProofs<OpenCode>> & { readonly forwarded: ForwardedNames };
 
 export class EstEnrolment {
   readonly #options: EnrollingOptions;
-  /** Recently issued certificates, by `recentName`. */
-  readonly #recent = new BoundedMap<string, { readonly certificate: Uint8Array; readonly until: number }>(RECENT);
-  /** The digests of the requests that are queued or being signed. A concurrent duplicate is told to retry. */
+  /** Signed certificates by their TBSCertificate in hexadecimal, so that a flood of replays costs no signatures. */
+  readonly #signed = new BoundedMap<string, Uint8Array>(RECENT);
+  /** The requests that are queued or being signed. A concurrent duplicate is told to retry. */
   readonly #working = new Set<string>();
 
   constructor(options: EnrollingOptions) {
@@ -192,8 +213,8 @@ export class EstEnrolment {
   }
 
   /**
-   * Requests the committee's signature for a client, with its first valid proof. A repeated request gets the same
-   * certificate.
+   * Requests the committee's signature for a client, with the first proof that gets one. A repeated request gets the
+   * same certificate.
    * @returns the certificate, DER
    * @throws the errors of `judgeProofs`; SwarmkeepError `code-used`, `request-used`, `too-few-validators`; HttpError
    *   `quota-exceeded` (429), `overloaded`
@@ -202,13 +223,26 @@ export class EstEnrolment {
     const { nowSeconds, uses, replication } = this.#options;
     await replication.expectReady();
     const request = { period: CURRENT_PERIOD, k: 0, notBefore: nowSeconds(), csr, ...proofs };
-    // Checked here first, so that an invalid request takes no place in the queue and costs the other members nothing.
-    const accepted = await this.#judge(request, (one) => assertOpen(this.#options, one, nowSeconds()));
-    const recent = this.#recent.get(recentName(accepted.order));
-    const isKept = recent !== undefined && recent.until > nowSeconds();
-    const certificate = isKept ? recent.certificate : await this.#inTurn(csr, accepted, signal);
-    if (!signal.aborted) await recordDelivery(uses, accepted.order, nowSeconds());
-    return certificate;
+    const tried = new Set<string>();
+    let failure: unknown;
+    const accept = (order: JudgedRequest, proof: EstProof): void => {
+      if (tried.has(kindOf(proof))) throw failure;
+      if (order.code !== undefined && isDelivered(uses, order.code, nowSeconds())) throw proofUsed(order);
+    };
+    for (;;) {
+      // Checked here first, so that an invalid request takes no place in the queue and costs the other members nothing.
+      const accepted = await this.#judge(request, accept).catch((error: unknown) => Promise.reject(failure ?? error));
+      try {
+        const certificate = await this.#certify(csr, accepted, signal);
+        if (!signal.aborted) await recordDelivery(uses, accepted.order, nowSeconds());
+        return certificate;
+      } catch (error) {
+        if (!isSlotConflict(error) && !OF_ONE_PROOF.some((code) => isRefusal(error, code))) throw error;
+        tried.add(kindOf(accepted.proof));
+        // A client that always sends its first code has to learn why its other proof failed.
+        if (failure === undefined || !isRefusal(error, "code-used")) failure = error;
+      }
+    }
   }
 
   /**
@@ -236,22 +270,26 @@ export class EstEnrolment {
     return currentPeriod(issuanceLedger(projection, finalised), index);
   }
 
-  async #inTurn(csr: Uint8Array, accepted: Accepted, signal: AbortSignal): Promise<Uint8Array> {
-    const { nowSeconds, queue, uses, devices, replication } = this.#options;
-    const { identity, serial } = accepted.order;
+  async #certify(csr: Uint8Array, accepted: Accepted, signal: AbortSignal): Promise<Uint8Array> {
+    const { nowSeconds, queue, devices, replication, inheritance } = this.#options;
+    const { fields, serial, code, handshake } = accepted.order;
     const { index } = serial;
-    const name = bytesToHex(identity);
+    await inheritance.learn(serial);
+    const repeated = this.#repeated(csr, accepted);
+    const signed = repeated && this.#signed.get(bytesToHex(repeated.message));
+    if (signed !== undefined) return signed;
+    // Requests that others can replay must not keep a fresh proof waiting.
+    const lane = `${index} ${code ? bytesToHex(code.codeHash) : handshake !== undefined}`;
+    const name = `${lane} ${bytesToHex(hashOfKey(fields.key))}`;
     if (this.#working.has(name)) throw inProgressError();
     // Keeps one device from filling its fleet's part of the queue.
-    expectToken(devices.take(`queue ${index}`), `for device ${index}`);
+    expectToken(devices.take(`queue ${lane}`), `for device ${index}`);
     const { ends } = this.#period(index);
     this.#working.add(name);
     try {
-      const isRepeat = uses.find(identity, nowSeconds()) !== undefined;
+      const isRepeat = repeated !== undefined;
       const certificate = await queue.run({ index, isRepeat, signal }, () => this.#collect(csr, accepted));
-      const { notBefore, notAfter } = decodeX509Certificate(certificate, "certificate");
-      const until = repeatableFrom({ notBefore: notBefore + CLOCK_SKEW_SECONDS, expires: notAfter + 1 });
-      this.#recent.set(recentName(accepted.order), { certificate, until });
+      this.#signed.set(bytesToHex(decodeX509Certificate(certificate, "certificate").tbs), certificate);
       return certificate;
     } catch (error) {
       if (isRefusal(error, "host-names-changed")) await replication.refresh();
@@ -259,6 +297,12 @@ export class EstEnrolment {
     } finally {
       this.#working.delete(name);
     }
+  }
+
+  #repeated(csr: Uint8Array, { order, proof, forwarded }: Accepted): ClaimedCertificate | undefined {
+    const request = { ...order.serial, notBefore: order.fields.notBefore, csr, ...proof, ...forwarded };
+    const { tlsKey } = this.#options.signingStatus.inOffice().signer;
+    return authorisationOf(this.#options, order, request, tlsKey).repeated();
   }
 
   /**
@@ -278,10 +322,11 @@ export class EstEnrolment {
     return next;
   }
 
-  async #collect(csr: Uint8Array, { order, proof, forwarded }: Accepted): Promise<Uint8Array> {
-    const { nowSeconds, uses, recentSlots, office } = this.#options;
+  async #collect(csr: Uint8Array, accepted: Accepted): Promise<Uint8Array> {
+    const { order, proof, forwarded } = accepted;
+    const { nowSeconds, recentSlots, office } = this.#options;
     const [{ signing }, now, period] = [office(), nowSeconds(), this.#period(order.serial.index).period];
-    const own = uses.find(order.identity, now)?.terms;
+    const own = this.#repeated(csr, accepted)?.slot;
     const recent = own === undefined ? recentSlots.find(order.identity, now) : undefined;
     const next = { period, k: this.#nextSerial(order.serial.index, period, proof, now), notBefore: now };
     const isNamed = order.fields.ownNames !== undefined || forwarded.serials !== undefined;
@@ -292,7 +337,7 @@ export class EstEnrolment {
     ];
     const wanted: CollectionRequest = {
       kind: FROST_KIND.est,
-      slot: recent?.period === period ? recent : next,
+      slot: recent?.period === period && recent.k >= next.k ? recent : next,
       encode: (slot) => encodeEstRequest({ ...slot, csr, ...proof, ...forwarded }),
       needs,
       repeatable: {
@@ -308,7 +353,7 @@ export class EstEnrolment {
   }
 
   /** Checks a request. If a name is refused, this member looks for a rule that it has missed. */
-  async #judge(request: EstRequest, accept: (order: JudgedRequest) => void): Promise<Accepted> {
+  async #judge(request: EstRequest, accept: (order: JudgedRequest, proof: EstProof) => void): Promise<Accepted> {
     const { hostNames, naming } = this.#options;
     /** The device of the last valid proof, and its fleet's rule if the request's names have needed it. */
     let last: { readonly index: number; rule?: Uint8Array | undefined } | undefined;
@@ -341,20 +386,9 @@ export class EstEnrolment {
     return requester?.isProven === true ? requester.index : undefined;
   }
 
-  /**
-   * Returns an identifier for a client that has proven its identity with a valid code or a known certificate, so
-   * that others' failures do not block it; undefined for others.
-   */
-  nameOf({ certificate, code, factory }: EstProof): string | undefined {
-    const { trust, now, signatures, findCode } = rulesOf(this.#options);
-    if (code !== undefined && findCode(code.index, code.characters) !== undefined) return `code ${code.index}`;
-    if (factory !== undefined) return `factory ${factory.index}`;
-    if (certificate === undefined) return undefined;
-    try {
-      return `certificate ${signedCertificate(certificate, trust, now, signatures).index}`;
-    } catch (error) {
-      if (error instanceof Refusal) return undefined;
-      throw error;
-    }
+  /** Returns the name under which a client's requests are limited; see `credentialOf`. */
+  nameOf(proofs: EstProof): string | undefined {
+    const rules = rulesOf(this.#options);
+    return credentialOf(proofs, rules, (code) => isDelivered(this.#options.uses, code, rules.now));
   }
 }

@@ -1,7 +1,9 @@
 /** Identifies the device that sent an EST request, for the log of refusals and for rate limits. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { JOIN_METHOD } from "../../base/statements/cose.js";
-import type { EnrolmentCode } from "../../ca/core/enrolment-codes.js";
-import { type EstRules, proofsOf, subjectOf } from "../core/est-proofs.js";
+import { type EnrolmentCode, hashOfKey } from "../../ca/core/enrolment-codes.js";
+import { type EstRules, proofsOf, signedCertificate, subjectOf } from "../core/est-proofs.js";
 import type { EstProof } from "../core/est-request.js";
 import type { IssuanceLedger } from "../../ca/core/issuance-rules.js";
 import { enrolmentOf } from "../../ca/core/x509/csr-proofs.js";
@@ -44,4 +46,26 @@ export function estRequesterOf<Code extends EnrolmentCode>(
   }
   const renewed = certificate && unlessRefused(() => decodeDeviceCertificate(certificate).index);
   return claimedDevice(ledger, code?.index ?? renewed ?? (csr && unlessRefused(() => enrolmentOf(csr)?.index)));
+}
+
+/**
+ * Names the key or code that a client holds, while that can still get a certificate; undefined for other clients. Each
+ * credential has its own rate limits, so that the holder of a used code or a former key cannot block the device.
+ */
+export function credentialOf<Code extends EnrolmentCode>(
+  { certificate, code, factory }: EstProof,
+  { trust, ledger, now, signatures, findCode }: EstRules<Code>,
+  isDelivered: (code: Code) => boolean,
+): string | undefined {
+  // Keys come first, since some clients keep sending their first code, which every validator can read.
+  const current = certificate && unlessRefused(() => signedCertificate(certificate, trust, now, signatures));
+  if (current !== undefined) {
+    const { index, expires, key } = current;
+    const grace = ledger.deviceAt(index)?.policy.graceSeconds ?? 0;
+    const isRenewable = now < Math.max(expires + grace, trust.lateRenewalUntil?.(index) ?? 0);
+    if (isRenewable) return `certificate ${index} ${bytesToHex(hashOfKey(key))}`;
+  }
+  if (factory !== undefined) return `factory ${factory.index}`;
+  const valid = code && findCode(code.index, code.characters);
+  return valid === undefined || isDelivered(valid) ? undefined : `code ${valid.index} ${bytesToHex(valid.codeHash)}`;
 }

@@ -23,7 +23,7 @@ import type { EstProof } from "../core/est-request.js";
 import { judgedCertificate } from "../../ca/core/issuer/twin.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 
-/** Rate limits for all enrolment requests and for failed ones: per device if authenticated, otherwise per address. */
+/** Rate limits for all enrolment requests and for failed ones: per credential if it is valid, otherwise per address. */
 const ASKING = { perSecond: 2, burst: 30 } as const;
 const FAILING = { perSecond: 0.2, burst: 10, maximumKeys: 100_000 } as const;
 
@@ -140,8 +140,7 @@ export function estRoutes(options: EstOptions): Route[] {
     }
     if (name !== undefined) exchange.countFor?.(name);
     try {
-      const needsHandshake = (renews || factory !== undefined) && clientCert === undefined && shown !== undefined;
-      const handshake = needsHandshake ? peer.handshake?.() : undefined;
+      const handshake = presented !== undefined && clientCert === undefined ? peer.handshake?.() : undefined;
       const proofs = { certificate: current(), code, ...(factory && { factory }), ...(handshake && { handshake }) };
       const way = via?.startsWith("CoAP/") === true ? "coap" : "est";
       const certificate = await options.enrol(parseBase64Body(body), proofs, signal, issuer, way);

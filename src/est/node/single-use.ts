@@ -1,94 +1,65 @@
 /**
- * Ensures that an EST request, its one-time code and its TLS handshake give only one certificate, however often the
- * request is repeated (docs/protocol/est.md, section 2). A member that has sent a signature share is bound to that
- * certificate's slot (serial and start time), and names the slot when it refuses another one.
+ * Ties a one-time code or a TLS handshake to the first request that uses it, until that proof expires
+ * (docs/protocol/est.md, "Fresh proofs").
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
+import { equalBytes } from "../../base/crypto/bytes.js";
 import { type SwarmkeepError, refused } from "../../base/statements/errors.js";
-import { type ApprovedEstRequest, repeatableFrom } from "../core/est-issuance.js";
+import type { CertificateSlot } from "../../ca/node/issuing/certificate-slot.js";
+import type { ApprovedEstRequest } from "../core/est-issuance.js";
 import type { OpenCode } from "./code-store.js";
 import type { CodeUses } from "./code-uses.js";
 import type { UseStore } from "./use-store.js";
-import { type CertificateSlot, RETRY_RULE, slotKey } from "../../ca/node/issuing/certificate-slot.js";
 
 export type JudgedRequest = ApprovedEstRequest<OpenCode>;
 
 export interface UseRecords {
-  /** The requests and proofs that this member has signed for. */
+  /** The codes and handshakes that this member has signed for. */
   readonly uses: UseStore;
   /** The codes that any member has signed for. */
-  readonly codeUses: Pick<CodeUses, "isSpent" | "record">;
+  readonly codeUses: Pick<CodeUses, "has" | "isSpent" | "record">;
+}
+
+/** Returns the hash and the expiry of a request's code or handshake, if it has one. */
+function oneTimeProof({ code, handshake }: JudgedRequest): JudgedRequest["handshake"] {
+  return code ? { identity: code.codeHash, until: code.expiry } : handshake;
 }
 
 /**
- * Seconds after first signing a request in which a member signs it again with another slot, if the coordinator asks for
- * that with `RETRY_RULE.anySlot`.
+ * Returns when this member first signed the request with its code or handshake; undefined if it has not.
+ * @throws SwarmkeepError `code-used` or `handshake-used` if the proof is not available to this request
  */
-export const RETRY_SECONDS = 30;
-
-export function slotOf({ serial: { period, k }, fields: { notBefore } }: JudgedRequest): CertificateSlot {
-  return { period, k, notBefore };
+export function firstUseOf({ uses, codeUses }: UseRecords, order: JudgedRequest, now: number): number | undefined {
+  const proof = oneTimeProof(order);
+  const use = proof && uses.find(proof.identity, now);
+  if (use === undefined ? codeUses.isSpent(order) : !equalBytes(use.request, order.identity)) throw proofUsed(order);
+  return use?.at;
 }
 
-/**
- * Checks that an EST server may take up a request: it is new, or can be repeated.
- * @throws SwarmkeepError `code-used`, `handshake-used`, `request-used`
- */
-export function assertOpen(records: UseRecords, order: JudgedRequest, now: number): void {
-  assertRepeatable(records, order, now);
-  if (order.code !== undefined && records.uses.find(deliveryOf(order.code), now) !== undefined)
-    throw alreadyUsed(order);
-}
-
-function assertRepeatable({ uses, codeUses }: UseRecords, order: JudgedRequest, now: number): void {
-  const { code, handshake, identity } = order;
-  // Records written by older versions lack the slot: period, counter and start time.
-  const hasSlot = uses.find(identity, now)?.terms !== undefined;
-  const isSpent = (what: Uint8Array): boolean =>
-    uses.isUsed(what, identity, now) || (!hasSlot && now > (uses.find(what, now)?.at ?? now) + RETRY_SECONDS);
-  if (code !== undefined && isSpent(code.codeHash)) throw alreadyUsed(order);
-  // A spent code is acceptable if this member is bound to a slot for the request, since it can then only sign the same
-  // certificate again.
-  if (!hasSlot && codeUses.isSpent(order)) throw alreadyUsed(order);
-  if (handshake !== undefined && isSpent(handshake.identity)) throw handshakeUsed();
-  if (isSpent(identity)) throw alreadyUsed(order);
-}
-
-/**
- * Checks that this member may sign the request with its slot. @param rule one of `RETRY_RULE` @throws as `assertOpen`
- */
-export function assertUnused(records: UseRecords, order: JudgedRequest, rule: number, now: number): void {
-  assertRepeatable(records, order, now);
-  const use = records.uses.find(order.identity, now);
-  if (use?.terms === undefined || slotKey(use.terms) === slotKey(slotOf(order))) return;
-  if (rule !== RETRY_RULE.anySlot || now > use.at + RETRY_SECONDS) throw alreadyUsed(order, use.terms);
-}
-
-/** Records a request and its proof as used, durably. @throws as `assertUnused` */
-export async function recordUse(records: UseRecords, order: JudgedRequest, rule: number, now: number): Promise<void> {
-  const { code, handshake, fields, identity } = order;
-  const { uses, codeUses } = records;
+/** Records the code or handshake of a request as used, durably. @throws as `firstUseOf` */
+export async function recordUse(records: UseRecords, order: JudgedRequest, now: number): Promise<void> {
+  const proof = oneTimeProof(order);
+  if (proof === undefined) return;
   // There is no await between this check and the writes, so no other request can pass the check in between.
-  assertUnused(records, order, rule, now);
+  firstUseOf(records, order, now);
   await Promise.all([
-    code && uses.use(code.codeHash, identity, code.expiry, now),
-    codeUses.record(order),
-    handshake && uses.use(handshake.identity, identity, handshake.until, now),
-    uses.use(identity, identity, repeatableFrom(fields), now, slotOf(order)),
+    records.uses.use(proof.identity, order.identity, proof.until, now),
+    records.codeUses.record(order),
   ]);
 }
 
 /** Records that a client gets the certificate for its code from this server, which then refuses the code. */
 export async function recordDelivery(uses: UseStore, { code, identity }: JudgedRequest, now: number): Promise<void> {
-  if (code !== undefined) await uses.use(deliveryOf(code), identity, code.expiry, now);
+  if (code !== undefined) await uses.use(sha256(code.codeHash), identity, code.expiry, now);
 }
 
-function deliveryOf({ codeHash }: OpenCode): Uint8Array {
-  return sha256(codeHash);
+export function isDelivered(uses: UseStore, { codeHash }: OpenCode, now: number): boolean {
+  return uses.find(sha256(codeHash), now) !== undefined;
 }
 
-function alreadyUsed({ code, serial }: JudgedRequest, slot?: CertificateSlot): SwarmkeepError {
+/** Returns the error for a used code or handshake. @param slot with which this member can sign the request again */
+export function proofUsed({ code, serial }: JudgedRequest, slot?: CertificateSlot): SwarmkeepError {
   if (code !== undefined) {
     return refused(
       "code-used",
@@ -98,17 +69,8 @@ function alreadyUsed({ code, serial }: JudgedRequest, slot?: CertificateSlot): S
     );
   }
   return refused(
-    "request-used",
-    "this request was already used for a certificate that is not due for renewal",
-    "Create a new request, for instance with another challenge password, or try again later.",
-    { ...slot },
-  );
-}
-
-function handshakeUsed(): SwarmkeepError {
-  return refused(
     "handshake-used",
-    "the handshake of this connection was already used to certify another key",
+    "the handshake of this connection was already used for another certificate",
     "Send the request on a new connection. If the device has sent no other request, revoke it and report this validator.",
   );
 }

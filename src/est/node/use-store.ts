@@ -1,7 +1,7 @@
 /**
- * Records of single use: one-time codes until they expire, and a certificate request until it may have another
- * certificate. A use is on disk before anything is signed for it, so that neither a crash nor concurrent requests can
- * use it twice. A million devices have a million records, so they are not held in memory.
+ * The one-time codes and TLS handshakes that this member has signed for, until they expire. A use is on disk before
+ * anything is signed for it, so that neither a crash nor concurrent requests can use it twice. A million devices have a
+ * million records, so they are not held in memory.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -9,9 +9,8 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
 import type { SqliteStore } from "../../base/runtime/sqlite-store.js";
 import { type ErasingOptions, erasureTime } from "../../base/runtime/witnessed-time.js";
-import { type CertificateSlot, slotKey } from "../../ca/node/issuing/certificate-slot.js";
-import { migrateUses } from "./compat/use-folder.js";
-import { USES_SCHEMA, type Use, type UseRow, insertUse, useOf } from "./use-table.js";
+import { dropRequestUses, migrateUses } from "./compat/use-folder.js";
+import { USES_SCHEMA, type Use, insertUse } from "./use-table.js";
 
 /** After this many uses, up to four times as many expired records are deleted. */
 const SWEEP_EVERY = 16;
@@ -36,6 +35,7 @@ export class UseStore {
   static async open(store: SqliteStore, earlier: string, erasing: ErasingOptions = {}): Promise<UseStore> {
     await store.write(() => USES_SCHEMA.map((sql) => store.statement(sql).run()));
     await migrateUses(store, earlier);
+    await dropRequestUses(store);
     return new UseStore(store, erasing);
   }
 
@@ -46,8 +46,7 @@ export class UseStore {
   }
 
   #read(what: Uint8Array): Use | undefined {
-    const row = this.#store.statement("SELECT * FROM uses WHERE what = ?").get(what) as UseRow | undefined;
-    return row && useOf(row);
+    return this.#store.statement("SELECT request, at, until FROM uses WHERE what = ?").get(what) as Use | undefined;
   }
 
   /** Returns whether a value was used for another request. @param request its SHA-256 */
@@ -60,26 +59,16 @@ export class UseStore {
    * @param what 32 bytes
    * @param request its SHA-256
    * @param until when the value may be used again, seconds since 1970
-   * @param terms replace those of an earlier use by the same request
-   * @returns false if it is already used (`isUsed`)
+   * @returns false if it is already used for another request
    */
-  async use(
-    what: Uint8Array,
-    request: Uint8Array,
-    until: number,
-    now: number,
-    terms?: CertificateSlot,
-  ): Promise<boolean> {
+  async use(what: Uint8Array, request: Uint8Array, until: number, now: number): Promise<boolean> {
     const [name, earlier] = [bytesToHex(what), this.find(what, now)];
     if (earlier !== undefined && !equalBytes(earlier.request, request)) return false;
-    if (
-      earlier !== undefined &&
-      (terms === undefined || (earlier.terms && slotKey(earlier.terms) === slotKey(terms)))
-    ) {
+    if (earlier !== undefined) {
       await this.#pending.get(name)?.stored;
       return true;
     }
-    const use = { at: earlier?.at ?? now, until, request, terms };
+    const use = { at: now, until, request };
     failpoint("uses.before-append");
     const stored = this.#store.write(() => {
       insertUse(this.#store, what, use);

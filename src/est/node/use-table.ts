@@ -1,7 +1,7 @@
 /** The database table of single uses. */
 import type { SqliteStore } from "../../base/runtime/sqlite-store.js";
-import type { CertificateSlot } from "../../ca/node/issuing/certificate-slot.js";
 
+/** Only versions 0.3.0 and 0.4.0 fill the last three columns. */
 export const USES_SCHEMA = [
   `CREATE TABLE IF NOT EXISTS uses (what BLOB PRIMARY KEY, request BLOB NOT NULL, at INTEGER NOT NULL,
     until INTEGER NOT NULL, period INTEGER, k INTEGER, notBefore INTEGER) WITHOUT ROWID`,
@@ -14,21 +14,12 @@ export interface Use {
   readonly until: number;
   /** SHA-256 of the request that used the value. */
   readonly request: Uint8Array;
-  /** The period, counter and start time of the certificate for which this member has sent a signature share. */
-  readonly terms: CertificateSlot | undefined;
 }
 
-export type UseRow = Omit<Use, "terms"> & { readonly what: Uint8Array } & (
-    CertificateSlot | Readonly<Record<keyof CertificateSlot, null>>
-  );
+export type UseRow = Use & { readonly what: Uint8Array };
 
-export function useOf(row: UseRow): Use {
-  const terms = row.period === null ? undefined : { period: row.period, k: row.k, notBefore: row.notBefore };
-  return { at: row.at, until: row.until, request: row.request, terms };
-}
-
-export function insertUse(store: SqliteStore, what: Uint8Array, { request, at, until, terms }: Use): void {
+export function insertUse(store: SqliteStore, what: Uint8Array, { request, at, until }: Use): void {
   store
-    .statement("INSERT OR REPLACE INTO uses VALUES (?, ?, ?, ?, ?, ?, ?)")
-    .run(what, request, at, until, terms?.period ?? null, terms?.k ?? null, terms?.notBefore ?? null);
+    .statement("INSERT OR REPLACE INTO uses (what, request, at, until) VALUES (?, ?, ?, ?)")
+    .run(what, request, at, until);
 }

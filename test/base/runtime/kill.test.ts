@@ -103,8 +103,7 @@ describe("a process that is killed while it writes", () => {
       expect([signal, last]).to.deep.equal(["SIGKILL", 8]);
       const store = await SqliteStore.open(join(folder, "issued.sqlite"), "");
       const book = await UseStore.open(store, join(folder, "uses"));
-      const isUsed = (step: number): boolean =>
-        book.isUsed(new Uint8Array(32).fill(step), new Uint8Array(32).fill(1), 0);
+      const isUsed = (step: number): boolean => book.find(new Uint8Array(32).fill(step), 0) !== undefined;
       for (let step = 1; step <= last; step++) expect(isUsed(step), `use ${step}`).to.equal(true);
       expect(isUsed(9)).to.equal(name === "uses.after-append");
       expect(isUsed(10)).to.equal(false);

@@ -223,12 +223,10 @@ describe("EST with hostile clients", () => {
     expect(world.asked).to.equal(before);
   });
 
-  it("a request that this member has signed is signed with other terms only for 30 s", async () => {
+  it("a request that this member has signed is signed with one spare slot, and no third", async () => {
     const order = { period: PERIOD, k: 0, notBefore: NOW, csr: await world.manifestRequest(0) };
     await signFor(order);
-    world.now = NOW + 30;
     await signFor({ ...order, k: 1 });
-    world.now = NOW + 31;
     expect(await codeOf(signFor({ ...order, k: 2 }))).to.equal("request-used");
     expect(await ask(base64(order.csr))).to.deep.equal(GOOD);
     expect(world.orders.at(-1)).to.include({ k: 1, notBefore: NOW });
@@ -260,7 +258,7 @@ describe("EST with hostile clients", () => {
     expect(await ask(base64(moved))).to.deep.equal(GOOD);
     expect(terms(), "as the validator had it that was asked first").to.deep.equal(others);
     expect(await ask(base64(await world.manifestRequest(1, "new")))).to.deep.equal(GOOD);
-    expect(terms(), "another request").to.deep.equal({ period: PERIOD, k: 4, notBefore: NOW + 16 });
+    expect(terms(), "another request for the same certificate").to.deep.equal(others);
   });
 
   /** Sends invalid requests until they are limited. */
@@ -335,8 +333,8 @@ describe("EST with hostile clients", () => {
     const flipped = flipSignature(csr);
     expect(flipped).to.not.deep.equal(csr);
     await signFor({ period: PERIOD, k: 0, notBefore: NOW, csr });
-    world.now = NOW + 31;
-    expect(await codeOf(signFor({ period: PERIOD, k: 1, notBefore: NOW, csr: flipped }))).to.equal("request-used");
+    await signFor({ period: PERIOD, k: 1, notBefore: NOW, csr });
+    expect(await codeOf(signFor({ period: PERIOD, k: 2, notBefore: NOW, csr: flipped }))).to.equal("request-used");
   });
 
   /** Returns the response to a client without a body. */
@@ -628,7 +626,7 @@ describe("rules on host names at a validator", () => {
   });
 });
 
-describe("codes and requests of single use", () => {
+describe("codes and handshakes of single use", () => {
   const [what, mine, other] = [seed("code"), seed("request"), seed("another request")];
   const stores: SqliteStore[] = [];
   after(async () => {
@@ -666,20 +664,29 @@ describe("codes and requests of single use", () => {
     expect(await codeOf(book.use(seed("lost"), mine, NOW + 600, NOW))).to.equal("database-closed");
     const { book: again } = await opened(folder);
     expect(await again.use(what, other, NOW + 600, NOW + 10)).to.equal(false);
-    expect(again.isUsed(seed("lost"), other, NOW + 10)).to.equal(false);
+    expect(again.find(seed("lost"), NOW + 10)).to.equal(undefined);
   });
 
   it("are taken over from a database of their own", async () => {
     const folder = join(await scratchFolder(), "uses");
     await mkdir(folder);
-    const terms = { period: 1, k: 2, notBefore: NOW };
     const used = [new Uint8Array(32), ...Array.from({ length: 1_100 }, (_, i) => seed(`${i}`))];
     const earlier = await opened(join(folder, "uses"));
-    await Promise.all(used.map((one) => earlier.book.use(one, mine, NOW + 600, NOW, terms)));
+    await Promise.all(used.map((one) => earlier.book.use(one, mine, NOW + 600, NOW)));
     await earlier.store.close();
     const { book } = await opened(folder);
-    for (const one of used)
-      expect(book.find(one, NOW)).to.deep.equal({ at: NOW, until: NOW + 600, request: mine, terms });
+    for (const one of used) expect(book.find(one, NOW)).to.deep.equal({ at: NOW, until: NOW + 600, request: mine });
+  });
+
+  it("stay used in a database of version 0.4.0, whose records of requests are deleted", async () => {
+    const folder = join(await scratchFolder(), "uses");
+    const { store } = await opened(folder);
+    const insert = store.statement("INSERT INTO uses VALUES (?, ?, ?, ?, ?, ?, ?)");
+    await store.write(() => insert.run(what, mine, NOW, NOW + 600, null, null, null));
+    await store.write(() => insert.run(mine, mine, NOW, NOW + 1_800, PERIOD, 0, NOW));
+    await store.close();
+    const { book } = await opened(folder);
+    expect([book.find(what, NOW)?.request, book.find(mine, NOW)]).to.deep.equal([mine, undefined]);
   });
 
   it("are not copied again from a folder whose removal was interrupted", async () => {
@@ -690,7 +697,7 @@ describe("codes and requests of single use", () => {
     expect(await readdir(join(folder, ".."))).to.deep.equal(["uses.sqlite"]);
   });
 
-  it("keeps the used codes and requests from an older version's journal until they expire", async () => {
+  it("keeps the used codes from an older version's journal until they expire", async () => {
     const folder = join(await scratchFolder(), "uses");
     const [journal, times] = [await openJournal(folder), Buffer.alloc(12)];
     times.writeUIntBE(NOW, 0, 6);
@@ -700,7 +707,7 @@ describe("codes and requests of single use", () => {
     await (await opened(folder)).store.close();
     expect(await readdir(join(folder, ".."))).to.deep.equal(["uses.sqlite"]);
     const { book } = await opened(folder);
-    expect(book.find(what, NOW)).to.deep.equal({ at: NOW, until: NOW + 600, request: mine, terms: undefined });
+    expect(book.find(what, NOW)).to.deep.equal({ at: NOW, until: NOW + 600, request: mine });
     await Promise.all(Array.from({ length: 16 }, (_, i) => book.use(seed(`${i}`), mine, NOW + 900, NOW + 600)));
     expect([book.find(what, NOW), book.find(seed("0"), NOW)?.until]).to.deep.equal([undefined, NOW + 900]);
   });

@@ -373,7 +373,7 @@ describe("keys of EST clients", () => {
           expect(stdout.split("\n")[1]?.trim()).to.equal(usage);
         }
         expect(await send("simplereenroll", await csrOf(name, "-sha384"), shown(name, twin))).to.equal(FORWARDED);
-        expect(lastOrder().handshake, "the same key needs no handshake").to.equal(undefined);
+        expect(await codeOf(judged({ ...lastOrder(), handshake: undefined })), "the same key").to.equal("done");
       });
     }
 
@@ -422,6 +422,22 @@ describe("keys of EST clients", () => {
       });
     }
 
+    it("simpleenroll renews for a new RSA key with the current certificate, and refuses CA:TRUE", async () => {
+      const own = shown("p256", await certificateOf("p256"));
+      const enrol = async (role: string) =>
+        send("simpleenroll", await csrOf("rsa", "-addext", `basicConstraints=critical,${role}`), own);
+      expect([await enrol("CA:TRUE,pathlen:0"), world.asked]).to.deep.equal(["wrong-kind", 0]);
+      expect(await enrol("CA:FALSE")).to.equal(FORWARDED);
+    });
+
+    it("a renewal of the same key that is due is forwarded without its handshake", async () => {
+      world.now = NOW + 450;
+      expect(await send("simplereenroll", await csrOf("p256"), shown("p256", await certificateOf("p256")))).to.equal(
+        FORWARDED,
+      );
+      expect(lastOrder().handshake).to.equal(undefined);
+    });
+
     it("a member gets no key certified without a handshake of that device with itself, and only one with it", async () => {
       const [certificate, other] = [await certificateOf("p256"), await certificateOf("p384")];
       await send("simplereenroll", await csrOf("next"), shown("p256", certificate));
@@ -454,13 +470,13 @@ describe("keys of EST clients", () => {
       expect(await send("simplereenroll", csr, own)).to.equal(FORWARDED);
     });
 
-    it("a handshake of the own protocol, a forwarded certificate and simpleenroll are no proof for a new key", async () => {
+    it("a handshake of the own protocol and a forwarded certificate are no proof for a new key", async () => {
       const [certificate, csr] = [await certificateOf("p256"), await csrOf("next")];
       const own = shown("p256", certificate);
       const headers = { "client-cert": `:${Buffer.from(certificate).toString("base64")}:` };
       expect(await send("simplereenroll", csr, { ...own, ...TLS_PROFILE })).to.equal("wrong-key");
       expect(await send("simplereenroll", csr, { headers })).to.equal("wrong-key");
-      expect(await send("simpleenroll", csr, own)).to.equal("wrong-key");
+      expect(await send("simpleenroll", csr, { ...own, ...TLS_PROFILE })).to.equal("wrong-key");
       const [fleet] = world.signingStatus.projection.fleets.values();
       Object.assign(fleet?.policy ?? {}, { joinMethods: 1n });
       expect(await send("simplereenroll", csr, own)).to.equal("join-method");

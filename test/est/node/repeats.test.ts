@@ -184,9 +184,10 @@ describe("a repeated request of an EST client", () => {
   }
 
   it("completes a retry for the quota's last serial at a member that only inherited the claim", async () => {
-    const device = await newDevice();
+    const device = await newDevice("code");
+    const code = { index: device.index, characters: `code ${device.index}` };
     const serial = { index: device.index, period: START / PERIOD_SECONDS, k: 7 };
-    const request = encodeEstRequest({ ...serial, notBefore: START, csr: device.csr });
+    const request = encodeEstRequest({ ...serial, notBefore: START, csr: device.csr, code });
     for (const signer of [1, 2]) {
       const order = { kind: FROST_KIND.est, number: 1, request, seat: 4, tlsKey: new Uint8Array(91) };
       const { message, claim } = await at(signer).service.topic(order);

@@ -49,6 +49,7 @@ export function subjectAltName({ dns, ip, uri }: AlternativeNames): Uint8Array {
 
 /** Object identifiers, DER. */
 export const SUBJECT_ALT_NAME: Uint8Array = OID.subjectAltName;
+export const BASIC_CONSTRAINTS: Uint8Array = OID.basicConstraints;
 export const NAME_CONSTRAINTS: Uint8Array = OID.nameConstraints;
 export const EXTENDED_KEY_USAGE: Uint8Array = OID.extendedKeyUsage;
 export const AUTHORITY_KEY_IDENTIFIER: Uint8Array = OID.authorityKeyIdentifier;

@@ -1,5 +1,5 @@
 /**
- * The names requested in a certificate request, from the extensions in its attribute `extensionRequest` (RFC 2985,
+ * The names and the role requested in a certificate request, from the extensions in its attribute `extensionRequest` (RFC 2985,
  * section 5.4.2).
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -9,6 +9,7 @@ import { type CertificateRequest, EXTENSION_REQUEST } from "./pkcs10.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import {
   type AlternativeNames,
+  BASIC_CONSTRAINTS,
   SUBJECT_ALT_NAME,
   readAlternativeNames,
 } from "../../../base/encoding/x509/x509-extensions.js";
@@ -29,25 +30,36 @@ export interface RequestedNames extends AlternativeNames {
  * ```
  */
 export function readRequestedNames({ attributes }: CertificateRequest): RequestedNames {
-  const none: RequestedNames = { dns: [], ip: [], uri: [], others: 0 };
+  const value = readExtensions(attributes).get(bytesToHex(SUBJECT_ALT_NAME));
+  if (value === undefined) return { dns: [], ip: [], uri: [], others: 0 };
+  const names = readAlternativeNames(value, "csr.names");
+  return { ...names, dns: [...new Set(names.dns.map((name) => name.toLowerCase()))].sort() };
+}
+
+/** Returns whether a request has the basic constraint CA:TRUE (RFC 5280, section 4.2.1.9). @throws Refusal `malformed` */
+export function asksForAuthority({ attributes }: CertificateRequest): boolean {
+  const value = readExtensions(attributes).get(bytesToHex(BASIC_CONSTRAINTS));
+  return value !== undefined && new DerReader(value, "csr").enter(DER.sequence, "basicConstraints").isTrue();
+}
+
+/** Returns the values of the requested extensions, by their object identifiers in hexadecimal DER. */
+function readExtensions(attributes: CertificateRequest["attributes"]): Map<string, Uint8Array> {
+  const found = new Map<string, Uint8Array>();
   const values = attributes.get(bytesToHex(EXTENSION_REQUEST));
-  if (values === undefined) return none;
+  if (values === undefined) return found;
   const set = new DerReader(values, "csr");
   const extensions = set.enter(DER.sequence, "extensions");
   if (!set.done) throw set.problem("has more than one list of extensions (RFC 2985 allows one)");
-  const seen = new Set<string>();
-  let names = none;
   while (!extensions.done) {
     const item = extensions.enter(DER.sequence, "extension");
-    const oid = item.whole(DER.oid);
+    const oid = bytesToHex(item.whole(DER.oid));
     item.isTrue();
     const value = item.content(DER.octetString);
     item.end();
-    if (seen.has(bytesToHex(oid))) throw item.problem("appears twice");
-    seen.add(bytesToHex(oid));
-    if (bytesToHex(oid) === bytesToHex(SUBJECT_ALT_NAME)) names = readAlternativeNames(value, "csr.names");
+    if (found.has(oid)) throw item.problem("appears twice");
+    found.set(oid, value);
   }
-  return { ...names, dns: [...new Set(names.dns.map((name) => name.toLowerCase()))].sort() };
+  return found;
 }
 
 /**

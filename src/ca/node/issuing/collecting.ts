@@ -80,7 +80,7 @@ export async function collectCertificate(
     serials: 1,
     isReconciled: false,
   };
-  for (;;) {
+  for (let usesSpare = false; ;) {
     const outcome = await trySlot(signing, wanted, attempt, signal);
     switch (outcome.kind) {
       case "signed":
@@ -97,7 +97,11 @@ export async function collectCertificate(
         attempt = reconcile(outcome.slots, wanted, signing.committee.quorum.f);
         break;
       case "refused":
-        throw outcome.error;
+        if (!attempt.isReconciled || !isSlotConflict(outcome.error) || usesSpare) throw outcome.error;
+        // The chosen slot has no quorum, for example because its signers have left. Without a spare slot, the client
+        // would be refused for as long as their claims last.
+        usesSpare = true;
+        attempt = { slot: wanted.slot, rule: RETRY_RULE.anySlot, serials: 1, isReconciled: true };
     }
   }
 }
@@ -121,7 +125,8 @@ async function trySlot(
       const slots = await boundSlots(signing, { kind, request: encode(last) }, signal);
       if (slots.length > 0) return { kind: "boundTo", slots };
     }
-    if (repeatable === undefined || !attempt.isReconciled || !isAboutSlot(error)) return outcomeOf({ error }, known);
+    const isOwnLimit = isAboutSlot(error) || isRefusal(error, "quota-exceeded");
+    if (repeatable === undefined || !attempt.isReconciled || !isOwnLimit) return outcomeOf({ error }, known);
     own = { message: repeatable.messageIfAbstaining(forwarded.request) };
     abstains = true;
   }
@@ -159,7 +164,7 @@ async function boundSlots(
 
 /**
  * Decides how to continue after a failed attempt. Retries are finite: at most `MAXIMUM_SERIALS` serials are tried in a
- * row, and a slot is chosen from the signers' reports only once.
+ * row, and a slot is chosen from the signers' reports only once, followed by one spare slot.
  */
 function outcomeOf(
   { error, hasBoundMembers = false }: { error: unknown; hasBoundMembers?: boolean },
@@ -203,6 +208,12 @@ function reconcile(
 function nextSerialIn({ code, details: { next } }: SwarmkeepError, k: number): number {
   const isPlausible = typeof next === "number" && Number.isSafeInteger(next) && next > k && next <= 0xffff;
   return code === "serial-taken" && isPlausible ? next : Infinity;
+}
+
+/** Returns whether a quorum was missed because some member has refused the slot, and not only by an outage. */
+export function isSlotConflict(error: unknown): boolean {
+  if (!isRefusal(error, "too-few-validators")) return false;
+  return refusalsIn(error.cause).some((one) => isAboutSlot(one) || one.code === "quota-exceeded");
 }
 
 function isAboutSlot(error: unknown): boolean {

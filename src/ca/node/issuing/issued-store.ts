@@ -299,6 +299,18 @@ export class IssuedStore {
     return this.store.statement(sql).get(from, keyOf(index + 1), bytesOf(digestOf(message))) !== undefined;
   }
 
+  /** Returns whether the serial of an X.509 certificate is claimed for these bytes, here or by an earlier committee. */
+  hasClaim(serial: DeviceSerial, tbs: Uint8Array): boolean {
+    const entry = serialDigits(serial, FORM.x509) + digestOf(tbs);
+    return serial.period >= this.#state.firstPeriod && this.#taken(entry) === entry;
+  }
+
+  /** Returns the claimed serials of a device's X.509 certificates, in ascending order of period and k. */
+  claimedSerials(index: number): DeviceSerial[] {
+    const claims = this.#claims.ofDevice(index).map(claimOf);
+    return claims.filter(({ k }) => k >= X509_BIT).map(({ period, k }) => ({ index, period, k: k - X509_BIT }));
+  }
+
   /** Returns the first k of a device in a period from which no certificate of either form is recorded. */
   nextSerial(index: number, period: number): number {
     let next = 0;

@@ -7,7 +7,7 @@ import { syncFolder } from "../../../base/runtime/atomic-file.js";
 import { openJournal } from "../../../base/runtime/journal.js";
 import { SqliteStore } from "../../../base/runtime/sqlite-store.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { USES_SCHEMA, type UseRow, insertUse, useOf } from "../use-table.js";
+import { USES_SCHEMA, type UseRow, insertUse } from "../use-table.js";
 
 /** Records that a migration copies in one write. */
 const SLICE = 1_024;
@@ -35,13 +35,18 @@ export async function migrateUses(store: SqliteStore, earlier: string): Promise<
   await rm(copied, { recursive: true, force: true });
 }
 
+/** Deletes the records of requests, which versions up to 0.4.0 kept beside their claims. The claims replace them. */
+export async function dropRequestUses(store: SqliteStore): Promise<void> {
+  await store.write(() => store.statement("DELETE FROM uses WHERE what = request").run());
+}
+
 async function copyDatabase(store: SqliteStore, path: string): Promise<void> {
   const source = await SqliteStore.open(path, USES_SCHEMA.join(";"));
   try {
     const after = source.statement("SELECT * FROM uses WHERE what > ? ORDER BY what LIMIT ?");
     for (let last: Uint8Array | undefined = Uint8Array.of(0); last !== undefined;) {
       const rows = after.all(last, SLICE) as UseRow[];
-      await store.write(() => rows.map((row) => insertUse(store, row.what, useOf(row))));
+      await store.write(() => rows.map((row) => insertUse(store, row.what, row)));
       last = rows.at(-1)?.what;
     }
   } finally {
@@ -56,7 +61,7 @@ async function copyJournal(store: SqliteStore, folder: string): Promise<void> {
     store.write(() => {
       for (const record of slice.splice(0)) {
         const [at, until] = [record.readUIntBE(0, 6), record.readUIntBE(6, 6)];
-        insertUse(store, record.subarray(12, 44), { at, until, request: record.subarray(44), terms: undefined });
+        insertUse(store, record.subarray(12, 44), { at, until, request: record.subarray(44) });
       }
     });
   try {
