@@ -96,7 +96,7 @@ export function estTopic(options: EnrollingOptions): FrostTopic {
         markUsed: () => recordUse(options, order, nowSeconds()).then(() => naming.take(decoded)),
       },
     };
-    const prepared = await prepareSignature(options, certificate, seat);
+    const prepared = await prepareSignature(options, certificate, seat, laneOf(order));
     recentSlots.remember(order.identity, decoded, nowSeconds());
     return prepared;
   };
@@ -130,6 +130,11 @@ function authorisationOf(
     order,
     (slot) => judgeForwarded(options, { ...request, ...slot }, serverKey).order.message,
   );
+}
+
+/** Names the limits of a request. Requests that others can replay must not keep a code or a handshake waiting. */
+function laneOf({ serial, code, handshake }: JudgedRequest): string {
+  return `${serial.index} ${code ? bytesToHex(code.codeHash) : handshake ? "handshake" : "request"}`;
 }
 
 function rulesOf(
@@ -272,14 +277,13 @@ export class EstEnrolment {
 
   async #certify(csr: Uint8Array, accepted: Accepted, signal: AbortSignal): Promise<Uint8Array> {
     const { nowSeconds, queue, devices, replication, inheritance } = this.#options;
-    const { fields, serial, code, handshake } = accepted.order;
+    const { fields, serial } = accepted.order;
     const { index } = serial;
     await inheritance.learn(serial);
     const repeated = this.#repeated(csr, accepted);
     const signed = repeated && this.#signed.get(bytesToHex(repeated.message));
     if (signed !== undefined) return signed;
-    // Requests that others can replay must not keep a fresh proof waiting.
-    const lane = `${index} ${code ? bytesToHex(code.codeHash) : handshake !== undefined}`;
+    const lane = laneOf(accepted.order);
     const name = `${lane} ${bytesToHex(hashOfKey(fields.key))}`;
     if (this.#working.has(name)) throw inProgressError();
     // Keeps one device from filling its fleet's part of the queue.

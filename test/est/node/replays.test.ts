@@ -202,6 +202,14 @@ describe("an EST device whose requests are sent again", () => {
     expect(startOf(await mesh.post(csr, { shown: [certificate, device.privateKey] }))).to.equal(mesh.world.now);
   });
 
+  it("is signed for with a new code while replays exhaust its rate limit at the signers", async () => {
+    const certificate = await enrolled(DAY);
+    await mesh.setDay(1);
+    for (let i = 0; i < 16; i++) await signAt(1, { certificate }, 1);
+    expect(await codeOf(signAt(1, { certificate }, 1))).to.equal("too-many-requests");
+    await mesh.enrol(1, csr, { certificate, ...(await newCode("second")) });
+  });
+
   it("does not share a rate limit with the holder of its used code or of its former key", async () => {
     const [former, next] = [await enrolled(DAY), newKey()];
     const certificate = await mesh.post(await next.request(), { shown: [former, device.privateKey] });

@@ -78,18 +78,20 @@ export async function prepareClaim(
 /**
  * Prepares this member's part of a certificate that a member collects for its client.
  * @param coordinator the seat of that member, which may be this one
+ * @param lane names the rate limit that applies, if a device has several
  * @throws HttpError 429; the errors of `prepareClaim` and of `singleUse`
  */
 export async function prepareSignature(
   options: IssuingOptions,
   certificate: CertificateToSign,
   coordinator: number,
+  lane = String(certificate.serial.index),
 ): Promise<FrostTopicAnswer> {
   const { serial, message, blsMessage, singleUse } = certificate;
   const asker = `device ${serial.index}`;
   singleUse?.assertUnused?.();
   // Each coordinator has its own limit. Otherwise a dishonest one could lock a device out by replaying its request.
-  expectToken(options.devices.take(`${serial.index} through ${coordinator}`), `for ${asker}`);
+  expectToken(options.devices.take(`${lane} through ${coordinator}`), `for ${asker}`);
   return { message, blsMessage, asker, claimsLate: true, claim: await prepareClaim(options, certificate) };
 }
 
