@@ -85,6 +85,8 @@ export class SerialAgreement {
   readonly #onFitted: (crowded: readonly string[]) => void;
   /** The report that each seat has sent to this member. */
   readonly #reports = new Map<number, Report>();
+  /** The choice of each collector. A second one is refused, since each makes this member build a list. */
+  readonly #choices = new Map<number, { readonly name: string; readonly selection: Promise<Selection> }>();
   readonly #possible = untilSuccess(async () => (await this.#listed()).countPossible(TOLERATED_ENTRIES));
   readonly #ownReport = untilSuccess(() => this.#makeReport());
   #crowded: readonly string[] = [];
@@ -92,7 +94,10 @@ export class SerialAgreement {
   /** Returns this member's choice. @throws SwarmkeepError `reports-pending` */
   readonly propose = untilSuccess(async () => {
     const { crowded, ...selection } = await this.#choose();
-    this.#onFitted([...new Set([...this.#crowded, ...crowded])]);
+    const note = (): void => this.#onFitted([...new Set([...this.#crowded, ...crowded])]);
+    // Only this member's own report shows what was cut from it, and the choice may not have waited for that one.
+    if (selection.reports === undefined) note();
+    else void this.#ownReport().then(note, note);
     return (this.known.own = selection);
   });
 
@@ -118,7 +123,7 @@ export class SerialAgreement {
    * @throws SwarmkeepError `bad-reports`, `list-inflated`, `reports-pending`, and those of the network; Refusal
    */
   async accept(collector: number, digests: Selection["reports"]): Promise<Selection> {
-    const selection = digests === undefined ? ALL_POSSIBLE : await this.#read(collector, digests);
+    const selection = digests === undefined ? ALL_POSSIBLE : await this.#choiceOf(collector, digests);
     const size = selection.places?.length ?? ((await this.#possible()) > TOLERATED_ENTRIES ? Infinity : 0);
     const needed = size <= TOLERATED_ENTRIES ? size : ((await this.propose()).places?.length ?? Infinity);
     if (size <= needed + TOLERATED_ENTRIES) return (this.known.accepted = selection);
@@ -127,6 +132,16 @@ export class SerialAgreement {
       `the proposal for list ${this.head.number} has far more than the ${needed} entries that the members' reports require`,
       "Upgrade the proposing validator, and check that it reaches all members. Another member collects the list meanwhile.",
     );
+  }
+
+  #choiceOf(collector: number, digests: readonly Uint8Array[]): Promise<Selection> {
+    const [name, first] = [digests.map(bytesToHex).join(), this.#choices.get(collector)];
+    if (first?.name === name) return first.selection;
+    if (first !== undefined) throw this.#bad(`a second choice of reports by seat ${collector}`);
+    const selection = this.#read(collector, digests);
+    this.#choices.set(collector, { name, selection });
+    selection.catch(() => this.#choices.delete(collector));
+    return selection;
   }
 
   async #read(collector: number, digests: readonly Uint8Array[]): Promise<Selection> {
@@ -235,7 +250,7 @@ export class SerialAgreement {
     return refused(
       "bad-reports",
       `list ${this.head.number} cannot be built from ${what}`,
-      "Report this to the mesh's operators: a correct validator never sends that.",
+      "Wait for another member to collect the list. Unless the sender has just restarted, report it to the mesh's operators.",
     );
   }
 }

@@ -144,6 +144,7 @@ describe("the serials of a CRL", function () {
     for (const { inheritance } of members) inheritance.recordBegins = NOW;
     ledger.flip("held", LARGE, 12_000);
     expect(await codeOf(propose())).to.equal("list-inflated");
+    await reportOf(1);
     const named = [1n, 2n].map((id) =>
       at(1).frost.warning?.includes(ledger.projection.fleets.get(id)?.registrar ?? ""),
     );
@@ -168,6 +169,12 @@ describe("the serials of a CRL", function () {
     for (const third of [[], [lie(Float64Array.of(1))], [lie(none, 2)], [lie(none, 5)], [outdated]]) {
       expect(await codeOf(propose([await reportOf(1), lie(none), ...third]))).to.equal("bad-reports");
     }
+  });
+
+  it("are built for only one choice of reports from each collector", async () => {
+    const honest = [await reportOf(1), await reportOf(2)];
+    const codeWith = (place: number) => codeOf(propose([...honest, lie(Float64Array.of(place))]));
+    expect([await codeWith(1), await codeWith(2), await codeWith(1)]).to.deep.equal(["done", "bad-reports", "done"]);
   });
 
   it("cannot be swamped by a member's report, or by its choice of reports", async () => {
