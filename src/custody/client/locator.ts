@@ -108,7 +108,7 @@ export class Locator {
    * Whether a custodian answers at an address, and calls it its own. The pin alone would also pass for a relay, whose
    * operator could then stall the traffic.
    */
-  async isConfirmed(target: Target, signal = this.#end.signal): Promise<boolean> {
+  async isConfirmed(target: Target, signal: AbortSignal = this.#end.signal): Promise<boolean> {
     const own = await this.#ask(target, { pin: target.pin, endpoint: null }, signal).catch(() => null);
     return own === target.endpoint;
   }
