@@ -24,6 +24,8 @@ const harmless = (rule: OptionRule): OptionRule => ({ ...rule, isHarmless: true 
 const KEY_POLICY =
   "shares threshold user allow daily deletion-delay hours approvals approver deletion-approvals change-approvals standby silence refresh";
 const NEW_KEY = `${KEY_POLICY} attested lifetime recovery-to recovery-recipient`;
+/** For commands that ask a validator for nothing but the bundle. */
+const ONE_BUNDLE = harmless(beside("validator", "bundle"));
 
 export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
   "mesh init": [harmless(beside("name", "external-root"))],
@@ -66,6 +68,9 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
     without(NEW_KEY, "custodian custodians"),
   ],
   explorer: [harmless(beside("anchor", "mesh"))],
-  "cert verify": [without("exact-scope", "scope"), harmless(beside("no-revocation", "proof challenge"))],
+  "cert verify": [without("exact-scope", "scope"), harmless(beside("no-revocation", "proof challenge")), ONE_BUNDLE],
+  "cert recover": [ONE_BUNDLE],
+  "attest verify-claims": [ONE_BUNDLE],
+  "anonymous verify": [ONE_BUNDLE],
   "message sign": [harmless(beside("discover", "offline"))],
 };
