@@ -5,14 +5,14 @@
  * has to.
  */
 import { WORD_BITS } from "../../ca/core/drl.js";
-import { ENFORCED_AT_ONCE, dueWords, enforceCall, isRefusedWith } from "../ledger/attestation-holds.js";
-import type { TransactionSender } from "../../ledger/sender.js";
+import { type DueWord, ENFORCED_AT_ONCE, dueWords, enforceCall, isRefusedWith } from "../ledger/attestation-holds.js";
+import type { Call, TransactionSender } from "../../ledger/sender.js";
 import type { DeadlineTable } from "../core/attestation-deadlines.js";
 import { placeInTurn } from "../../committee/core/turns.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { type FinalisedBlock, type SigningStatus, Turns } from "../../committee/node/published.js";
 import { dueConfirmation } from "./confirmations.js";
-import { inFairOrder } from "./fair-order.js";
+import { inFairOrder, tenantOf } from "./fair-order.js";
 import { AttestationLogState } from "../ledger/attestation-log-state.js";
 
 export interface EnforcerOptions {
@@ -37,8 +37,8 @@ export class Enforcer {
   }
 
   /**
-   * Sends at most one `enforce` and one `confirmCandidates` transaction for each interval and log batch. This limits
-   * the fees that a member pays for devices that stop attesting.
+   * Enforces at most `ENFORCED_AT_ONCE` words, and sends at most one `confirmCandidates` transaction, for each interval
+   * and log batch. This limits the fees that a member pays for devices that stop attesting.
    * @param table that of the newest final batch
    * @throws the signal's reason
    */
@@ -55,15 +55,22 @@ export class Enforcer {
     };
     const all = dueWords(table, state, finalised.timestamp);
     const due = inFairOrder(projection, all, ({ word }) => word.word * WORD_BITS).slice(0, ENFORCED_AT_ONCE);
-    if (due.length > 0) await this.#send("enforce deadlines of attestations", enforceCall(table, due), signal);
+    // Each registrar has its own transaction and ration, so that a large silent fleet cannot stop the holds of others.
+    const registrarOf = ({ word }: DueWord): string => tenantOf(projection, word.word * WORD_BITS).registrar;
+    await Promise.all(
+      [...new Set(due.map(registrarOf))].map((registrar) => {
+        const own = due.filter((one) => registrarOf(one) === registrar);
+        return this.#send("enforce deadlines of attestations", enforceCall(table, own), signal, { registrar });
+      }),
+    );
     const confirmation = dueConfirmation(projection, table, finalised.timestamp);
     if (confirmation !== undefined) await this.#send("confirm attested candidates", confirmation, signal);
   }
 
-  async #send(action: string, data: string, signal: AbortSignal): Promise<void> {
+  async #send(action: string, data: string, signal: AbortSignal, ration?: Call["ration"]): Promise<void> {
     const { sender, address, log } = this.#options;
     try {
-      const { transactionHash, gasUsed } = await sender.send({ to: address, data, action, signal });
+      const { transactionHash, gasUsed } = await sender.send({ to: address, data, action, signal, ration });
       log.info({ action, transactionHash, gasUsed: gasUsed.toString() }, "sent");
     } catch (error) {
       signal.throwIfAborted();
