@@ -10,6 +10,10 @@ import { readFleetLedger } from "../../fleet/answers/fleet-ledger.js";
 import { RegistrarAnswers } from "../../fleet/answers/registrar-answers.js";
 import { openValidatorsRecord } from "../../fleet/answers/validators-record.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { rootsOf } from "../../ca/client/roots/ledger-roots.js";
+import { chainKind, chainTrustOf } from "../../ca/core/issuer/document-kinds.js";
+import { documentHolders, fetchDocument } from "../../operator/issuer/document-holders.js";
 
 /**
  * Runs `work` with a query interface to the current state. Validators are contacted only if a query needs them.
@@ -22,7 +26,16 @@ export function withFleetAnswers<T>(
   return withLedger(registrar.mesh, async (meshLedger) => {
     const now = seconds(systemClock);
     const ledger = await readFleetLedger(meshLedger, registrar.address, [ShardMapState]);
-    const record = openValidatorsRecord(meshLedger, registrar.wallet, ledger);
+    const { current, certificates } = rootsOf(
+      { rootChanges: ledger.projection.rootChanges, time: now },
+      registrar.mesh,
+    );
+    const kind = chainKind(chainTrustOf(registrar.mesh.meshId, certificates), nativeSignatures);
+    const record = openValidatorsRecord(meshLedger, registrar.wallet, ledger, {
+      now,
+      root: current.notAfter,
+      issuerChain: async () => (await fetchDocument(kind, await documentHolders(meshLedger, "committee"))).newest,
+    });
     try {
       return await work(
         new RegistrarAnswers({

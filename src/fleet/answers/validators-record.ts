@@ -10,6 +10,7 @@ import type { CertificateEntry, RefusalEntry } from "./answers.js";
 import { type DeviceRecord, NO_RECORD } from "./device-state.js";
 import { type FleetLedger, readFleetLedger } from "./fleet-ledger.js";
 import type { RecordSource } from "./registrar-answers.js";
+import { type ChainEnds, endsWithTwin, issuerEndAt } from "./chain-ends.js";
 
 export type OpenRecord = Pick<
   FleetRecord,
@@ -23,8 +24,12 @@ export class ValidatorsRecord implements RecordSource {
   readonly #ledger: FleetLedger;
   readonly #records: ReadonlyMap<number, OpenRecord>;
   readonly #warnings = new Map<string, string>();
+  readonly #ends: ChainEnds | undefined;
+  #chain: ReturnType<ChainEnds["issuerChain"]> | undefined;
 
-  constructor(ledger: FleetLedger, open: (fleetId: number) => OpenRecord) {
+  /** @param ends without it, each certificate is reported with its own expiry */
+  constructor(ledger: FleetLedger, open: (fleetId: number) => OpenRecord, ends?: ChainEnds) {
+    this.#ends = ends;
     this.#ledger = ledger;
     this.#records = new Map(ledger.fleets.map(({ fleetId }) => [Number(fleetId), open(Number(fleetId))]));
   }
@@ -38,6 +43,7 @@ export class ValidatorsRecord implements RecordSource {
     const devices = new Map<number, DeviceRecord>();
     for await (const part of range === undefined ? record.lastCertificates() : record.certificates(range)) {
       for (const device of part.doubtful ?? []) doubtful.push(device);
+      const chainEndOf = await this.#chainEnds(part.items);
       for (const one of this.#items(part)) {
         if (one.isUnconfirmed) {
           const request = `the request of device ${one.index} for the certificate ${one.serial} from ${when(one.notBefore)}`;
@@ -46,7 +52,10 @@ export class ValidatorsRecord implements RecordSource {
         }
         this.#warnings.delete(subject);
         const { certificates } = devices.get(one.index) ?? NO_RECORD;
-        devices.set(one.index, { certificates: [entryOf(one, longest), ...certificates], lastRefusal: null });
+        devices.set(one.index, {
+          certificates: [entryOf(one, longest, chainEndOf(one)), ...certificates],
+          lastRefusal: null,
+        });
       }
     }
     if (doubtful.length > 0) this.#warnings.set(subject, notCounted(doubtful));
@@ -78,6 +87,15 @@ export class ValidatorsRecord implements RecordSource {
     for (const record of this.#records.values()) record.close();
   }
 
+  /** Returns a function for the earliest end of the CAs above each of these certificates. */
+  async #chainEnds(certificates: readonly IssuedCertificate[]): Promise<(one: IssuedCertificate) => number> {
+    const ends = this.#ends;
+    if (ends === undefined) return () => Infinity;
+    const chain = certificates.some(endsWithTwin) ? await (this.#chain ??= ends.issuerChain()) : undefined;
+    return (one) =>
+      Math.min(ends.root + 1, chain && endsWithTwin(one) ? issuerEndAt(chain, one.notBefore, ends.now) : Infinity);
+  }
+
   #items<Item>({ items, missing, begins }: RecordAnswer<Item>): readonly Item[] {
     for (const { account, problem } of missing) {
       this.#warnings.set(account, `the result comes from a quorum without the validator ${account}: ${problem}`);
@@ -97,16 +115,25 @@ function notCounted(devices: readonly number[]): string {
 }
 
 /** @param longest seconds from the start of a period until all its certificates have ended */
-function entryOf({ serial, way, notBefore, expires }: IssuedCertificate, longest: number): CertificateEntry {
-  return { serial, kind: way, notBefore, expires: expires ?? notBefore + longest };
+function entryOf(
+  { serial, way, notBefore, expires }: IssuedCertificate,
+  longest: number,
+  chainEnd: number,
+): CertificateEntry {
+  return { serial, kind: way, notBefore, expires: Math.min(expires ?? notBefore + longest, chainEnd) };
 }
 
 function refusalOf({ time, code, message, advice, isProven, isConfirmed }: DeviceRefusal): RefusalEntry {
   return { time, code, reason: message, remedy: advice, isProven, isConfirmed };
 }
 
-export function openValidatorsRecord(ledger: MeshLedger, wallet: Account, fleets: FleetLedger): ValidatorsRecord {
-  return new ValidatorsRecord(fleets, (fleetId) => new FleetRecord({ ledger, wallet, fleetId }));
+export function openValidatorsRecord(
+  ledger: MeshLedger,
+  wallet: Account,
+  fleets: FleetLedger,
+  ends?: ChainEnds,
+): ValidatorsRecord {
+  return new ValidatorsRecord(fleets, (fleetId) => new FleetRecord({ ledger, wallet, fleetId }), ends);
 }
 
 /** Returns the index of the registrar's device that got a certificate. @throws LedgerError; errors of `FleetRecord` */

@@ -1,0 +1,23 @@
+/** Finds when a certificate stops working: at the earliest end in its chain. */
+import type { IssuerChain } from "../../ca/core/issuer/chain.js";
+import { ISSUER_LIFETIME } from "../../ca/core/issuer/issuer-certificate.js";
+import type { IssuedCertificate } from "../record-merging.js";
+
+export interface ChainEnds {
+  /** Seconds since 1970. */
+  readonly now: number;
+  /** The notAfter of the first root, with which the group keys' certificate ends. */
+  readonly root: number;
+  /** Fetches the issuer chain. It is called only for a fleet with twins. */
+  issuerChain(): Promise<Pick<IssuerChain, "issuers"> | undefined>;
+}
+
+/** Returns whether a certificate ends with the issuer of its twin. An agent gets a new twin from each issuer by itself. */
+export const endsWithTwin = ({ hasTwin, way }: IssuedCertificate): boolean => hasTwin && way !== "own";
+
+/** Returns the first second after the validity of the P-256 issuer that signed twins at `issued`. */
+export function issuerEndAt({ issuers }: Pick<IssuerChain, "issuers">, issued: number, now: number): number {
+  const issuer = issuers.findLast(({ leavesFrom, number }) => leavesFrom <= issued || number === 1);
+  // An issuer leaves the chain when it has expired or is revoked.
+  return issuer === undefined ? Math.min(now, issued + ISSUER_LIFETIME) : issuer.certificate.notAfter + 1;
+}

@@ -1,0 +1,42 @@
+/** Reports of certificates that outlast a CA above them, as earlier versions have issued them. */
+import { expect } from "chai";
+
+import { fitsStanding, standingOf } from "../../../src/fleet/answers/device-state.js";
+import { ValidatorsRecord } from "../../../src/fleet/answers/validators-record.js";
+import type { IssuedCertificate } from "../../../src/fleet/record-merging.js";
+import { NOW, meshId } from "../../ca/core/fixtures.js";
+import { madeChain } from "../../ca/core/issuer/made-chain.js";
+
+const DAY = 86_400;
+const pagesOf = <Item>(...items: Item[]) =>
+  async function* () {
+    yield { from: 0, to: 1, items, missing: [], begins: 0 };
+  };
+
+describe("the reported end of a year-long certificate", () => {
+  async function reported(changes: Partial<IssuedCertificate>, { day = 0, rootDays = 1_000, isRevoked = false } = {}) {
+    const now = NOW + day * DAY;
+    const { chain } = await madeChain({ meshId, now: NOW, ...(isRevoked && { keys: [] }) });
+    const one = { index: 0, serial: "01", way: "est", notBefore: NOW, expires: NOW + 365 * DAY, ...changes };
+    const record = new ValidatorsRecord(
+      { fleets: [{ fleetId: 1n }], longestFromPeriod: () => 0 } as never,
+      () => ({ lastCertificates: pagesOf(one), refusals: pagesOf() }) as never,
+      { now, root: NOW + rootDays * DAY, issuerChain: async () => chain },
+    );
+    const standing = standingOf(undefined, (await record.read(1)).get(0), now);
+    const days = Math.round(((standing.certificate?.expires ?? 0) - NOW) / DAY);
+    return [days, standing.state, fitsStanding({ expiresWithin: 100 * DAY }, standing, now)];
+  }
+
+  it("is the earliest end in its chain", async () => {
+    expect(await reported({})).to.deep.equal([365, "active", false]);
+    expect(await reported({}, { rootDays: 30 })).to.deep.equal([30, "active", true]);
+    expect(await reported({ hasTwin: true })).to.deep.equal([90, "active", true]);
+    expect(await reported({ hasTwin: true }, { day: 70 })).to.deep.equal([90, "overdue", true]);
+    expect(await reported({ hasTwin: true }, { day: 5, isRevoked: true })).to.deep.equal([5, "expired", false]);
+  });
+
+  it("does not depend on the P-256 issuer for an agent, which replaces its twin", async () => {
+    expect(await reported({ hasTwin: true, way: "own" })).to.deep.equal([365, "active", false]);
+  });
+});
