@@ -24,6 +24,8 @@ import { type IssuerName, isIssuerName } from "../ca/core/issuer/issuer-name.js"
 import { TWIN_PATH, decodeTwinAnswer, encodeTwinRequest } from "../ca/core/issuer/twin-api.js";
 import { verifyTwin } from "../ca/core/issuer/twin.js";
 import type { EstServers } from "./est-servers.js";
+import { announcing } from "../base/compat/peer.js";
+import { formerAuthorities } from "../ca/core/roots/overlap.js";
 
 const CHAIN_MILLISECONDS = 60_000;
 /** Name of the file with the last accepted issuer chain, in a gateway's folder. */
@@ -51,18 +53,22 @@ export class TwinServers {
     this.#trust = trust;
   }
 
-  /** Returns the authorities, DER: the issuer of new twins first, the P-256 root last. */
+  /** Returns the authorities, DER: the issuer of new twins first, then the P-256 root, and those of an overlap. */
   async authorities(): Promise<Uint8Array[]> {
     const chain = await this.#chain();
     const issuer = leafIssuer(chain, chain.issuers.at(-1)?.generation ?? 0, seconds(systemClock));
     const issuers = chain.issuers.toSorted((a, b) => Number(b === issuer) - Number(a === issuer));
-    return [...issuers.map(({ certificate }) => certificate.encoded), chain.root.encoded];
+    return [
+      ...issuers.map(({ certificate }) => certificate.encoded),
+      chain.root.encoded,
+      ...formerAuthorities(chain.overlap, seconds(systemClock)),
+    ];
   }
 
   /** @param certificate the verified original */
   twinOf(certificate: Uint8Array): Promise<Uint8Array> {
     const posted = { type: "application/cbor", body: encodeTwinRequest({ certificate }) };
-    return this.#servers.askAny({ path: TWIN_PATH.twin, posted }, async (body) => {
+    return this.#servers.askAny({ path: announcing("short-twins", TWIN_PATH.twin), posted }, async (body) => {
       const { twin, issuer } = decodeTwinAnswer(body);
       if (!(await this.#chain()).issuers.some(({ number }) => number === issuer)) this.#cached = undefined;
       const { issuers } = await this.#chain();

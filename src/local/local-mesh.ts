@@ -42,7 +42,7 @@ import type { DaemonProcess, ExplorerProcess } from "./daemon-process.js";
 import { type RunningChain, attachNode } from "./development-node.js";
 import { startGethNode } from "./geth/geth-node.js";
 import { awaitLostRevocations, expectFinalBlocks } from "./lost-blocks.js";
-import { obstacleAt, obstacleOfKeys } from "./obstacle.js";
+import { deadlinesOfRoots, obstacleAt, obstacleOfKeys } from "./obstacle.js";
 import { initialiseAll, validatorFolder, validatorName, validatorsElsewhere } from "./validator-folders.js";
 import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";
 import { type Workspace, seatsOf } from "./workspace.js";
@@ -210,7 +210,7 @@ export async function bringUp(
   await together(afterStart(), generateKeys(running, ledger, progress));
   const obstacle = workspace.continues
     ? ((await obstacleOfKeys(ledger)) ??
-      obstacleAt(Math.floor(Date.now() / 1000), await blockTime(ledger.endpoint), operator.root.certificate))
+      obstacleAt(Math.floor(Date.now() / 1000), await blockTime(ledger.endpoint), await deadlinesOfRoots(operator)))
     : undefined;
   if (obstacle !== undefined) progress.say(`warning: ${obstacle}`);
   else if (workspace.continues) {

@@ -94,3 +94,25 @@ for (const crl of [true, false])
       expect(currentRoot(mesh.bundle).pin).to.deep.equal(sha256(second.certificate));
     });
   });
+
+describe("a device whose root is about to end", () => {
+  after(removeScratchFolders);
+
+  it("gets no certificate beyond that end, and its usual lifetime again under the next root", async () => {
+    const mesh = await TestMesh.create();
+    const { agent } = await makeDevice(mesh);
+    try {
+      await agent.adoptBundle(mesh.bundle);
+      const end = agent.trust?.validity.notAfter ?? expect.fail();
+      mesh.clock.milliseconds = 1000 * (end - 300);
+      expect((await agent.enrol()).expires).to.be.within(end - 60, end);
+      const second = await testRoot("second", 20);
+      await mesh.changeRoot(step(rootHolder, second), second);
+      await agent.adoptBundle(mesh.bundle);
+      const { notBefore, expires } = await agent.renew();
+      expect(expires - notBefore).to.equal(agent.provisioning.lifetimeSeconds);
+    } finally {
+      await agent.close();
+    }
+  });
+});

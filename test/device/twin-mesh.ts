@@ -66,7 +66,7 @@ export class TwinMesh {
     return (this.chain = await createIssuerChain({ ...made, sequence, issuers, rootCrl }, rootHolder.sign));
   }
 
-  #answer(path: string, body: Uint8Array): Uint8Array {
+  #answer(path: string, body: Uint8Array, isShort: boolean): Uint8Array {
     const { chain } = this;
     if (chain === undefined) throw refused("no-root-document", "there is no chain");
     if (path === CHAIN_PATH.chain) return chain.encoded;
@@ -76,7 +76,10 @@ export class TwinMesh {
       : chain.issuers.find(({ number }) => path === crlTwinPath(number));
     if (issuer === undefined || !this.signsTwins) throw refused("no-issuer-key", "the committee has no key");
     if (!isLeaf) return crlTwinOf(this.#mesh.crl(), issuer);
-    return encodeTwinAnswer({ twin: twinOf(decodeTwinRequest(body).certificate, issuer), issuer: issuer.number });
+    return encodeTwinAnswer({
+      twin: twinOf(decodeTwinRequest(body).certificate, issuer, { isShort }),
+      issuer: issuer.number,
+    });
   }
 
   readonly transport: Transport = (endpoint, ...rest) => {
@@ -85,14 +88,14 @@ export class TwinMesh {
     return {
       close: () => client.close(),
       request: async (request) => {
-        const [path, body] = [request.path.replace(/\?(roots|since)=.*/, ""), request.body];
+        const [path, body] = [request.path.replace(/\?(roots|since|short)=.*/, ""), request.body];
         if (!/issuer\/|p256/.test(path)) {
           const named = path.startsWith(CA_PATH.issue) ? this.named.get(seat) : undefined;
           return { ...(await client.request(request)), headers: { [ISSUER_HEADER]: named } };
         }
         this.requests.push(path);
         try {
-          const honest = this.#answer(path, body as Uint8Array);
+          const honest = this.#answer(path, body as Uint8Array, request.path.endsWith("?short=1"));
           const answer = this.lie(seat, path, honest);
           // Dishonest members are the fastest.
           if (answer === honest) await setImmediate(undefined, { signal: request.signal });

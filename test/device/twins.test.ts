@@ -30,13 +30,14 @@ import {
 import { pkcs12Form } from "../../src/device/tls/tls-pkcs12.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { makeRoot, meshId, rootHolder } from "../ca/core/fixtures.js";
-import { madeChain } from "../ca/core/issuer/made-chain.js";
+import { madeChain, plainKey, withOverlap } from "../ca/core/issuer/made-chain.js";
 import { crlTwinOf, twinOf } from "../ca/core/issuer/made-twins.js";
 import { run, withTool } from "../tools.js";
 import { type TestDevice, expectFailure, makeDevice, openTestDevice } from "./device-fixture.js";
 import { withFullDisk } from "./full-disk.js";
 import { LeapingClock, TestMesh } from "./mesh-fixture.js";
 import { TwinMesh } from "./twin-mesh.js";
+import { certifyUnder } from "../../src/ca/core/issuer/issuer-certificate.js";
 
 describe("a device with the P-256 issuer", () => {
   let mesh: TestMesh;
@@ -124,6 +125,20 @@ describe("a device with the P-256 issuer", () => {
       return run("openssl", [...STRICT, "-CAfile", file(anchors), "-CRLfile", file("crl.pem"), ...own]);
     }
 
+    it("has files that verify under a replaced P-256 root until its overlap ends", async () => {
+      await write();
+      const until = Date.parse((await leaf()).validTo) / 1000;
+      const chain = (twins.chain = await withOverlap(twins.chain ?? expect.fail(), until, rootHolder.sign));
+      await write();
+      await writeFile(file("old.pem"), pem("CERTIFICATE", chain.overlap.root.encoded));
+      for (const anchors of ["old.pem", "ca.crt", "root.pem"])
+        expect(await verify(anchors), anchors).to.include({ code: 0 });
+      mesh.clock.milliseconds = 1000 * (until - 20);
+      await device.agent.renew();
+      await write({ crl: false });
+      expect(await text("root.pem")).to.equal(pem("CERTIFICATE", chain.root.encoded));
+    });
+
     it("has files with which OpenSSL checks the whole chain, through the overlap of two issuers", async () => {
       const expectAccepted = async (): Promise<void> => {
         for (const anchors of ["ca.crt", "root.pem"]) expect(await verify(anchors)).to.include({ code: 0 });
@@ -146,6 +161,16 @@ describe("a device with the P-256 issuer", () => {
       expect((await verify("root.pem")).stderr).to.include("certificate revoked");
       expect(warnings).to.deep.equal(["revoked"]);
     });
+  });
+
+  it("gets a twin that ends with its issuer, and keeps it across a restart", async () => {
+    const [chain, notAfter] = [twins.chain ?? expect.fail(), Math.floor(mesh.clock.milliseconds / 1000) + 200];
+    const certificate = await certifyUnder({ ...firstIssuer().certificate, notAfter }, chain.root, plainKey(2).sign);
+    twins.chain = await createIssuerChain({ ...chain, issuers: [{ ...firstIssuer(), certificate }] }, rootHolder.sign);
+    await write();
+    expect(Date.parse((await leaf()).validTo) / 1000).to.equal(notAfter);
+    await restart();
+    expect([await write(), warnings]).to.deep.equal([[], []]);
   });
 
   it("requests one twin for each certificate, from one member, also across a restart", async () => {

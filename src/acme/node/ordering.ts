@@ -11,7 +11,7 @@ import type { Clock } from "../../base/runtime/clock.js";
 import { FairQueue, WorkQueue } from "../../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { InOfficeParts } from "../../committee/node/published.js";
-import { capabilitiesFor, capabilitiesForNames, expectAble } from "../../ca/node/compat/abilities.js";
+import { areAble, capabilitiesFor, capabilitiesForNames, expectAble } from "../../ca/node/compat/abilities.js";
 import { collectCertificate, isRefusal, withQuotaRetry } from "../../ca/node/issuing/collecting.js";
 import { type IssuingOptions, issuanceLedger } from "../../ca/node/issuing/issuing.js";
 import { namesInRequest } from "./identifiers.js";
@@ -21,6 +21,7 @@ import type { Proofs } from "./proofs.js";
 import type { Subscriber } from "./subscriber.js";
 import { startOf } from "./validity.js";
 import type { CertificateSlot } from "../../ca/node/issuing/certificate-slot.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 
 /**
  * Attempts at a challenge, since a client's records and servers may take a moment, and the milliseconds between them.
@@ -185,6 +186,7 @@ export class Ordering {
    * @param request the client's signed request, as sent
    * @param signal aborted when the validator stops
    * @param onIssued gets the certificate, DER
+   * @param issuerEnd the certificate expires then at the latest
    * @throws HttpError `order-not-ready`, `bad-csr`, `too-few-validators`, `quota-exceeded`; refusals of the members
    */
   async finalize(
@@ -193,6 +195,7 @@ export class Ordering {
     request: Uint8Array,
     signal: AbortSignal,
     onIssued: (certificate: Uint8Array) => void,
+    issuerEnd = Infinity,
   ): Promise<void> {
     expectReady(order);
     const csr = this.#options.proofs.requestOf(request, subscriber);
@@ -211,7 +214,7 @@ export class Ordering {
     order.isWorking = true;
     const work = this.#signatures
       .run(queue.laneOf(index), async () => {
-        const sign = (): Promise<Uint8Array> => this.#sign(order, subscriber, request, needs, signal);
+        const sign = (): Promise<Uint8Array> => this.#sign(order, subscriber, request, needs, issuerEnd, signal);
         order.certificate = await queue.run({ index, signal, stays: true }, sign);
         onIssued(order.certificate);
       })
@@ -231,14 +234,17 @@ export class Ordering {
   /** Repeats the same request while members are busy, which uses no further serial. */
   async #sign(
     { account, notBefore: start, notAfter }: Order,
-    { index }: Subscriber,
+    subscriber: Subscriber,
     request: Uint8Array,
     needs: readonly ReportedCapability[],
+    issuerEnd: number,
     stop: AbortSignal,
   ): Promise<Uint8Array> {
     const { office, clock, collect = collectCertificate } = this.#options;
-    const { period, k, notBefore, ends } = this.#nextSlot(index);
-    const expires = notAfter === undefined ? undefined : notAfter + 1;
+    const { period, k, notBefore, ends } = this.#nextSlot(subscriber.index);
+    const latest = notBefore + CLOCK_SKEW_SECONDS + this.#policyOf(subscriber).maximumLifetime;
+    const isShort = issuerEnd < latest && (await areAble(office().signing, "not-after", stop));
+    const expires = notAfter === undefined ? (isShort ? issuerEnd : undefined) : notAfter + 1;
     const slot = { period, k, notBefore: startOf(start) ?? notBefore };
     const encode = (chosen: CertificateSlot): Uint8Array => encodeAcmeOrder({ ...chosen, account, request, expires });
     const begun = clock.now();

@@ -20,6 +20,8 @@ const RENEWAL_SECONDS = 3_600;
 export interface AcmeIssuer {
   /** Identifier of the key that signs now for a device, 20 bytes. Certificates of other keys are due for renewal. */
   readonly keyId: (index: number | undefined) => Uint8Array;
+  /** Returns the first second after the validity of a device's issuer. */
+  readonly expires: (index: number) => number;
   /** Throws while an order of a device could not be completed. */
   readonly expectReady?: (index: number) => void;
   /** Maps an Ed25519 certificate to the DER chain for the client: the leaf or its twin, then the intermediates. */
@@ -107,7 +109,9 @@ function orderRoutes(requests: Requests, orders: Orders, options: AcmeOptions): 
     const { subscriber, payload = {}, body } = signed;
     const names = namesOf(payload["identifiers"]);
     ordering.expectNames(subscriber, names);
-    const validity = validityIn(payload, options.nowSeconds(), () => ordering.latestEnd(subscriber, names));
+    const validity = validityIn(payload, options.nowSeconds(), () =>
+      Math.min(ordering.latestEnd(subscriber, names), issuer.expires(subscriber.index) - 1),
+    );
     // Some clients write an absent value as null or as an empty text.
     const identifier = payload["replaces"] || undefined;
     const isPlain = identifier === undefined && Object.keys(validity).length === 0;
@@ -145,11 +149,18 @@ function orderRoutes(requests: Requests, orders: Orders, options: AcmeOptions): 
     ),
     requests.signed("finalize/:id", async ({ subscriber, body }, { parameters, log }) => {
       const order = orders.find(parameters["id"], subscriber);
-      const signing = ordering.finalize(order, subscriber, body, options.signal, (issued) => {
-        order.recorded = renewals
-          .announce(issued, order.replaces?.request ?? null)
-          .catch((error: unknown) => log.warn({ error }, "a certificate was not recorded for renewals"));
-      });
+      const signing = ordering.finalize(
+        order,
+        subscriber,
+        body,
+        options.signal,
+        (issued) => {
+          order.recorded = renewals
+            .announce(issued, order.replaces?.request ?? null)
+            .catch((error: unknown) => log.warn({ error }, "a certificate was not recorded for renewals"));
+        },
+        issuer.expires(subscriber.index),
+      );
       await noted(subscriber, signing);
       return orderAnswer(order);
     }),

@@ -20,7 +20,7 @@ import {
   expectMember,
   registeredPeers,
 } from "../../committee/node/published.js";
-import { neededAuthority } from "../../ca/node/issuing/authority.js";
+import { authorityEnd, neededAuthority } from "../../ca/node/issuing/authority.js";
 import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";
 import type { IssuerName } from "../../ca/core/issuer/issuer-name.js";
 import { TWIN_PATH } from "../../ca/core/issuer/twin-api.js";
@@ -148,6 +148,7 @@ export class AcmeService {
       this.#offer?.isDefault(index) === true ? twinIssuer(this.#offer.source) : group;
     return {
       keyId: (index) => (index === undefined ? group : of(index)).keyId(index),
+      expires: (index) => of(index).expires(index),
       expectReady: (index) => of(index).expectReady?.(index),
       chainOf: (certificate, signal) => of(decodeServerCertificate(certificate).index).chainOf(certificate, signal),
     };
@@ -160,10 +161,15 @@ export class AcmeService {
         const { keys } = signingStatus.committee ?? signingStatus.inOffice().committee;
         return keyIdentifier({ type: KEY_TYPE.ed25519, bytes: keys.ed25519 });
       },
+      expires: () => authorityEnd(signingStatus),
       chainOf: (certificate) => {
         const { committee, projection } = signingStatus.inOffice();
         const known = neededAuthority(projection, committee.generation);
-        return [certificate, this.#options.roots?.crossFor(certificate, known) ?? known.crossCertificate];
+        return [
+          certificate,
+          this.#options.roots?.crossFor(decodeServerCertificate(certificate).x509.notAfter, known) ??
+            known.crossCertificate,
+        ];
       },
     };
   }
@@ -176,10 +182,8 @@ export class AcmeService {
 function twinIssuer(twins: TwinSource): AcmeIssuer {
   return {
     keyId: () => asX509Issuer(twins.expectIssuer().issuer, undefined).keyId,
+    expires: () => twins.expires(),
     expectReady: () => twins.expectReady(),
-    async chainOf(certificate, signal) {
-      const { twin, issuer } = await patientTwinOf(twins, certificate, signal);
-      return [twin, issuer.certificate.encoded];
-    },
+    chainOf: async (certificate, signal) => twins.chainOf(await patientTwinOf(twins, certificate, signal)),
   };
 }

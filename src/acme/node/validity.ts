@@ -34,7 +34,9 @@ export function validityIn(payload: JsonObject, now: number, latestEnd: () => nu
   if (notAfter !== undefined) {
     const latest = latestEnd() - Math.max(0, now - start);
     if (notAfter <= Math.max(now, start) || notAfter > latest) {
-      throw badValidity(`notAfter is ${when(notAfter)}, but the fleet permits a time from now to ${when(latest)}`);
+      throw badValidity(
+        `notAfter is ${when(notAfter)}, but the fleet and its issuer permit a time from now to ${when(latest)}`,
+      );
     }
   }
   return { ...(notBefore !== undefined && { notBefore }), ...(notAfter !== undefined && { notAfter }) };

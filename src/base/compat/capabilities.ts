@@ -24,6 +24,7 @@ export const REPORTED = {
   "common-names": { since: "0.4.0", what: "common names that a registrar has chosen" },
   "key-types": { since: "0.3.0", what: "requests with RSA, P-384 or another hash than SHA-256" },
   "any-key": { since: "0.4.0", what: "codes for a key that is made at first boot" },
+  "issuer-end": { since: "0.5.0", what: "certificates that end with their issuer" },
   "not-after": { since: "0.3.0", what: "orders with notAfter" },
   "own-names": { since: "0.3.0", what: "names outside swarm.internal, more than 8 names, or serial numbers" },
   "factory-keys": { since: "0.4.0", what: "an enrolment with a factory certificate" },
@@ -85,6 +86,8 @@ interface AnnouncedRow extends Row {
 export const ANNOUNCED = {
   "chosen-name": { since: "0.4.0", what: "a retry after the refusal `common-name-differs`", parameter: "common-name" },
   condition: { since: "0.4.0", what: "a status with the validator's condition", parameter: "condition=1" },
+  "issuer-overlap": { since: "0.5.0", what: "issuer chains with a replaced P-256 root", parameter: "overlap=1" },
+  "short-twins": { since: "0.5.0", what: "twins that end before their originals", parameter: "short=1" },
   "root-history": { since: "0.4.0", what: "documents under a renewed or replaced root", parameter: "roots=1" },
 } as const satisfies Record<string, AnnouncedRow>;
 

@@ -27,6 +27,7 @@ export const TAG = {
   authoritySerial: "swarmkeep/authority-serial/v1",
   rootHistory: "swarmkeep/root-history/v1",
   issuerChain: "swarmkeep/issuer-chain/v1",
+  issuerOverlap: "swarmkeep/issuer-overlap/v1",
   relayedRenewal: "swarmkeep/relayed-renewal/v1",
   crlReport: "swarmkeep/crl-report/v1",
   certifiedKey: "swarmkeep/certified-key/v1",

@@ -24,6 +24,8 @@ export const X509_OID = {
   server: "1.2.840.113556.1.8000.2554.49248.43186.50658.18827.34216.8063849.16234504",
   /** In a twin of a certificate or revocation list: the signature and the key identifier of its Ed25519 original. */
   twin: "1.2.840.113556.1.8000.2554.26192.47078.7847.20034.45566.14926813.4366921",
+  /** In a twin that ends with its issuer: the later notAfter of its original. */
+  originalEnd: "1.2.840.113556.1.8000.2554.62658.43390.53174.19617.48090.1081588.2214906",
   /** In a certificate request: the device's position in the manifest, and the requested scope. */
   enrolment: "1.2.840.113556.1.8000.2554.40408.44586.16413.18470.47216.14022407.14959157",
   /** In a certificate request with a new key: the old key's signature over it. */

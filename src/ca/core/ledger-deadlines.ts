@@ -3,6 +3,7 @@ import type { Validity } from "../../base/encoding/x509/x509-root.js";
 import { type Deadline, deadlineOf, stateOf } from "../../base/statements/deadlines.js";
 import { scopeContains } from "../../base/statements/scope.js";
 import { nameSpaceOfScope, covers, grantOptions } from "./names/name-grants.js";
+import type { Overlap } from "./roots/overlap.js";
 
 type Whole = bigint | number;
 
@@ -113,10 +114,19 @@ function shardDeadlines({ fleets }: LedgerState, { postings }: Postings): Deadli
   });
 }
 
-/** @param cross the newest cross-certificate in service, which ends with the root; undefined if there is none yet */
-export function ledgerDeadlines(state: LedgerState, records: Postings, cross: Validity | undefined): Deadline[] {
+/**
+ * @param cross the newest cross-certificate in service, which ends with the root; undefined if there is none yet
+ * @param overlap the root's overlap, if it is running
+ */
+export function ledgerDeadlines(
+  state: LedgerState,
+  records: Postings,
+  cross: Validity | undefined,
+  overlap: Overlap | undefined,
+): Deadline[] {
   return [
     cross === undefined ? [] : deadlineOf("root", cross.notAfter),
+    overlap === undefined ? [] : deadlineOf("root-overlap", overlap.until),
     grantDeadlines([...state.grants.values()], [...state.fleets.values()]),
     shardDeadlines(state, records),
   ].flat();

@@ -230,7 +230,7 @@ async function longLifetimeLines(ledger: MeshLedger, fleetId: number): Promise<s
   const days = Number(((await quotaPeriodOf(ledger, policy)) / DAY).toPrecision(2));
   return [
     `quota        ${policy.quota} certificates of the longest lifetime for each device in ${days} days`,
-    `P-256 issuer its certificates stop working when it expires, within ${ISSUER_LIFETIME / DAY} days; EST and ACME clients have to renew by then`,
+    `P-256 issuer its certificates end with it, within ${ISSUER_LIFETIME / DAY} days unless the founder has given it a longer --lifetime`,
   ];
 }
 

@@ -23,6 +23,7 @@ import { expectMembers, parseMember, parseRegistrar } from "../../operator/mesh/
 import { type Terminal, agrees, confirmHolders, keyHolders } from "../../operator/mesh/key-holders.js";
 import { costOfDay, gasPriceOf } from "../../committee/client/running-costs.js";
 import { areValidatorsUpdated } from "../../operator/compat/validator-versions.js";
+import { END_OVERLAP } from "./overlap-option.js";
 
 const WAIT = { minimum: 1, maximum: 30 * 86_400 } as const;
 const CRL_URL = [
@@ -42,6 +43,7 @@ interface DeployOptions {
 
 interface CertifyOptions {
   readonly crlUrl?: string;
+  readonly endOverlap?: boolean;
   readonly again?: boolean;
   readonly yes?: boolean;
 }
@@ -104,6 +106,7 @@ export function registerFounding(group: Command): void {
     .description("certify the group keys with the root CA after a key ceremony, the second half of `found`")
     .option(...CRL_URL)
     .option("--again", "certify the keys again, after members or the revocation list moved")
+    .option(...END_OVERLAP)
     .option("--yes", "do not ask for confirmation of the committee that holds the keys")
     .action(
       action<CertifyOptions>(async (context, options) => {
@@ -236,7 +239,11 @@ async function deploy(context: CommandContext, options: DeployOptions, asks: boo
 }
 
 /** @param isFounding whether only members of the genesis may hold the keys */
-function certify(context: CommandContext, { crlUrl, again, yes = false }: CertifyOptions, isFounding: boolean) {
+function certify(
+  context: CommandContext,
+  { crlUrl, again, endOverlap, yes = false }: CertifyOptions,
+  isFounding: boolean,
+) {
   return withOperator(context, async (operator) => {
     const { members } = await readFounders(operator.folder);
     const { facts, certificate, receipt } = await withLedger(await operator.meshFile(), (ledger) =>
@@ -244,6 +251,7 @@ function certify(context: CommandContext, { crlUrl, again, yes = false }: Certif
         certifyGroupKeys(ledger, operator.root, sender, {
           crlUrl,
           again,
+          endOverlap,
           areMembersUpdated: () => areValidatorsUpdated(ledger),
           async confirm(hosts) {
             const holders = await keyHolders(ledger, members);

@@ -9,7 +9,7 @@ import { quorumOf } from "../../base/statements/quorum.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { type TokenOptions, missing, tokenKeyLocation, withTokenOptions } from "../shared/options.js";
 import { meshFileOf, text, withOperator } from "../shared/sessions.js";
-import { ownTerminal } from "../shared/terminal.js";
+import { YES, confirmPermanent, ownTerminal } from "../shared/terminal.js";
 import { type MeshLedger, rootNumber, withLedger } from "../../committee/client/ledger.js";
 import type { OperatorFolder } from "../../operator/mesh/operator-folder.js";
 import { linkRootToToken } from "../../operator/mesh/root-ca.js";
@@ -21,6 +21,7 @@ import {
   fetchRootDocuments,
   issuerCost,
   issuerReport,
+  lifetimeRisk,
   writePublicFiles,
 } from "../../operator/issuer/issuer-report.js";
 import { type OperatedMesh, operatedMesh, readOperatedMesh } from "../../operator/issuer/operated-mesh.js";
@@ -28,8 +29,12 @@ import { ROOT_CRL_LIFETIMES, renewFirstRootCrl } from "../../operator/issuer/roo
 import { type RootOwner, secondRootFolder } from "../../operator/issuer/second-root.js";
 import { usableIssuers } from "../../ca/core/issuer/chain.js";
 import { type RootDocuments, asDeadlines, rootDeadlines } from "../../ca/core/issuer/root-deadlines.js";
+import { ISSUER_LIFETIMES } from "../../ca/core/issuer/issuer-certificate.js";
+import { ROOT_LIFETIME, rootLifetimeOf } from "./root.js";
 
 const LIFETIME = "lifetime of the CRL, 1d to 365d (default: the previous CRL's lifetime, or else 365d)";
+const KEY_LIFETIME =
+  "lifetime of the issuer, 90d to 7305d; a longer one is a greater risk (default: the newest issuer's, or else 90d)";
 const COMPROMISED = "give compromise as the revocation reason, instead of replacement";
 
 export function registerIssuer(mesh: Command): void {
@@ -48,15 +53,28 @@ export function registerIssuer(mesh: Command): void {
     .option("--root-key-label <label>", "label of the first root's key in the same token, to sign there from now on")
     .option(
       "--replace-root",
-      "renew a P-256 root that expires within a year, or replace one whose folder p256 is lost or was moved away",
+      "replace a P-256 root whose folder p256 is lost or was renamed; renew one that expires within a year",
     )
+    .option("--stolen", "with --replace-root: the old key is stolen, so there is no overlap")
+    .option("--lifetime <time>", KEY_LIFETIME)
     .option("--yes", "do not ask for confirmation of the issuer's lower threshold")
     .action(action(add));
   group
     .command("renew")
     .description("certify a new key of the experimental issuer beside the old one, and sign its root's CRL, if due")
     .option("--force", "certify a new key although more than 37 days are left")
+    .option("--lifetime <time>", KEY_LIFETIME)
     .action(action(renew));
+  group
+    .command("renew-root")
+    .description("extend the experimental issuer's root under the same key, even after it has expired")
+    .option("--lifetime <time>", ROOT_LIFETIME)
+    .action(action(renewRoot));
+  group
+    .command("end-overlap")
+    .description("withdraw the experimental issuer's previous root before the end of its overlap")
+    .option("--yes", YES)
+    .action(action(endOverlap));
   group
     .command("revoke")
     .description("revoke an experimental issuer in its root's CRL, and have validators erase its key")
@@ -95,8 +113,9 @@ function withMesh<T>(
   );
 }
 
-function issuerOperator(keeper: RootOwner, mesh: OperatedMesh): IssuerOperator {
-  return new IssuerOperator({ keeper, mesh, now, onWait: (what) => ownTerminal().write(`${what}\n`) });
+function issuerOperator(keeper: RootOwner, mesh: OperatedMesh, lifetime?: number): IssuerOperator {
+  for (const line of lifetimeRisk(mesh.quorum, lifetime)) ownTerminal().write(`${line}\n`);
+  return new IssuerOperator({ keeper, mesh, now, lifetime, onWait: (what) => ownTerminal().write(`${what}\n`) });
 }
 
 function printChange(
@@ -119,18 +138,28 @@ function change(
   context: CommandContext,
   work: (issuer: IssuerOperator) => Promise<ChainChange>,
   read = operatedMesh,
+  lifetime?: number,
 ): Promise<void> {
   return withMesh(
     context,
     async (operator, mesh) => {
-      const changed = await work(issuerOperator(operator, mesh));
+      const changed = await work(issuerOperator(operator, mesh, lifetime));
       printChange(context, mesh, { chain: changed.chain }, changed);
     },
     read,
   );
 }
 
-interface AddCommand extends TokenOptions {
+interface KeyCommand {
+  readonly lifetime?: string;
+}
+
+function keyLifetimeOf({ lifetime }: KeyCommand): number | undefined {
+  return lifetime === undefined ? undefined : parseDuration(lifetime, "--lifetime", ISSUER_LIFETIMES);
+}
+
+interface AddCommand extends TokenOptions, KeyCommand {
+  readonly stolen?: boolean;
   readonly externalRoot?: string;
   readonly rootKeyLabel?: string;
   readonly replaceRoot?: boolean;
@@ -138,7 +167,9 @@ interface AddCommand extends TokenOptions {
 }
 
 async function add(context: CommandContext, options: AddCommand): Promise<void> {
-  const { externalRoot, rootKeyLabel, replaceRoot, yes = false } = options;
+  const { externalRoot, rootKeyLabel, replaceRoot, stolen, yes = false } = options;
+  if (stolen === true && replaceRoot !== true) missing("--replace-root");
+  const lifetime = keyLifetimeOf(options);
   const external = externalRoot === undefined ? undefined : text(await readInput(externalRoot, 16_384));
   await withMesh(context, async (operator, mesh) => {
     const token = tokenKeyLocation(options, `swarmkeep-p256-root-${meshLabel(mesh.meshId)}`);
@@ -150,10 +181,10 @@ async function add(context: CommandContext, options: AddCommand): Promise<void> 
     const confirm = (): Promise<void> => confirmCost(mesh, yes);
     const onRootKept = (): void =>
       ownTerminal().write(
-        `warning: the mesh keeps its P-256 root. To replace it, move ${secondRootFolder(operator)} away, then give --replace-root. For another key, run \`swarmkeep mesh root replace\` between these two steps.\n`,
+        `warning: the mesh keeps its P-256 root. To replace it, rename ${secondRootFolder(operator)}, run \`swarmkeep mesh root replace\`, and then give --replace-root.\n`,
       );
-    const adding = { external, token, replaceRoot, confirm, onRootKept };
-    const changed = await issuerOperator({ ...operator, root }, mesh).add(adding);
+    const adding = { external, token, replaceRoot, stolen, confirm, onRootKept };
+    const changed = await issuerOperator({ ...operator, root }, mesh, lifetime).add(adding);
     printChange(context, mesh, { chain: changed.chain }, changed);
   });
 }
@@ -170,8 +201,18 @@ async function confirmCost({ quorum }: OperatedMesh, isAgreed: boolean): Promise
   });
 }
 
-function renew(context: CommandContext, { force }: { readonly force?: boolean }): Promise<void> {
-  return change(context, (issuer) => issuer.renew(force));
+function renew(context: CommandContext, options: KeyCommand & { readonly force?: boolean }): Promise<void> {
+  return change(context, (issuer) => issuer.renew(options.force), operatedMesh, keyLifetimeOf(options));
+}
+
+function renewRoot(context: CommandContext, options: KeyCommand): Promise<void> {
+  const lifetime = rootLifetimeOf(options.lifetime);
+  return change(context, (issuer) => issuer.renewRoot(lifetime));
+}
+
+async function endOverlap(context: CommandContext, { yes = false }: { readonly yes?: boolean }): Promise<void> {
+  await confirmPermanent(yes, () => ["TLS software that has only the previous P-256 root will refuse the mesh."]);
+  await change(context, (issuer) => issuer.endOverlap(), readOperatedMesh);
 }
 
 interface ListCommand {

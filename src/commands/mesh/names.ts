@@ -10,6 +10,7 @@ import { withLedger, withSender } from "../../committee/client/ledger.js";
 import { meshNames } from "../../operator/names/mesh-names.js";
 import { type ChangedNames, type NameChange, changeOwnNames } from "../../operator/names/permitting.js";
 import { obstacleOf } from "../../ca/core/names/name-grants.js";
+import { END_OVERLAP } from "./overlap-option.js";
 
 const NAMES = "DNS domains such as example.com, IP addresses, or ranges such as 10.20.0.0/16";
 
@@ -20,8 +21,11 @@ export function registerNames(mesh: Command): void {
       `certify both issuers again in the current X.509 profile, for a mesh founded before Swarmkeep ${firstVersionWith("second-list-format")}`,
     )
     .option("--force", "ignore validators that do not answer, and those without a seat")
+    .option(...END_OVERLAP)
     .action(
-      action((context, { force }: Pick<NameChange, "force">) => change(context, { updatesProfile: true, force })),
+      action((context, { force, endOverlap }: NameChange) =>
+        change(context, { updatesProfile: true, force, endOverlap }),
+      ),
     );
   const group = mesh.command("names").description("DNS domains and IP ranges that the mesh may certify for registrars");
   group
@@ -29,24 +33,31 @@ export function registerNames(mesh: Command): void {
     .description("add names to the certificates of both issuers; `mesh grant --domain` then gives them to registrars")
     .argument("<name...>", NAMES)
     .option("--force", "permit an IP range even if some validators are unreachable and may not support ranges")
+    .option(...END_OVERLAP)
     .action(
-      action((context, { force }: Pick<NameChange, "force">, ...names) =>
-        change(context, { permit: names.flat().map(checkedNameSpace), force }),
+      action((context, { force, endOverlap }: NameChange, ...names) =>
+        change(context, { permit: names.flat().map(checkedNameSpace), force, endOverlap }),
       ),
     );
   group
     .command("withdraw")
     .description("remove names from the certificates of both issuers; issued certificates stay valid")
     .argument("<name...>", NAMES)
-    .action(action((context, _, ...names) => change(context, { withdraw: names.flat().map(checkedNameSpace) })));
+    .option(...END_OVERLAP)
+    .action(
+      action((context, { endOverlap }: NameChange, ...names) =>
+        change(context, { withdraw: names.flat().map(checkedNameSpace), endOverlap }),
+      ),
+    );
   group
     .command("share")
     .description("set DNS names that all validators' certificates share, for example for a load balancer")
     .argument("[name...]", "such as ca.example.com; they replace earlier ones")
     .option("--force", "set the names even if some validators are unreachable and may not support shared names")
+    .option(...END_OVERLAP)
     .action(
-      action((context, { force }: Pick<NameChange, "force">, ...names) =>
-        change(context, { shared: names.flat().map(checkedNameSpace), force }),
+      action((context, { force, endOverlap }: NameChange, ...names) =>
+        change(context, { shared: names.flat().map(checkedNameSpace), force, endOverlap }),
       ),
     );
   group

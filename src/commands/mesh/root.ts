@@ -49,6 +49,7 @@ import {
 import {
   expectChangeableRoot,
   pinOf,
+  readCertifiedState,
   readRoots,
   waitingRoot,
   describeWaitingRoot,
@@ -67,6 +68,9 @@ import {
 import { signDocumentsAgain, untilRootServed } from "../../operator/roots/root-publishing.js";
 import { trustedRoots } from "../../ca/core/roots/root-history.js";
 import { readPassphrase } from "../../base/runtime/passphrase.js";
+import { END_OVERLAP } from "./overlap-option.js";
+import { runningOverlap } from "../../ca/client/roots/ledger-overlap.js";
+import { type OverlapChoice, expectOverlapMayEnd } from "../../operator/mesh/former-root.js";
 
 export const ROOT_LIFETIME =
   "lifetime of the root certificate from now, 1h to 36525d (default: 7305d, which is 20 years)";
@@ -122,6 +126,7 @@ export function registerRoot(mesh: Command): void {
       "365d",
     )
     .addOption(new Option("--stolen", "the old key is stolen: there is no overlap").conflicts("overlap"))
+    .option(...END_OVERLAP)
     .option("--domain [name...]", "with --stolen: the domains and IP ranges to permit, instead of the folder's own")
     .option("--shared [name...]", "with --stolen: the names that all validators share, instead of the folder's own")
     .option("--crl-url <address>", "with --stolen: the address of the CRL, instead of the folder's own")
@@ -144,7 +149,7 @@ export function registerRoot(mesh: Command): void {
     .action(action(replace));
 }
 
-interface RootOptions extends TokenOptions, CustodyOptions, KeystoreOptions {
+interface RootOptions extends TokenOptions, CustodyOptions, KeystoreOptions, OverlapChoice {
   readonly out: string;
   readonly overlap: string;
   readonly lifetime?: string;
@@ -179,14 +184,24 @@ async function rootStatus(ledger: MeshLedger) {
     replaced,
     overlapUntil,
   } = roots;
-  const value = { number: replaced.length, rootFingerprint: pinOf(roots), notAfter, overlapUntil, waiting };
+  const overlapEndedEarly =
+    now() < overlapUntil && runningOverlap((await readCertifiedState(ledger)).projection, now()) === undefined;
+  const overlap = overlapEndedEarly
+    ? "ended early: the previous root has not certified the keys and names in service"
+    : `TLS software is given the previous root too, until ${when(overlapUntil)}`;
+  const value = {
+    number: replaced.length,
+    rootFingerprint: pinOf(roots),
+    notAfter,
+    overlapUntil,
+    overlapEndedEarly,
+    waiting,
+  };
   const lines = [
     `root key     ${value.number === 0 ? "the original" : `replacement ${value.number}`}, ${now() > notAfter ? "expired at" : "valid until"} ${when(notAfter)}`,
     `to pin       SHA-256 ${bytesToHex(value.rootFingerprint)}`,
     "             (of this key's first certificate; renewals do not change it)",
-    ...(now() < overlapUntil
-      ? [`overlap      TLS software is given the previous root too, until ${when(overlapUntil)}`]
-      : []),
+    ...(now() < overlapUntil ? [`overlap      ${overlap}`] : []),
     ...describeWaitingRoot(waiting),
   ];
   return { roots, value, lines };
@@ -338,6 +353,7 @@ function replace(context: CommandContext, options: RootOptions): Promise<void> {
   const stated = statedNames(options);
   return withWork(context, async (work) => {
     if (options.statement !== undefined) return submit(context, work, options.statement, options.yes === true);
+    const ended = await expectOverlapMayEnd(work.ledger, { endOverlap: options.stolen ?? options.endOverlap });
     const certificate = await (options.spare === undefined
       ? newKey(work, options)
       : spareKey(context, work, options.spare, options.sparePassphraseFile));
@@ -351,7 +367,12 @@ function replace(context: CommandContext, options: RootOptions): Promise<void> {
       );
       await confirmPermanent(options.yes === true, () => choice);
     }
-    const notes = [...choice, ...EARLIER_AGENTS, `Back up ${work.operator.folder.path} before you submit this.`];
+    const notes = [
+      ...choice,
+      ...ended,
+      ...EARLIER_AGENTS,
+      `Back up ${work.operator.folder.path} before you submit this.`,
+    ];
     if (options.spare === undefined && work.operator.root.keptIn === "elsewhere") {
       notes.push(
         "The old key is not in this folder, and has to sign. If it is lost, propose its spare key with --spare.",

@@ -12,6 +12,7 @@ import { decodeCertificate } from "../../ca/core/certificate.js";
 import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
 import type { DeviceStore } from "../store.js";
 import { derOfPem } from "./x509-files.js";
+import type { Mesh } from "../mesh/mesh.js";
 
 /** Maximum number of corrections applied to one request. */
 const CORRECTIONS = 6;
@@ -50,6 +51,13 @@ interface Asked {
   readonly attestedSeconds?: number | undefined;
 }
 
+/** Returns the longest lifetime that ends within the root's. It leaves up to an hour for retries, which start later. */
+function longestUnder({ validity }: Mesh["trust"], now: number): number {
+  const left = validity.notAfter - now;
+  // An expired bundle is replaced before a certificate is accepted.
+  return left > 0 ? left - Math.min(3_600, Math.floor(left / 20)) : Infinity;
+}
+
 interface Terms {
   readonly commonName: string | undefined;
   readonly lifetimeSeconds: number;
@@ -57,7 +65,7 @@ interface Terms {
 
 /** Obtains a certificate on the terms that members accept. @param obtain throws only refusals on which f + 1 members agree */
 export async function obtainOnCorrectedTerms(
-  { store, clock }: { readonly store: DeviceStore; readonly clock: Clock },
+  { store, mesh, clock }: { readonly store: DeviceStore; readonly mesh: Pick<Mesh, "trust">; readonly clock: Clock },
   { lifetimeSeconds: asked, current, attestedSeconds = Infinity }: Asked,
   obtain: (terms: Terms) => Promise<Uint8Array>,
 ): Promise<Uint8Array> {
@@ -66,7 +74,13 @@ export async function obtainOnCorrectedTerms(
   const longest = { byGrant: Infinity, byQuota: Infinity };
 
   async function attempt(): Promise<Uint8Array> {
-    const lifetimeSeconds = Math.min(wanted, attestedSeconds, longest.byGrant, longest.byQuota);
+    const lifetimeSeconds = Math.min(
+      wanted,
+      longestUnder(mesh.trust, seconds(clock)),
+      attestedSeconds,
+      longest.byGrant,
+      longest.byQuota,
+    );
     if (lifetimeSeconds < wanted) {
       await writeAtomically(store.folder.file(SHORTENED_FILE), `${wanted} ${asked} ${lifetimeSeconds}\n`);
     }

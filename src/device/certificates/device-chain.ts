@@ -75,7 +75,8 @@ export class DeviceChain {
         return chain;
       };
       const isNewer = (chain: IssuerChain): boolean =>
-        newest === undefined || orderOf(kind, chain) > orderOf(kind, newest);
+        newest === undefined ||
+        (orderOf(kind, chain) - orderOf(kind, newest) || Number(!!chain.overlap) - Number(!!newest.overlap)) > 0;
       const offered: IssuerChain[] = [];
       let failure = await this.#ask(signal, (body) => offered.push(verify(body)));
       for (const chain of offered.toSorted((a, b) => orderOf(kind, b) - orderOf(kind, a))) {

@@ -28,6 +28,7 @@ import {
   type IssuerChain,
   MAXIMUM_ISSUERS,
   leafIssuer,
+  rootCrlsAt,
   usableIssuers,
 } from "../../ca/core/issuer/chain.js";
 import { MAXIMUM_CRL_TWIN_LENGTH, decodeCrlTwin, verifyCrlTwin } from "../../ca/core/issuer/crl-twin.js";
@@ -40,6 +41,8 @@ import { type ChainAsking, DeviceChain } from "./device-chain.js";
 import type { DatedData } from "../store.js";
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { ListSource } from "../revocation/list-source.js";
+import { announcing } from "../../base/compat/peer.js";
+import { issuerToSend, rootsAt } from "../../ca/core/roots/overlap.js";
 
 /** Files of the P-256 chain, in PEM. */
 export interface TwinFiles {
@@ -125,7 +128,7 @@ export class DeviceTwins {
       const crls = crl === false ? undefined : await this.#crls(chain, usable, asking);
       if (twin.key.type === KEY_TYPE.ed25519 && !this.#isWarnedOfKey) onWarning(ed25519Key());
       this.#isWarnedOfKey = twin.key.type === KEY_TYPE.ed25519;
-      return filesOf({ twin, issuer }, chain, usable, crls);
+      return filesOf({ twin, issuer }, chain, usable, crls, seconds(clock));
     });
   }
 
@@ -139,7 +142,7 @@ export class DeviceTwins {
     const chain = await this.#chain.stored();
     if (own === undefined || chain === undefined) return undefined;
     const usable = usableIssuers(chain, mesh.trust.generation, Math.max(seconds(clock), own.twin.notBefore));
-    return filesOf(own, chain, usable, crl === false ? undefined : await this.#storedCrls());
+    return filesOf(own, chain, usable, crl === false ? undefined : await this.#storedCrls(), seconds(clock));
   }
 
   /** Returns the stored CRLs and issuer chain with their dates. */
@@ -202,7 +205,7 @@ export class DeviceTwins {
     const { mesh, clock, checks } = this.#context;
     const request = {
       method: "POST",
-      path: TWIN_PATH.twin,
+      path: announcing("short-twins", TWIN_PATH.twin),
       body: encodeTwinRequest({ certificate: original }),
     } as const;
     // Ask no spare member, since every request starts a threshold signature.
@@ -310,15 +313,18 @@ function filesOf(
   chain: IssuerChain,
   usable: readonly CertifiedIssuer[],
   crls: readonly StoredCrl[] | undefined,
+  clockTime: number,
 ): TwinFiles {
+  const now = Math.max(clockTime, twin.notBefore);
+  const roots = rootsAt(chain, now);
   const hasCrl = ({ certificate }: CertifiedIssuer): boolean =>
     crls === undefined || crlOf(crls, certificate) !== undefined;
   return {
     key: twin.key,
-    chain: certificatesPem([twin.encoded, issuer]),
-    ca: certificatesPem([...usable.filter(hasCrl).map((each) => each.certificate.encoded), chain.root.encoded]),
-    root: certificatesPem([chain.root.encoded]),
-    crl: crls === undefined ? "" : crlsPem([...crls, chain.rootCrl]),
+    chain: certificatesPem([twin.encoded, issuerToSend(issuer, chain.overlap, twin.notAfter)]),
+    ca: certificatesPem([...usable.filter(hasCrl).map((each) => each.certificate.encoded), ...roots]),
+    root: certificatesPem(roots),
+    crl: crls === undefined ? "" : crlsPem([...crls, ...rootCrlsAt(chain, now)]),
     crlEnds: (crls ?? []).map(({ nextUpdate }) => nextUpdate),
   };
 }

@@ -64,13 +64,14 @@ export function judgeEst<Code extends EnrolmentCode>(
   rules: EstRules<Code>,
 ): ApprovedEstRequest<Code> {
   const csr = verifyCertificateRequest(request.csr, rules.signatures);
-  return orderFor(csr, subjectOf(request, csr, rules), rules);
+  return orderFor(csr, subjectOf(request, csr, rules), rules, request.issuerEnd);
 }
 
 function orderFor<Code extends EnrolmentCode>(
   csr: CertificateRequest,
   { context, deviceClass, names, code, handshake, renewed, isKeyAgreed = false }: Subject<Code>,
   { trust, hostNamesOf, namingOf }: EstRules<Code>,
+  issuerEnd = Infinity,
 ): ApprovedEstRequest<Code> {
   checkPolicy(context);
   const { index, scope, key, period, k, notBefore, expires } = context.request;
@@ -86,7 +87,12 @@ function orderFor<Code extends EnrolmentCode>(
     ...(granted.size > 0 && { ownNames: [...granted.keys()] }),
     ...(serialNumber && { serialNumber }),
   };
-  const end = Math.min(expires, chosen?.until ?? Infinity, ...granted.values());
+  const end = Math.min(
+    expires,
+    issuerEnd > notBefore ? issuerEnd : Infinity,
+    chosen?.until ?? Infinity,
+    ...granted.values(),
+  );
   const fields = { serial, notBefore, expires: end, key, scope, generation, index, deviceClass, ...named };
 
   const [asked, current] = [readRequestedNames(csr), splitNames(names)];

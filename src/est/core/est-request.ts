@@ -33,6 +33,8 @@ export interface EstRequest extends EstProof, ForwardedNames {
   readonly k: number;
   /** Seconds since 1970. */
   readonly notBefore: number;
+  /** The first second after the issuer's validity, if the certificate would otherwise outlast it. */
+  readonly issuerEnd?: number | undefined;
   /** DER. */
   readonly csr: Uint8Array;
 }
@@ -55,6 +57,7 @@ const readRequest = map({
   hostNames: optional(7, bytes(1, MAXIMUM_HOST_NAME_RULE_LENGTH)),
   handshake: optional(8, bytes(1, MAXIMUM_HANDSHAKE_LENGTH)),
   commonName: optional(14, text("a common name", isCommonName)),
+  issuerEnd: optional(15, uint()),
   serials: optional(9, bytes(1, MAXIMUM_DEVICE_PAGE_LENGTH)),
 });
 
@@ -72,6 +75,7 @@ export function encodeEstRequest(request: EstRequest): Uint8Array {
     [9, request.serials],
     [12, request.factory && [request.factory.index, request.factory.key]],
     [14, request.commonName],
+    [15, request.issuerEnd],
   ];
   return encodeCbor(new Map(fields.filter((field): field is [number, CborValue] => field[1] !== undefined)));
 }

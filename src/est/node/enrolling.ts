@@ -26,7 +26,7 @@ import { type HostNames, REFUSED } from "../../ca/core/names/host-names.js";
 import { judgeProofs, judgeEst } from "../core/est-issuance.js";
 import { type EstRules, presentedCertificate } from "../core/est-proofs.js";
 import { type EstProof, type EstRequest, decodeEstRequest, encodeEstRequest } from "../core/est-request.js";
-import { capabilitiesFor } from "../../ca/node/compat/abilities.js";
+import { areAble, capabilitiesFor } from "../../ca/node/compat/abilities.js";
 import { neededAuthority } from "../../ca/node/issuing/authority.js";
 import { type FrostTopic, type InOfficeParts, committeeTrust } from "../../committee/node/published.js";
 import {
@@ -56,6 +56,7 @@ import { Authorisation, type ClaimedCertificate } from "./authorisation.js";
 import { credentialOf, estRequesterOf } from "./requester.js";
 import type { ForwardedNames } from "../../ca/core/names/device-names.js";
 import { type CertificateToSign, prepareSignature } from "../../ca/node/issuing/pipeline.js";
+import type { IssuerEnds } from "./issuer-ends.js";
 
 export interface EnrollingOptions extends IssuingOptions, UseRecords {
   readonly codes: CodeStore;
@@ -64,6 +65,7 @@ export interface EnrollingOptions extends IssuingOptions, UseRecords {
    * queue.
    */
   readonly proofs: DeviceSignatures;
+  readonly issuerEnds: IssuerEnds;
   readonly recentSlots: RecentSlots;
   readonly hostNames: RuleStore<HostNameRule>;
   readonly serials: RuleStore<DevicePage>;
@@ -111,7 +113,8 @@ function judgeForwarded(
   request: EstRequest,
   serverKey: Uint8Array,
 ): Judged<JudgedRequest> & { readonly ledger: IssuanceLedger } {
-  const { hostNames, naming } = options;
+  const { hostNames, naming, issuerEnds } = options;
+  issuerEnds.expectKnown(request.issuerEnd);
   const hostNamesOf = (fleetId: number): HostNames =>
     request.hostNames === undefined ? REFUSED : hostNames.expectNewest(request.hostNames, fleetId);
   const namingOf = (index: number) => naming.ofForwarded(index, request);
@@ -128,7 +131,12 @@ function authorisationOf(
   return new Authorisation(
     options,
     order,
-    (slot) => judgeForwarded(options, { ...request, ...slot }, serverKey).order.message,
+    (slot) =>
+      judgeForwarded(
+        options,
+        { ...request, ...slot, issuerEnd: options.issuerEnds.at(order.serial.index, slot, undefined) },
+        serverKey,
+      ).order.message,
   );
 }
 
@@ -204,7 +212,10 @@ const OF_ONE_PROOF = [
 
 const kindOf = (proof: EstProof): string => Object.keys(proof).join();
 
-type Accepted = ReturnType<typeof judgeProofs<OpenCode>> & { readonly forwarded: ForwardedNames };
+type Accepted = ReturnType<typeof judgeProofs<OpenCode>> & {
+  readonly forwarded: ForwardedNames;
+  readonly twinEnd?: number | undefined;
+};
 
 export class EstEnrolment {
   readonly #options: EnrollingOptions;
@@ -224,7 +235,12 @@ export class EstEnrolment {
    * @throws the errors of `judgeProofs`; SwarmkeepError `code-used`, `request-used`, `too-few-validators`; HttpError
    *   `quota-exceeded` (429), `overloaded`
    */
-  async enrol(csr: Uint8Array, proofs: EstProof, signal: AbortSignal): Promise<Uint8Array> {
+  async enrol(
+    csr: Uint8Array,
+    proofs: EstProof,
+    signal: AbortSignal,
+    twinEnd?: (index: number) => number | undefined,
+  ): Promise<Uint8Array> {
     const { nowSeconds, uses, replication } = this.#options;
     await replication.expectReady();
     const request = { period: CURRENT_PERIOD, k: 0, notBefore: nowSeconds(), csr, ...proofs };
@@ -238,7 +254,11 @@ export class EstEnrolment {
       // Checked here first, so that an invalid request takes no place in the queue and costs the other members nothing.
       const accepted = await this.#judge(request, accept).catch((error: unknown) => Promise.reject(failure ?? error));
       try {
-        const certificate = await this.#certify(csr, accepted, signal);
+        const certificate = await this.#certify(
+          csr,
+          { ...accepted, twinEnd: twinEnd?.(accepted.order.serial.index) },
+          signal,
+        );
         if (!signal.aborted) await recordDelivery(uses, accepted.order, nowSeconds());
         return certificate;
       } catch (error) {
@@ -328,7 +348,11 @@ export class EstEnrolment {
 
   async #collect(csr: Uint8Array, accepted: Accepted): Promise<Uint8Array> {
     const { order, proof, forwarded } = accepted;
-    const { nowSeconds, recentSlots, office } = this.#options;
+    const { nowSeconds, recentSlots, issuerEnds, office } = this.#options;
+    const signal = AbortSignal.timeout(SIGNING_MILLISECONDS);
+    const end = accepted.twinEnd ?? issuerEnds.ofAuthority;
+    const outlasts = nowSeconds() + order.fields.expires - order.fields.notBefore > end;
+    const issuerEnd = outlasts && (await areAble(office().signing, "issuer-end", signal)) ? end : undefined;
     const [{ signing }, now, period] = [office(), nowSeconds(), this.#period(order.serial.index).period];
     const own = this.#repeated(csr, accepted)?.slot;
     const recent = own === undefined ? recentSlots.find(order.identity, now) : undefined;
@@ -342,7 +366,14 @@ export class EstEnrolment {
     const wanted: CollectionRequest = {
       kind: FROST_KIND.est,
       slot: recent?.period === period && recent.k >= next.k ? recent : next,
-      encode: (slot) => encodeEstRequest({ ...slot, csr, ...proof, ...forwarded }),
+      encode: (slot) =>
+        encodeEstRequest({
+          ...slot,
+          csr,
+          ...proof,
+          ...forwarded,
+          issuerEnd: issuerEnds.at(order.serial.index, slot, issuerEnd),
+        }),
       needs,
       repeatable: {
         ownSlot: own,
@@ -350,7 +381,6 @@ export class EstEnrolment {
           judgeForwarded(this.#options, decodeEstRequest(request), signing.signer.tlsKey).order.message,
       },
     };
-    const signal = AbortSignal.timeout(SIGNING_MILLISECONDS);
     return collectCertificate(signing, wanted, signal).catch((error: unknown) => {
       throw error === signal.reason ? tooFewToSign(error) : error;
     });

@@ -26,7 +26,7 @@ import { type FrostTopic, listedOn } from "../../committee/node/published.js";
 import { parseListen } from "../../base/net/endpoint.js";
 import type { X509Files } from "../../ca/node/revocation/x509-files.js";
 import type { IssuerName } from "../../ca/core/issuer/issuer-name.js";
-import { type TwinOffer, type TwinSource, twinAuthorities } from "../../ca/node/issuer/twins/twin-source.js";
+import type { TwinOffer, TwinSource } from "../../ca/node/issuer/twins/twin-source.js";
 import { RECORD_PATHS } from "../../ca/node/replication/carrying.js";
 import { CodeStore } from "./code-store.js";
 import { CodeUses } from "./code-uses.js";
@@ -41,6 +41,7 @@ import type { RootStore } from "../../ca/node/issuing/root-store.js";
 import { trustedRoots } from "../../ca/core/roots/root-history.js";
 import { COMMON_NAMES, LATE_RENEWALS, SERIALS } from "../../ca/core/names/device-page.js";
 import { enrolWithTwin, type Enrol } from "./twin-enrolment.js";
+import { IssuerEnds } from "./issuer-ends.js";
 
 /** Limit of a body in bytes: a request in base64 with line breaks, and a margin. */
 const BODY_BYTES = 8_192;
@@ -50,7 +51,16 @@ export interface EstServiceOptions
     ErasingOptions,
     Omit<
       EnrollingOptions,
-      "codes" | "codeUses" | "uses" | "proofs" | "recentSlots" | "hostNames" | "serials" | "naming" | "factory"
+      | "codes"
+      | "codeUses"
+      | "uses"
+      | "proofs"
+      | "recentSlots"
+      | "issuerEnds"
+      | "hostNames"
+      | "serials"
+      | "naming"
+      | "factory"
     > {
   readonly folder: DataFolder;
   readonly files: X509Files;
@@ -91,7 +101,7 @@ export class EstService {
   readonly #servers = new Map<IssuerName, RunningServer>();
 
   /** Returns the certificate of the Ed25519 issuer for a client. */
-  readonly enrol: Enrol = (csr, proofs, signal) => this.#enrolment.enrol(csr, proofs, signal);
+  readonly enrol: Enrol = (...request) => this.#enrolment.enrol(...request);
   #twins: Twins | undefined;
 
   private constructor(options: EnrollingOptions & EstServiceOptions) {
@@ -139,12 +149,14 @@ export class EstService {
       serials,
       naming,
       factory,
+      issuerEnds: new IssuerEnds(options),
       recentSlots: new RecentSlots(),
     });
   }
 
   /** Serves the P-256 issuer on its port, and by label on both. */
   offerTwins({ source, isDefault }: TwinOffer): void {
+    this.#options.issuerEnds.twins = source;
     this.#twins = {
       source,
       p256: enrolWithTwin(this.enrol, source),
@@ -188,7 +200,7 @@ export class EstService {
           meshId: this.#options.context.meshId,
           authorities: (issuer = own) => [
             ...(issuer === "p256" ? [] : this.#authorities()),
-            ...(issuer === "ed25519" ? [] : twinAuthorities(this.#expectTwins().source)),
+            ...(issuer === "ed25519" ? [] : this.#expectTwins().source.authorities()),
           ],
           enrol: (csr, proofs, signal, issuer = own, way = "est") => {
             const enrol = issuer === "ed25519" ? this.enrol : this.#expectTwins()[issuer];

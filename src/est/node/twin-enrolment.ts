@@ -11,7 +11,13 @@ import { type TwinOffer, type TwinSource, isTransient, patientTwinOf } from "../
 /** Maximum number of certificates cached for a retry after their twin failed. */
 const UNDELIVERED = 1_024;
 
-export type Enrol = (csr: Uint8Array, proofs: EstProof, signal: AbortSignal) => Promise<Uint8Array>;
+/** @param twinEnd returns the latest expiry for a device that gets a twin */
+export type Enrol = (
+  csr: Uint8Array,
+  proofs: EstProof,
+  signal: AbortSignal,
+  twinEnd?: (index: number) => number | undefined,
+) => Promise<Uint8Array>;
 
 /**
  * Wraps an EST enrolment so that it returns the P-256 twin. If only the twin fails, the code or request is already
@@ -20,11 +26,12 @@ export type Enrol = (csr: Uint8Array, proofs: EstProof, signal: AbortSignal) => 
  */
 export function enrolWithTwin(enrol: Enrol, source: TwinSource, wantsTwin?: TwinOffer["isDefault"]): Enrol {
   const undelivered = new BoundedMap<string, Uint8Array>(UNDELIVERED);
+  const twinEnd = (index: number): number | undefined => (wantsTwin?.(index) === false ? undefined : source.expires());
   return async (csr, proofs, signal) => {
     source.expectReady();
     const { certificate = null, code } = proofs;
     const name = bytesToHex(sha256(encodeCbor([csr, certificate, code?.index ?? null, code?.characters ?? null])));
-    const original = undelivered.get(name) ?? (await enrol(csr, proofs, signal));
+    const original = undelivered.get(name) ?? (await enrol(csr, proofs, signal, twinEnd));
     if (wantsTwin?.(decodeDeviceCertificate(original).index) === false) return original;
     undelivered.set(name, original);
     try {

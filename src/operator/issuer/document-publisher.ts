@@ -12,9 +12,7 @@ import { decodeText } from "../../base/statements/text.js";
 import { type DocumentKind, type Signed, orderOf } from "../../ca/core/issuer/document-kinds.js";
 import { type Published, fetchDocument, publishDocument } from "./document-holders.js";
 import type { OperatedMesh } from "./operated-mesh.js";
-
-/** Seconds for which a draft's timestamp is reused. After that, an external root has to sign a new draft. */
-export const DRAFT_SECONDS = 6 * 86_400;
+import { DRAFT_SECONDS } from "../mesh/root-ca.js";
 
 type PublisherMesh = Pick<OperatedMesh, "holders" | "currentHolders" | "quorum" | "wasRootStolen">;
 

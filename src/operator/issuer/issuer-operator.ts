@@ -4,56 +4,47 @@
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
-import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { retry } from "../../base/runtime/retry.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { deadlineOf } from "../../base/statements/deadlines.js";
 import { when } from "../../base/statements/time.js";
-import type { RootAuthority } from "../mesh/root-ca.js";
+import { DRAFT_SECONDS, type RootAuthority } from "../mesh/root-ca.js";
+import { extendRoot } from "../mesh/root-renewal.js";
 import {
   type CertifiedIssuer,
   type IssuerChain,
-  type IssuerChainFields,
   MAXIMUM_ISSUERS,
-  createIssuerChain,
   haveSameRootKey,
   usableIssuers,
 } from "../../ca/core/issuer/chain.js";
-import { approvalCode, chainKind } from "../../ca/core/issuer/document-kinds.js";
 import {
   ISSUER_LIFETIME,
+  ISSUER_LIFETIMES,
   MAXIMUM_REVISIONS,
   createIssuerCertificate,
   hasConstraints,
   hasCrlUrl,
 } from "../../ca/core/issuer/issuer-certificate.js";
 import { serialsOf } from "../../ca/core/issuer/issuer-serials.js";
-import { type IssuerRevocationReason, type RevokedIssuer, isListed } from "../../ca/core/issuer/root-crl.js";
+import { type IssuerRevocationReason, isListed } from "../../ca/core/issuer/root-crl.js";
 import { RENEWAL_SECONDS, newestIssuer, replacedFrom } from "../../ca/core/issuer/root-deadlines.js";
-import { DRAFT_SECONDS, DocumentPublisher } from "./document-publisher.js";
-import type { Published } from "./document-holders.js";
-import { signWithFirstKey } from "../compat/first-key.js";
+import { isRenewal } from "../../ca/core/roots/root-steps.js";
+import { type ChainChange, ChainVersions, type ChainVersionsOptions } from "./chain-versions.js";
 import { generatedKey } from "./issuer-key.js";
-import type { CertifiedKeys, OperatedMesh } from "./operated-mesh.js";
-import { listedAt, missingEntries, newestRevision, stillListed } from "./revocations.js";
+import type { CertifiedKeys } from "./operated-mesh.js";
+import { listedAt, missingEntries, stillListed } from "./revocations.js";
 import { lifetimeOf, rootList } from "./root-lists.js";
-import {
-  type NewRoot,
-  type RootOwner,
-  createSecondRoot,
-  openSecondRoot,
-  renewSecondRoot,
-  secondRootFolder,
-} from "./second-root.js";
+import { certifyAgain, overlapAfter } from "./second-overlap.js";
+import { type NewRoot, createSecondRoot, expectSecondRoot, isRootOf, openSecondRoot } from "./second-root.js";
 
 const POLL_MILLISECONDS = 400;
 
-export interface IssuerOperatorOptions {
-  readonly keeper: RootOwner;
-  readonly mesh: OperatedMesh;
-  /** Seconds since 1970. */
-  readonly now: () => number;
+export type { ChainChange } from "./chain-versions.js";
+
+export interface IssuerOperatorOptions extends ChainVersionsOptions {
+  /** Lifetime of the issuer in seconds; by default that of the newest issuer, or else 90 days. */
+  readonly lifetime?: number | undefined;
   /** Seconds to wait for the committee's key; 120 by default. */
   readonly patience?: number;
   /** Called with a sentence before the wait for a key. */
@@ -62,83 +53,146 @@ export interface IssuerOperatorOptions {
 }
 
 export interface AddOptions extends NewRoot {
-  /** Allows replacing the chain's P-256 root, which invalidates all issuers under the former root. */
+  /** Allows replacing the chain's P-256 root. */
   readonly replaceRoot?: boolean | undefined;
+  /** The replaced root gets no overlap, and its issuers are not certified again. */
+  readonly stolen?: boolean | undefined;
   /** Called before a root signs to add the issuer. Rejecting cancels the operation. */
   readonly confirm?: () => Promise<void>;
   /** Called if the options describe a new root but the existing root is kept. */
   readonly onRootKept?: () => void;
 }
 
-export interface ChainChange extends Published {
-  readonly chain: IssuerChain;
-  /** Whether a root has signed in this call. */
-  readonly isChanged: boolean;
-}
-
 export class IssuerOperator {
   readonly #options: IssuerOperatorOptions;
-  readonly #publisher: DocumentPublisher<IssuerChain>;
+  readonly #versions: ChainVersions;
 
   constructor(options: IssuerOperatorOptions) {
-    const { keeper, mesh } = options;
     this.#options = options;
-    this.#publisher = new DocumentPublisher(chainKind(mesh, nativeSignatures), keeper.folder.path, mesh);
+    this.#versions = new ChainVersions(options);
   }
 
   /**
    * Creates the P-256 root, has the committee generate a key, and certifies it. Same as `renew` on a mesh that has the
    * issuer. @throws SwarmkeepError `open-admission`, `p256-root-fixed`, and errors of `renew` and `createSecondRoot`
    */
-  async add({ confirm, onRootKept, replaceRoot = false, ...place }: AddOptions = {}): Promise<ChainChange> {
+  async add(options: AddOptions = {}): Promise<ChainChange> {
     const { keeper, mesh, now } = this.#options;
     this.#expectClosedAdmission();
     await mesh.keys(keeper.root);
-    const { newest: known, all } = await this.#publisher.versions();
+    const { newest: known, all } = await this.#versions.publisher.versions();
     const existing = await openSecondRoot(keeper);
-    const isInUse = known !== undefined && isRootOf(existing, known);
-    // Only an expiring file-based root is renewed here. Other roots get their certificate from the options.
-    const isEnding =
-      isInUse && existing?.keptIn === "file" && now() >= deadlineOf("p256-root", known.root.notAfter).warnsFrom;
-    const isPlaced = place.external !== undefined || place.token !== undefined;
-    if (known !== undefined && (!replaceRoot || (isInUse && !isEnding))) {
-      // A chain that this folder has never signed may be a thief's.
-      if ((await this.#publisher.stored()) === undefined) await this.#secondRoot(known);
-      // Not an error: an earlier run with the same options may have created this root.
-      const isReplacing = all.length > 1 && all.every((other) => other === known || !haveSameRootKey(other, known));
-      if ((replaceRoot || isPlaced) && !isReplacing) onRootKept?.();
-      return this.#renew(await this.#reconciled(known, all), false);
-    }
-    await confirm?.();
-    // An expiring root keeps its key, since another key would need a replacement of the first root.
-    if (isEnding && isPlaced) onRootKept?.();
-    const kept = isEnding ? await renewSecondRoot(keeper, mesh.meshId, existing, now()) : existing;
-    const second = kept ?? (await createSecondRoot(keeper, mesh.meshId, place, now()));
+    if (known !== undefined && (options.replaceRoot !== true || isRootOf(existing, known)))
+      return this.#keepRoot(known, all, options);
+    await options.confirm?.();
+    const replaced = known && this.#versions.publisher.isReplaced(known) ? known : undefined;
+    const second = existing ?? (await createSecondRoot(keeper, mesh.meshId, options, now(), replaced));
+    if (known !== undefined && isRootOf(second, known)) return this.#keepRoot(known, all, options);
     const root = decodeX509Certificate(second.certificate, "root");
-    if (known !== undefined) this.#expectReplaceable(known, root);
+    const isSameKey = known !== undefined && haveSameRootKey({ root }, known);
+    // The validators' rule: each key of the first root has one P-256 root key.
+    if (known !== undefined && !isSameKey && replaced === undefined) throw rootFixed();
     // Start again at 1 if a thief of the previous root key has used up the issuer numbers.
     const number = known === undefined || known.lastNumber >= 2 ** 31 ? 1 : known.lastNumber + 1;
-    const begun = await this.#sign(known, async (sequence, time) => {
+    const begun = await this.#versions.sign(known, async (sequence, time) => {
+      const overlap =
+        replaced && !isSameKey && options.stolen !== true
+          ? await overlapAfter(keeper, mesh, replaced, time)
+          : undefined;
+      const kept = replaced && overlap ? await this.#issuersToKeep(replaced, time) : [];
+      // Earlier issuers still chain to the same key, or to the root in the overlap, so their revocations continue.
+      const isContinued = known !== undefined && (isSameKey || overlap !== undefined);
+      const entries = isContinued
+        ? [...stillListed(known), ...missingEntries({ ...known, issuers: kept }, all, time)]
+        : [];
       const rootCrl = await rootList(second, root, {
         number: sequence,
         time,
-        entries: known === undefined ? [] : inherited(known, all, root, time),
+        entries,
         lifetime: lifetimeOf(undefined),
       });
-      return { root, rootCrl, lastNumber: number, wanted: number, issuers: [] };
+      const issuers: CertifiedIssuer[] = [];
+      for (const issuer of kept.filter(({ certificate }) => !isListed(rootCrl, certificate)))
+        issuers.push({ ...issuer, certificate: await certifyAgain(issuer, root, second) });
+      const wanted = issuers.length === 0 ? number : undefined;
+      return { root, rootCrl, lastNumber: wanted ?? number - 1, wanted, issuers, overlap };
     });
-    return this.#renew(begun, false);
+    return { ...(await this.#renew(begun, false)), isChanged: true };
+  }
+
+  /** Continues `add` under the key of the chain's root. With `replaceRoot`, it renews a root that is about to end. */
+  async #keepRoot(known: IssuerChain, all: readonly IssuerChain[], options: AddOptions): Promise<ChainChange> {
+    const { replaceRoot = false, stolen = false, external, token, onRootKept } = options;
+    // A chain that this folder has never signed may be a thief's.
+    if ((await this.#versions.publisher.stored()) === undefined) await this.#secondRoot(known);
+    // Not an error: an earlier run with the same options may have created this root.
+    const isReplacing = all.some((other) => !haveSameRootKey(other, known));
+    if (stolen && !isReplacing && known.issuers.length > 0) throw rootFixed();
+    if (stolen && known.overlap !== undefined) return this.endOverlap();
+    const chain = await this.#versions.reconciled(known, all);
+    const own = replaceRoot ? decodeX509Certificate((await this.#secondRoot(chain)).certificate, "root") : chain.root;
+    if (isRenewal(own, chain.root)) return this.#underRenewedRoot(chain, own);
+    const isEnding = this.#options.now() >= deadlineOf("p256-root", chain.root.notAfter).warnsFrom;
+    if (!isReplacing && ((external ?? token) !== undefined || (replaceRoot && !isEnding))) onRootKept?.();
+    return replaceRoot && isEnding && !isReplacing ? this.renewRoot() : this.#renew(chain, false);
+  }
+
+  /** Returns the usable issuers of a chain. If its root is new to this folder, the committee has to confirm their keys. */
+  async #issuersToKeep(chain: IssuerChain, time: number): Promise<CertifiedIssuer[]> {
+    const { mesh } = this.#options;
+    const [usable, stored] = [usableIssuers(chain, mesh.generation, time), await this.#versions.publisher.stored()];
+    if (stored !== undefined && haveSameRootKey(stored, chain)) return usable;
+    for (const { number, certificate } of usable) {
+      if (equalBytes(await generatedKey(mesh, number, await mesh.keys()), certificate.key.bytes)) continue;
+      throw new SwarmkeepError(
+        `the committee has not generated the key that the P-256 root certifies as issuer ${number}`,
+        {
+          kind: "refused",
+          code: "p256-root-differs",
+          advice: "The issuer chain is not yours. Add --stolen.",
+        },
+      );
+    }
+    return usable;
   }
 
   /**
-   * Asks the committee for a new key and certifies it, if renewal is due or `force` is set. Also renews the root's CRL
-   * if that is due. The previous issuer stays in the chain until its certificate expires.
+   * Extends the P-256 root under the same key. Its issuers and their certificates stay valid.
+   * @param lifetime in seconds from now; 20 years by default
+   * @throws SwarmkeepError `root-not-extended`, and the errors of `renew`
+   */
+  async renewRoot(lifetime?: number): Promise<ChainChange> {
+    const chain = await this.#versions.newest();
+    const renewal = { current: chain.root, name: "root", now: this.#options.now(), lifetime };
+    return extendRoot(await this.#secondRoot(chain), renewal, (certificate) =>
+      this.#underRenewedRoot(chain, decodeX509Certificate(certificate, "root")),
+    );
+  }
+
+  async #underRenewedRoot(chain: IssuerChain, root: X509Certificate): Promise<ChainChange> {
+    const next = isRenewal(root, chain.root)
+      ? await this.#versions.sign(chain, async () => ({ ...chain, root }))
+      : chain;
+    return { ...(await this.#renew(next, false)), isChanged: true };
+  }
+
+  /** Withdraws the replaced P-256 root at once. It needs no more members than a revocation, which may depend on it. */
+  async endOverlap(): Promise<ChainChange> {
+    const chain = await this.#versions.newest(true);
+    return chain.overlap === undefined
+      ? this.#versions.publish(chain, false)
+      : this.#renewCrl({ ...chain, overlap: undefined });
+  }
+
+  /**
+   * Asks the committee for a new key and certifies it, if renewal is due, `force` is set or the lifetime is to change.
+   * Also renews the root's CRL if that is due. The previous issuer stays in the chain until its certificate expires.
    * @throws SwarmkeepError `no-issuer`, `issuers-overlap`, `p256-root-differs`, `issuer-key-missing`,
    *   `root-signature-needed`, and the errors of `DocumentPublisher`
    */
   async renew(force = false): Promise<ChainChange> {
     this.#expectClosedAdmission();
-    return this.#renew(await this.#chain(), force);
+    return this.#renew(await this.#versions.newest(), force);
   }
 
   /**
@@ -147,15 +201,18 @@ export class IssuerOperator {
    * @throws SwarmkeepError `issuer-number-unknown`
    */
   async revoke(number: number, reason: IssuerRevocationReason): Promise<ChainChange> {
-    const chain = await this.#chain(reason === "compromised");
+    const chain = await this.#versions.newest(reason === "compromised");
     if (number === chain.wanted) {
-      return this.#published(await this.#sign(chain, async () => ({ ...chain, wanted: undefined })), true);
+      return this.#versions.publish(
+        await this.#versions.sign(chain, async () => ({ ...chain, wanted: undefined })),
+        true,
+      );
     }
     const issuer = chain.issuers.find((each) => each.number === number);
     if (issuer === undefined) {
       // This issuer has expired or is already revoked. Publish again, in case an earlier run was killed before
       // publishing.
-      if (number >= 1 && number <= chain.lastNumber) return this.#published(chain, false);
+      if (number >= 1 && number <= chain.lastNumber) return this.#versions.publish(chain, false);
       throw new SwarmkeepError(`the mesh has no P-256 issuer ${number}`, {
         kind: "usage",
         code: "issuer-number-unknown",
@@ -164,7 +221,7 @@ export class IssuerOperator {
       });
     }
     const second = await this.#secondRoot(chain);
-    const next = await this.#sign(chain, async (sequence, time) => {
+    const next = await this.#versions.sign(chain, async (sequence, time) => {
       const entries = [...stillListed(chain), ...listedAt(chain, issuer, time, reason)];
       const rootCrl = await rootList(second, chain.root, {
         number: sequence,
@@ -174,12 +231,12 @@ export class IssuerOperator {
       });
       return { ...chain, rootCrl, issuers: chain.issuers.filter((each) => each !== issuer) };
     });
-    return this.#published(next, true);
+    return this.#versions.publish(next, true);
   }
 
   /** Returns the P-256 root; undefined for a mesh without the issuer. */
   async root(): Promise<X509Certificate | undefined> {
-    return (await this.#publisher.newest())?.root;
+    return (await this.#versions.publisher.newest())?.root;
   }
 
   /**
@@ -189,13 +246,13 @@ export class IssuerOperator {
    */
   async constrain(): Promise<ChainChange> {
     const { keeper, mesh, now } = this.#options;
-    const [chain, { hosts, names, crlUrl }] = [await this.#chain(), await mesh.keys(keeper.root)];
+    const [chain, { hosts, names, crlUrl }] = [await this.#versions.newest(), await mesh.keys(keeper.root)];
     const { root, meshId } = chain;
     const wanted = { root, meshId, hosts, names };
     const outdated = usableIssuers(chain, mesh.generation, now()).filter(
       ({ certificate }) => !hasConstraints(certificate, wanted) || !hasCrlUrl(certificate, crlUrl),
     );
-    if (outdated.length === 0) return this.#published(chain, false);
+    if (outdated.length === 0) return this.#versions.publish(chain, false);
     const second = await this.#secondRoot(chain);
     const revised = async (issuer: CertifiedIssuer): Promise<CertifiedIssuer> => {
       const { number, certificate } = issuer;
@@ -212,12 +269,12 @@ export class IssuerOperator {
       const sign = (tbs: Uint8Array): Promise<Uint8Array> => second.sign(`issuer-${number}-${revision}`, tbs);
       return { ...issuer, certificate: await createIssuerCertificate({ ...fields, sign }) };
     };
-    const next = await this.#sign(chain, async () => {
+    const next = await this.#versions.sign(chain, async () => {
       const issuers: CertifiedIssuer[] = [];
       for (const issuer of chain.issuers) issuers.push(outdated.includes(issuer) ? await revised(issuer) : issuer);
       return { ...chain, issuers };
     });
-    return this.#published(next, true);
+    return this.#versions.publish(next, true);
   }
 
   /**
@@ -240,38 +297,43 @@ export class IssuerOperator {
 
   /** Signs the root's CRL again. @param lifetime in seconds; by default that of the last list */
   async renewCrl(lifetime?: number): Promise<ChainChange> {
-    return this.#renewCrl(await this.#chain(), lifetime);
+    return this.#renewCrl(await this.#versions.newest(), lifetime);
   }
 
   async #renewCrl(chain: IssuerChain, lifetime?: number): Promise<ChainChange> {
     const second = await this.#secondRoot(chain);
-    const next = await this.#sign(chain, async (number, time) => {
+    const next = await this.#versions.sign(chain, async (number, time) => {
       const fields = { number, time, entries: stillListed(chain), lifetime: lifetime ?? lifetimeOf(chain.rootCrl) };
       return { ...chain, rootCrl: await rootList(second, chain.root, fields) };
     });
-    return this.#published(next, true);
+    return this.#versions.publish(next, true);
   }
 
   async #renew(known: IssuerChain, force: boolean): Promise<ChainChange> {
     const { keeper, mesh, now } = this.#options;
     // An expired root cannot certify. Do not throw: a local mesh must still start so that the root can be replaced.
-    if (now() >= known.root.notAfter) return this.#published(known, false);
+    if (now() >= known.root.notAfter) return this.#versions.publish(known, false);
     const newest = newestIssuer(known, mesh.generation);
     // Ignore `force` if the newest issuer is not active yet: an earlier run created it, and may not have published it.
     const isForced = force && !(newest !== undefined && now() < newest.leavesFrom);
     const ends = newest?.certificate.notAfter ?? 0;
     const isDue = now() >= ends - RENEWAL_SECONDS && ends < known.root.notAfter;
-    if (known.wanted === undefined && !isDue && !isForced) {
+    const { lifetime } = this.#options;
+    const isResized =
+      newest !== undefined &&
+      lifetime !== undefined &&
+      ends !== Math.min(newest.certificate.notBefore + lifetime - 1, known.root.notAfter);
+    if (known.wanted === undefined && !isDue && !isForced && !isResized) {
       return now() < replacedFrom(known.rootCrl, RENEWAL_SECONDS)
-        ? this.#published(known, false)
+        ? this.#versions.publish(known, false)
         : this.#renewCrl(known);
     }
     const [keys, second] = [await mesh.keys(keeper.root), await this.#secondRoot(known)];
     const wanting = known.wanted === undefined ? await this.#want(known) : known;
     const number = wanting.lastNumber;
-    await this.#published(wanting, true);
+    await this.#versions.publish(wanting, true);
     const publicKey = await this.#awaitKey(number, keys);
-    return this.#published(await this.#certify(wanting, second, keys, publicKey), true);
+    return this.#versions.publish(await this.#certify(wanting, second, keys, publicKey), true);
   }
 
   /** Signs a chain version that asks the committee to generate a new key. */
@@ -287,7 +349,7 @@ export class IssuerOperator {
       });
     }
     const number = chain.lastNumber + 1;
-    return this.#sign(chain, async () => ({ ...chain, lastNumber: number, wanted: number }));
+    return this.#versions.sign(chain, async () => ({ ...chain, lastNumber: number, wanted: number }));
   }
 
   #awaitKey(number: number, keys: CertifiedKeys): Promise<Uint8Array> {
@@ -312,10 +374,13 @@ export class IssuerOperator {
     const { keeper, mesh, now } = this.#options;
     const { root, lastNumber: number } = chain;
     const { generation, hosts, names, crlUrl } = keys;
-    return this.#sign(chain, async (sequence, time) => {
+    const last = chain.issuers.at(-1)?.certificate;
+    const span =
+      this.#options.lifetime ?? Math.min(Math.max(ISSUER_LIFETIME, last ? spanOf(last) : 0), ISSUER_LIFETIMES.maximum);
+    return this.#versions.sign(chain, async (sequence, time) => {
       const notBefore = time - CLOCK_SKEW_SECONDS;
       // RFC 5280, section 4.1.2.5: both ends are inclusive.
-      const notAfter = Math.min(notBefore + ISSUER_LIFETIME - 1, root.notAfter);
+      const notAfter = Math.min(notBefore + span - 1, root.notAfter);
       const fields = { root, meshId: mesh.meshId, number, publicKey, hosts, names, crlUrl, notBefore, notAfter };
       const sign = (tbs: Uint8Array): Promise<Uint8Array> => second.sign(`issuer-${number}`, tbs);
       const certificate = await createIssuerCertificate({ ...fields, sign });
@@ -340,83 +405,8 @@ export class IssuerOperator {
     });
   }
 
-  #sign(
-    previous: IssuerChain | undefined,
-    change: (sequence: number, time: number) => Promise<Omit<IssuerChainFields, "meshId" | "sequence">>,
-  ): Promise<IssuerChain> {
-    const { keeper, mesh, now } = this.#options;
-    return this.#publisher.sign(previous, now(), async (sequence, time) =>
-      createIssuerChain(
-        { ...(await change(sequence, time)), meshId: mesh.meshId, sequence },
-        (message) => keeper.root.sign(`issuer-chain-${sequence}`, message),
-        (message) => signWithFirstKey(keeper, mesh, message, time),
-      ),
-    );
-  }
-
-  async #published(chain: IssuerChain, isChanged: boolean): Promise<ChainChange> {
-    return { chain, isChanged, ...(await this.#publisher.publish(chain, approvalCode(chain))) };
-  }
-
-  async #chain(isEmergency = false): Promise<IssuerChain> {
-    const { newest, all } = await this.#publisher.versions(isEmergency);
-    if (newest !== undefined) return this.#reconciled(newest, all);
-    throw new SwarmkeepError("the mesh has no P-256 issuer", {
-      kind: "usage",
-      code: "no-issuer",
-      advice: "Add it with `swarmkeep mesh issuer add`.",
-    });
-  }
-
-  /**
-   * Signs a chain again if a replaced root key signed it, or if it lacks revocations that other versions have. The
-   * chain's P-256 root must be this folder's, because a thief of the old key could have substituted another.
-   */
-  async #reconciled(chain: IssuerChain, versions: readonly IssuerChain[]): Promise<IssuerChain> {
-    const isReplaced = this.#publisher.isReplaced(chain);
-    const isComplete = missingEntries(chain, versions, this.#options.now()).length === 0;
-    if (isComplete && !isReplaced) return chain;
-    const second = await this.#secondRoot(chain);
-    // A restored folder skips the numbers that were used since its backup, unless a thief has exhausted them.
-    const others = versions.filter(
-      (other) => haveSameRootKey(other, chain) && Math.max(other.sequence, other.lastNumber) < 2 ** 31,
-    );
-    const previous = others.reduce((a, b) => (isReplaced && b.sequence > a.sequence ? b : a), chain);
-    const lastNumber = Math.max(chain.lastNumber, ...others.map((other) => other.lastNumber));
-    const isListKept = isComplete && others.every(({ rootCrl }) => rootCrl.number <= chain.rootCrl.number);
-    return this.#sign(previous, async (number, time) => {
-      const entries = [...stillListed(chain), ...missingEntries(chain, versions, time)];
-      const fields = { number, time, entries, lifetime: lifetimeOf(chain.rootCrl) };
-      const rootCrl = isListKept ? chain.rootCrl : await rootList(second, chain.root, fields);
-      const issuers = chain.issuers
-        .map((issuer) => newestRevision(chain, issuer, versions))
-        .filter(({ certificate }) => !isListed(rootCrl, certificate));
-      const wanted = isComplete && lastNumber === chain.lastNumber ? chain.wanted : undefined;
-      return { ...chain, rootCrl, lastNumber, wanted, issuers };
-    });
-  }
-
-  async #secondRoot(chain: IssuerChain): Promise<RootAuthority> {
-    const { keeper } = this.#options;
-    const second = await openSecondRoot(keeper);
-    if (second !== undefined && isRootOf(second, chain)) return second;
-    throw new SwarmkeepError(`${secondRootFolder(keeper)} does not have the P-256 root of the mesh's issuer chain`, {
-      kind: "usage",
-      code: "p256-root-differs",
-      advice:
-        "Restore that folder from a backup. If the key is lost, or the chain is not yours, run `swarmkeep mesh issuer add --replace-root`.",
-    });
-  }
-
-  /** Applies the validators' rule before anything is signed: each key of the first root has one P-256 root key. */
-  #expectReplaceable(chain: IssuerChain, root: X509Certificate): void {
-    if (haveSameRootKey({ root }, chain) || this.#publisher.isReplaced(chain)) return;
-    throw new SwarmkeepError("validators accept another key for the P-256 root only from a new key of the first root", {
-      kind: "refused",
-      code: "p256-root-fixed",
-      advice:
-        "Run `swarmkeep mesh root replace`, with `--stolen` if the chain is not yours, and then this command again.",
-    });
+  #secondRoot(chain: IssuerChain): Promise<RootAuthority> {
+    return expectSecondRoot(this.#options.keeper, chain);
   }
 
   #expectClosedAdmission(): void {
@@ -429,20 +419,13 @@ export class IssuerOperator {
   }
 }
 
-function isRootOf(second: RootAuthority | undefined, { root }: IssuerChain): boolean {
-  return second !== undefined && equalBytes(second.certificate, root.encoded);
+function rootFixed(): SwarmkeepError {
+  return new SwarmkeepError("validators accept another key for the P-256 root only from a new key of the first root", {
+    kind: "refused",
+    code: "p256-root-fixed",
+    advice:
+      "Rename the folder p256 if it has the old key. Run `swarmkeep mesh root replace`, with `--stolen` if the chain is not yours, and then this command again.",
+  });
 }
 
-/**
- * Returns the initial CRL entries for a replacement root. If the new root certificate has the same key, the former
- * issuers still chain to it, so they have to be listed as revoked.
- */
-function inherited(
-  chain: IssuerChain,
-  versions: readonly IssuerChain[],
-  root: X509Certificate,
-  time: number,
-): RevokedIssuer[] {
-  if (!haveSameRootKey({ root }, chain)) return [];
-  return [...stillListed(chain), ...missingEntries({ ...chain, issuers: [] }, versions, time)];
-}
+const spanOf = ({ notBefore, notAfter }: X509Certificate): number => notAfter - notBefore + 1;

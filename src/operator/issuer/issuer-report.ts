@@ -9,13 +9,22 @@ import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { fingerprintOf } from "../../base/runtime/mesh-file.js";
 import type { Quorum } from "../../base/statements/quorum.js";
 import { when } from "../../base/statements/time.js";
-import { type ChainTrust, type IssuerChain, leafIssuer, usableIssuers } from "../../ca/core/issuer/chain.js";
+import {
+  type ChainTrust,
+  type IssuerChain,
+  leafIssuer,
+  rootCrlsAt,
+  usableIssuers,
+} from "../../ca/core/issuer/chain.js";
 import { chainKind, firstRootCrlKind, type Signed, signerOf } from "../../ca/core/issuer/document-kinds.js";
 import type { RootCrl } from "../../ca/core/issuer/root-crl.js";
 import { type RootDocuments, rootWarnings } from "../../ca/core/issuer/root-deadlines.js";
 import { type DocumentHolder, fetchDocument } from "./document-holders.js";
 import { rootsPem } from "../../ca/client/roots/device-roots.js";
 import type { OperatedMesh } from "./operated-mesh.js";
+import { ifRunning, rootsAt } from "../../ca/core/roots/overlap.js";
+import { ISSUER_LIFETIME } from "../../ca/core/issuer/issuer-certificate.js";
+import { seconds, systemClock } from "../../base/runtime/clock.js";
 
 type PublicRoots = Pick<OperatedMesh, "rootCertificate" | "trustedRoots">;
 
@@ -44,6 +53,16 @@ export function issuerCost({ n, f, t }: Quorum): string[] {
   ];
 }
 
+/** Returns warning lines about an issuer that lasts longer than by default. @param lifetime in seconds */
+export function lifetimeRisk({ n, f }: Quorum, lifetime = ISSUER_LIFETIME): string[] {
+  if (lifetime <= ISSUER_LIFETIME) return [];
+  return [
+    `The issuer's key will be valid for up to ${Math.ceil(lifetime / 86_400)} days instead of ${ISSUER_LIFETIME / 86_400}, and so will its successors.`,
+    `Any ${f + 1} of the ${n} members of any one committee in that time could compute it unnoticed, and forge certificates until it ends.`,
+    "A rotation does not stop them, and a revocation reaches only software that reads the root's CRL.",
+  ];
+}
+
 export function listReport({ number, nextUpdate, entries }: RootCrl) {
   const revoked = entries.map(({ serial, revoked: time, reason }) => ({ serial, time, reason }));
   return { number, nextUpdate, revoked };
@@ -56,6 +75,7 @@ function chainReport(chain: IssuerChain, generation: number, now: number) {
     sequence: chain.sequence,
     rootFingerprint: fingerprintOf(chain.root.encoded),
     rootNotAfter: chain.root.notAfter,
+    overlapUntil: ifRunning(chain.overlap, now)?.until,
     rootCrl: listReport(chain.rootCrl),
     wanted: chain.wanted,
     issuers: chain.issuers.map((issuer) => {
@@ -96,6 +116,9 @@ export function describeIssuer({ p256, rootCrl, warnings }: IssuerReport, now: n
           `P-256 root   SHA-256 ${bytesToHex(p256.rootFingerprint)}, until ${when(p256.rootNotAfter)}`,
           `its CRL      ${describeList(p256.rootCrl)}`,
         ]),
+    ...(p256?.overlapUntil === undefined
+      ? []
+      : [`overlap      TLS software is given the previous P-256 root too, until ${when(p256.overlapUntil)}`]),
     ...issuers,
     ...(p256?.wanted === undefined ? [] : [`P-256 issuer ${p256.wanted} (experimental) is not certified yet`]),
     ...warnings.map((warning) => `WARNING      ${warning}`),
@@ -108,12 +131,15 @@ function publicFiles(
   documents: RootDocuments,
 ): Record<string, string> {
   const { chain, firstRootCrl } = documents;
+  const now = seconds(systemClock);
   return {
     "root.pem": rootsPem(trustedRoots),
     ...(firstRootCrl && { "root-crl.pem": pem("X509 CRL", firstRootCrl.encoded) }),
     ...(chain && {
-      "p256-root.pem": pem("CERTIFICATE", chain.root.encoded),
-      "p256-root-crl.pem": pem("X509 CRL", chain.rootCrl.encoded),
+      "p256-root.pem": rootsPem(rootsAt(chain, now)),
+      "p256-root-crl.pem": rootCrlsAt(chain, now)
+        .map(({ encoded }) => pem("X509 CRL", encoded))
+        .join(""),
       "p256-issuers.pem": chain.issuers.map(({ certificate }) => pem("CERTIFICATE", certificate.encoded)).join(""),
     }),
   };

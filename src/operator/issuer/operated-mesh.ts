@@ -41,6 +41,8 @@ export interface OperatedMesh extends ChainTrust {
   readonly hasOpenAdmission: boolean;
   /** Whether the last replacement of the root key had no overlap. */
   readonly wasRootStolen?: boolean;
+  /** End of that replacement's overlap, in seconds since 1970; 0 for none. */
+  readonly overlapUntil?: number;
   /** Lifetime of the committee's CRLs in seconds. */
   readonly crlLifetime: number;
   readonly holders: readonly DocumentHolder[];
@@ -84,6 +86,7 @@ export async function readOperatedMesh(ledger: MeshLedger): Promise<OperatedMesh
   return {
     ...chainTrustOf(mesh.meshId, roots.certificates),
     wasRootStolen: roots.replaced.length > 0 && roots.overlapUntil === 0,
+    overlapUntil: roots.overlapUntil,
     trustedRoots: trustedRoots(roots, seconds(systemClock)),
     quorum: quorumOf(office.committee.length || Number(parameters.committeeSize)),
     generation,

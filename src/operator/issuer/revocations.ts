@@ -2,16 +2,20 @@
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { derInteger } from "../../base/encoding/der.js";
 import { type CertifiedIssuer, type IssuerChain, haveSameRootKey } from "../../ca/core/issuer/chain.js";
-import { ISSUER_LIFETIME } from "../../ca/core/issuer/issuer-certificate.js";
-import { isRevisionOf, serialsOf } from "../../ca/core/issuer/issuer-serials.js";
+import { ISSUER_LIFETIME, ISSUER_LIFETIMES } from "../../ca/core/issuer/issuer-certificate.js";
+import { isLastingSerial, isRevisionOf, serialsOf } from "../../ca/core/issuer/issuer-serials.js";
 import type { IssuerRevocationReason, RevokedIssuer } from "../../ca/core/issuer/root-crl.js";
+
+/** Returns the time by which a revoked certificate has certainly expired. */
+const latestEnd = ({ serial, revoked }: RevokedIssuer): number =>
+  revoked + (isLastingSerial(serial) ? ISSUER_LIFETIMES.maximum : ISSUER_LIFETIME);
 
 /**
  * Returns the CRL entries to keep. An entry may be dropped once it has appeared on a CRL issued after the certificate's
  * expiry (RFC 5280, section 3.3).
  */
-export function stillListed({ rootCrl }: IssuerChain): RevokedIssuer[] {
-  return rootCrl.entries.filter(({ revoked }) => rootCrl.thisUpdate <= revoked + ISSUER_LIFETIME);
+export function stillListed({ rootCrl }: Pick<IssuerChain, "rootCrl">): RevokedIssuer[] {
+  return rootCrl.entries.filter((entry) => rootCrl.thisUpdate <= latestEnd(entry));
 }
 
 /** Returns an entry for each certificate of an issuer. */
@@ -37,7 +41,7 @@ export function missingEntries(chain: IssuerChain, versions: readonly IssuerChai
     !chain.issuers.some((kept) => equalBytes(kept.certificate.key.bytes, certificate.key.bytes));
   const omitted = others.flatMap(({ issuers }) => issuers.filter(isOmitted));
   const entries = [
-    ...revoked.filter((entry) => time <= entry.revoked + ISSUER_LIFETIME),
+    ...revoked.filter((entry) => time <= latestEnd(entry)),
     ...omitted.flatMap((issuer) => listedAt(chain, issuer, time)),
   ];
   const idOf = ({ serial }: RevokedIssuer): string => derInteger(serial).join();

@@ -16,13 +16,17 @@ import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import {
   type RootAuthority,
   adoptRoot,
-  certifyRoot,
   createRoot,
   createRootInToken,
   hasRoot,
   openRoot,
+  readRootCertificate,
   requestFolder,
+  successorLifetime,
 } from "../mesh/root-ca.js";
+import { hasSameKey, isRenewal } from "../../ca/core/roots/root-steps.js";
+import type { IssuerChain } from "../../ca/core/issuer/chain.js";
+import { keepingSignatures } from "../mesh/kept-signatures.js";
 
 /** The subset of the founder's folder that is needed to sign with its roots. */
 export interface RootOwner {
@@ -43,14 +47,19 @@ export function secondRootFolder({ folder }: RootOwner): string {
   return join(folder.path, "p256");
 }
 
+async function openIn({ folder, sealer }: Omit<RootOwner, "root">, path: string): Promise<RootAuthority> {
+  return keepingSignatures(await openRoot(path, sealer), folder.path);
+}
+
 /** Opens the P-256 root; undefined if the folder contains none. */
 export async function openSecondRoot(keeper: RootOwner): Promise<RootAuthority | undefined> {
   const folder = secondRootFolder(keeper);
-  return (await hasRoot(folder)) ? openRoot(folder, keeper.sealer) : undefined;
+  return (await hasRoot(folder)) ? openIn(keeper, folder) : undefined;
 }
 
 /**
  * Creates the P-256 root, or adopts an external one.
+ * @param replaced the root that it succeeds
  * @throws SwarmkeepError `bad-root`, `root-cannot-sign-crls`, `same-root`, and PKCS#11 errors
  */
 export async function createSecondRoot(
@@ -58,6 +67,7 @@ export async function createSecondRoot(
   meshId: Uint8Array,
   { external, token }: NewRoot,
   now: number,
+  replaced?: Pick<IssuerChain, "root" | "sequence">,
 ): Promise<RootAuthority> {
   const folder = secondRootFolder(keeper);
   if (external !== undefined)
@@ -66,31 +76,52 @@ export async function createSecondRoot(
   if (existsSync(folder) && readdirSync(folder).length > 0)
     await rename(folder, `${folder}-${(await hasRoot(folder)) ? "previous" : "unfinished"}-${randomUUID()}`);
   await makeFolder(folder);
-  const name = nameOf(meshId);
+  // Each key has its own name, since some TLS software finds an issuer by name alone.
+  const name = `${meshName(meshLabel(meshId))} P-256 root${replaced === undefined ? "" : ` ${replaced.sequence + 1}`}`;
+  const lifetime = replaced && successorLifetime(replaced.root.notAfter, now);
   // Backdate the root, because it is used immediately and TLS software tolerates no clock skew.
   const notBefore = now - CLOCK_SKEW_SECONDS;
   if (external !== undefined) {
     await makeFolder(requestFolder(folder));
     await adoptRoot(folder, external, now);
-  } else if (token !== undefined) await createRootInToken(folder, token, name, notBefore);
-  else await createRoot(folder, keeper.sealer, name, notBefore);
-  return openRoot(folder, keeper.sealer);
+  } else if (token !== undefined) await createRootInToken(folder, token, name, notBefore, lifetime);
+  else await createRoot(folder, keeper.sealer, name, notBefore, lifetime);
+  return openIn(keeper, folder);
 }
 
-/** Gives a P-256 root that `createSecondRoot` has generated a new certificate for the same key. */
-export async function renewSecondRoot(
+/** Opens a replaced P-256 root, which the founder has renamed within its folder; undefined if there is none. */
+export async function openFormerRoot(
+  { folder, sealer }: RootOwner,
+  root: X509Certificate,
+): Promise<RootAuthority | undefined> {
+  for (const entry of readdirSync(folder.path, { withFileTypes: true })) {
+    const path = join(folder.path, entry.name);
+    if (entry.isDirectory() && (await hasRoot(path)) && hasSameKey(await readRootCertificate(path), root))
+      return openIn({ folder, sealer }, path);
+  }
+  return undefined;
+}
+
+/** Returns whether a folder's root is that of a chain. Either may have been renewed since. */
+export function isRootOf(second: RootAuthority | undefined, { root }: { readonly root: X509Certificate }): boolean {
+  const own = second && decodeX509Certificate(second.certificate, "root");
+  return own !== undefined && (equalBytes(own.encoded, root.encoded) || isRenewal(own, root) || isRenewal(root, own));
+}
+
+/** Opens the P-256 root of a chain. @throws SwarmkeepError `p256-root-differs` */
+export async function expectSecondRoot(
   keeper: RootOwner,
-  meshId: Uint8Array,
-  root: RootAuthority,
-  now: number,
+  chain: { readonly root: X509Certificate },
 ): Promise<RootAuthority> {
-  const folder = secondRootFolder(keeper);
-  const profile = { name: nameOf(meshId), now: now - CLOCK_SKEW_SECONDS };
-  await certifyRoot(folder, profile, root.key, (tbs) => root.sign("root", tbs));
-  return openRoot(folder, keeper.sealer);
+  const second = await openSecondRoot(keeper);
+  if (second !== undefined && isRootOf(second, chain)) return second;
+  throw new SwarmkeepError(`${secondRootFolder(keeper)} does not have the P-256 root of the mesh's issuer chain`, {
+    kind: "usage",
+    code: "p256-root-differs",
+    advice:
+      "Restore that folder from a backup. If the key is lost, or the chain is not yours, run `swarmkeep mesh issuer add --replace-root`.",
+  });
 }
-
-const nameOf = (meshId: Uint8Array): string => `${meshName(meshLabel(meshId))} P-256 root`;
 
 function expectFit(certificate: X509Certificate, first: RootAuthority): void {
   expectSignsCrls(certificate);

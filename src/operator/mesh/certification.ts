@@ -25,12 +25,14 @@ import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import type { RootAuthority } from "./root-ca.js";
 import { isHistoryMissing } from "../../ledger/pruning.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
-import { crossCertificateOf } from "../../ca/client/roots/ledger-certificates.js";
+import { crossCertificateOf, crossCertificatesBy } from "../../ca/client/roots/ledger-certificates.js";
+import { rootsOf } from "../../ca/client/roots/ledger-roots.js";
 import { type CertifiedNames, namesOf, withSharedNames } from "./certified-names.js";
 import { authorshipOf, expectOwnNames, generationOf, inheritedCertificates, recordAsOwn } from "./own-certificates.js";
 import { expectInForce, halvesOf, readCertifiedState, readRoots } from "./root-state.js";
 import { isRenewal } from "../../ca/core/roots/root-steps.js";
 import { RELEASES } from "../../ledger/compat/release.js";
+import { type OverlapChoice, certifyByFormerRoot } from "./former-root.js";
 
 /** Returns the newest generation and its keys from the ledger. @throws SwarmkeepError `no-group-keys` */
 export async function groupFacts({ contracts, places, mesh }: MeshLedger): Promise<MeshFacts> {
@@ -158,7 +160,7 @@ function suffix(earlier: number): string {
   return earlier === 0 ? "" : `-${earlier}`;
 }
 
-export interface CertifyOptions {
+export interface CertifyOptions extends OverlapChoice {
   /** Address of the mesh's certificate revocation list for software: `http://...`. */
   readonly crlUrl?: string | undefined;
   /** Certifies an already certified generation again, after members' hosts or the CRL's URL have changed. */
@@ -193,17 +195,23 @@ export async function certifyGroupKeys(
   ledger: MeshLedger,
   root: RootAuthority,
   sender: TransactionSender,
-  { crlUrl, again = false, shared = [], confirm, areMembersUpdated }: CertifyOptions = {},
+  { crlUrl, again = false, shared = [], confirm, areMembersUpdated, endOverlap }: CertifyOptions = {},
 ): Promise<Certified> {
   const named = crlUrl === undefined ? {} : { crlUrl: checkedCrlUrl(crlUrl) };
   const facts = { ...(await groupFacts(ledger)), ...named };
-  const known = crossCertificateOf((await readCertifiedState(ledger)).projection, facts.generation);
+  const { projection } = await readCertifiedState(ledger);
+  // An interrupted run may have published only the replaced root's certificate.
+  const known = crossCertificatesBy(projection, rootsOf(projection, ledger.mesh).current).get(facts.generation);
   if (known !== undefined && !again) return { facts, certificate: known.encoded, receipt: undefined };
 
   const newest = await expectOwnNames(ledger, root.folder);
   // Read the hosts only once, because a member could change its endpoint while the root's owner is confirming them.
-  const registered = await memberHosts(ledger, facts.generation, known === undefined);
-  const isFounding = known === undefined && facts.generation === 1;
+  const registered = await memberHosts(
+    ledger,
+    facts.generation,
+    crossCertificateOf(projection, facts.generation) === undefined,
+  );
+  const isFounding = crossCertificateOf(projection) === undefined && facts.generation === 1;
   const content =
     newest === undefined
       ? {
@@ -218,37 +226,52 @@ export async function certifyGroupKeys(
           shared: readSharedNames(newest),
         };
   await confirm?.(hostTexts(content.hosts));
-  return postCertificate(ledger, root, sender, { facts, ...content });
+  return postCertificate(ledger, root, sender, { facts, ...content }, { endOverlap });
 }
 
 async function certifications(ledger: MeshLedger, generation: number): Promise<readonly string[]> {
   return (await readMeshState(ledger)).projection.certifications.get(BigInt(generation)) ?? [];
 }
 
-/** Has the root sign one more certificate for a generation, and stores it on the ledger. */
+/**
+ * Has the root sign one more certificate for a generation, and stores it on the ledger. During an overlap, the replaced
+ * root certifies the same. @throws SwarmkeepError `overlap-would-end`, `root-signature-needed`
+ */
 export async function postCertificate(
   ledger: MeshLedger,
   root: RootAuthority,
   sender: TransactionSender,
   content: CertifiedContent,
+  choice: OverlapChoice = {},
 ): Promise<Certified> {
   const { contracts, addresses } = ledger;
   const { facts } = content;
-  const posted = await certifications(ledger, facts.generation);
-  const certificate = await crossCertificate(ledger, await publishedRoot(ledger, root, sender), content, posted.length);
-  const digest = statementDigest(ledger.placeSeparator("anchor"), "KeyCertification", {
-    generation: facts.generation,
-    certificateHash: keccak_256(certificate),
-  });
-  const signature = await root.sign(`key-certification-${facts.generation}${suffix(posted.length)}`, digest);
-  const data = contracts.anchor.interface.encodeFunctionData("certifyKeys", [
-    facts.generation,
-    certificate,
-    ...halvesOf(signature),
-  ]);
+  const { generation } = facts;
+  const earlier = (await certifications(ledger, generation)).length;
+  const callFor = async (signed: Uint8Array, prefix = ""): Promise<string> => {
+    const values = { generation, certificateHash: keccak_256(signed) };
+    const digest = statementDigest(ledger.placeSeparator("anchor"), "KeyCertification", values);
+    const signature = await root.sign(`${prefix}key-certification-${generation}${suffix(earlier)}`, digest);
+    return contracts.anchor.interface.encodeFunctionData("certifyKeys", [generation, signed, ...halvesOf(signature)]);
+  };
+  const certificate = await crossCertificate(ledger, await publishedRoot(ledger, root, sender), content, earlier);
+  const cross = decodeX509Certificate(certificate, "crossCertificate");
+  const byFormer = await certifyByFormerRoot(ledger, root, cross, choice, (former) =>
+    crossCertificate(
+      ledger,
+      { ...former, sign: (name, tbs) => former.sign(`previous-root-${name}`, tbs) },
+      content,
+      earlier,
+    ),
+  );
+  // Everything is signed before anything is sent, since the overlap pauses between the two transactions.
+  const [data, formerData] = [await callFor(certificate), byFormer && (await callFor(byFormer, "overlap-"))];
   // A folder without a record has taken the names from the ledger, so they become its own only by `mesh root adopt`.
   const { own, inService } = await authorshipOf(ledger, root.folder);
   if (own !== undefined || inService.length === 0) await recordAsOwn(root.folder, [certificate]);
+  // Validators of earlier versions serve the last certificate on the ledger, so the current root's comes last.
+  if (formerData !== undefined)
+    await sender.send({ to: addresses.anchor, data: formerData, action: "certify the group keys for the overlap" });
   const receipt = await sender.send({ to: addresses.anchor, data, action: "certify the group keys" });
   return { facts, certificate, receipt };
 }
@@ -297,5 +320,6 @@ export async function certifyUnderRoot(
   const source = newest === undefined ? model : (own ?? model ?? newest);
   if (source === undefined) return void (await certifyGroupKeys(ledger, root, sender, { again: true }));
   const { crlUrl, ...names } = namesOf(source);
-  await postCertificate(ledger, root, sender, { facts: { ...facts, crlUrl }, ...names });
+  // The names stay, so only a re-key can have ended the overlap. A lost key must not block its own replacement.
+  await postCertificate(ledger, root, sender, { facts: { ...facts, crlUrl }, ...names }, { endOverlap: true });
 }

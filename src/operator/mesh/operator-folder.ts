@@ -10,7 +10,6 @@
  * spare-naming.sig            in the folder of a spare key: the signature of the root that named it
  * p256/                       the P-256 root, with the same files
  * issuer-chain.cbor           the newest issuer chain
- * issuer-chain-first.sig      its signature by a replaced first root key
  * root-crl.der                the newest CRL of the root CA
  * drafts/                     times of documents that wait for a root's signature
  * to-sign/                    requests for a root whose key is elsewhere

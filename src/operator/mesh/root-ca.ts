@@ -64,6 +64,8 @@ export interface RootAuthority {
    * @throws SwarmkeepError `root-signature-needed` if the key is external and has not signed this message yet
    */
   sign(name: string, message: Uint8Array): Promise<Uint8Array>;
+  /** Opens another root of the same folder, such as the replaced one. A key that the folder lacks counts as external. */
+  openOther(certificate: Uint8Array): Promise<RootAuthority>;
 }
 
 export interface RootProfile {
@@ -80,6 +82,8 @@ const CUSTODY_FILE = "root-custody.json";
 const KEY_PURPOSE = "root CA key";
 const REQUESTS = "to-sign";
 const YEAR = 365.25 * 86_400;
+/** Seconds for which a draft's timestamp is reused. After that, an external root has to sign a new draft. */
+export const DRAFT_SECONDS = 6 * 86_400;
 /** Lifetimes of a root certificate in seconds. */
 export const ROOT_LIFETIMES = { minimum: 3_600, usual: 20 * YEAR, maximum: 100 * YEAR } as const;
 
@@ -174,7 +178,7 @@ function custodySigner(key: DigestKey): (message: Uint8Array) => Promise<Uint8Ar
 }
 
 /** Writes a self-signed certificate for a root key. */
-export async function certifyRoot(folder: string, terms: RootProfile, key: DeviceKey, signer: Signer): Promise<void> {
+async function certifyRoot(folder: string, terms: RootProfile, key: DeviceKey, signer: Signer): Promise<void> {
   const { name, now, lifetime = ROOT_LIFETIMES.usual } = terms;
   const serial = randomBytes(16);
   serial[0] = (serial[0] as number) & 0x7f;
@@ -274,7 +278,8 @@ export async function openRootOf(
   custody?: Custody,
 ): Promise<RootAuthority> {
   const key = rootKey(certificate);
-  const [folder, known] = [keyFolder(top, key), { certificate, key, folder: top }];
+  const openOther = (other: Uint8Array): Promise<RootAuthority> => openRootOf(other, top, sealer, custody);
+  const [folder, known] = [keyFolder(top, key), { certificate, key, folder: top, openOther }];
   const inCustody = await readCustodyLink(join(folder, CUSTODY_FILE), "p256", custody);
   // Compare the keys, because the custody link may be left over from an earlier, failed `mesh init`.
   if (inCustody !== undefined && equalBytes(p256.Point.fromBytes(key.bytes).toBytes(false), inCustody.publicKey)) {
@@ -288,6 +293,9 @@ export async function openRootOf(
   }
   const privateKey = createPrivateKey({ key: Buffer.from(pkcs8), format: "der", type: "pkcs8" });
   pkcs8.fill(0);
+  // The folder of a spare key has that key's file in the place of the original root's.
+  if (!equalBytes(deviceKeyOf(createPublicKey(privateKey)).bytes, key.bytes))
+    return { ...known, keptIn: "elsewhere", sign: externalSigner(top, key) };
   return {
     ...known,
     keptIn: "file",

@@ -23,8 +23,9 @@ import { expectOwnNames } from "../mesh/own-certificates.js";
 import { type ChainChange, IssuerOperator } from "../issuer/issuer-operator.js";
 import { crossCertificateInOffice, operatedMesh } from "../issuer/operated-mesh.js";
 import type { RootOwner } from "../issuer/second-root.js";
+import type { OverlapChoice } from "../mesh/former-root.js";
 
-export interface NameChange {
+export interface NameChange extends OverlapChoice {
   /** Canonical name spaces (`checkedNameSpace`). */
   readonly permit?: readonly string[];
   readonly withdraw?: readonly string[];
@@ -76,7 +77,7 @@ export async function changeOwnNames(
   const isSame = !secondListFormat && permitted.join() === before.join() && shared.join() === sharedBefore.join();
   const receipt = isSame
     ? undefined
-    : await certifyNames(ledger, keeper, sender, cross, { names: permitted, shared, secondListFormat });
+    : await certifyNames(ledger, keeper, sender, cross, { names: permitted, shared, secondListFormat }, change);
   return { permitted, shared, receipt, p256: second && (await issuer.constrain()) };
 }
 
@@ -90,10 +91,11 @@ async function certifyNames(
   sender: TransactionSender,
   cross: X509Certificate,
   content: Pick<CertifiedContent, "names" | "shared" | "secondListFormat">,
+  choice: OverlapChoice,
 ): Promise<Receipt | undefined> {
   const { hosts } = namesOf(cross);
   const facts = readMeshFacts(cross, "crossCertificate");
-  return (await postCertificate(ledger, root, sender, { facts, hosts, ...content })).receipt;
+  return (await postCertificate(ledger, root, sender, { facts, hosts, ...content }, choice)).receipt;
 }
 
 /**

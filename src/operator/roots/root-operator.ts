@@ -3,7 +3,6 @@
  * it can be repeated after it was killed or has stopped for an external signature.
  */
 import { existsSync } from "node:fs";
-import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -11,13 +10,11 @@ import { toHex0x } from "../../base/encoding/hex.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { MAXIMUM_X509_LENGTH, type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import type { TransactionSender } from "../../ledger/sender.js";
-import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { writeMeshFile } from "../../base/runtime/mesh-file.js";
 import { statementDigest } from "../../base/statements/eip712.js";
-import { decodeText } from "../../base/statements/text.js";
-import { when } from "../../base/statements/time.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import { certifyUnderRoot, groupFacts } from "../mesh/certification.js";
 import { type CertifiedNames, namesOf } from "../mesh/certified-names.js";
@@ -25,7 +22,6 @@ import type { OperatorFolder } from "../mesh/operator-folder.js";
 import { expectOwnNames, expectProposedNames, inheritedCertificates, recordAsOwn } from "../mesh/own-certificates.js";
 import { type StatedNames, modelOf, namesAfterTheft } from "./proposed-names.js";
 import {
-  ROOT_LIFETIMES,
   type RootAuthority,
   addLaterRoot,
   copyRoot,
@@ -37,14 +33,8 @@ import {
 import { expectChangeableRoot, expectInForce, readRoots, waitingRoot } from "../mesh/root-state.js";
 import { ROOT_REPLACEMENT, type ReplacementProposal, proposedRoot } from "../proposals/kinds/root-replacement.js";
 import { withSigners } from "../../ca/client/signers.js";
-import {
-  hasSameKey,
-  isRenewal,
-  renewedCertificate,
-  successionValues,
-  verifyRootStep,
-} from "../../ca/core/roots/root-steps.js";
-import { DRAFT_SECONDS } from "../issuer/document-publisher.js";
+import { hasSameKey, isRenewal, successionValues, verifyRootStep } from "../../ca/core/roots/root-steps.js";
+import { extendRoot } from "../mesh/root-renewal.js";
 import { uncertified } from "../issuer/operated-mesh.js";
 import { openSecondRoot } from "../issuer/second-root.js";
 import { type LedgerRoots, ifValid, lastingSeparator } from "../../ca/client/roots/ledger-roots.js";
@@ -60,53 +50,18 @@ export interface RootWork {
   readonly now: number;
 }
 
-/** Returns the path of a file that a later run of the command needs. */
-async function draftPath({ folder }: OperatorFolder, name: string): Promise<string> {
-  await makeFolder(folder.file("drafts"));
-  return folder.file("drafts", name);
-}
-
 /**
  * Extends the root to `lifetime` seconds from now, and certifies the group keys for as long.
  * @throws SwarmkeepError `root-not-extended`, `root-not-in-force`, `contracts-too-old`, `root-signature-needed`,
  * `certificate-foreign`
  */
-export async function renewRoot(
-  { operator, ledger, sender, now }: RootWork,
-  lifetime: number = ROOT_LIFETIMES.usual,
-): Promise<void> {
+export async function renewRoot({ operator, ledger, sender, now }: RootWork, lifetime?: number): Promise<void> {
   await expectChangeableRoot(ledger);
   const [{ root, folder }, roots] = [operator, await readRoots(ledger)];
   expectInForce(root, roots);
   await expectOwnNames(ledger, folder.path);
-  const draft = await draftPath(operator, `root-renewal.${lifetime}`);
-  const begun = Number(decodeText((await readIfPresent(draft, 64)) ?? new Uint8Array()));
-  const isContinued = begun <= now && now < begun + DRAFT_SECONDS;
-  const notAfter = (isContinued ? begun : now) + lifetime;
-  if (!isContinued) {
-    if (notAfter <= roots.current.notAfter) {
-      throw new SwarmkeepError(
-        `the root is already valid until ${when(roots.current.notAfter)}, so an end at ${when(notAfter)} does not extend it`,
-        {
-          kind: "usage",
-          code: "root-not-extended",
-          advice: "Give a longer --lifetime, which counts from now.",
-        },
-      );
-    }
-    await writeAtomically(draft, `${now}\n`);
-  }
-  const own = decodeX509Certificate(root.certificate, "root");
-  let certificate = roots.current.encoded;
-  if (own.notAfter === notAfter && isRenewal(own, roots.current)) certificate = own.encoded;
-  else if (notAfter > roots.current.notAfter) {
-    certificate = await renewedCertificate(roots.current, notAfter, (tbs) =>
-      root.sign(`root-${roots.steps.length + 1}`, tbs),
-    );
-  }
-  await selectRoot(folder.path, certificate);
-  await certifyUnderRoot(ledger, { ...root, certificate }, sender);
-  await rm(draft);
+  const renewal = { current: roots.current, name: `root-${roots.steps.length + 1}`, now, lifetime };
+  await extendRoot(root, renewal, (certificate) => certifyUnderRoot(ledger, { ...root, certificate }, sender));
 }
 
 /**

@@ -42,6 +42,7 @@ import { eventually } from "../../e2e/waiting.js";
 import { NOW, facts, meshId, p256Holder, signX509 } from "../../ca/core/fixtures.js";
 import { BASE, type EstWorld, SCOPE, context, estWorld, registrar } from "../../est/node/est-world.js";
 import { type AcmeServer, type AcmeUser, type Binding, type Directory } from "./acme-user.js";
+import { encodeOwnCapabilities } from "../../../src/base/compat/peer.js";
 
 export const DOMAIN = scopeDomain(meshLabel(meshId), SCOPE);
 const accountOf = (number: number): string => `0x${String(number).padStart(40, "0")}`;
@@ -301,7 +302,10 @@ export class AcmeMesh {
       clock: systemClock,
       office() {
         const { signer, committee } = signingStatus.inOffice();
-        return { signing: { signer, committee }, peers: connect(committee.accounts, signer.seat) };
+        return {
+          signing: { signer, committee, peers: { seats: [2, 3, 4], get: async () => encodeOwnCapabilities() } },
+          peers: connect(committee.accounts, signer.seat),
+        };
       },
       collect: (_signing: unknown, order: CollectionRequest) => this.#collect(order),
     } as unknown as AcmeServiceOptions);

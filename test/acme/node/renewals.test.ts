@@ -204,6 +204,18 @@ describe("ACME renewals", () => {
     expect((await user.order(NAMES)).outcome, "none that is due").to.equal("429 rateLimited");
   });
 
+  it("end with their issuer", async () => {
+    const source = {
+      expires: () => NOW + 901,
+      expectReady: () => undefined,
+      twinOf: async (original: Uint8Array) => original,
+      chainOf: (original: Uint8Array) => [original],
+    };
+    mesh.at(1).service.offerTwins({ source, isDefault: () => true } as never);
+    expect(Date.parse(new X509Certificate(await user.certificate(NAMES)).validTo) / 1000).to.equal(NOW + 900);
+    expect((await user.order(NAMES, { notAfter: timeText(NOW + 901) })).json.title).to.equal("bad-validity");
+  });
+
   it("have the requested times, or are refused with the limit", async () => {
     const times = { notBefore: timeText(NOW - 20), notAfter: timeText(NOW + 900) };
     const { validFrom, validTo } = new X509Certificate(await user.certificate(NAMES, times));

@@ -62,8 +62,8 @@ import { scopeDomain } from "../../../src/base/encoding/x509/x509-names.js";
 import { decodeServerCertificate, serverCertificateToSign } from "../../../src/ca/core/x509/server-certificate.js";
 import { COSE_ALG, COSE_TYP, JOIN_METHOD } from "../../../src/base/statements/cose.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
-import { decodeSignedChain } from "../../../src/ca/core/issuer/chain.js";
-import { madeChain } from "./issuer/made-chain.js";
+import { decodeEnvelope, decodeSignedChain } from "../../../src/ca/core/issuer/chain.js";
+import { madeChain, withOverlap } from "./issuer/made-chain.js";
 import { twinTargets } from "./issuer/twin-targets.js";
 import { makeCsr } from "./x509/csr-fixture.js";
 import {
@@ -316,6 +316,11 @@ export async function certificateTargets(): Promise<FuzzTarget[]> {
       parseSinglePem(new TextDecoder().decode(bytes), "A"),
     ),
     fuzzTarget("decodeSignedChain", [(await madeChain({ meshId, now: NOW })).chain.encoded], decodeSignedChain),
+    fuzzTarget(
+      "decodeEnvelope",
+      [(await withOverlap((await madeChain({ meshId, now: NOW })).chain, NOW)).encoded],
+      decodeEnvelope,
+    ),
     fuzzTarget("decodeCertificateRequest", [makeCsr(device), makeCsr(other), makeCsr(other, 0, ["a.b"])], (bytes) => {
       const request = decodeCertificateRequest(bytes);
       requestedNames(request);

@@ -86,7 +86,7 @@ export class EstCommittee {
   }
 
   static async found(holders: readonly Holder[], lifetime: number): Promise<EstCommittee> {
-    const mesh = new EstCommittee(await estWorld(holders));
+    const mesh = new EstCommittee(await estWorld(holders, { ...validity, notAfter: NOW + 3 * YEAR }));
     const { projection, committee } = mesh.world.signingStatus.inOffice();
     Object.assign(projection.genesis?.parameters ?? {}, { certificatePeriodSeconds: BigInt(DAY) });
     const policy = { maximumLifetime: BigInt(lifetime), quota: 4n, graceSeconds: BigInt(DAY) };
@@ -156,7 +156,8 @@ export class EstCommittee {
       milliseconds: 600_000,
     });
     const text = String(body);
-    if (status !== 200) throw refused(/^code: (.*)$/m.exec(text)?.[1] ?? "no-proof", `${status} ${text}`, "Read the message.");
+    if (status !== 200)
+      throw refused(/^code: (.*)$/m.exec(text)?.[1] ?? "no-proof", `${status} ${text}`, "Read the message.");
     return decodeCertsOnly(Uint8Array.from(Buffer.from(text, "base64")))[0] as Uint8Array;
   }
 

@@ -63,6 +63,7 @@ import {
   makeRoot,
   meshId,
   seed,
+  validity,
 } from "../../ca/core/fixtures.js";
 import { sharedKeys } from "../../custody/core/shared-key-fixture.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
@@ -162,11 +163,11 @@ export interface EstWorld {
 }
 
 /** @param holders keys of the fleet's devices, from BASE on. */
-export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
+export async function estWorld(holders: readonly Holder[], rootValidity = validity): Promise<EstWorld> {
   const keys = sharedKeys(4, "est world");
   const group = { bls: keys.bls.groupKey, ed25519: keys.ed25519.groupKey };
-  const root = await makeRoot();
-  const crossCertificate = await makeCrossCertificate(root, { ...facts, keys: group });
+  const root = await makeRoot(undefined, rootValidity);
+  const crossCertificate = await makeCrossCertificate(root, { ...facts, keys: group }, rootValidity);
   const entries = holders.map(({ key }, i) => ({ index: BASE + i, salt: seed(`salt ${i}`), key, deviceClass: 0 }));
   const tree = new ManifestTree(Buffer.concat(entries.map((entry) => manifestLeaf(entry))));
 

@@ -378,8 +378,9 @@ describe("keys of EST clients", () => {
     }
 
     it("a label selects the issuer, and only that puts the P-256 root among the authorities", async () => {
-      const { chain, older } = await madeTwins(NOW);
-      const source = { expectIssuer: () => ({ chain, issuer: older }) } as unknown as TwinSource;
+      const { chain } = await madeTwins(NOW);
+      const authorities = [...chain.issuers.map(({ certificate }) => certificate.encoded), chain.root.encoded];
+      const source = { authorities: () => authorities } as unknown as TwinSource;
       world.service.offerTwins({ source, isDefault: () => true });
       const signers = async (label: string): Promise<unknown> => {
         const place = { host: "127.0.0.1", port, path: `/.well-known/est/${label}cacerts`, agent: false };

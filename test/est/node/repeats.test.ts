@@ -25,10 +25,12 @@ import { NOW, ed25519Holder, meshId } from "../../ca/core/fixtures.js";
 import { type TestMember, fourMembers, signInOneRound } from "../../ca/node/four-members.js";
 import { BASE, type EstWorld, codesMessage, estWorld, plainRequest } from "./est-world.js";
 import { collectCertificate } from "../../../src/ca/node/issuing/collecting.js";
+import { authorityEnd } from "../../../src/ca/node/issuing/authority.js";
+import { abilitiesRoute } from "../../../src/ca/node/compat/abilities.js";
 
 const PERIOD_SECONDS = 3_600;
 const START = NOW - (NOW % PERIOD_SECONDS) + PERIOD_SECONDS;
-const holders = Array.from({ length: 75 }, (_, i) => ed25519Holder(`repeats ${i}`));
+const holders = Array.from({ length: 77 }, (_, i) => ed25519Holder(`repeats ${i}`));
 const SEATS = [1, 2, 3, 4];
 
 describe("a repeated request of an EST client", () => {
@@ -119,6 +121,24 @@ describe("a repeated request of an EST client", () => {
     return { index, position, holder, csr, ask, numberOf, signers };
   }
   const signedPart = (certificate: Uint8Array): Uint8Array => decodeX509Certificate(certificate, "certificate").tbs;
+
+  it("gets a certificate that ends with its issuer, and the same one if it then asks for the other issuer", async () => {
+    const [device, end] = [await newDevice(), START + 600];
+    const enrol = () => at(1).service.enrol(device.csr, {}, new AbortController().signal, () => end);
+    const amongOlder = await at(1).service.enrol((await newDevice()).csr, {}, new AbortController().signal, () => end);
+    expect(decodeDeviceCertificate(amongOlder).expires, "with members of an earlier version").to.equal(START + 3_600);
+    for (const one of members) one.routes = [...one.routes, abilitiesRoute];
+    expect(await codeOf(enrol()), "an end of the member's own choice").to.equal("statement-unknown");
+    for (const seat of SEATS) at(seat).service.offerTwins({ source: { issuerEnds: () => [end] } } as never);
+    const certificate = await enrol();
+    expect(decodeDeviceCertificate(certificate).expires).to.equal(end);
+    setTime(START + 100);
+    expect(signedPart(await device.ask(2))).to.deep.equal(signedPart(certificate));
+
+    const rootEnd = authorityEnd(world.signingStatus);
+    setTime(rootEnd - 600);
+    expect(decodeDeviceCertificate(await device.ask(1)).expires).to.equal(rootEnd);
+  });
 
   for (const by of ["manifest", "code"] as const) {
     it(`uses up no quota when an EST enrolment by ${by} repeatedly misses the quorum`, async () => {

@@ -385,12 +385,12 @@ describe("the operator of the P-256 issuer", () => {
     expect(world.served().root.key).not.to.deep.equal(made.chain.root.key);
   });
 
-  it("renews a P-256 root by the command in its warning, before and after its end, and only once", async () => {
+  it("renews an ending P-256 root with --replace-root too, before and after its end, and only once", async () => {
     for (const days of [-300, 300]) {
       const { root } = (await world.operator().add()).chain;
       world.state.now = root.notAfter + days * DAY;
       expect((await world.operator().add()).chain.root.key).to.deep.equal(root.key);
-      expect(warnings().join()).to.contain("mesh issuer add --replace-root");
+      expect(warnings().join()).to.contain("mesh issuer renew-root");
       const renewed = (await world.operator().add({ replaceRoot: true })).chain.root;
       expect([renewed.key, renewed.subject]).to.deep.equal([root.key, root.subject]);
       expect(renewed.notAfter).to.be.above(root.notAfter + 6_000 * DAY);

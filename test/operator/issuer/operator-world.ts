@@ -88,7 +88,7 @@ export async function operatorWorld(folder: string, makeRoot?: (path: string) =>
         state.onRecord(position, body as Uint8Array);
         return encodeCbor(null);
       }
-      const store = { [CHAIN_PATH.chain]: chain, [CHAIN_PATH.firstRootCrl]: list }[route.replace("?roots=1", "")];
+      const store = { [CHAIN_PATH.chain]: chain, [CHAIN_PATH.firstRootCrl]: list }[route.replace(/\?.*/, "")];
       if (store === undefined) {
         const number = Number(route.split("/").at(-1));
         return chain.current()?.wanted === number ? state.records(number, position) : encodeIssuerRecords([]);

@@ -19,7 +19,14 @@ export async function rootOf(secret: Uint8Array): Promise<RootAuthority> {
   const sign = async (message: Uint8Array): Promise<Uint8Array> => p256.sign(message, secret);
   const terms = { commonName: "Test root", serial: Uint8Array.of(1), notBefore: 1, notAfter: 4_000_000_000 };
   const certificate = await createRootCertificate({ key, ...terms, sign });
-  return { certificate, key, keptIn: "file", folder: "", sign: (_, message) => sign(message) };
+  return {
+    certificate,
+    key,
+    keptIn: "file",
+    openOther: () => Promise.reject(new Error("the folder has one root")),
+    folder: "",
+    sign: (_, message) => sign(message),
+  };
 }
 
 /** The fixtures put a committee into office at a real key ceremony only by a move, so this mesh has moved once. */

@@ -14,7 +14,7 @@ import { committeeListPayload, committeeListToSign, encodeCommitteeList } from "
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { committeeListRoute } from "../../../src/ca/node/public-routes.js";
 import { PATH, encodePartialAnswer } from "../../../src/committee/core/api.js";
-import { readRoots } from "../../../src/operator/mesh/root-state.js";
+import { readCertifiedState, readRoots } from "../../../src/operator/mesh/root-state.js";
 import { Refusal } from "../../../src/base/encoding/refusal.js";
 import { decodeX509Certificate } from "../../../src/base/encoding/x509/x509.js";
 import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js";
@@ -30,6 +30,7 @@ import {
   addLaterRoot,
   createRoot,
   laterKeyFolder,
+  openRoot,
   openRootOf,
   selectRoot,
 } from "../../../src/operator/mesh/root-ca.js";
@@ -53,6 +54,9 @@ import { GROUP_SECRET, ROOT_SECRET, blsSign, deployMesh, genesisOf, officeOf, su
 import { install } from "../../contracts/move-fixture.js";
 import { codeOf, errorOf } from "../../errors.js";
 import { serve } from "../../ledger/support/serve.js";
+import { runningOverlap } from "../../../src/ca/client/roots/ledger-overlap.js";
+import { expectOverlapMayEnd } from "../../../src/operator/mesh/former-root.js";
+import { readDeadlines } from "../../../src/operator/mesh/mesh-deadlines.js";
 
 const YEAR = 365 * 86_400;
 const OWN = { hosts: ["own.test"], names: ["example.test"], shared: ["own.test"], crlUrl: "http://own.test/mesh.crl" };
@@ -139,6 +143,49 @@ describe("the founder of a mesh whose root key is stolen", function () {
     const own = hostTexts(hosts).filter((host) => !host.endsWith(".swarm.internal"));
     return { hosts: own, names, shared: hosts.shared, crlUrl };
   }
+
+  describe("or is replaced with an overlap", () => {
+    /** Returns a function that certifies other names under the new root. */
+    async function inOverlap(oldKey: "kept" | "lost") {
+      const founder = await world.folder();
+      const { ledger, operator, sender } = founder;
+      await certify(founder, OWN);
+      await complete(founder, await proposeReplacement(founder, await newKey(founder), false, 20 * 86_400));
+      const next = await openRoot(operator.folder.path, operator.sealer);
+      const root = oldKey === "kept" ? { ...next, openOther: async () => operator.root } : next;
+      const content = { facts: await groupFacts(ledger), hosts: { dns: OWN.hosts, ip: [] }, shared: OWN.shared };
+      return (names: string[], endOverlap = false) =>
+        postCertificate(ledger, root, sender, { ...content, names }, { endOverlap });
+    }
+    async function namesUnderOldRoot() {
+      const { projection } = await readCertifiedState(world.ledger);
+      return runningOverlap(projection, projection.time)?.certificates.flatMap((one) => namesOf(one).names);
+    }
+    const deadline = async () => (await readDeadlines(world.ledger)).find(({ subject }) => subject === "root-overlap");
+
+    it("has the old key certify new names too, and is warned of the overlap's end", async () => {
+      await (
+        await inOverlap("kept")
+      )(["more.test"]);
+      expect(await namesUnderOldRoot()).to.deep.equal(["more.test"]);
+      const { overlapUntil } = await readRoots(world.ledger);
+      expect(await deadline()).to.include({ ends: overlapUntil, warnsFrom: overlapUntil - 30 * 86_400 });
+      await world.mesh.on.networkHelpers.time.increaseTo(overlapUntil);
+      expect(await deadline()).to.equal(undefined);
+    });
+
+    it("ends the overlap by new names without the old key, or by another replacement, only when asked", async () => {
+      const permit = await inOverlap("lost");
+      await permit(OWN.names);
+      expect(await codeOf(permit(["more.test"]))).to.equal("overlap-would-end");
+      expect(await codeOf(expectOverlapMayEnd(world.ledger, {}))).to.equal("overlap-would-end");
+      expect(await expectOverlapMayEnd(world.ledger, { endOverlap: true })).to.have.length(1);
+      expect(await namesUnderOldRoot()).to.deep.equal(OWN.names);
+      await permit(["more.test"], true);
+      expect([await namesUnderOldRoot(), await deadline()]).to.deep.equal([undefined, undefined]);
+      await permit(["further.test"]);
+    });
+  });
 
   /**
    * Replaces the stolen root with the signature of a committee in which every share is the whole group key.

@@ -26,6 +26,9 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { TAG } from "../../../base/statements/tags.js";
 import { isRevisionOf } from "./issuer-serials.js";
 import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, isListed, verifyRootCrl } from "./root-crl.js";
+import { type ChainOverlap, envelopeOf, verifyOverlap } from "./chain-overlap.js";
+import { ifRunning } from "../roots/overlap.js";
+import { isRenewal } from "../roots/root-steps.js";
 
 export const CHAIN_PATH = {
   /** GET: the newest chain. POST: a chain; the answer is the newest. */
@@ -34,8 +37,11 @@ export const CHAIN_PATH = {
   firstRootCrl: "/v1/root-crl",
 } as const;
 
-/** Returns the path of a document as signed by the current root key. */
-export const underRootInForce = (path: string): string => announcing("root-history", path);
+/** Returns the path of a document as signed by the current root key, and of the chain with its overlap. */
+export function underRootInForce(path: string): string {
+  const current = announcing("root-history", path);
+  return path === CHAIN_PATH.chain ? announcing("issuer-overlap", current) : current;
+}
 
 /** Returns whether a request for a root document failed because the validator has none. */
 export function hasNoDocument(error: unknown): boolean {
@@ -99,6 +105,8 @@ export interface IssuerChainFields {
 export interface IssuerChain extends IssuerChainFields {
   /** The signed chain, with its ECDSA signature normalised to the low s. */
   readonly encoded: Uint8Array;
+  /** Present after a replacement of the P-256 root, until the founder signs a CRL after the overlap. */
+  readonly overlap?: ChainOverlap | undefined;
 }
 
 /** The mesh under which a chain is verified. */
@@ -141,6 +149,11 @@ export function leafIssuer(
   return usable.findLast(({ leavesFrom }) => leavesFrom <= now) ?? usable[0];
 }
 
+/** Returns the P-256 root's CRL, and during an overlap the replaced root's. */
+export function rootCrlsAt({ rootCrl, overlap }: IssuerChain, now: number): RootCrl[] {
+  return [rootCrl, ifRunning(overlap, now)?.rootCrl].filter((one) => one !== undefined);
+}
+
 /** Returns whether the P-256 roots of two chains have the same key. */
 export function haveSameRootKey(a: Pick<IssuerChain, "root">, b: Pick<IssuerChain, "root">): boolean {
   return equalBytes(a.root.key.bytes, b.root.key.bytes);
@@ -166,7 +179,7 @@ export function continues(next: IssuerChain, known: IssuerChain): boolean {
 
 /**
  * Checks a chain against the one that it replaces. The first root's key alone can then neither exchange the P-256 root,
- * nor undo its revocations, nor withdraw an issuer or bring back its earlier names.
+ * nor undo its renewal or revocations, nor end its overlap, nor withdraw an issuer or bring back its earlier names.
  * @throws Refusal `root-forged` or `root-old`
  */
 export function expectContinues(next: IssuerChain, known: IssuerChain): void {
@@ -181,6 +194,15 @@ export function expectContinues(next: IssuerChain, known: IssuerChain): void {
     throw new Refusal("root-old", `CRL ${list.number} of the P-256 root is older than CRL ${knownList.number}`, {
       field: `${FIELD}.rootCrl`,
       advice: "Sign a new one with `swarmkeep mesh issuer crl`.",
+    });
+  }
+  const isOverlapDropped =
+    known.overlap !== undefined && next.overlap === undefined && equalBytes(list.encoded, knownList.encoded);
+  if (isOverlapDropped || isRenewal(known.root, next.root)) {
+    const lacking = isOverlapDropped ? "overlap" : "renewal";
+    throw new Refusal("root-old", `issuer chain ${next.sequence} lacks the ${lacking} of the P-256 root`, {
+      field: `${FIELD}.root`,
+      advice: "Run the command again. If the founder has not signed this chain, the root key is stolen.",
     });
   }
   // The P-256 root has signed these times, which are backdated. So no clock is needed to see that an issuer has expired.
@@ -244,6 +266,9 @@ const readBody = tuple({
   ),
 });
 
+/** Returns the envelope of a chain with an overlap, without verification. @throws Refusal `malformed` */
+export const decodeEnvelope = (encoded: Uint8Array) => envelopeOf(decodeCbor(encoded, FIELD, LIMITS));
+
 export function decodeSignedChain(encoded: Uint8Array) {
   const value = decodeCbor(encoded, FIELD, LIMITS);
   if (!Array.isArray(value) || value.length !== 3) return { ...readSigned(value, FIELD), byFirstKey: [] };
@@ -256,7 +281,8 @@ export function decodeSignedChain(encoded: Uint8Array) {
  * @throws Refusal `malformed`, `wrong-kind`, `wrong-mesh`, `revoked` or `bad-signature`
  */
 export function verifyIssuerChain(encoded: Uint8Array, trust: ChainTrust, signatures: DeviceSignatures): IssuerChain {
-  const { body, signature, byFirstKey } = decodeSignedChain(encoded);
+  const envelope = decodeEnvelope(encoded);
+  const { body, signature, byFirstKey } = decodeSignedChain(envelope?.chain ?? encoded);
   const first = decodeX509Certificate(trust.rootCertificate, "root");
   if (!signatures.verifyP256(first.key.bytes, signedBytes(body, ...byFirstKey), signature)) {
     throw new Refusal("bad-signature", "the issuer chain is not signed by the mesh's root", { field: FIELD });
@@ -307,5 +333,7 @@ export function verifyIssuerChain(encoded: Uint8Array, trust: ChainTrust, signat
     wanted,
     issuers,
     encoded: encodeCbor([body, normalizeP256Signature(signature), ...byFirstKey]),
+    ...(envelope &&
+      verifyOverlap(envelope, { first, p256: root, issuers: issuers.map((one) => one.certificate) }, signatures)),
   };
 }

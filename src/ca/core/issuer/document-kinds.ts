@@ -5,7 +5,7 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { decodeX509Certificate, type X509Certificate } from "../../../base/encoding/x509/x509.js";
-import { underFirstKey } from "../compat/first-key-chain.js";
+import { underFirstKey, withoutOverlap } from "../compat/first-key-chain.js";
 import {
   CHAIN_PATH,
   type ChainTrust,
@@ -53,6 +53,8 @@ export interface DocumentKind<T extends Signed> {
    * them.
    */
   underFirstKey?(document: T): Uint8Array | undefined;
+  /** Returns the encoding for clients without `issuer-overlap`. */
+  withoutOverlap?(document: T): Uint8Array;
   /** Returns the sequence number. A document replaces all documents with lower numbers. */
   numberOf(document: T): number;
   /**
@@ -140,8 +142,10 @@ export function chainKind(trust: ChainTrust, signatures: DeviceSignatures): Docu
     ),
     expectContinues,
     underFirstKey,
+    withoutOverlap,
     numberOf: ({ sequence }) => sequence,
-    timeOf: ({ rootCrl }) => rootCrl.thisUpdate,
+    // Anyone can remove the envelope, so a chain with its overlap outranks the same chain without.
+    timeOf: ({ rootCrl, overlap }) => rootCrl.thisUpdate + Number(overlap !== undefined),
     endsAt: ({ root, rootCrl }) => Math.min(root.notAfter, rootCrl.nextUpdate),
     beginsAt: ({ rootCrl, issuers }) =>
       Math.max(rootCrl.thisUpdate, ...issuers.map(({ certificate }) => certificate.notBefore)),

@@ -28,12 +28,15 @@ import { type MemberHosts, hostsPermittedBy } from "../../../base/encoding/x509/
 import { KEY_TYPE } from "../../../base/statements/cose.js";
 import { issuerName } from "./chain.js";
 import { serialOf } from "./issuer-serials.js";
+import { expectDeviceKey } from "../../../base/encoding/certified-key.js";
 
 /**
- * Lifetime of an issuer's certificate in seconds. f + 1 colluding members can compute the issuer's private key, and the
- * lifetime limits how long they could use it.
+ * Default lifetime of an issuer's certificate in seconds. f + 1 colluding members can compute the issuer's private key,
+ * and the lifetime limits how long they could use it.
  */
 export const ISSUER_LIFETIME = 90 * 86_400;
+/** The lifetimes that a founder can choose, up to 20 years. */
+export const ISSUER_LIFETIMES = { minimum: ISSUER_LIFETIME, maximum: 7_305 * 86_400 } as const;
 
 /** Maximum number of certificates for one key. Revoking the key puts all of them on a CRL of at most 256 entries. */
 export const MAXIMUM_REVISIONS = 32;
@@ -86,20 +89,39 @@ export async function createIssuerCertificate(request: IssuerCertificateRequest)
   const { root, meshId, number, notBefore, notAfter, crlUrl, revision = 0, sign } = request;
   const key: DeviceKey = { type: KEY_TYPE.p256, bytes: request.publicKey };
   const subject = issuerName(meshId, number);
-  const tbs = encodeTbsCertificate({
-    serial: serialOf(meshId, subject, key, revision),
-    issuer: root.subject,
-    subject,
-    notBefore,
-    notAfter,
-    key,
-    issuerKeyType: KEY_TYPE.p256,
-    extensions: [
-      ...caExtensions(key, 0, root.subjectKeyId ?? keyIdentifier(root.key)),
-      // mbed TLS refuses a critical extension that it does not know.
-      extension(NAME_CONSTRAINTS, false, constraintsOf(request)),
-      ...(crlUrl === undefined ? [] : [crlDistributionPoints(rootCrlUrl(crlUrl))]),
-    ],
-  });
+  const serial = serialOf(meshId, subject, key, revision, notAfter - notBefore > ISSUER_LIFETIME);
+  const limits = [
+    // mbed TLS refuses a critical extension that it does not know.
+    extension(NAME_CONSTRAINTS, false, constraintsOf(request)),
+    ...(crlUrl === undefined ? [] : [crlDistributionPoints(rootCrlUrl(crlUrl))]),
+  ];
+  return certify({ serial, subject, notBefore, notAfter, key }, limits, root, sign);
+}
+
+/** Certifies an issuer under another root, with the same serial and names, at most until that root ends. */
+export function certifyUnder(issuer: X509Certificate, root: X509Certificate, sign: Signer): Promise<X509Certificate> {
+  const { nameConstraints: names, extensions } = issuer;
+  const points = extensions.get(bytesToHex(CRL_DISTRIBUTION_POINTS));
+  const limits = [
+    names && extension(NAME_CONSTRAINTS, false, names),
+    points && extension(CRL_DISTRIBUTION_POINTS, false, points),
+  ];
+  const fields = { ...issuer, key: expectDeviceKey(issuer.key), notAfter: Math.min(issuer.notAfter, root.notAfter) };
+  return certify(
+    fields,
+    limits.filter((one) => one !== undefined),
+    root,
+    sign,
+  );
+}
+
+async function certify(
+  fields: Validity & Pick<X509Certificate, "serial" | "subject"> & { readonly key: DeviceKey },
+  limits: readonly Uint8Array[],
+  root: X509Certificate,
+  sign: Signer,
+): Promise<X509Certificate> {
+  const extensions = [...caExtensions(fields.key, 0, root.subjectKeyId ?? keyIdentifier(root.key)), ...limits];
+  const tbs = encodeTbsCertificate({ ...fields, issuer: root.subject, issuerKeyType: KEY_TYPE.p256, extensions });
   return decodeX509Certificate(encodeX509Certificate(tbs, KEY_TYPE.p256, await sign(tbs)), "issuer");
 }

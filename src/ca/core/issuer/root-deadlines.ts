@@ -5,6 +5,7 @@ import { DEADLINES, type Deadline, deadlineOf, renewalSeconds } from "../../../b
 import { when } from "../../../base/statements/time.js";
 import type { CertifiedIssuer, IssuerChain } from "./chain.js";
 import type { RootCrl } from "./root-crl.js";
+import { ifRunning } from "../roots/overlap.js";
 
 export const RENEWAL_SECONDS = renewalSeconds(DEADLINES["p256-issuer"]);
 
@@ -18,7 +19,7 @@ export interface RootDocuments {
 }
 
 /** The subjects of `DEADLINES` whose expiry times come from these documents. */
-export const DOCUMENT_SUBJECTS = ["p256-issuer", "p256-root", "p256-root-crl", "root-crl"] as const;
+export const DOCUMENT_SUBJECTS = ["p256-issuer", "p256-root", "p256-overlap", "p256-root-crl", "root-crl"] as const;
 type DeadlineSubject = (typeof DOCUMENT_SUBJECTS)[number];
 
 export interface RootDeadline {
@@ -67,12 +68,14 @@ export function rootDeadlines({ chain, firstRootCrl }: RootDocuments, generation
   const first = firstRootCrl === undefined ? [] : [ofList("root-crl", firstRootCrl)];
   if (chain === undefined) return first;
   const issuer = newestIssuer(chain, generation);
+  const overlap = ifRunning(chain.overlap, now);
   const missedFrom = chain.wanted === 1 ? chain.rootCrl.thisUpdate + ADDING_SECONDS : 0;
   return [
     issuer === undefined
       ? deadline("p256-issuer", 0, missedFrom)
       : deadline("p256-issuer", issuer.certificate.notAfter),
     deadline("p256-root", chain.root.notAfter),
+    ...(overlap === undefined ? [] : [deadline("p256-overlap", overlap.until)]),
     ofList("p256-root-crl", chain.rootCrl),
     ...first,
   ];

@@ -66,12 +66,17 @@ export function decodeTwinAnswer(encoded: Uint8Array): TwinAnswer {
 export interface LeafTwinRequest extends TwinRequest, TwinOptions {}
 
 export function encodeLeafTwinRequest(order: LeafTwinRequest): Uint8Array {
-  return encodeCbor([order.certificate, order.uriName, order.addresses]);
+  return encodeCbor([order.certificate, order.uriName, order.addresses, ...(order.isShort === true ? [true] : [])]);
 }
 
 /** Decodes a CBOR-encoded `LeafTwinRequest`. @throws Refusal `malformed` */
 export function decodeLeafTwinRequest(encoded: Uint8Array): LeafTwinRequest {
-  return decoded(tuple<LeafTwinRequest>({ certificate, uriName: boolean, addresses: boolean }), encoded, "leafOrder");
+  const fields = { certificate, uriName: boolean, addresses: boolean };
+  const read: Reader<LeafTwinRequest> = (value, field) =>
+    Array.isArray(value) && value[3] === true
+      ? tuple({ ...fields, isShort: boolean })(value, field)
+      : tuple(fields)(value, field);
+  return decoded(read, encoded, "leafOrder");
 }
 
 /** A member's request that the others sign the twin of a CRL. They have the CRL, or build it from the ledger. */

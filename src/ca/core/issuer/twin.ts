@@ -6,7 +6,7 @@
 import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { DER, derOid } from "../../../base/encoding/der.js";
+import { DER, DerReader, derOid, derTime } from "../../../base/encoding/der.js";
 import { Refusal, malformed } from "../../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { readNumber } from "../../../base/encoding/x509/x509-extensions.js";
@@ -38,6 +38,7 @@ import {
 export type { TwinIssuer } from "./twin-frame.js";
 
 const KINDS = (["device", "member", "server"] as const).map((kind) => ({ kind, oid: derOid(X509_OID[kind]) }));
+const ORIGINAL_END = derOid(X509_OID.originalEnd);
 const TWIN_HEX = bytesToHex(TWIN);
 /** RFC 5280, appendix A.1: ub-common-name. */
 const MAXIMUM_COMMON_NAME = 64;
@@ -114,7 +115,13 @@ export interface TwinOptions {
   readonly uriName: boolean;
   /** Whether a member's twin keeps its IP addresses. A server's twin always does, because the server ordered them. */
   readonly addresses: boolean;
+  /** Ends the twin with its issuer if the original lasts longer. Its client needs the capability `short-twins`. */
+  readonly isShort?: boolean;
 }
+
+/** Returns whether a certificate ends after a P-256 issuer. */
+export const outlasts = ({ x509 }: MeshLeaf, { certificate }: TwinIssuer): boolean =>
+  x509.notAfter > certificate.notAfter;
 
 /** Returns the TBSCertificate of a twin. @param original verified by the caller */
 export function twinToSign(original: MeshLeaf, issuer: TwinIssuer, options: TwinOptions): Uint8Array {
@@ -124,11 +131,14 @@ export function twinToSign(original: MeshLeaf, issuer: TwinIssuer, options: Twin
   const commonName = dns.find((name) => name.length <= MAXIMUM_COMMON_NAME);
   const keepsAddresses = options.addresses || holder.kind === "server";
   const parts = { signature: x509.signature, keyId: authority.keyId, addresses: keepsAddresses ? [] : ip };
+  const isShort = options.isShort === true && outlasts(original, issuer);
+  const originalEnd = isShort ? [extension(ORIGINAL_END, false, derTime(x509.notAfter))] : [];
   const twin = {
     ...leaf,
+    expires: isShort ? issuer.certificate.notAfter + 1 : leaf.expires,
     subject: holder.kind === "server" ? serverSubject(authority.label, commonName) : leaf.subject,
     names: { dns, ip: keepsAddresses ? ip : [], uri: options.uriName ? uri : [] },
-    own: concatBytes(leaf.own, twinExtension(parts)),
+    own: concatBytes(leaf.own, ...originalEnd, twinExtension(parts)),
   };
   return leafUnder(twin, asX509Issuer(issuer, authority.crlUrl));
 }
@@ -154,7 +164,9 @@ export function originalOf(twin: X509Certificate): Uint8Array {
   const { authority, leaf } = readLeaf(twin, field);
   const crlUrl = authority.crlUrl === undefined ? undefined : originalCrlUrl(authority.crlUrl);
   const names = { ...leaf.names, ip: [...leaf.names.ip, ...addresses] };
-  return signedBySwarm(leafToSign({ ...leaf, names }, { label: authority.label, keyId, crlUrl }), signature);
+  const end = twin.extensions.get(bytesToHex(ORIGINAL_END));
+  const expires = end === undefined ? leaf.expires : new DerReader(end, `${field}.originalEnd`).time() + 1;
+  return signedBySwarm(leafToSign({ ...leaf, names, expires }, { label: authority.label, keyId, crlUrl }), signature);
 }
 
 /**
@@ -200,9 +212,11 @@ export function verifyTwin<Issuer extends TwinIssuer>(
   const decoded = decodeOriginal(original);
   const { uri, ip } = surroundings(x509, field).names;
   const options = { uriName: uri.length > 0, addresses: ip.length > 0 };
-  if (!equalBytes(x509.tbs, twinToSign(decoded, issuer, options))) {
+  if (
+    !equalBytes(x509.tbs, twinToSign(decoded, issuer, { ...options, isShort: x509.notAfter < decoded.x509.notAfter }))
+  ) {
     throw malformed(field, "differs from its original");
   }
-  checkValidity(decoded.leaf, now);
+  checkValidity({ ...decoded.leaf, expires: x509.notAfter + 1 }, now);
   return { x509, issuer, original, ...options };
 }

@@ -14,6 +14,7 @@ import { MAXIMUM_X509_LENGTH, type X509Certificate, decodeX509Certificate } from
 import { TAG } from "../../../base/statements/tags.js";
 import { when } from "../../../base/statements/time.js";
 import { type RootStep, lastOfEachKey } from "./root-steps.js";
+import { issuerToSend, rootsAt } from "./overlap.js";
 
 /** A history has all replacements, and this many of the newest renewals. */
 export const LISTED_RENEWALS = 8;
@@ -103,19 +104,19 @@ export function decodeRootHistory(encoded: Uint8Array, firstRoot: Uint8Array): K
 
 /** Returns the root in force, and during an overlap the previous key's root after it, DER. */
 export function trustedRoots(roots: Pick<KnownRoots, "certificates" | "overlapUntil">, now: number): Uint8Array[] {
-  const newestFirst = lastOfEachKey(roots.certificates).toReversed();
-  return newestFirst.slice(0, now < roots.overlapUntil ? 2 : 1).map(({ encoded }) => encoded);
+  const [root, former] = lastOfEachKey(roots.certificates).toReversed() as [X509Certificate, X509Certificate?];
+  return rootsAt({ root, overlap: former && { root: former, until: roots.overlapUntil } }, now);
 }
 
-/**
- * Returns the cross-certificate to send with a leaf. It is the previous root's if the leaf ends within the overlap, so
- * that software which has only that root yet accepts the chain.
- */
+/** Returns the cross-certificate to send with a leaf, by the rule of `issuerToSend`. */
 export function crossFor(leaf: Uint8Array, newest: Uint8Array, history: RootHistoryFields | undefined): Uint8Array {
   if (history === undefined || history.formerCross === null) return newest;
-  const keyOf = (cross: Uint8Array): Uint8Array => decodeX509Certificate(cross, "crossCertificate").key.bytes;
-  const isCovered = decodeX509Certificate(leaf, "certificate").notAfter <= history.overlapUntil;
-  return isCovered && equalBytes(keyOf(history.formerCross), keyOf(newest)) ? history.formerCross : newest;
+  const certificates = [decodeX509Certificate(history.formerCross, "crossCertificate")];
+  return issuerToSend(
+    newest,
+    { until: history.overlapUntil, certificates },
+    decodeX509Certificate(leaf, "certificate").notAfter,
+  );
 }
 
 export function markOf({ certificates }: Pick<KnownRoots, "certificates">): RootMark {

@@ -75,6 +75,18 @@ export async function expectAble(
 }
 
 /**
+ * Returns whether t members have a capability, for a request that also works without it. It takes more than n - t
+ * members to deny that. @throws HttpError `too-few-validators`
+ */
+export function areAble(signing: Members, need: ReportedCapability, signal: AbortSignal): Promise<boolean> {
+  return expectAble(signing, [need], signal).then(
+    () => true,
+    (error: unknown) =>
+      error instanceof HttpError && error.code === "members-outdated" ? false : Promise.reject(error),
+  );
+}
+
+/**
  * Resolves unless a member answers that it lacks a capability. Use it before a change that would stop an older member
  * from building revocation lists. @throws HttpError `members-outdated`
  */

@@ -13,7 +13,9 @@ export function getsRootHistory(query: Query, { first }: Pick<RootStore, "first"
 
 /** Returns the encoding of a root document that a client can verify. */
 export function documentFor<T extends Signed>(query: Query, kind: DocumentKind<T>, document: T): Uint8Array {
-  return (announces("root-history", query) ? undefined : kind.underFirstKey?.(document)) ?? document.encoded;
+  if (announces("issuer-overlap", query)) return document.encoded;
+  const underFirstKey = announces("root-history", query) ? undefined : kind.underFirstKey?.(document);
+  return underFirstKey ?? kind.withoutOverlap?.(document) ?? document.encoded;
 }
 
 /**

@@ -40,6 +40,8 @@ export function issuerHealth(metrics: Metrics, { deadlines, status }: IssuerHeal
       return all.length + warnings.length === 0 ? {} : { issuer: { ...keys, warnings, deadlines: all } };
     },
     measure() {
+      // The deadline of an overlap disappears at its end.
+      for (const gauge of [ends, warns]) gauge.reset();
       for (const deadline of deadlines()) {
         ends.set({ subject: deadline.subject }, deadline.ends);
         warns.set({ subject: deadline.subject }, deadline.warnsFrom);

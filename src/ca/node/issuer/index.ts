@@ -18,6 +18,7 @@ import { type TwinsPart, openTwins, type TwinsOptions } from "./twins/index.js";
 import { withRootHeaders } from "../root-news.js";
 import { bundleRoute } from "../public-routes.js";
 import type { TwinOffer } from "./twins/twin-source.js";
+import { runningOverlap } from "../../client/roots/ledger-overlap.js";
 
 /** An enrolment protocol that can return twins to its clients. */
 interface TwinConsumer {
@@ -67,7 +68,12 @@ export async function openIssuer(host: DaemonHost<IssuerHost>): Promise<IssuerMo
   const deadlines = watchDeadlines(
     member.metrics,
     () => [
-      ...ledgerDeadlines(projection, projection.stateOf(MeshRecords), crossCertificateOf(projection)),
+      ...ledgerDeadlines(
+        projection,
+        projection.stateOf(MeshRecords),
+        crossCertificateOf(projection),
+        runningOverlap(projection, projection.time),
+      ),
       ...asDeadlines(documents.deadlines()),
     ],
     member.nowSeconds,

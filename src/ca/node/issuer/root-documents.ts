@@ -3,7 +3,6 @@ import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { pem } from "../../../base/encoding/pem.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
-import type { X509Certificate } from "../../../base/encoding/x509/x509.js";
 import type { FileRoute } from "../../../base/net/plain-server.js";
 import type { Route } from "../../../base/net/server.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
@@ -28,6 +27,7 @@ import type { ChainStore } from "./chain-store.js";
 import { admitChain } from "./chain-admission.js";
 import { type Admission, RootDocument, type RootInForce } from "./root-document.js";
 import type { RootStore } from "../issuing/root-store.js";
+import { rootsAt } from "../../core/roots/overlap.js";
 
 export interface RootDocumentsPart {
   readonly chain: ChainStore;
@@ -92,6 +92,7 @@ export async function openRootDocuments(host: Host, member: Member, roots?: Root
   const files = fileRoutes(
     () => chain.expect(),
     () => firstRootCrl.expect(),
+    nowSeconds,
   );
   return {
     chain,
@@ -118,7 +119,7 @@ function expectKnownGenerations({ issuers }: IssuerChain, { office }: Projection
   throw new Refusal("generation-unknown", message, { advice: "Try again once the new group keys are final." });
 }
 
-function fileRoutes(chain: () => IssuerChain, firstRootCrl: () => RootCrl): FileRoute[] {
+function fileRoutes(chain: () => IssuerChain, firstRootCrl: () => RootCrl, now: () => number): FileRoute[] {
   const route = (path: string, type: string, read: () => readonly [Uint8Array, RootCrl]): FileRoute => ({
     path,
     handle({ conditions }) {
@@ -130,14 +131,16 @@ function fileRoutes(chain: () => IssuerChain, firstRootCrl: () => RootCrl): File
   });
   const ofChain = (path: string, type: string, content: (chain: IssuerChain) => Uint8Array): FileRoute =>
     route(path, type, () => [content(chain()), chain().rootCrl]);
-  const asPem = (certificates: readonly X509Certificate[]): Uint8Array =>
-    utf8ToBytes(certificates.map(({ encoded }) => pem("CERTIFICATE", encoded)).join(""));
+  const asPem = (certificates: readonly Uint8Array[]): Uint8Array =>
+    utf8ToBytes(certificates.map((encoded) => pem("CERTIFICATE", encoded)).join(""));
   const [crl, pemChain] = ["application/pkix-crl", "application/pem-certificate-chain"];
   return [
     route(CHAIN_FILE_PATH.firstRootCrl, crl, () => [firstRootCrl().encoded, firstRootCrl()]),
     ofChain(CHAIN_FILE_PATH.rootCrl, crl, ({ rootCrl }) => rootCrl.encoded),
     ofChain(CHAIN_FILE_PATH.root, "application/pkix-cert", ({ root }) => root.encoded),
-    ofChain(CHAIN_FILE_PATH.rootPem, pemChain, ({ root }) => asPem([root])),
-    ofChain(CHAIN_FILE_PATH.issuersPem, pemChain, ({ issuers }) => asPem(issuers.map((each) => each.certificate))),
+    ofChain(CHAIN_FILE_PATH.rootPem, pemChain, (newest) => asPem(rootsAt(newest, now()))),
+    ofChain(CHAIN_FILE_PATH.issuersPem, pemChain, ({ issuers }) =>
+      asPem(issuers.map((each) => each.certificate.encoded)),
+    ),
   ];
 }

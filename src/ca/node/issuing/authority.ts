@@ -12,10 +12,13 @@ import type { Projection } from "../../../ledger/projection.js";
 import { endpointHosts } from "../../../base/net/endpoint.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { crossCertificateOf } from "../../client/roots/ledger-certificates.js";
+import type { SigningStatus } from "../../../committee/node/published.js";
 
 export interface KnownAuthority {
   /** The root's certificate for the group keys, DER. */
   readonly crossCertificate: Uint8Array;
+  /** The first second after its validity. No leaf may expire later. */
+  readonly expires: number;
   readonly facts: MeshFacts;
   readonly authority: MeshAuthority;
   /** TBSCertificate of the mesh certificate. */
@@ -41,6 +44,7 @@ function authorityOf(cross: X509Certificate): KnownAuthority {
   const [crossCertificate, facts] = [cross.encoded, readMeshFacts(cross, "crossCertificate")];
   return {
     crossCertificate,
+    expires: cross.notAfter + 1,
     facts,
     authority: meshAuthority(facts),
     toSign: authorityToSign(crossCertificate),
@@ -54,6 +58,12 @@ export function neededAuthority(projection: Projection, generation: number): Kno
   const known = knownAuthority(projection, generation);
   if (known !== undefined) return known;
   throw notCertified();
+}
+
+/** Returns the latest expiry for a leaf of the group keys in office. @throws as `inOffice` and `neededAuthority` */
+export function authorityEnd(signingStatus: SigningStatus): number {
+  const { projection, committee } = signingStatus.inOffice();
+  return neededAuthority(projection, committee.generation).expires;
 }
 
 export function notCertified(): SwarmkeepError {

@@ -43,6 +43,9 @@ import { type IssuedStore, MEMBER_SERIALS, claimCertificate } from "./issued-sto
 import type { Inheritance } from "./inheritance.js";
 import type { RootStore } from "./root-store.js";
 
+/** Seconds before the root's end from which a member's certificate no longer ends with it. */
+const LAST_SECONDS = 5 * CLOCK_SKEW_SECONDS;
+
 /** Returns the P-256 key in a SubjectPublicKeyInfo. @throws SwarmkeepError `not-a-member` */
 function keyOf(spki: Uint8Array): DeviceKey {
   try {
@@ -233,7 +236,7 @@ export class MemberCertificates {
   }
 
   #chainOf(certificate: Uint8Array, known: KnownAuthority): [Uint8Array, Uint8Array] {
-    return [certificate, this.#options.roots?.crossFor(certificate, known) ?? known.crossCertificate];
+    return [certificate, this.#options.roots?.crossFor(this.#options.nowSeconds(), known) ?? known.crossCertificate];
   }
 
   #show(chain: readonly [Uint8Array, ...Uint8Array[]]): void {
@@ -290,7 +293,9 @@ export class MemberCertificates {
     const { signingStatus, account, path, log } = this.#options;
     const { finalised, projection } = signingStatus.inOffice();
     const period = Math.floor(finalised.timestamp / periodSeconds(projection));
-    const expires = now + MEMBER_CERTIFICATE.maximumLifetime;
+    // Members identify each other by these certificates, and have to keep running until an expired root is renewed.
+    const issuerEnd = known.expires > now + LAST_SECONDS ? known.expires : Infinity;
+    const expires = Math.min(now + MEMBER_CERTIFICATE.maximumLifetime, issuerEnd);
     const request = encodeMemberRequest({ account, period, k: this.#k, notBefore: now, expires });
     try {
       const order = { kind: FROST_KIND.member, number: 0, request };

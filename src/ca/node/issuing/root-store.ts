@@ -5,13 +5,11 @@
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { type X509Certificate, decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
-import { readOwnNames } from "../../../base/encoding/x509/x509-own-names.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import { type RootedMesh, groupKeysOf, lastingSeparator, rootsOf } from "../../client/roots/ledger-roots.js";
-import { crossCertificatesBy } from "../../client/roots/ledger-certificates.js";
+import { crossCertificateOf, crossCertificatesBy } from "../../client/roots/ledger-certificates.js";
 import { MAXIMUM_GENERATIONS } from "../../core/bundle.js";
-import { hostTexts } from "../../core/names/validator-hosts.js";
 import {
   type KnownRoots,
   LISTED_RENEWALS,
@@ -20,12 +18,12 @@ import {
   encodeRootHistory,
   historyToSign,
   type RootHistoryFields,
-  crossFor,
 } from "../../core/roots/root-history.js";
-import { permittedHosts } from "../../core/x509/x509-authority.js";
+import { overlapFor } from "../../client/roots/ledger-overlap.js";
 import { singleFile } from "../replication/record-files.js";
 import { RecordStore } from "../replication/record-store.js";
 import type { KnownAuthority } from "./authority.js";
+import { issuerToSend } from "../../core/roots/overlap.js";
 
 const ONLY_KEY = "newest";
 
@@ -75,13 +73,11 @@ export class RootStore {
     return crossCertificatesBy(this.#projection, root);
   }
 
-  /** Returns the cross-certificate to send with a leaf. It follows the ledger at once, so that an overlap has no gap. */
-  crossFor(leaf: Uint8Array, { crossCertificate, facts }: KnownAuthority): Uint8Array {
-    return crossFor(
-      leaf,
-      crossCertificate,
-      this.onLedger.overlapUntil === 0 ? undefined : this.#fields(facts.generation),
-    );
+  /** Returns the cross-certificate by the rule of `issuerToSend`. It follows the ledger at once, so that an overlap has no gap. */
+  crossFor(usedUntil: number, { crossCertificate, facts }: KnownAuthority): Uint8Array {
+    if (usedUntil > this.onLedger.overlapUntil) return crossCertificate;
+    const overlap = overlapFor(this.#projection, crossCertificateOf(this.#projection, facts.generation));
+    return issuerToSend(crossCertificate, overlap, usedUntil);
   }
 
   /**
@@ -110,7 +106,7 @@ export class RootStore {
   }
 
   #fields(generation: number): RootHistoryFields | undefined {
-    const { steps, current, replaced, overlapUntil, changes } = this.onLedger;
+    const { steps, current, overlapUntil, changes } = this.onLedger;
     if (steps.length === 0) return undefined;
     const certified = this.certifiedBy(current);
     const cross = certified.get(generation);
@@ -122,16 +118,13 @@ export class RootStore {
         const keys = groupKeysOf(this.#projection, before);
         return keys === undefined ? [] : [{ generation: before, ...keys }];
       });
-    const previous = overlapUntil === 0 ? undefined : replaced.at(-1);
-    const former = previous && this.certifiedBy(previous).get(generation);
-    const isEquivalent = former !== undefined && former.notAfter >= overlapUntil && namesOf(former) === namesOf(cross);
     return {
       generation,
       sequence: changes + [...this.#projection.certifications.values()].flat().length,
       steps: steps.filter((step) => step.signature !== null || renewals.includes(step)),
       earlier,
       overlapUntil,
-      formerCross: isEquivalent ? former.encoded : null,
+      formerCross: overlapFor(this.#projection, cross)?.certificates[0]?.encoded ?? null,
     };
   }
 
@@ -143,8 +136,4 @@ export class RootStore {
       return;
     throw new Refusal("root-forged", "the root history is not the committee's for this validator's finalised block");
   }
-}
-
-function namesOf(cross: X509Certificate): string {
-  return [...hostTexts(permittedHosts(cross.encoded)), ...readOwnNames(cross)].toSorted().join();
 }

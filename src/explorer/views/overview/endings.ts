@@ -16,13 +16,18 @@ import type { Finding } from "./view.js";
 /**
  * Returns the deadlines of the root certificate and of grants that are near their expiry.
  * @param rootEnds the root certificate's expiry, in seconds since 1970
+ * @param overlapUntil the planned end of the last replacement's overlap
  */
 export function endingsOf(
   { database, views }: Pick<ViewContext, "database" | "views">,
   rootEnds: number | undefined,
   now: number,
+  overlapUntil = 0,
 ): Deadline[] {
-  const root = rootEnds === undefined ? [] : [deadlineOf("root", rootEnds)];
+  const root = [
+    ...(rootEnds === undefined ? [] : [deadlineOf("root", rootEnds)]),
+    ...(now < overlapUntil ? [deadlineOf("root-overlap", overlapUntil)] : []),
+  ];
   if (!views.has("fleets")) return root;
   // Only registrars with a grant near its end are read, since a mesh may have very many.
   const concerned =

@@ -171,7 +171,7 @@ export function factsOf(context: ViewContext): Facts {
     postedEvery,
     headLifetimeSeconds: parameter("headLifetimeSeconds"),
     certified: certification !== undefined,
-    endings: endingsOf(context, certification && certificateEnd(argsOf(certification)), now),
+    endings: endingsOf(context, certification && certificateEnd(argsOf(certification)), now, overlapEnd(database)),
     successor: isWithdrawn ? undefined : textOf(successor.args, "anchor"),
     areKeysDisabled: disabled !== undefined && textOf(disabled.args, "generation") === String(office?.generation),
     isDissolved: newest(database, "Dissolved") !== undefined,
@@ -410,4 +410,9 @@ function eligibleOf(database: Database): number {
     COUNTED,
   );
   return rows.filter((row) => isEligible(database, row, minimum)).length;
+}
+
+function overlapEnd(database: Database): number {
+  const replaced = newest(database, "RootReplaced");
+  return replaced === undefined ? 0 : Number(textOf(replaced.args, "overlapUntil"));
 }

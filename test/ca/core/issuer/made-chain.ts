@@ -4,9 +4,14 @@ import { p256 } from "@noble/curves/nist.js";
 import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
 import { createRootCertificate } from "../../../../src/base/encoding/x509/x509-root.js";
 import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
-import { type IssuerChainFields, createIssuerChain } from "../../../../src/ca/core/issuer/chain.js";
-import { ISSUER_LIFETIME, createIssuerCertificate } from "../../../../src/ca/core/issuer/issuer-certificate.js";
+import { type IssuerChain, type IssuerChainFields, createIssuerChain } from "../../../../src/ca/core/issuer/chain.js";
+import {
+  ISSUER_LIFETIME,
+  certifyUnder,
+  createIssuerCertificate,
+} from "../../../../src/ca/core/issuer/issuer-certificate.js";
 import { createRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
+import { encodeWithOverlap } from "../../../../src/ca/core/issuer/chain-overlap.js";
 
 /** A P-256 key that follows from `seed`, 1 to 254. */
 export function plainKey(seed: number) {
@@ -62,4 +67,20 @@ export async function madeChain(options: MadeChainOptions) {
   const fields = { meshId, sequence, root, rootCrl, lastNumber: wanted ?? keys.length, wanted, issuers };
   const chain = await createIssuerChain(fields, options.sign ?? first.sign);
   return { chain, first, second, trust: { meshId, rootCertificate: first.certificate.encoded } };
+}
+
+/** Adds a replaced root to a chain under the default P-256 root. @param first signs with the key of the first root */
+export async function withOverlap(
+  chain: IssuerChain,
+  until: number,
+  first: NonNullable<MadeChainOptions["sign"]> = plainKey(1).sign,
+) {
+  const { certificate: root, sign } = await madeRoot(3, chain.rootCrl.thisUpdate);
+  const certificates = await Promise.all(chain.issuers.map(({ certificate }) => certifyUnder(certificate, root, sign)));
+  const overlap = { root, until, certificates, rootCrl: await createRootCrl(chain.rootCrl, root, sign) };
+  return {
+    ...chain,
+    overlap,
+    encoded: await encodeWithOverlap(chain.encoded, overlap, { first, p256: plainKey(2).sign }),
+  };
 }

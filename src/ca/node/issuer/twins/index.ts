@@ -25,6 +25,8 @@ import { ListFiles } from "./list-files.js";
 import { ListTwins, type ListTwinsOptions } from "./list-twins.js";
 import { OwnTwins } from "./own-twins.js";
 import type { TwinSource } from "./twin-source.js";
+import { announces } from "../../../../base/compat/peer.js";
+import { areAble } from "../../compat/abilities.js";
 
 type OpenRoute = Omit<Route, "admit">;
 
@@ -59,7 +61,14 @@ export async function openTwins(host: DaemonHost, member: IssuingHost, parts: Tw
   const stop = new AbortController();
   host.atEnd(() => stop.abort(new Error("the validator stops")));
   const common = { ...member.issuing, ...parts, clock, log, signal: stop.signal };
-  const leaves = new LeafTwins(common);
+  // Any client may ask for twins, so the members are asked only until enough of them have been updated.
+  let updated: object | undefined;
+  const canShorten = async (): Promise<boolean> => {
+    const { signing } = member.term().expectOffice();
+    if (updated !== signing && (await areAble(signing, "issuer-end", stop.signal))) updated = signing;
+    return updated === signing;
+  };
+  const leaves = new LeafTwins({ ...common, canShorten });
   const twins = await ListFiles.open(folder.file("crl-twins"), parts.chain);
   const lists = new ListTwins({ ...common, twins, peers: () => member.term().expectOffice().peers });
   parts.originals.onChange(() => lists.advance());
@@ -69,8 +78,9 @@ export async function openTwins(host: DaemonHost, member: IssuingHost, parts: Tw
     method: "POST",
     path: TWIN_PATH.twin,
     bodyBytes: MAXIMUM_TWIN_MESSAGE_LENGTH,
-    handle: async ({ body }) => {
-      const { twin, issuer } = await leaves.twinOf(decodeTwinRequest(body).certificate);
+    handle: async ({ body, query }) => {
+      const { certificate } = decodeTwinRequest(body);
+      const { twin, issuer } = await leaves.twinOf(certificate, false, announces("short-twins", query));
       return { body: encodeTwinAnswer({ twin, issuer: issuer.number }) };
     },
   };

@@ -8,9 +8,12 @@ import { TokenBuckets } from "../../../../base/net/token-buckets.js";
 import { FairQueue } from "../../../../base/runtime/work-queue.js";
 import { type CertifiedIssuer, type IssuerChain, leafIssuer } from "../../../core/issuer/chain.js";
 import { encodeLeafTwinRequest } from "../../../core/issuer/twin-api.js";
-import { signedByIssuer } from "../../../core/issuer/twin.js";
+import { outlasts, signedByIssuer } from "../../../core/issuer/twin.js";
 import { ISSUER_KIND, type IssuerSigning } from "../signing.js";
 import { Originals, type OriginalsOptions } from "./leaf-topic.js";
+import { formerAuthorities, issuerToSend } from "../../../core/roots/overlap.js";
+import { decodeX509Certificate } from "../../../../base/encoding/x509/x509.js";
+import { authorityEnd } from "../../issuing/authority.js";
 
 /** Rate limit of signatures for one serial. Cached twins are exempt, so that a third party cannot exhaust the limit. */
 const SIGNATURES = { perSecond: 0.1, burst: 4, maximumKeys: 100_000 } as const;
@@ -22,6 +25,8 @@ const RETRY_SECONDS = 30;
 
 export interface LeafTwinsOptions extends OriginalsOptions {
   readonly signing: Pick<IssuerSigning, "register" | "sign" | "usable">;
+  /** Returns whether enough members can end a twin with its issuer. */
+  readonly canShorten: () => Promise<boolean>;
   /** Aborted when the validator stops. */
   readonly signal: AbortSignal;
 }
@@ -63,6 +68,32 @@ export class LeafTwins {
     });
   }
 
+  /** Returns the latest expiry for a new certificate that is to get a twin. @throws as `expectIssuer` and `authorityEnd` */
+  expires(): number {
+    return Math.min(this.expectIssuer().issuer.certificate.notAfter + 1, authorityEnd(this.#options.signingStatus));
+  }
+
+  /** Returns the first second after the validity of each unexpired issuer. */
+  issuerEnds(): number[] {
+    const ends = (this.#options.chain.current()?.issuers ?? []).map(({ certificate }) => certificate.notAfter + 1);
+    return ends.filter((end) => end > this.#options.nowSeconds());
+  }
+
+  /** Returns the CA certificates for twins, DER: the current issuer, any other, the root, and those of an overlap. */
+  authorities(): Uint8Array[] {
+    const { chain, issuer } = this.expectIssuer();
+    const others = chain.issuers.filter(({ number }) => number !== issuer.number);
+    const former = formerAuthorities(chain.overlap, this.#options.nowSeconds());
+    return [...[issuer, ...others].map(({ certificate }) => certificate.encoded), chain.root.encoded, ...former];
+  }
+
+  /** Returns a twin and its `issuerToSend`. The issuer may have been certified again since it signed. */
+  chainOf({ twin, issuer }: Twin, usedUntil = decodeX509Certificate(twin, "twin").notAfter): [Uint8Array, Uint8Array] {
+    const chain = this.#options.chain.current();
+    const { certificate } = chain?.issuers.find(({ number }) => number === issuer.number) ?? issuer;
+    return [twin, issuerToSend(certificate.encoded, chain?.overlap, usedUntil)];
+  }
+
   /**
    * Checks that a twin could be signed now, before a client uses up a code or its quota for the original.
    * @throws HttpError `no-issuer` or `issuer-not-ready` (503), and the errors of `inOffice`
@@ -84,23 +115,26 @@ export class LeafTwins {
   /**
    * Returns a certificate's twin. The certificate is validated again on every request.
    * @param addresses whether a member's twin keeps its IP addresses
+   * @param mayBeShort whether the client can read a twin that ends before its original
    * @throws the errors of `expectIssuer`, `Originals.judge` and `IssuerSigning.sign`; HttpError `too-many-requests`,
    * `overloaded`, `twin-late`
    */
-  async twinOf(certificate: Uint8Array, addresses = false): Promise<Twin> {
-    const { number } = this.expectIssuer().issuer;
+  async twinOf(certificate: Uint8Array, addresses = false, mayBeShort = true): Promise<Twin> {
+    const { issuer } = this.expectIssuer();
+    const { number } = issuer;
     const original = await this.#originals.judge(certificate);
     const { holder, x509 } = original;
     const uriName = this.#originals.keepsUriName(original);
+    const isShort = mayBeShort && outlasts(original, issuer) && (await this.#options.canShorten());
     // The original's signature has been verified, so it can stand for the whole certificate in the cache key.
-    const name = `${number} ${uriName} ${addresses} ${bytesToHex(x509.signature)}`;
+    const name = `${number} ${uriName} ${addresses} ${isShort} ${bytesToHex(x509.signature)}`;
     return this.#stored.remember(name, () => {
       const serial = bytesToHex(x509.serial);
       expectToken(this.#signatures.take(serial), `for a twin of serial ${serial}`);
       const { projection } = this.#options.signingStatus;
       const fleet = holder.kind === "member" ? "members" : String(projection.batchOf(BigInt(holder.index))?.fleetId);
       const twin = this.#queue.run(fleet, () =>
-        this.#sign(encodeLeafTwinRequest({ certificate, uriName, addresses }), number),
+        this.#sign(encodeLeafTwinRequest({ certificate, uriName, addresses, isShort }), number),
       );
       twin.catch(() => this.#stored.delete(name));
       return twin;

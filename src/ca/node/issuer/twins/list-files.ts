@@ -155,7 +155,8 @@ export class ListFiles {
       ({ number }) => this.#files.get(fileName({ issuer: number, isDelta: false })) ?? [],
     );
     if (chain === undefined || lists.length === 0) throw noList("list of a P-256 issuer");
-    const parts = [...lists.toReversed().map((list) => list.content), chain.rootCrl.encoded];
+    const ofRoots = [chain.rootCrl, chain.overlap?.rootCrl].flatMap((list) => (list ? [list.encoded] : []));
+    const parts = [...lists.toReversed().map((list) => list.content), ...ofRoots];
     const newest = lists.reduce((one, other) => (one.number > other.number ? one : other));
     this.#all = { chain, file: inPem(parts, newest) };
     return this.#all.file;

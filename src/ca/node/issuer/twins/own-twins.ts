@@ -27,7 +27,7 @@ export interface OwnTwinsOptions extends Pick<IssuingOptions, "signingStatus" | 
   readonly own: Pick<MemberCertificates, "credentials">;
   readonly chain: Pick<ChainStore, "current">;
   readonly signing: Pick<IssuerSigning, "usable">;
-  readonly leaves: Pick<LeafTwins, "twinOf">;
+  readonly leaves: Pick<LeafTwins, "twinOf" | "chainOf">;
   readonly folder: Pick<DataFolder, "file">;
   readonly log: Logger;
   readonly onShown: (credentials: ServerCredentials) => void;
@@ -37,6 +37,8 @@ export class OwnTwins {
   readonly #options: OwnTwinsOptions;
   /** The inputs of the credentials last passed to `onShown`, and their issuer. */
   #shown: { readonly credentials: object; readonly chain: object; readonly issuer: number } | undefined;
+  /** The end of the overlap under which the credentials were shown. */
+  #shownUntil = Infinity;
   #next = 0;
   #working: Promise<void> | undefined;
 
@@ -50,7 +52,8 @@ export class OwnTwins {
     const [chain, { credentials }, now] = [this.#options.chain.current(), own, nowSeconds()];
     const issuer = chain && leafIssuer(chain, signingStatus.committee?.generation ?? 0, now)?.number;
     const shown = this.#shown;
-    const isShown = shown?.credentials === credentials && shown.chain === chain && shown.issuer === issuer;
+    const isShown =
+      shown?.credentials === credentials && shown.chain === chain && shown.issuer === issuer && now <= this.#shownUntil;
     // A chain with a single certificate is self-issued, or was loaded but not yet checked against the registry.
     if (issuer === undefined || isShown || credentials.chain.length < 2 || now < this.#next) return Promise.resolve();
     return (this.#working ??= this.#show(issuer)
@@ -62,7 +65,7 @@ export class OwnTwins {
   }
 
   async #show(wanted: number): Promise<void> {
-    const { own, onShown } = this.#options;
+    const { own, leaves, onShown, nowSeconds } = this.#options;
     const [chain, { credentials }] = [this.#options.chain.current(), own];
     const [original] = credentials.chain as [Uint8Array, ...Uint8Array[]];
     const named = await this.#twin(original, wanted, false);
@@ -70,13 +73,15 @@ export class OwnTwins {
     const addressed = hasAddress ? await this.#twin(original, wanted, true) : named;
     if (chain === undefined || named === undefined || addressed === undefined) return;
     const { issuer } = named;
-    if (issuer.number !== wanted && this.#shown?.credentials === credentials && this.#shown.chain === chain) return;
+    const now = nowSeconds();
+    const isShown = this.#shown?.credentials === credentials && this.#shown.chain === chain && now <= this.#shownUntil;
+    if (issuer.number !== wanted && isShown) return;
+    this.#shownUntil = chain.overlap !== undefined && now <= chain.overlap.until ? chain.overlap.until : Infinity;
     this.#shown = { credentials, chain, issuer: issuer.number };
-    const chainOf = (one: Twin): Uint8Array[] => [one.twin, one.issuer.certificate.encoded];
     onShown({
       key: credentials.key,
-      chain: chainOf(addressed),
-      namedChain: chainOf(named),
+      chain: leaves.chainOf(addressed, now),
+      namedChain: leaves.chainOf(named, now),
       // Name no acceptable CAs to clients, since a device may present its twin, its original, or a factory certificate.
       clientAuthorities: [],
     });

@@ -4,7 +4,10 @@ import { retry } from "../../../../base/runtime/retry.js";
 import { SwarmkeepError } from "../../../../base/statements/errors.js";
 import type { LeafTwins, Twin } from "./leaf-twins.js";
 
-export type TwinSource = Pick<LeafTwins, "expectIssuer" | "expectReady" | "twinOf">;
+export type TwinSource = Pick<
+  LeafTwins,
+  "expectIssuer" | "expectReady" | "expires" | "issuerEnds" | "twinOf" | "chainOf" | "authorities"
+>;
 
 /** Offers twins to clients that connect to the Ed25519 port. */
 export interface TwinOffer {
@@ -26,11 +29,4 @@ export function patientTwinOf(source: TwinSource, original: Uint8Array, signal: 
 
 export function isTransient(error: unknown): boolean {
   return error instanceof SwarmkeepError && error.kind === "network";
-}
-
-/** Returns the CA certificates for twins in DER: the current issuer, any other issuer, and then the root. */
-export function twinAuthorities(source: TwinSource): Uint8Array[] {
-  const { chain, issuer } = source.expectIssuer();
-  const others = chain.issuers.filter(({ number }) => number !== issuer.number);
-  return [...[issuer, ...others].map(({ certificate }) => certificate.encoded), chain.root.encoded];
 }

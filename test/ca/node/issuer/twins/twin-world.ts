@@ -32,6 +32,8 @@ import { scratchFolder } from "../../../../base/runtime/scratch.js";
 import { NOW, identify, makeCrossCertificate, makeRoot, meshId, trust } from "../../../core/fixtures.js";
 import { authority, issuerKey, madeTwins } from "../../../core/issuer/made-twins.js";
 import { withoutHandover } from "../../replication/without-handover.js";
+import { encodeOwnCapabilities } from "../../../../../src/base/compat/peer.js";
+import { encodeCbor } from "../../../../../src/base/encoding/cbor.js";
 
 export const made = await madeTwins(NOW);
 export const cross = await makeCrossCertificate(await makeRoot(), { crlUrl: authority.crlUrl });
@@ -67,6 +69,8 @@ export class TwinWorld {
   readonly learning = new Set<number>();
   generation = 1;
   hasShares = true;
+  /** Whether the members report the capabilities of this version. */
+  areUpdated = true;
   own = { key: {}, chain: [made.originals.member, cross] };
   #block = 1;
   readonly #ends: (() => unknown)[] = [];
@@ -139,6 +143,8 @@ export class TwinWorld {
         return (await this.ask(to, route, body)).body;
       },
     };
+    const abilities = async () => (this.areUpdated ? encodeOwnCapabilities() : encodeCbor([]));
+    const signing = { committee: signingStatus.committee, peers: { ...peers, get: abilities } };
     const [originals, topics] = [await X509Files.open(folder), new Map<IssuerKind, IssuerTopic>()];
     const options = {
       originals,
@@ -158,7 +164,7 @@ export class TwinWorld {
     };
     const part = await openTwins(
       { folder, clock, log: silentLogger, atEnd: (step: () => void) => this.#ends.push(step) } as unknown as DaemonHost,
-      { issuing, term: () => ({ expectOffice: () => ({ peers }) }) } as unknown as IssuingHost,
+      { issuing, term: () => ({ expectOffice: () => ({ peers, signing }) }) } as unknown as IssuingHost,
       options as unknown as TwinsOptions,
     );
     return (this.members[seat - 1] = { seat, folder, part, originals, topics, shown: [] });

@@ -19,7 +19,6 @@ import { verifyTwin } from "../../../../../src/ca/core/issuer/twin.js";
 import { authorityToSign, signedBySwarm } from "../../../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign, memberCertificateToSign } from "../../../../../src/ca/core/x509/x509-leaf.js";
 import { ISSUER_KIND, type IssuerKind, type IssuerTopic } from "../../../../../src/ca/node/issuer/signing.js";
-import { twinAuthorities } from "../../../../../src/ca/node/issuer/twins/twin-source.js";
 import { registerFleet } from "../../../../ledger/support/events.js";
 import { removeScratchFolders } from "../../../../base/runtime/scratch.js";
 import { codeOf } from "../../../../errors.js";
@@ -27,6 +26,7 @@ import { NOW, hex, p256Holder, signX509, trust } from "../../../core/fixtures.js
 import { authority, issuerKey, twinOf } from "../../../core/issuer/made-twins.js";
 import { TwinWorld, cross, made } from "./twin-world.js";
 import { enrolWithTwin } from "../../../../../src/est/node/twin-enrolment.js";
+import { withOverlap } from "../../../core/issuer/made-chain.js";
 
 const { TWIN_PATH } = api;
 const [older, newer] = made.chain.issuers as [CertifiedIssuer, CertifiedIssuer];
@@ -63,6 +63,30 @@ describe("twins in validators", () => {
       );
     const device = (changes: object): Uint8Array =>
       signX509(deviceCertificateToSign({ ...made.fields.device, ...changes }, [], authority));
+
+    it("end with their issuer, unless the client or the committee has an earlier version", async () => {
+      const expires = NOW + 365 * 86_400;
+      const [original, { source }] = [device({ expires }), world.member(1).part];
+      world.areUpdated = false;
+      expect(verify((await source.twinOf(original)).twin).x509.notAfter).to.equal(expires - 1);
+      world.areUpdated = true;
+      const short = verify((await source.twinOf(original)).twin);
+      expect([short.x509.notAfter, hex(short.original)]).to.deep.equal([newer.certificate.notAfter, hex(original)]);
+      expect(verify((await ask(original)).twin).x509.notAfter).to.equal(expires - 1);
+    });
+
+    it("come with the replaced root's certificate during its overlap, also on the validator's own port", async () => {
+      const { overlap } = (world.chain = await withOverlap(made.chain, NOW + 100));
+      const { part, shown } = world.member(1);
+      const former = overlap.certificates.map(({ encoded }) => encoded);
+      expect(part.source.authorities().slice(3)).to.deep.equal([...former, overlap.root.encoded]);
+      part.presentOn({ renew: (credentials) => void shown.push(credentials) });
+      await until(() => (part.advance(), shown.length === 1));
+      await world.clock.advance(101_000);
+      await until(() => (part.advance(), shown.length === 2));
+      expect(shown.map(({ chain }) => chain[1])).to.deep.equal([former[1], newer.certificate.encoded]);
+      expect(part.source.authorities()).to.have.length(3);
+    });
 
     it("are signed once for a device, a member and a server, however many ask", async () => {
       for (const original of Object.values(made.originals)) {
@@ -161,7 +185,7 @@ describe("twins in validators", () => {
       expect((await ask(made.originals.device)).issuer).to.equal(1);
       expect(await codeOf(order(made.originals.device))).to.equal("issuer-not-begun");
       const expected = [older.certificate, newer.certificate, made.chain.root].map(({ encoded }) => hex(encoded));
-      expect(twinAuthorities(world.member(1).part.source).map(hex)).to.deep.equal(expected);
+      expect(world.member(1).part.source.authorities().map(hex)).to.deep.equal(expected);
       await world.clock.advance(1_000_000);
       expect((await ask(made.originals.device)).issuer).to.equal(2);
     });
