@@ -157,7 +157,7 @@ static void fetch_swarm_key(const char *mesh, uint8_t key[32]) {
   memcpy(key, cross.key.at, 32);
 }
 
-/* Validators refuse a request that they have seen. A new subject and signature turn that of the factory into a new one. */
+/* Older validators refuse a request that they have seen. A new subject and signature make the factory's request new. */
 static document new_request(void) {
   uint8_t pkcs8[48], public_key[32], secret[64];
   bytes rest = load("request.der", request, sizeof request);
