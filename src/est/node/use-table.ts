@@ -1,7 +1,7 @@
 /** The database table of single uses. */
 import type { SqliteStore } from "../../base/runtime/sqlite-store.js";
 
-/** Only versions 0.3.0 and 0.4.0 fill the last three columns. */
+/** Only older versions fill the last three columns. */
 export const USES_SCHEMA = [
   `CREATE TABLE IF NOT EXISTS uses (what BLOB PRIMARY KEY, request BLOB NOT NULL, at INTEGER NOT NULL,
     until INTEGER NOT NULL, period INTEGER, k INTEGER, notBefore INTEGER) WITHOUT ROWID`,

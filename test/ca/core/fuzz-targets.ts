@@ -38,7 +38,7 @@ import {
 } from "../../../src/ca/core/x509/csr-attributes.js";
 import { decodeDrlProof, decodeSignedDrlHead, encodeDrlProof, encodeSignedDrlHead } from "../../../src/ca/core/drl.js";
 import { parsePem, parseSinglePem, pem } from "../../../src/base/encoding/pem.js";
-import { requestedNames } from "../../../src/ca/core/x509/csr-names.js";
+import { asksForAuthority, requestedNames } from "../../../src/ca/core/x509/csr-names.js";
 import { decodeCertificateRequest } from "../../../src/ca/core/x509/pkcs10.js";
 import {
   decodeAnswer,
@@ -323,6 +323,7 @@ export async function certificateTargets(): Promise<FuzzTarget[]> {
     ),
     fuzzTarget("decodeCertificateRequest", [makeCsr(device), makeCsr(other), makeCsr(other, 0, ["a.b"])], (bytes) => {
       const request = decodeCertificateRequest(bytes);
+      asksForAuthority(request);
       requestedNames(request);
       return request;
     }),
