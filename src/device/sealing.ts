@@ -2,7 +2,7 @@
 import { type DeviceShards, type DeviceShardsOptions, createDeviceShards } from "./shards/shards.js";
 import type { Clock } from "../base/runtime/clock.js";
 import { erasureTime } from "../sealing/client/erasure-time.js";
-import { retainedKeys } from "../sealing/client/retained-keys.js";
+import { nextKeysPath, retainedKeys } from "../sealing/client/retained-keys.js";
 import { type DeviceSealing, createSealing } from "../sealing/client/sealing.js";
 
 export type SealingShards = DeviceShards & DeviceSealing;
@@ -11,10 +11,10 @@ export function createSealingShards(options: DeviceShardsOptions, machine: Clock
   const path = options.store.folder.file("retained-keys.sealed");
   const believedTime = erasureTime(options.store.folder.file("erasure-time.json"), options.clock, machine);
   return createDeviceShards(options, {
-    files: [path],
+    files: [path, nextKeysPath(path)],
     open(access) {
-      const { retain, retainStored, ...methods } = createSealing(access, retainedKeys(path), believedTime);
-      return { retain, retainStored, methods };
+      const { retain, retainStored, changeRoot, ...methods } = createSealing(access, retainedKeys(path), believedTime);
+      return { retain, retainStored, changeRoot, methods };
     },
   });
 }

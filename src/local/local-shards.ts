@@ -5,6 +5,9 @@ import { existsSync } from "node:fs";
 
 import type { RegistrarFolder } from "../fleet/registrar-folder.js";
 import { describeEnding } from "../commands/shards/retention.js";
+import { isFleetLocked } from "../shards/client/registrar/fleet-lock.js";
+import { answerRootRequests } from "../shards/client/registrar/root-answers.js";
+import { keptRuns } from "../shards/client/registrar/shard-folder.js";
 import { openMaster } from "../shards/client/registrar/shard-master.js";
 import { versionInForce } from "../shards/client/registrar/shard-recovery.js";
 import { fleetsIn } from "../shards/client/registrar/shard-retention.js";
@@ -25,6 +28,21 @@ export function eraseShardKeys(
   say: (text: string) => void,
 ): Promise<void> {
   return eraseDueKeys(registrar, fleetId, (ending) => say(describeEnding(ending)), running.stop.signal);
+}
+
+/** Answers devices' requests for their roots, unless another process is working on the fleet. */
+export async function answerDevices(
+  { running }: LocalMesh,
+  registrar: RegistrarFolder,
+  fleetId: number,
+): Promise<undefined> {
+  if (await isFleetLocked(registrar.folder.file("shards"), fleetId)) return;
+  const source = await openMaster(registrar);
+  const turn = generatorTurns(registrar, source, fleetId);
+  await turn(async (generator) => {
+    const run = (await keptRuns(generator.folder, fleetId)).findLast(({ isOnLedger }) => isOnLedger);
+    if (run !== undefined) await answerRootRequests(generator, run);
+  }, running.stop.signal).finally(() => source.close());
 }
 
 /** Rotates a fleet's shards if that is overdue. @returns a message for the user if they were rotated */

@@ -14,7 +14,7 @@ import { type Validators, openValidators } from "../ca/client/swarm-signature.js
 import { credentialDeadline, renewCredential } from "./local-acme.js";
 import { renewIssuer } from "./local-issuer.js";
 import { type LocalMesh, patiently } from "./local-mesh.js";
-import { eraseShardKeys, fleetsWithShards, renewShards } from "./local-shards.js";
+import { answerDevices, eraseShardKeys, fleetsWithShards, renewShards } from "./local-shards.js";
 import { obstacleOfKeys } from "./obstacle.js";
 import { renewOwnNames } from "./own-names.js";
 import { provideGrant } from "./registrar.js";
@@ -160,6 +160,9 @@ class Round {
       for (const fleetId of await fleetsWithShards(registrar)) {
         await this.attempt(`The shards of fleet ${fleetId} were not rotated`, () =>
           renewShards(local, registrar, fleetId, this.#say),
+        );
+        await this.attempt(`The requests of fleet ${fleetId} for device roots were not answered`, () =>
+          answerDevices(local, registrar, fleetId),
         );
         await this.attempt(`The expired keys of fleet ${fleetId} were not erased`, () =>
           eraseShardKeys(local, registrar, fleetId, this.#say).then(() => undefined),

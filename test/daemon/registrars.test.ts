@@ -103,6 +103,7 @@ function requestsBy(wallet: Wallet, { context, parts }: AssembledValidator): Rec
     }),
     "/v1/shards/deliver": ofShards(deliveryContent({ ...map, shards: [{ id: KEY, device: index, bytes: KEY }] })),
     "/v1/shards/sample": ofShards(sampleContent({ ...map, ids: [] })),
+    "/v1/shards/root-requests": ofShards(sampleContent({ ...map, ids: [] })),
     "/v1/revoke": encodeRevokeRequest({
       by: "registrar",
       indexes: [index],

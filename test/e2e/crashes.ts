@@ -29,7 +29,8 @@ export const ROTATION_FAILPOINTS = [
 
 /**
  * Failpoints that a validator does not reach within a day; test/base/runtime/kill.test.ts,
- * test/device/revocation/head-file.test.ts, test/fleet/killed-factory.test.ts and the tests in test/commands/folders kill a process at each.
+ * test/device/revocation/head-file.test.ts, test/fleet/killed-factory.test.ts, test/sealing/client/new-master.test.ts
+ * and the tests in test/commands/folders kill a process at each.
  */
 export const NOT_IN_A_VALIDATOR = [
   "atomic-file.before-erase",
@@ -44,6 +45,7 @@ export const NOT_IN_A_VALIDATOR = [
   "head-file.after-mark",
   "journal.before-prune",
   "journal.before-truncate",
+  "master.before-commit",
   "reseal.before-commit",
   "reseal.after-file",
   "reseal.before-erase",

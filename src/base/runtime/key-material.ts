@@ -9,7 +9,7 @@ import { constants, gunzipSync } from "node:zlib";
 
 import { parseJsonObject } from "../statements/json.js";
 import { decodeText, toUtf8 } from "../statements/text.js";
-import { syncFolder } from "./atomic-file.js";
+import { readLimited, syncFolder, writeAtomically } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 
 export const BACKUP = "a backup";
@@ -137,15 +137,23 @@ export function keyFileExists(path: string, content: string): SwarmkeepError {
 /**
  * Moves the named files, where they exist, into a new subfolder `previous-...`. They keep their names, so that backups
  * and passphrase changes still cover them.
+ * @param options `isCopy`: leaves the files in place, for a caller that replaces them atomically
  * @returns the subfolder, or undefined if none of the files exists
  * @throws SwarmkeepError if a file operation fails
  */
-export async function keepPrevious(folder: string, names: readonly string[]): Promise<string | undefined> {
+export async function keepPrevious(
+  folder: string,
+  names: readonly string[],
+  { isCopy = false } = {},
+): Promise<string | undefined> {
   const present = names.filter((name) => existsSync(join(folder, name)));
   if (present.length === 0) return undefined;
   try {
     const target = await mkdtemp(join(folder, "previous-"));
-    for (const name of present) await rename(join(folder, name), join(target, name));
+    for (const name of present) {
+      const [from, to] = [join(folder, name), join(target, name)];
+      await (isCopy ? writeAtomically(to, await readLimited(from)) : rename(from, to));
+    }
     for (const path of [target, folder]) await syncFolder(path);
     return target;
   } catch (error) {

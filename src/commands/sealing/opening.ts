@@ -30,6 +30,7 @@ interface DelegateOptions {
   readonly out: string;
   readonly device?: string;
   readonly replace?: boolean;
+  readonly newKey?: boolean;
 }
 
 export function registerOpeningCommands(group: Command): void {
@@ -49,6 +50,7 @@ export function registerOpeningCommands(group: Command): void {
     .requiredOption("--out <file>", "file for the key, which is secret")
     .option("--replace", "keys that were delegated before do not open versions generated from now on")
     .option("--device <device>", "write only this device's retained keys, encrypted for its `device restore-keys`")
+    .option("--new-key", "with --device: a first-boot device that lost its folder may request its root for a new key")
     .action(action(delegate));
 }
 
@@ -101,7 +103,7 @@ async function readFleetKey(path: string): Promise<FleetKey> {
 }
 
 async function delegate(context: CommandContext, options: DelegateOptions): Promise<void> {
-  const { out, replace = false } = options;
+  const { out, replace = false, newKey = false } = options;
   const fleetId = parseCount(options.fleet, "--fleet");
   if (replace && options.device !== undefined) {
     throw new SwarmkeepError("--replace applies to the key of a fleet, not to --device", {
@@ -110,9 +112,16 @@ async function delegate(context: CommandContext, options: DelegateOptions): Prom
       advice: "Give one of them.",
     });
   }
+  if (newKey && options.device === undefined) {
+    throw new SwarmkeepError("--new-key applies to one device", {
+      kind: "usage",
+      code: "option-missing",
+      advice: "Name it with --device.",
+    });
+  }
   const device = options.device === undefined ? undefined : await indexOfNamed(context, options.device);
   const { content, versions } = await withMaster(context, (master) =>
-    device === undefined ? master.delegate(fleetId, { replace }) : master.keysOfDevice(fleetId, device),
+    device === undefined ? master.delegate(fleetId, { replace }) : master.keysOfDevice(fleetId, device, { newKey }),
   );
   let previous: string | undefined;
   try {

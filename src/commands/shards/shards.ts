@@ -12,6 +12,7 @@ import { checkHolders, replaceHolders } from "../../shards/client/registrar/shar
 import { type VersionInForce, versionInForce } from "../../shards/client/registrar/shard-recovery.js";
 import { FIRST_SETTINGS, type SettingsChanges, nextSettings } from "../../shards/client/registrar/shard-settings.js";
 import { createMaster, createTokenMaster, openMaster } from "../../shards/client/registrar/shard-master.js";
+import { answerRootRequests } from "../../shards/client/registrar/root-answers.js";
 import { eraseDue } from "../../shards/client/registrar/erasure.js";
 import { noVersion } from "../../shards/client/registrar/shard-retention.js";
 import { type Generator, countOf, generateShards } from "../../shards/client/registrar/shard-runs.js";
@@ -86,7 +87,7 @@ export function registerGeneratorCommands(group: Command): void {
   group
     .command("check")
     .description(
-      "check that the holders of a fleet's newest version still have its shards; exits with 4 if one fails and is not replaced",
+      "check that the holders of a fleet's newest version still have its shards, and answer devices' requests for their roots; exits with 4 if one fails and is not replaced",
     )
     .requiredOption("--fleet <number>", "number of the fleet")
     .option("--replace", "replace holders that fail, with copies of their shards from the others")
@@ -231,7 +232,7 @@ async function init(context: CommandContext, options: TokenOptions): Promise<voi
   });
 }
 
-function describeRun(run: Run): { readonly fields: Record<string, number | string>; readonly text: string } {
+export function describeRun(run: Run): { readonly fields: Record<string, number | string>; readonly text: string } {
   const {
     fleetId,
     version,
@@ -385,6 +386,7 @@ async function check(
   await withGenerator(context, fleetId, async (generator) => {
     const run = (await versionInForce(generator, fleetId))?.run;
     if (run === undefined) throw noVersion(fleetId);
+    await answerRootRequests(generator, run);
     const checks = await checkHolders(generator, run);
     const failed = checks.filter(({ isGood }) => !isGood).map(({ holder }) => holder);
     const replaced = options.replace === true && failed.length > 0;

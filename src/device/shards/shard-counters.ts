@@ -1,9 +1,20 @@
 /**
  * Persistent counters of used one-time keys and sealed messages, for each shard version. A counter is written before
  * its numbers are used. An unreadable file is an error, because restarting at zero could reuse a key.
+ *
+ * Counters belong to a device root. Those of a replaced root get a file of their own, and continue there if the device
+ * returns to that root. So the versions of a false root can neither block nor reset the real counters.
  */
+import { existsSync } from "node:fs";
+import { rename } from "node:fs/promises";
+import { dirname } from "node:path";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { hmac, wipe } from "../../base/runtime/kdf.js";
+import { TAG } from "../../base/statements/tags.js";
 import * as v from "../../base/encoding/schema.js";
-import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { readIfPresent, syncFolder, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { KeyedQueues } from "../../base/runtime/work-queue.js";
 import { ShardError } from "../../shards/core/errors.js";
@@ -16,12 +27,28 @@ const KEPT_VERSIONS = 64;
 
 const files = new KeyedQueues();
 
+function pathOfRoot(path: string, root: Uint8Array): string {
+  return path.replace(/\.json$/, `-${bytesToHex(hmac(root, TAG.rootName).subarray(0, 8))}.json`);
+}
+
+/** Moves the counters at `path` to the file of their root, before that root is replaced. */
+export function setCountersAside(path: string, root: Uint8Array): Promise<void> {
+  const own = pathOfRoot(path, root);
+  return files.run(path, async () => {
+    if (existsSync(own)) return;
+    if (!existsSync(path)) return writeAtomically(own, "{}\n");
+    await rename(path, own);
+    await syncFolder(dirname(path));
+  });
+}
+
 /**
  * Reserves `count` numbers of a version in the file at `path`, which no other process writes. Returns the first.
  * @throws SwarmkeepError `device-folder-damaged`; ShardError `budget-spent`
  */
-export function takeNumbers(path: string, version: number, count: number): Promise<number> {
-  return files.run(path, () => takeNow(path, version, count));
+export function takeNumbers(path: string, root: Uint8Array, version: number, count: number): Promise<number> {
+  const own = pathOfRoot(path, root);
+  return files.run(path, () => takeNow(existsSync(own) ? own : path, version, count));
 }
 
 async function takeNow(path: string, version: number, count: number): Promise<number> {
@@ -57,7 +84,7 @@ function parseCounts(path: string, content: Uint8Array): Map<number, number> {
 }
 
 /** Returns a limit on sealed messages that is persisted at `path`. Its `epoch` is the shard map's version. */
-export function durableBudget(path: string): MessageBudget {
+export function durableBudget(path: string, readRoot: () => Promise<Uint8Array>): MessageBudget {
   const left = new Map<number, number>();
   return {
     async take(epoch) {
@@ -66,7 +93,8 @@ export function durableBudget(path: string): MessageBudget {
         left.set(epoch, spare - 1);
         return;
       }
-      const first = await takeNumbers(path, epoch, RESERVED_MESSAGES);
+      const root = await readRoot();
+      const first = await takeNumbers(path, root, epoch, RESERVED_MESSAGES).finally(() => wipe(root));
       if (first + RESERVED_MESSAGES > MAXIMUM_MESSAGES) throw budgetSpent(epoch, MAXIMUM_MESSAGES);
       left.set(epoch, RESERVED_MESSAGES - 1);
     },

@@ -1,6 +1,6 @@
 /**
- * Drops what a thief of the group keys can have told a device about its shards, once its owner confirms a recovery. The
- * device root stays: the thief's versions can outlast the recovery on the ledger, so no map can prove another root.
+ * Drops what a thief of the group keys can have told a device about its shards, once its owner confirms a recovery. A
+ * false device root stays until the registrar's next version replaces it.
  */
 import { existsSync } from "node:fs";
 

@@ -11,8 +11,6 @@
  * messages.json     reserved numbers of sealed messages, by version of the map
  * ```
  */
-import { basename } from "node:path";
-
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
@@ -43,11 +41,11 @@ import {
   encodeSignedShardRequest,
   shardRequestToSign,
 } from "../../shards/core/messages.js";
-import { readIfPresent, replaceErasing, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { eraseFile, readIfPresent, replaceErasing, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { type Clock, seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { wipe } from "../../base/runtime/kdf.js";
-import { keepPrevious } from "../../base/runtime/key-material.js";
+import { WorkQueue } from "../../base/runtime/work-queue.js";
 import type { ShardContext } from "../../shards/keys/derivation.js";
 import { type MessageBudget, type MessageKeys, messageKeys } from "../../shards/keys/deterministic-aead.js";
 import {
@@ -67,15 +65,14 @@ import {
   withSeed,
 } from "../../shards/keys/reconstruct.js";
 import { combinedFetch } from "./combined-fetch.js";
-import type { DeviceIdentity } from "../../ca/client/provisioning/identity.js";
 import type { DeviceKeystore } from "../../ca/client/provisioning/keystore.js";
 import type { Mesh } from "../mesh/mesh.js";
 import type { Transport } from "../mesh/transport.js";
 import { judgeFailures, tooFewAnswers } from "../mesh/refusals.js";
-import type { InForce, KeyAccess, KeyUser, UseOptions } from "../../shards/client/key-user.js";
-import { durableBudget, takeNumbers } from "./shard-counters.js";
+import type { InForce, KeyUser, UseOptions } from "../../shards/client/key-user.js";
+import { durableBudget, setCountersAside, takeNumbers } from "./shard-counters.js";
 import { MAP_FILE } from "./shard-recovery.js";
-import { findRoot, noShardRoot } from "./shard-root.js";
+import { type RootedShards, type SigningDevice, findRoot, noShardRoot } from "./shard-root.js";
 import { EXCLUSION_FILE, exclusionIn, shardStanding } from "./shard-exclusion.js";
 import type { DeviceStore } from "../store.js";
 import { type SigningChecks, signByBls } from "../mesh/swarm-signing.js";
@@ -123,12 +120,6 @@ export interface DeviceShards {
   /** Erases the stored shards and stops their use, as after the members' report that the device is revoked. */
   erase(): Promise<void>;
   close(): void;
-}
-
-interface SigningDevice {
-  /** X.509, DER. */
-  readonly certificate: Uint8Array;
-  readonly identity: DeviceIdentity;
 }
 
 /** The stored map, whether it is still valid, and if not, why. */
@@ -261,20 +252,23 @@ export function createDeviceShards<Methods>(
     return terms;
   };
 
-  const requestFrom = async (
-    holder: Holder,
-    ids: readonly Uint8Array[],
-    signal: AbortSignal | undefined,
-  ): Promise<readonly (Uint8Array | null)[]> => {
+  const clientOf = (holder: Holder): Client => {
     const name = `${holder.endpoint} ${bytesToHex(holder.tlsPin)}`;
     let client = clients.get(name);
     if (client === undefined) {
       client = transport(holder.endpoint, { kind: "pin", pin: holder.tlsPin }, () => shown);
       clients.set(name, client);
     }
+    return client;
+  };
+  const requestFrom = async (
+    holder: Holder,
+    ids: readonly Uint8Array[],
+    signal: AbortSignal | undefined,
+  ): Promise<readonly (Uint8Array | null)[]> => {
     const body = encodeShardRequest(ids);
     const request = signing === undefined ? { path: SHARD_PATH.shards, body } : signedRequest(body, signing);
-    const answer = await client.request({ method: "POST", ...request, ...(signal && { signal }) });
+    const answer = await clientOf(holder).request({ method: "POST", ...request, ...(signal && { signal }) });
     return decodeShardAnswer(answer.body).shards;
   };
   const fetchWith = (signal: AbortSignal | undefined): FetchShard =>
@@ -299,46 +293,44 @@ export function createDeviceShards<Methods>(
   });
   const nearest = (holders: readonly Holder[]): readonly Holder[] => mesh.nearestFirst(holders);
 
+  /** Fetches a version's shards, under the stored root if they belong to it, and otherwise with their own root. */
   const fromHolders = async (
-    root: Uint8Array,
+    known: Uint8Array | undefined,
     context: ShardContext,
     terms: ShardMapTerms,
-    signal?: AbortSignal,
-  ): Promise<FetchedShards> => {
-    await showCertificate();
-    const fetched = await fetchShards(root, context, terms, fetchWith(signal), nearest);
-    const sealed = [...fetched.sealed].map(([at, shard]) => [at, shard] as const);
-    await retainStored(root);
-    // Overwrite the previous shards: together with the root, they would reveal their version's one-time keys.
-    await replaceErasing(file.shards, encodeCbor([fetched.placed, sealed]));
-    return fetched;
-  };
-
-  /** Fetches the shard root together with the first shards, for devices that received no shard root at the factory. */
-  const firstShards = async (context: ShardContext, terms: ShardMapTerms, signal?: AbortSignal) => {
-    await showCertificate();
-    return findRoot(context, terms, {
-      keystore,
-      fetch: fetchWith(signal),
-      nearest,
-      shardsOf: (root) => fromHolders(root, context, terms, signal),
-    });
-  };
-
-  const replaceRoot: KeyAccess["replaceRoot"] = async (expectReal, signal) => {
-    const terms = await currentMap(signal && { signal });
-    const context: ShardContext = { meshId, device: index, version: terms.version };
+    signal: AbortSignal | undefined,
+  ): Promise<RootedShards> => {
     await showCertificate();
     const fetch = fetchWith(signal);
-    const shardsOf = async (root: Uint8Array): Promise<FetchedShards> => {
-      await expectReal(root);
-      const fetched = await fetchShards(root, context, terms, fetch, nearest);
-      // These files belong to the false root, and its counters could block the real versions.
-      const names = [file.shards, file.oneTime, file.messages, ...user.files].map((path) => basename(path));
-      await keepPrevious(store.folder.path, names);
-      return fetched;
-    };
-    return (await findRoot(context, terms, { keystore, fetch, nearest, shardsOf })).root;
+    const shardsOf = (root: Uint8Array): Promise<FetchedShards> => fetchShards(root, context, terms, fetch, nearest);
+    const sendRequest = (holder: Holder, body: Uint8Array): Promise<unknown> =>
+      clientOf(holder).request({ method: "POST", path: SHARD_PATH.rootRequest, body, ...(signal && { signal }) });
+    const { provisioning } = store;
+    const search = { keystore, provisioning, known, fetch, nearest, shardsOf, sendRequest, certified: signingDevice };
+    if (known === undefined) return findRoot(context, terms, search);
+    try {
+      return { root: known, fetched: await shardsOf(known) };
+    } catch (error) {
+      if (!(error instanceof ShardError) || keystore.keepShardRoot === undefined) throw error;
+      // Without another root, the device cannot tell a new master from holders that have lost its shards.
+      return findRoot(context, terms, search).catch((problem: unknown) => {
+        throw problem instanceof SwarmkeepError && problem.code === "no-shard-root" ? error : problem;
+      });
+    }
+  };
+
+  /** Stores fetched shards, and their root if it is not `known`. */
+  const keep = async (known: Uint8Array | undefined, { root, fetched }: RootedShards): Promise<void> => {
+    const commit = async (): Promise<void> => keystore.keepShardRoot?.(root);
+    await retainStored(known ?? root);
+    if (known === undefined) await commit();
+    else if (root !== known) {
+      for (const path of [file.oneTime, file.messages]) await setCountersAside(path, known);
+      await eraseFile(file.shards);
+      await changeRoot(known, root, commit);
+    }
+    // Overwrite the previous shards: together with the root, they would reveal their version's one-time keys.
+    await replaceErasing(file.shards, encodeCbor([fetched.placed, [...fetched.sealed]]));
   };
 
   /**
@@ -359,23 +351,44 @@ export function createDeviceShards<Methods>(
     }
   };
 
+  /** Returns a version's shards, and a copy of their root, which the caller erases. */
+  const obtainShards = async (
+    context: ShardContext,
+    terms: ShardMapTerms,
+    { offline = false, signal }: UseOptions,
+  ): Promise<RootedShards> => {
+    const known = await keystore.shardRoot?.();
+    let found: RootedShards | undefined;
+    try {
+      const stored = known && (await storedShards((placed) => checkEntry(placed, terms.root, context)));
+      if (known !== undefined && stored !== undefined) return { root: Uint8Array.from(known), fetched: stored };
+      if (offline) throw new ShardError("too-few-shards", "no shards of this version are stored");
+      found = await fromHolders(known, context, terms, signal);
+      await keep(known, found);
+      return { ...found, root: Uint8Array.from(found.root) };
+    } finally {
+      wipe(known, found?.root);
+    }
+  };
+  /** Concurrent uses must not change the root twice. */
+  const obtaining = new WorkQueue();
+
+  const storedRoot = async (): Promise<Uint8Array> => {
+    const root = await keystore.shardRoot?.();
+    if (root === undefined) throw noShardRoot();
+    return root;
+  };
+
   const rebuild = async <T>(
     use: (rebuilt: InForce & Rebuilt) => Promise<T> | T,
     given: UseOptions = {},
   ): Promise<T> => {
     const { offline = false, signal } = given;
-    let root = await keystore.shardRoot?.();
+    if (offline) wipe(await storedRoot());
+    const terms = await currentMap(given);
+    const context: ShardContext = { meshId, device: index, version: terms.version };
+    const { root, fetched } = await obtaining.run(() => obtainShards(context, terms, given));
     try {
-      if (root === undefined && offline) throw noShardRoot(undefined);
-      const terms = await currentMap(given);
-      const context: ShardContext = { meshId, device: index, version: terms.version };
-      let fetched = root && (await storedShards((placed) => checkEntry(placed, terms.root, context)));
-      if (root === undefined) {
-        ({ root, fetched } = await firstShards(context, terms, signal));
-      } else if (fetched === undefined) {
-        if (offline) throw new ShardError("too-few-shards", "no shards of this version are stored");
-        fetched = await fromHolders(root, context, terms, signal);
-      }
       const connect = offline ? undefined : () => showCertificate().then(() => fetchWith(signal));
       const known = { root, terms, entry: fetched.entry, placed: fetched.placed, connect, signal };
       return await withSeed(root, context, fetched, async (seed) => {
@@ -387,17 +400,12 @@ export function createDeviceShards<Methods>(
     }
   };
 
-  const budget = durableBudget(file.messages);
-  const { retain, retainStored, methods } = user.open({
+  const budget = durableBudget(file.messages, storedRoot);
+  const { retain, retainStored, changeRoot, methods } = user.open({
     own: { meshId, device: index, fleetId: enrolment.fleetId },
     clock,
     budget,
-    async root() {
-      const root = await keystore.shardRoot?.();
-      if (root === undefined) throw noShardRoot(undefined);
-      return root;
-    },
-    replaceRoot,
+    root: storedRoot,
     rebuild,
     storedShards: () => storedShards(({ entry }) => decodeEntry(entry)),
     expectGood: standing.expectGood,
@@ -417,13 +425,13 @@ export function createDeviceShards<Methods>(
         }
       }, given),
     signOnce: (digest, given) =>
-      rebuild(async ({ seed, terms, entry, placed }) => {
+      rebuild(async ({ root: deviceRoot, seed, terms, entry, placed }) => {
         const { count, type, root } = entry.oneTime;
         if (terms.validFrom <= ((await restoredAt(store.folder.path)) ?? -1)) {
           const message = `this folder is a restored backup, and the original may have used any one-time key of version ${terms.version}`;
           throw new ShardError("budget-spent", message, { count });
         }
-        const used = await takeNumbers(file.oneTime, terms.version, 1);
+        const used = await takeNumbers(file.oneTime, deviceRoot, terms.version, 1);
         if (used >= count) {
           const message = `all ${count} one-time keys of version ${terms.version} are used`;
           throw new ShardError("budget-spent", message, { count });

@@ -3,7 +3,7 @@
  * (docs/protocol/shards.md, section 10). It contains neither shards nor the secret ("seed") rebuilt from them, so
  * the one-time signing keys of those versions cannot be derived from it.
  */
-import { readIfPresent, replaceErasing } from "../../base/runtime/atomic-file.js";
+import { eraseFile, readIfPresent, replaceErasing } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { type VersionKeys, openDeviceKeys, sealDeviceKeys, wipeDeviceKeys } from "../keys/device-keys.js";
@@ -24,6 +24,13 @@ export interface RetainedKeys {
     change: (versions: Versions) => Promise<Versions> | Versions,
     options?: { readonly repair?: boolean },
   ): Promise<void>;
+  /** Encrypts the keys under another root. A damaged file stays as it is. @param commit stores the new root */
+  changeRoot(from: Uint8Array, to: Uint8Array, commit: () => Promise<void>): Promise<void>;
+}
+
+/** Returns the path of the copy under the next root, which exists while the root changes. */
+export function nextKeysPath(path: string): string {
+  return `${path}.next`;
 }
 
 export function isDamage(error: unknown): boolean {
@@ -32,7 +39,21 @@ export function isDamage(error: unknown): boolean {
 
 export function retainedKeys(path: string): RetainedKeys {
   const changes = new WorkQueue();
+  const nextPath = nextKeysPath(path);
+  /** Completes a change of the root, or drops one that was interrupted before the new root was stored. */
+  const settle = async (root: Uint8Array): Promise<void> => {
+    const content = await readIfPresent(nextPath, MAXIMUM_KEY_BYTES);
+    if (content === undefined) return;
+    try {
+      wipeDeviceKeys(await openDeviceKeys(root, content));
+      await replaceErasing(path, content);
+    } catch (error) {
+      if (!(error instanceof ShardError)) throw error;
+    }
+    await eraseFile(nextPath);
+  };
   const read = async (root: Uint8Array): Promise<Versions> => {
+    await settle(root);
     const content = await readIfPresent(path, MAXIMUM_KEY_BYTES);
     if (content === undefined) return [];
     return openDeviceKeys(root, content).catch((cause: unknown) => {
@@ -48,7 +69,17 @@ export function retainedKeys(path: string): RetainedKeys {
     });
   };
   return {
-    read,
+    read: (root) => changes.run(() => read(root)),
+    changeRoot: (from, to, commit) =>
+      changes.run(async () => {
+        const versions = await read(from).catch((error: unknown) =>
+          isDamage(error) ? undefined : Promise.reject(error),
+        );
+        if (versions !== undefined)
+          await replaceErasing(nextPath, await sealDeviceKeys(to, versions).finally(() => wipeDeviceKeys(versions)));
+        await commit();
+        await settle(to);
+      }),
     change(root, change, { repair = false } = {}) {
       return changes.run(async () => {
         const before = await read(root).catch((error: unknown) => {

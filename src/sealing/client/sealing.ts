@@ -65,8 +65,8 @@ export interface DeviceSealing {
    */
   reseal(sealed: () => Pieces, write: WriteSealed, options?: SealOptions): Promise<SealedVersion & { from: number }>;
   /**
-   * Adds the keys that the registrar wrote for this device, and returns their versions. If they were written for
-   * another root that the holders deliver, the stored root is false and is replaced.
+   * Adds the keys that the registrar wrote for this device, and returns their versions. That also confirms that the
+   * device's root is the registrar's.
    * @throws SwarmkeepError `not-own-keys`
    */
   restoreKeys(content: Uint8Array, options?: UseOptions): Promise<readonly number[]>;
@@ -193,30 +193,10 @@ export function createSealing(
     }
   }
 
-  /**
-   * Returns the root for which the registrar wrote `content`. That file does not pass through validators, so it can
-   * correct a root that a thief of the group keys has planted.
-   */
-  async function rootThatOpens(content: Uint8Array, { offline, signal }: UseOptions): Promise<Uint8Array> {
-    const expectOpens = async (root: Uint8Array): Promise<void> => wipeDeviceKeys(await openDeviceKeys(root, content));
-    const stored = await options.root();
-    try {
-      await expectOpens(stored);
-      return stored;
-    } catch (cause) {
-      wipe(stored);
-      if (!(cause instanceof ShardError)) throw cause;
-      if (offline === true) throw notOwnKeys(device, cause);
-      return options.replaceRoot(expectOpens, signal).catch((error: unknown) => {
-        signal?.throwIfAborted();
-        throw error instanceof SwarmkeepError ? notOwnKeys(device, error) : error;
-      });
-    }
-  }
-
   return {
     retain: (inForce) => retain(inForce).catch(unlessDamage),
     retainStored: (root) => retained.change(root, (versions) => withStored(root, versions)).catch(unlessDamage),
+    changeRoot: retained.changeRoot,
     seal,
     open,
     async reseal(sealed, write, given = {}) {
@@ -230,12 +210,14 @@ export function createSealing(
       return { ...(await seal({ length, chunks }, write, given)), from };
     },
     async restoreKeys(content, given = {}) {
-      // Refresh first, because a device without a factory-installed root secret receives it with its shards.
+      // Refresh first, because the device may receive its root with its shards.
       await refresh(given);
-      const root = await rootThatOpens(content, given);
+      const root = await options.root();
       let added: readonly VersionKeys[] = [];
       try {
-        added = await openDeviceKeys(root, content);
+        added = await openDeviceKeys(root, content).catch((cause: unknown) => {
+          throw cause instanceof ShardError ? notOwnKeys(device, cause) : cause;
+        });
         await retained.change(root, (versions) => added.reduce(withVersion, versions), { repair: true });
         return added.map(({ version }) => version);
       } finally {
@@ -319,7 +301,7 @@ function notOwnKeys(device: number, cause: unknown): SwarmkeepError {
   return new SwarmkeepError(`these keys were not written for device ${device}, or were modified`, {
     kind: "refused",
     code: "not-own-keys",
-    advice: `Ask the registrar to run \`swarmkeep shards delegate --device ${device}\`. To replace a false root, the device has to reach the holders of a version by that registrar.`,
+    advice: `Ask the registrar to run \`swarmkeep shards delegate --device ${device}\`. The device needs the root of that registrar's newest version, which \`swarmkeep device reconstruct\` fetches.`,
     details: { device },
     cause,
   });

@@ -15,6 +15,7 @@ import type { Pieces } from "../../shards/keys/pieces.js";
 import { type OpenedData, type SealedData, openSealed } from "../keys/sealed-data.js";
 import { openSharedRegistrar } from "../../fleet/registrar-folder.js";
 import { withFleetLock } from "../../shards/client/registrar/fleet-lock.js";
+import { allowNewKey } from "../../shards/client/registrar/requested-keys.js";
 import { noteReplacement } from "../../shards/client/registrar/restored-key.js";
 import { openMaster } from "../../shards/client/registrar/shard-master.js";
 import {
@@ -46,9 +47,10 @@ export interface SealingMaster {
   delegate(fleetId: number, options?: { readonly replace?: boolean }): Promise<Delegation>;
   /**
    * Returns the retained keys of one device, encrypted for it, for `DeviceSealing.restoreKeys`.
+   * @param options `newKey`: a first-boot device that has lost its folder may request its root for another key, once
    * @throws SwarmkeepError `no-shard-version`, `unknown-device`
    */
-  keysOfDevice(fleetId: number, device: number): Promise<Delegation>;
+  keysOfDevice(fleetId: number, device: number, options?: { readonly newKey?: boolean }): Promise<Delegation>;
   /** Erases the master in memory, or ends the session with its token. */
   close(): Promise<void>;
 }
@@ -99,6 +101,7 @@ export async function openSealingMaster(
     use: (retention: Retention) => Promise<T>,
     newest?: number,
   ): Promise<T> => {
+    await source.refresh();
     const retention = await readRetention(access, fleetId, seconds(clock), newest);
     try {
       if (retention.runs.length === 0) throw noVersion(fleetId);
@@ -110,6 +113,7 @@ export async function openSealingMaster(
 
   const openData = async (data: SealedData, options: OpenOptions): Promise<OpenedData> => {
     const { label } = data;
+    await source.refresh();
     const fleets = await fleetsIn(folder);
     const keys: FleetKey[] = [];
     try {
@@ -141,12 +145,13 @@ export async function openSealingMaster(
         };
         return withRetention(fleetId, write, newest);
       }),
-    keysOfDevice: (fleetId, device) =>
+    keysOfDevice: (fleetId, device, { newKey = false } = {}) =>
       withRetention(fleetId, async ({ key, runs }) => {
         const isMember = runs.some((run) =>
           run.devices.some(([first, count]) => device >= first && device < first + count),
         );
         if (!isMember) throw unknownDevice(fleetId, device);
+        if (newKey) await withFleetLock(folder, fleetId, () => allowNewKey(access, fleetId, device));
         const versions = versionKeys(await withRows(access, key, runs, device), device);
         const root = await deviceRoot(source, access.meshId, device);
         try {

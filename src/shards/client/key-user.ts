@@ -33,12 +33,6 @@ export interface KeyAccess {
   readonly budget: MessageBudget;
   /** Returns the device's root, which the caller erases. @throws SwarmkeepError `no-shard-root` */
   root(): Promise<Uint8Array>;
-  /**
-   * Replaces a false root by the one that the current version's holders deliver, and returns it. The caller erases it.
-   * @param expectReal throws unless evidence from the registrar confirms the root
-   * @throws SwarmkeepError `no-shard-root`, and the errors of fetching the map
-   */
-  replaceRoot(expectReal: (root: Uint8Array) => Promise<void>, signal: AbortSignal | undefined): Promise<Uint8Array>;
   /** Rebuilds the seed, and calls `retain` before `use`. */
   rebuild<T>(use: (inForce: InForce) => Promise<T> | T, options: UseOptions): Promise<T>;
   /** Returns the shards that the device has cached, whichever version they belong to, unverified. */
@@ -59,6 +53,8 @@ export interface Retaining {
    * kept no other copy of these keys. The caller must have checked the clock against a signed shard map.
    */
   retainStored(root: Uint8Array): Promise<void>;
+  /** Keeps the retained keys readable across a change of the device root. @param commit stores the new root */
+  changeRoot(from: Uint8Array, to: Uint8Array, commit: () => Promise<void>): Promise<void>;
 }
 
 export interface KeyUser<Methods> {

@@ -30,7 +30,7 @@ export type ShardErrorCode =
 const ADVICE: Readonly<Record<ShardErrorCode, string>> = {
   "shard-damaged": "Fetch the shard from another of its holders.",
   "too-few-shards":
-    "Try again when more holders are reachable, or ask the registrar to generate the shards again. After a theft of the group keys, run `swarmkeep device restore-keys` with a file from the registrar.",
+    "Try again when more holders are reachable, or ask the registrar to generate the shards again. If the fleet has a new master, the device has requested its root: try again after the registrar's `swarmkeep shards run`, `check` or `generate` has answered.",
   "map-mismatch": "Fetch the map and its entry again: one of them belongs to another device, version or mesh.",
   "map-ended": "Fetch the newest map; if there is none, ask the registrar to rotate the fleet's shards.",
   "map-pending": "Check this machine's clock, or wait until the map is valid.",

@@ -6,4 +6,6 @@ export const SHARD_PATH = {
   signed: "/v1/shards/signed",
   delivery: "/v1/shards/deliver",
   sample: "/v1/shards/sample",
+  rootRequest: "/v1/shards/request-root",
+  rootRequests: "/v1/shards/root-requests",
 } as const;

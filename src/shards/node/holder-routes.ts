@@ -14,6 +14,7 @@ import {
 } from "../../committee/node/published.js";
 import { callerOf } from "../../ca/node/published.js";
 import type { Holding } from "./holding.js";
+import { RootRequests } from "./root-requests.js";
 
 /** Limit of a delivery in bytes. */
 const DELIVERY_BODY_BYTES = 1 << 20;
@@ -25,6 +26,7 @@ export function holderRoutes(holding: Holding, calling: CallerOptions): CalledRo
     expectRecentRevocations(calling);
     return { body: encodeShardAnswer(await holding.give(request, device)) };
   };
+  const requests = new RootRequests(calling);
   return [
     {
       method: "POST",
@@ -49,6 +51,21 @@ export function holderRoutes(holding: Holding, calling: CallerOptions): CalledRo
       method: "POST",
       path: SHARD_PATH.sample,
       handle: async ({ body }) => ({ body: encodeShardAnswer(await holding.show(body)) }),
+    },
+    {
+      method: "POST",
+      path: SHARD_PATH.rootRequest,
+      handle: ({ body }) => {
+        requests.add(body);
+        return { body: encodeCbor(null) };
+      },
+    },
+    {
+      method: "POST",
+      path: SHARD_PATH.rootRequests,
+      handle: ({ body }) => ({
+        body: encodeShardAnswer({ shards: requests.collect(holding.registrarRequest(body)), count: 0, bytes: 0 }),
+      }),
     },
   ];
 }

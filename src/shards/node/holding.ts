@@ -7,6 +7,7 @@ import { type ErasingOptions, erasureTime } from "../../base/runtime/witnessed-t
 import { type MapStatus, type MapVersion, SERVED, ShardMapState } from "../ledger/shard-map-state.js";
 import {
   type MapName,
+  type SampleRequest,
   type ShardAnswer,
   type ShardDelivery,
   type SignedContent,
@@ -109,12 +110,18 @@ export class Holding {
     return undefined;
   }
 
-  /** Returns shards by id, and the stored amount of the version, to the registrar. */
-  async show(body: Uint8Array): Promise<ShardAnswer> {
-    const { store } = this.#options;
+  /** Decodes a signed list of ids, and checks that the fleet's registrar has signed it. */
+  registrarRequest(body: Uint8Array): SampleRequest {
     const signed = decodeSignedContent(body);
     const request = decodeSampleContent(signed.content);
     this.#expectRegistrar(signed, request, []);
+    return request;
+  }
+
+  /** Returns shards by id, and the stored amount of the version, to the registrar. */
+  async show(body: Uint8Array): Promise<ShardAnswer> {
+    const { store } = this.#options;
+    const request = this.registrarRequest(body);
     const collection = collectionName(request);
     const shards = await Promise.all(request.ids.map(async (id) => (await store.kept(collection, id))?.bytes ?? null));
     const usage = store.usage().find((one) => one.collection === collection);

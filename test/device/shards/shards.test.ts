@@ -442,6 +442,19 @@ describe("a device and the holders of its shards", () => {
     expect(await seed()).to.not.equal(first);
   });
 
+  it("keeps its root if holders withhold its shards and offer another root with shards of their own", async () => {
+    const evil: KeySource = { ...source, mac: (message) => hmac(new Uint8Array(32), message) };
+    const rootRow = () => sealRoot(evil, device.keystore.identity.key, { meshId, device: INDEX, version: 1 });
+    await rotate(1);
+    const real = book;
+    for (const { store } of holdings.values()) await store.drop("1-0-1");
+    book = new ShardMapState();
+    await rotate(1, { rootRow }, evil);
+    book = real;
+    await expectFailure(seed(), "too-few-shards");
+    expect(await device.keystore.shardRoot?.()).to.deep.equal(Uint8Array.from(await deviceRoot(source, meshId, INDEX)));
+  });
+
   it("without a root from the factory gets an error if it is revoked", async () => {
     await device.agent.close();
     await bring(undefined);
@@ -481,27 +494,28 @@ describe("a device and the holders of its shards", () => {
       await expectFailure(seed(true), "no-shard-map");
       for (const { store } of holdings.values()) await store.drop("1-0-1");
       await rotateWithRoot(1, source);
-      expect(await expectFailure(seed(), "too-few-shards"))
-        .to.have.property("advice")
-        .that.contains("restore-keys");
+      await seed();
       await shards.restoreKeys(await keysFrom(source));
       expect(await device.keystore.shardRoot?.()).to.deep.equal(await rootOf(source));
       expect((await shards.signOnce(DIGEST)).signature.index).to.equal(0);
     });
 
-    it("keeps its real shard root, data and counters although a thief's version outlasts the recovery", async () => {
+    it("returns to its real shard root, data and counters after a thief's version has outlasted the recovery", async () => {
       await rotateWithRoot(1, source);
       await shards.signOnce(DIGEST);
       let data: Buffer = Buffer.alloc(0);
       await shards.seal(inMemory(Buffer.from("data")), async (pieces) => void (data = await collect(pieces)));
       await rotateWithRoot(2, thief);
       await recover();
-      await expectFailure(seed(), "too-few-shards");
+      await shards.signOnce(DIGEST);
+      await expectFailure(shards.restoreKeys(await keysFrom(source)), "not-own-keys");
+      // Version 1 is in force again, so its count of used keys has to continue.
+      tell("MapInvalidated", { subject: 0n, version: 2n });
+      await writeFile(join(device.path, "shard-map.cbor"), "");
+      expect((await shards.signOnce(DIGEST)).signature.index).to.equal(1);
       await shards.restoreKeys(await keysFrom(source));
-      await expectFailure(shards.restoreKeys(await sealDeviceKeys(new Uint8Array(32), [])), "not-own-keys");
       expect(await device.keystore.shardRoot?.()).to.deep.equal(await rootOf(source));
       expect(await textOf(shards.open([data]))).to.equal("data");
-      expect(JSON.parse(await readFile(join(device.path, "one-time.json"), "utf8"))).to.deep.equal({ 1: 1 });
     });
 
     it("forgets a thief's shard version and false report of a revocation at a recovery", async () => {

@@ -7,6 +7,9 @@ import { Readable } from "node:stream";
 import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
 
+import { withLedger } from "../../../src/committee/client/ledger.js";
+import { openSharedRegistrar } from "../../../src/fleet/registrar-folder.js";
+import { replaceMaster } from "../../../src/shards/client/registrar/master-replacement.js";
 import { type Holder, decodeHolders } from "../../../src/shards/core/shard-map.js";
 import { replaceHolders } from "../../../src/shards/client/registrar/shard-keeping.js";
 import { generateShards } from "../../../src/shards/client/registrar/shard-runs.js";
@@ -177,6 +180,16 @@ describe("sealed data", () => {
     expect(await world.at(60, () => onDevice(bare, true))).to.equal("bare");
     await world.generate();
     expect(await onDevice(bare)).to.equal("bare");
+  });
+
+  it("opens data of a version without opening keys after the master is replaced", async () => {
+    await world.generateBare();
+    const bare = await sealBare("bare");
+    const registrar = await openSharedRegistrar(world.registrar, PASSPHRASE);
+    await withLedger(world.holders.file, (ledger) =>
+      replaceMaster(registrar, { ...ledger, mesh: registrar.mesh }),
+    ).finally(() => registrar.close());
+    expect(await byMaster(bare)).to.equal("bare");
   });
 
   it("leaves no seed and no shard of an earlier version on the device or in a delegated key", async () => {

@@ -22,6 +22,7 @@ import {
   encodeSignedContent,
   sampleContent,
 } from "../../../src/shards/core/messages.js";
+import { decodeRootRequest, encodeRootRequest } from "../../../src/shards/core/root-request.js";
 import { decodeEntry, decodePlacedEntry, encodeEntry, encodePlacedEntry } from "../../../src/shards/keys/entry.js";
 import { decodeFleetKey, decodeRetained, encodeFleetKey, encodeRetained } from "../../../src/shards/keys/fleet-key.js";
 import { decodeOneTimeSignature, encodeOneTimeSignature, signOnce } from "../../../src/shards/keys/one-time-keys.js";
@@ -73,6 +74,10 @@ const fleetKey = {
 
 const place = { fleetId: 1, subject: 0, version: 2 };
 const delivery = { ...place, shards: [{ id: bytes(1), device: 7, bytes: bytes(2, 48) }] };
+const key = { type: KEY_TYPE.ed25519, bytes: bytes(1) };
+const batch = { fleetId: 1, batch: 0, root: bytes(2), base: 0, count: 9 };
+const enrolment = { ...batch, salt: bytes(3), key, deviceClass: 0, path: bytes(4, 64) };
+const rootRequest = { device: 7, version: 2, recipient: key, enrolment, signature: bytes(5, 64) };
 
 export const shardTargets: readonly FuzzTarget[] = [
   fuzzTarget("decodeDeliveryContent", [deliveryContent(delivery)], decodeDeliveryContent, deliveryContent),
@@ -100,6 +105,12 @@ export const shardTargets: readonly FuzzTarget[] = [
     [encodeShardAnswer({ shards: [bytes(4, 48), null], count: 3, bytes: 400 })],
     decodeShardAnswer,
     encodeShardAnswer,
+  ),
+  fuzzTarget(
+    "decodeRootRequest",
+    [null, bytes(6, 300)].map((certificate) => encodeRootRequest({ ...rootRequest, certificate })),
+    decodeRootRequest,
+    encodeRootRequest,
   ),
   fuzzTarget("decodeHolders", [encodeHolders(sampleTerms.holders)], decodeHolders, encodeHolders),
   fuzzTarget("decodeShardMapPayload", [shardMapPayload(sampleTerms)], decodeShardMapPayload, shardMapPayload),

@@ -19,7 +19,7 @@ import type { DataFolder } from "../../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import { type KdfCost, type Sealer, openSealer } from "../../../base/runtime/sealed-file.js";
-import type { KeyType } from "../../../base/statements/cose.js";
+import { KEY_TYPE, type KeyType } from "../../../base/statements/cose.js";
 import { type DeviceIdentity, generateDeviceKey, preSharedIdentityKey, softwareIdentity } from "./identity.js";
 import { keepPrevious } from "../../../base/runtime/key-material.js";
 
@@ -49,9 +49,14 @@ export interface DeviceKeystore {
    */
   shardRoot?(): Promise<Uint8Array | undefined>;
   /**
-   * Stores the device root that was delivered with the device's first shards. Implement it together with `shardRoot`.
+   * Stores or atomically replaces the device root that came with the device's shards. Implement it together with `shardRoot`.
    */
   keepShardRoot?(root: Uint8Array): Promise<void>;
+  /**
+   * Returns the lasting Ed25519 or P-256 key to which the registrar encrypts the device root. Implement it if the
+   * identity key cannot leave its hardware.
+   */
+  recipientKey?(): Promise<KeyObject>;
   /**
    * The device's anonymous credentials, encoded; undefined if it has none. If a keystore lacks this method, credentials
    * are only kept in memory.
@@ -82,6 +87,7 @@ const PURPOSE = {
   key: "device key",
   code: "device code",
   shardRoot: "device shard root",
+  recipient: "device recipient key",
   credentials: "device anonymous credentials",
 } as const;
 /** File name of the device's shard root in a delivery and a keystore. */
@@ -93,6 +99,7 @@ const FILE = {
   keys: "keys",
   code: "code.sealed",
   shardRoot: SHARD_ROOT_FILE,
+  recipient: "recipient.sealed",
   credentials: "credentials.sealed",
 } as const;
 
@@ -230,8 +237,15 @@ export async function openSealedKeystore(folder: DataFolder, passphrase: string)
       const isSame = known !== undefined && Buffer.compare(known, root) === 0;
       known?.fill(0);
       if (isSame) return;
-      await keepPrevious(folder.path, [FILE.shardRoot]);
+      await keepPrevious(folder.path, [FILE.shardRoot], { isCopy: true });
       await sealShardRoot(sealer, (name) => folder.file(name), root);
+    },
+    async recipientKey() {
+      if (identityKey !== undefined) return identityKey;
+      const stored = await sealer.readIfPresent(folder.file(FILE.recipient), PURPOSE.recipient);
+      const der = stored ?? generateDeviceKey(KEY_TYPE.p256).export({ format: "der", type: "pkcs8" });
+      if (stored === undefined) await sealer.write(folder.file(FILE.recipient), PURPOSE.recipient, der);
+      return privateKeyOf(der);
     },
     anonymousCredentials: () => sealer.readIfPresent(folder.file(FILE.credentials), PURPOSE.credentials),
     keepAnonymousCredentials: (encoded) => sealer.write(folder.file(FILE.credentials), PURPOSE.credentials, encoded),

@@ -193,6 +193,8 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/shards/signed": by("device"),
   "POST /v1/shards/deliver": by("registrar"),
   "POST /v1/shards/sample": by("registrar"),
+  "POST /v1/shards/request-root": by("device"),
+  "POST /v1/shards/root-requests": by("registrar"),
 
   // Custody.
   "POST /v1/custody/directory": by("party of a key"),

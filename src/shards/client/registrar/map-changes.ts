@@ -9,6 +9,8 @@ import { parseEndpoint } from "../../../base/net/endpoint.js";
 import type { Receipt, TransactionSender } from "../../../ledger/sender.js";
 import type { MapName } from "../../core/messages.js";
 import { type MeshLedger, blockTime } from "../../../committee/client/ledger.js";
+import { ShardMapState } from "../../ledger/shard-map-state.js";
+import { readMeshState } from "../../../committee/client/mesh-state.js";
 import { sendRestriction } from "../../../committee/client/restrictions.js";
 import { batchOfDevice } from "../../../fleet/registrar.js";
 
@@ -117,4 +119,18 @@ export async function withdrawHolder({ ledger, sender }: RegistrarOnLedger, inde
   const batch = await batchOfDevice(ledger, index);
   const data = ledger.contracts.shards.interface.encodeFunctionData("removeHolder", [batch, index]);
   return sender.send({ to: ledger.addresses.shards, data, action: "withdraw a holder" });
+}
+
+/**
+ * Invalidates the current and pending maps of a fleet's single devices, before the first version of another master.
+ * They take precedence over the fleet's map, so they would keep these devices with the previous master.
+ */
+export async function invalidateDeviceMaps(on: RegistrarOnLedger, fleetId: number): Promise<void> {
+  const { projection } = await readMeshState(on.ledger, { contracts: ["shards"], parts: [ShardMapState] });
+  const [maps, now] = [projection.stateOf(ShardMapState), await blockTime(on.ledger.endpoint)];
+  for (const one of maps.all()) {
+    if (one.fleetId !== BigInt(fleetId) || one.subject === 0n) continue;
+    if (["ended", "invalidated"].includes(maps.statusAt(one, now))) continue;
+    await invalidateShards(on, { fleetId, subject: Number(one.subject), version: Number(one.map.version) });
+  }
 }

@@ -99,6 +99,8 @@ export interface OpenHolders {
   deliverTo(holder: Holder, name: MapName, rows: readonly ShardRow[]): Promise<void>;
   /** Requests shards by id, and the number of shards of the version that the holder has stored. */
   sample(holder: Holder, name: MapName, ids: readonly Uint8Array[]): Promise<ShardAnswer>;
+  /** Returns some of the devices' requests for their roots. @param received hashes of requests that the holder drops */
+  rootRequests(holder: Holder, name: MapName, received: readonly Uint8Array[]): Promise<Uint8Array[]>;
   close(): void;
 }
 
@@ -128,6 +130,11 @@ export function openHolders(access: HolderAccess, list: readonly Holder[]): Open
       }
     }
   };
+  const ask = async (path: string, holder: Holder, name: MapName, ids: readonly Uint8Array[]): Promise<ShardAnswer> => {
+    const body = await sign(name.fleetId, sampleContent({ ...name, ids }));
+    const request = { method: "POST", path, body, timeoutMilliseconds: CHALLENGE_MILLISECONDS } as const;
+    return decodeShardAnswer((await openClient(holder).request(request)).body);
+  };
   return {
     list,
     deliverTo,
@@ -138,12 +145,10 @@ export function openHolders(access: HolderAccess, list: readonly Holder[]): Open
       }
       await Promise.all([...byHolder].map(([holder, own]) => deliverTo(holder, name, own)));
     },
-    async sample(holder, { fleetId, subject, version }, ids) {
-      const body = await sign(fleetId, sampleContent({ fleetId, subject, version, ids }));
-      const timeoutMilliseconds = CHALLENGE_MILLISECONDS;
-      const request = { method: "POST", path: SHARD_PATH.sample, body, timeoutMilliseconds } as const;
-      const answer = await patiently(() => openClient(holder).request(request));
-      return decodeShardAnswer(answer.body);
+    sample: (holder, name, ids) => patiently(() => ask(SHARD_PATH.sample, holder, name, ids)),
+    async rootRequests(holder, name, received) {
+      const { shards } = await ask(SHARD_PATH.rootRequests, holder, name, received);
+      return shards.filter((request) => request !== null);
     },
     close() {
       for (const client of clients.values()) client.close();

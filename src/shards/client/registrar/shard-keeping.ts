@@ -18,9 +18,8 @@ import { sealedRootId } from "../../keys/sealed-root.js";
 import { openShard } from "../../keys/shard.js";
 import { type EntryFile, type Run, openEntryFile, runFolder, saveRun } from "./shard-folder.js";
 import { type OpenHolders, type ShardRow, openHolders, reachableHolders, registeredHolders } from "./shard-holders.js";
-import { type RootRecipient, rootRecipients } from "./shard-roots.js";
+import { type RootRecipient, fleetRecipients } from "./shard-roots.js";
 import { type Generator, countOf, entryIdOf, sealedRootRows } from "./shard-runs.js";
-import { batchesOfFleet } from "../../../committee/client/mesh-state.js";
 
 /** Shards that a holder has to return in one challenge. */
 const SAMPLE = 8;
@@ -120,7 +119,7 @@ export async function replaceHolders(generator: Generator, run: Run, failed: rea
   const open = openHolders(generator, after);
   try {
     const total = countOf(run);
-    const recipient = await rootRecipients(generator.batches, await batchesOfFleet(ledger, run.fleetId), run.fleetId);
+    const recipient = await fleetRecipients(generator, run.fleetId);
     for (let at = 0; at < total; at += COPIED_AT_ONCE) {
       const chunk = await entries.read(at, Math.min(COPIED_AT_ONCE, total - at));
       await copyShards({ generator, run, open, before, after, isFailed, recipient }, chunk);

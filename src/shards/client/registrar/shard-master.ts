@@ -1,6 +1,6 @@
 /**
  * The master of a registrar's shards, from which all roots, chains and key streams are derived
- * (docs/protocol/shards.md, section 1). It is generated once, in a sealed file of the registrar's folder, or inside
+ * (docs/protocol/shards.md, section 1). It is generated in a sealed file of the registrar's folder, or inside
  * a PKCS#11 token, which it never leaves; the folder then records where it is:
  *
  * ```
@@ -9,11 +9,14 @@
  * ```
  */
 import { randomBytes } from "node:crypto";
+import { basename, dirname } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { eraseFile, readIfPresent, replaceErasing, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { keepPrevious } from "../../../base/runtime/key-material.js";
+import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { readPin } from "../../../base/runtime/passphrase.js";
 import { type TokenKeyLocation, createTokenKey, openTokenKey } from "../../../base/runtime/pkcs11.js";
 import { hmac, unerased, wipe } from "../../../base/runtime/kdf.js";
@@ -65,6 +68,63 @@ export async function createTokenMaster(
   return isNew;
 }
 
+/** Returns a label that no key in the token has yet. */
+export function freshLabel({ address }: Pick<RegistrarFolder, "address">): string {
+  return `swarmkeep shards ${address} ${bytesToHex(randomBytes(4))}`;
+}
+
+/** A new master that is not in force yet. */
+export interface DraftMaster {
+  readonly source: KeySource;
+  /** @param options `keepsPrevious`: copies the old master's files to a subfolder, in case it turns up again */
+  commit(options: { readonly keepsPrevious: boolean }): Promise<void>;
+}
+
+/**
+ * Generates the successor of the master.
+ * @param given its place in a token; by default in the token of the present master, if any
+ * @throws SwarmkeepError `token-key-exists`, and errors from the token
+ */
+export async function draftMaster(
+  registrar: RegistrarFolder,
+  given: TokenKeyLocation | undefined,
+  pin: () => Promise<string>,
+): Promise<DraftMaster> {
+  const [path, tokenPath] = [pathOf(registrar), tokenPathOf(registrar)];
+  const draft = (source: KeySource, write: () => Promise<void>): DraftMaster => ({
+    source,
+    async commit({ keepsPrevious }) {
+      if (keepsPrevious) await keepPrevious(dirname(path), [basename(path), basename(tokenPath)], { isCopy: true });
+      await write();
+    },
+  });
+  const present = await readIfPresent(tokenPath, 16_384);
+  const place = given ?? (present && { ...parseTokenFile(present, tokenPath).place, key: freshLabel(registrar) });
+  if (place === undefined) {
+    const master = randomBytes(KEY_LENGTH);
+    return draft(inMemory(master), () => replaceErasing(path, registrar.sealer.seal(PURPOSE, master)));
+  }
+  const entered = await pin();
+  if (!(await createTokenKey(place, entered))) {
+    throw new SwarmkeepError(`the token ${place.token} already has a key with the label ${JSON.stringify(place.key)}`, {
+      kind: "usage",
+      code: "token-key-exists",
+      advice: "Give another --key-label, or none: a new master needs a new key.",
+      details: { ...place },
+    });
+  }
+  const source = await openTokenKey(place, entered);
+  return draft(source, async () => {
+    await writeAtomically(tokenPath, formatTokenFile({ place, name: await nameOf(source) }));
+    // A sealed file takes precedence over the token for as long as it exists.
+    await eraseFile(path);
+  });
+}
+
+function inMemory(master: Uint8Array): KeySource {
+  return { mac: (message) => hmac(unerased(master), message), close: () => wipe(master) };
+}
+
 async function nameOf(source: KeySource): Promise<string> {
   return bytesToHex(await masterName(source));
 }
@@ -76,7 +136,7 @@ async function expectNone(registrar: RegistrarFolder): Promise<void> {
     throw new SwarmkeepError("this registrar already has a master secret for shards", {
       kind: "usage",
       code: "shard-master-exists",
-      advice: "Continue to use it: deployed devices could not use another master.",
+      advice: "Continue to use it, or run `swarmkeep shards replace-master`.",
       details: { path },
     });
   }
@@ -92,7 +152,7 @@ export async function findMaster(
   pin: () => Promise<string> = readPin,
 ): Promise<KeySource | undefined> {
   const master = await registrar.sealer.readIfPresent(pathOf(registrar), PURPOSE);
-  if (master !== undefined) return { mac: (message) => hmac(unerased(master), message), close: () => wipe(master) };
+  if (master !== undefined) return inMemory(master);
   const content = await readIfPresent(tokenPathOf(registrar), 16_384);
   if (content === undefined) return undefined;
   const { name, place } = parseTokenFile(content, tokenPathOf(registrar));
@@ -102,16 +162,41 @@ export async function findMaster(
   throw new SwarmkeepError(`the key ${place.key} in the token ${place.token} is not this registrar's master`, {
     kind: "environment",
     code: "wrong-master",
-    advice: "Connect the token with the original master: devices cannot use keys of another one.",
+    advice:
+      "Connect the token with the original master. If that is lost, run `swarmkeep shards replace-master --lost`.",
     details: { ...place },
   });
+}
+
+export interface Master extends KeySource {
+  /** Changes to the folder's present master, if another process has replaced it. */
+  refresh(): Promise<void>;
 }
 
 /**
  * Returns the master, which must exist.
  * @throws SwarmkeepError `no-shard-master`, and errors from `findMaster`
  */
-export async function openMaster(registrar: RegistrarFolder, pin?: () => Promise<string>): Promise<KeySource> {
+export async function openMaster(registrar: RegistrarFolder, pin?: () => Promise<string>): Promise<Master> {
+  const readFile = async (): Promise<Buffer> =>
+    Buffer.from((await readIfPresent(pathOf(registrar))) ?? (await readIfPresent(tokenPathOf(registrar))) ?? []);
+  let opened = await readFile();
+  let source = await requireMaster(registrar, pin);
+  const refreshes = new WorkQueue();
+  return {
+    mac: (message) => source.mac(message),
+    close: () => source.close(),
+    refresh: () =>
+      refreshes.run(async () => {
+        const [stored, previous] = [await readFile(), source];
+        if (stored.equals(opened)) return;
+        [source, opened] = [await requireMaster(registrar, pin), stored];
+        await previous.close();
+      }),
+  };
+}
+
+async function requireMaster(registrar: RegistrarFolder, pin?: () => Promise<string>): Promise<KeySource> {
   const master = await findMaster(registrar, pin);
   if (master !== undefined) return master;
   throw new SwarmkeepError("this registrar has no master secret for shards yet", {

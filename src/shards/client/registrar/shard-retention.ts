@@ -26,7 +26,6 @@ import {
   type RetainedVersion,
   decodeRetained,
   encodeRetained,
-  masterPart,
   newChain,
   openingKey,
   stepChain,
@@ -36,6 +35,7 @@ import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../keys/retention.js";
 import { wrapKeys } from "../../keys/envelope.js";
 import { joinPieces, splitStream, streamLength } from "../../keys/splitting.js";
 import { adoptedVersion, recomputedChain, writeMissingRows } from "../compat/no-opening-keys.js";
+import { fleetKeyOf, isOfFormerMaster } from "./carried-key.js";
 import { type Run, eraseChain, keptRuns, readEntries, removeRun, runFolder, storedChain } from "./shard-folder.js";
 import { settingsOfRun } from "./shard-settings.js";
 
@@ -85,7 +85,7 @@ export async function readRetention(
   now: number,
   newest?: number,
 ): Promise<Retention & { readonly isStored: boolean }> {
-  const { sealer, folder, source, meshId } = access;
+  const { sealer, folder } = access;
   const runs = (await keptRuns(folder, fleetId)).filter((run) => run.subject === 0 && run.isOnLedger);
   const next = Math.max(runs.at(-1)?.version ?? 0, newest ?? 0) + 1;
   const stored = (await readStored(sealer, folder, fleetId)) ?? { next, chain: newChain(), versions: [] };
@@ -107,7 +107,7 @@ export async function readRetention(
     if (kept !== undefined) versions.set(version, { version, ...kept, envelopes: NO_ROWS });
   }
   const sorted = [...versions.values()].sort((a, b) => a.version - b.version);
-  const key = { ...retained, versions: sorted, fleetId, key: await masterPart(source, meshId, fleetId) };
+  const key = { ...retained, versions: sorted, fleetId, key: (await fleetKeyOf(access, fleetId)).key };
   return { key, runs, isStored: sorted.length === stored.versions.length };
 }
 
@@ -200,6 +200,8 @@ async function rowsOf(access: RetentionAccess, key: FleetKey, run: Run, only?: n
   const { folder, source, meshId } = access;
   const { version } = run;
   const retained = secretOf(key, version);
+  if (run.retainSeconds === undefined && (await isOfFormerMaster(access, run)))
+    return (await readIfPresent(rowsPath(folder, run.fleetId, version), MAXIMUM_KEY_BYTES)) ?? NO_ROWS;
   const chain = await chainOf(access, run);
   if (chain === undefined)
     return (await readIfPresent(runRowsPath(folder, run), run.generated * ROW_LENGTH)) ?? NO_ROWS;

@@ -1,6 +1,7 @@
 /**
  * Serves devices that did not get their device root in the factory. The generator encrypts each root to the device's
- * identity key in the manifest (docs/protocol/shards.md, section 9), and delivers it with the shards.
+ * identity key in the manifest, or to a key that the device has named (docs/protocol/shards.md, section 9), and delivers
+ * it with the shards.
  */
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -13,17 +14,37 @@ import { readIfPresent } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { decodeRecord, deliveryPath, manifestOf, openBatchFolder } from "../../../fleet/batch-folder.js";
 import type { Batch } from "../../../ledger/projection.js";
+import { batchesOfFleet } from "../../../committee/client/mesh-state.js";
+import { type GeneratorFiles, firstVersionOf } from "./carried-key.js";
+import { readRequestedKeys } from "./requested-keys.js";
 
 /**
- * Returns the identity key to which a device's root secret is encrypted. Undefined if the device already has its root,
+ * Returns the key to which a device's root secret is encrypted. Undefined if the device already has its root,
  * or is in none of this folder's batches.
  */
 export type RootRecipient = (device: number) => DeviceKey | undefined;
+
+/** Returns the recipients of a fleet's sealed roots. @throws the errors of `rootRecipients` */
+export async function fleetRecipients(
+  generator: GeneratorFiles & { readonly batches: string },
+  fleetId: number,
+): Promise<RootRecipient> {
+  const appended = await batchesOfFleet(generator.ledger, fleetId);
+  const listed = await rootRecipients(
+    generator.batches,
+    appended,
+    fleetId,
+    (await firstVersionOf(generator, fleetId)) > 0,
+  );
+  const requested = await readRequestedKeys(generator, fleetId);
+  return (device) => requested.get(device)?.key ?? listed(device);
+}
 
 /**
  * Reads the fleet's batches, and returns the lookup of the identity key to which each device's root is encrypted.
  * @param batches the folder of the registrar's batches
  * @param appended the fleet's batches on the ledger
+ * @param isMasterReplaced the roots in deliveries may be those of an earlier master
  * @throws SwarmkeepError `batch-damaged`, also if the keys differ from the manifest on the ledger: someone who changed
  *   them would get the devices' roots
  */
@@ -31,6 +52,7 @@ export async function rootRecipients(
   batches: string,
   appended: readonly Pick<Batch, "batch" | "base" | "manifestRoot">[],
   fleetId: number,
+  isMasterReplaced = false,
 ): Promise<RootRecipient> {
   const parts: { readonly first: number; readonly end: number; readonly base: number; readonly records: Uint8Array }[] =
     [];
@@ -43,7 +65,7 @@ export async function rootRecipients(
     );
     if (listed === undefined && facts.registered?.fleetId !== fleetId) continue;
     const hasRoots = (await readIfPresent(file(...deliveryPath(0), SHARD_ROOT_FILE))) !== undefined;
-    const given = hasRoots ? facts.deliveries : 0;
+    const given = hasRoots && !isMasterReplaced ? facts.deliveries : 0;
     if (given >= facts.count || facts.firstBoot !== undefined) continue;
     const records = await read();
     const root = manifestOf(records, facts.base, facts.deviceClass).root();

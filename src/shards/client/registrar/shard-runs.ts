@@ -30,6 +30,9 @@ import { DEFAULT_RETAIN_SECONDS, MAXIMUM_RETAIN_SECONDS } from "../../keys/reten
 import { sealRoot, sealedRootId } from "../../keys/sealed-root.js";
 import { checkSharing } from "../../keys/splitting.js";
 import { type MeshLedger, blockTime, assertNotMoving } from "../../../committee/client/ledger.js";
+import { firstVersionOf } from "./carried-key.js";
+import { invalidateDeviceMaps } from "./map-changes.js";
+import { answerRootRequests } from "./root-answers.js";
 import { newestVersion } from "./newest-version.js";
 import { expectCurrentKey } from "./restored-key.js";
 import { type RetentionEnding, giveNotice, readChainMoment } from "./erasure-notices.js";
@@ -54,7 +57,7 @@ import {
   registeredHolders,
 } from "./shard-holders.js";
 import { beginVersion, eraseVersions, readRetention, removeRows, retireChain, secretOf } from "./shard-retention.js";
-import { type RootRecipient, rootRecipients } from "./shard-roots.js";
+import { type RootRecipient, fleetRecipients } from "./shard-roots.js";
 import { batchesOfFleet } from "../../../committee/client/mesh-state.js";
 
 /** Devices in one chunk. */
@@ -93,7 +96,8 @@ export async function devicesOf(ledger: MeshLedger, fleetId: number): Promise<[n
 
 /**
  * Creates the next version of a fleet's map, or continues an interrupted one. If that has other settings but may be on
- * its way to the ledger, it is finished first. The caller holds the fleet's lock.
+ * its way to the ledger, it is finished first. So is one that was begun under a replaced master. The caller
+ * holds the fleet's lock.
  * @param onEnding called before any shard is created, if retained versions are erased now or soon, or delegated
  * keys end
  * @throws SwarmkeepError `holder-away`, `too-few-holders`, `no-such-fleet`, `bad-order`, `delegated-key-outdated`,
@@ -110,7 +114,8 @@ export async function generateShards(
   const name = { fleetId: order.fleetId, subject: 0, version };
   const path = runFolder(folder, name);
   let run = await resumable(path, order);
-  const isEarlierOrder = run !== undefined && !hasSettings(run, order);
+  const firstVersion = await firstVersionOf(generator, order.fleetId);
+  const isOutdated = version < firstVersion || (run !== undefined && !hasSettings(run, order));
   run ??= await newRun(generator, order, version);
   const access = { sealer, folder, source, meshId: ledger.mesh.meshId };
   const now = await readChainMoment(ledger.endpoint);
@@ -132,6 +137,10 @@ export async function generateShards(
     run = await generateAll({ generator, path, entries, holders, chain, key }, run);
     await retireChain(access, key, run);
     run = await placeAll({ generator, path, entries, holders }, run);
+    await answerRootRequests(generator, run);
+    const isOwn = (one: Run): boolean => one.isOnLedger && one.version >= firstVersion;
+    if (version > 1 && !(await keptRuns(folder, order.fleetId)).some(isOwn))
+      await invalidateDeviceMaps(generator, order.fleetId);
     run = await saveRun(path, { ...run, validFrom: await blockTime(ledger.endpoint) });
     const sent = run;
     await putOnLedger(generator, sent).catch(async (error: unknown) => {
@@ -150,7 +159,7 @@ export async function generateShards(
   }
   const own = (await keptRuns(folder)).filter(({ fleetId, subject }) => fleetId === run.fleetId && subject === 0);
   for (const old of own.slice(0, -KEPT_VERSIONS)) await removeRun(folder, old);
-  return isEarlierOrder ? generateShards(generator, order, onEnding) : run;
+  return isOutdated ? generateShards(generator, order, onEnding) : run;
 }
 
 /**
@@ -263,7 +272,7 @@ async function generateAll(
   const retained = secretOf(key, version);
   const oneTime = { count: oneTimeKeys, type: oneTimeType };
   const total = countOf(begun);
-  const recipient = await rootRecipients(generator.batches, await batchesOfFleet(ledger, begun.fleetId), begun.fleetId);
+  const recipient = await fleetRecipients(generator, begun.fleetId);
   let run = begun;
   while (run.generated < total) {
     const size = Math.min(CHUNK, total - run.generated);

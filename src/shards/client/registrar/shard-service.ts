@@ -1,19 +1,21 @@
 /**
  * Automatic rotation and maintenance of shards. Creates the next version before the current one ends, or immediately if
- * that was shortened or invalidated or devices joined the fleet. Challenges holders to return sample shards, and
+ * that was shortened or invalidated or devices joined the fleet, or the master was replaced. Answers requests for
+ * device roots. Challenges holders to return sample shards, and
  * replaces one that fails twice in a row. Erases keys whose retention is over, also while rotations fail.
  */
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { Allowance } from "../../../ledger/spending/allowance.js";
 import { type Holder, decodeHolders } from "../../core/shard-map.js";
 import { type Clock, pause, seconds, systemClock } from "../../../base/runtime/clock.js";
-import type { KeySource } from "../../keys/derivation.js";
 import { type RegistrarFolder, batchesFolder } from "../../../fleet/registrar-folder.js";
 import { withLedger, withSender } from "../../../committee/client/ledger.js";
 import { eraseDue } from "./erasure.js";
 import { isFleetLocked, withFleetLock } from "./fleet-lock.js";
 import { type Run, keptRuns } from "./shard-folder.js";
-import { openMaster } from "./shard-master.js";
+import { isOfFormerMaster } from "./carried-key.js";
+import { answerRootRequests } from "./root-answers.js";
+import { type Master, openMaster } from "./shard-master.js";
 import { checkHolders, replaceHolders } from "./shard-keeping.js";
 import { type VersionInForce, versionInForce } from "./shard-recovery.js";
 import type { RetentionEnding } from "./erasure-notices.js";
@@ -43,7 +45,7 @@ export type GeneratorTurn = <T>(work: (generator: Generator) => Promise<T>, sign
  */
 export function generatorTurns(
   registrar: RegistrarFolder,
-  source: KeySource,
+  source: Master,
   fleetId: number,
   onProgress: NonNullable<Generator["onProgress"]> = () => undefined,
   limits?: { readonly dailyFees: bigint | undefined },
@@ -58,10 +60,12 @@ export function generatorTurns(
     withFleetLock(
       folder,
       fleetId,
-      () =>
-        withLedger(mesh, (ledger) =>
+      async () => {
+        await source.refresh();
+        return withLedger(mesh, (ledger) =>
           withSender(ledger.endpoint, registrar, (sender) => work({ ...own, ledger, sender }), allowance),
-        ),
+        );
+      },
       signal,
     );
 }
@@ -134,6 +138,7 @@ async function look(
   if (inForce !== undefined) report(inForce, watch, onEvent);
   if (
     inForce === undefined ||
+    (await isOfFormerMaster(generator, { fleetId, version: inForce.version })) ||
     (await isDue(generator, fleetId, seconds(clock))) ||
     (await hasGrown(generator, inForce))
   ) {
@@ -144,6 +149,7 @@ async function look(
   }
   const { run } = inForce;
   if (run === undefined) return;
+  await answerRootRequests(generator, run);
   const gone: Holder[] = [];
   for (const { holder, isGood, problem } of await checkHolders(generator, run)) {
     const name = toHex0x(holder.tlsPin);

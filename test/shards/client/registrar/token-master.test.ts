@@ -39,6 +39,7 @@ import { sealLabelled } from "../../../../src/sealing/keys/sealed-data.js";
 import { SCHEME } from "../../../../src/shards/keys/splitting.js";
 import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
 import { PASSPHRASE, expectSentence, swarmkeep } from "../../../cli/command-line.js";
+import { openOwnerWorld } from "../../../sealing/client/owner-world.js";
 import { collect, textOf } from "../../../sealing/client/sealing-world.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../../base/runtime/test-mesh-file.js";
@@ -181,6 +182,28 @@ describe("keys in a PKCS#11 token", () => {
     await again.close();
     expect((await failure(createMaster(second))).code).to.equal("shard-master-exists");
     expect((await failure(createTokenMaster(second, place, PIN))).code).to.equal("shard-master-exists");
+  });
+
+  it("replace a master in a file and in the token, and still open earlier data", async () => {
+    const { owner, device, close } = await openOwnerWorld({ hasFactoryRoot: true });
+    process.env["SWARMKEEP_PIN"] = PIN;
+    try {
+      await owner.generate();
+      const sealed = [await device.seal("data")];
+      const successor = { ...place, key: "successor" };
+      for (const given of [successor, undefined]) {
+        await owner.replace({ place: given });
+        expect(await readdir(join(owner.path, "shards"))).to.not.include("master.sealed");
+        await owner.generate();
+        sealed.push(await device.seal("data"));
+      }
+      for (const data of sealed) expect(await owner.open(data)).to.equal("data");
+      expect((await failure(owner.replace({ place: successor }))).code).to.equal("token-key-exists");
+    } finally {
+      delete process.env["SWARMKEEP_PIN"];
+      await owner.source.close();
+      await close();
+    }
   });
 
   it("are refused with an error that names the wrong PIN, token, key or module, and create nothing", async () => {
