@@ -189,7 +189,7 @@ export function checkedCrlUrl(crlUrl: string): string {
 
 /**
  * Certifies the newest generation on the ledger, unless it is already certified.
- * @throws SwarmkeepError `no-group-keys`, `bad-crl-url`, `certificate-foreign`
+ * @throws SwarmkeepError `no-group-keys`, `bad-crl-url`, `option-unused`, `certificate-foreign`
  */
 export async function certifyGroupKeys(
   ledger: MeshLedger,
@@ -202,7 +202,16 @@ export async function certifyGroupKeys(
   const { projection } = await readCertifiedState(ledger);
   // An interrupted run may have published only the replaced root's certificate.
   const known = crossCertificatesBy(projection, rootsOf(projection, ledger.mesh).current).get(facts.generation);
-  if (known !== undefined && !again) return { facts, certificate: known.encoded, receipt: undefined };
+  if (known !== undefined && !again) {
+    if (crlUrl === undefined || crlUrl === namesOf(known).crlUrl) {
+      return { facts, certificate: known.encoded, receipt: undefined };
+    }
+    throw new SwarmkeepError(`--crl-url has no effect: the keys are already certified without ${crlUrl}`, {
+      kind: "usage",
+      code: "option-unused",
+      advice: "Run `swarmkeep mesh certify --again` with that option.",
+    });
+  }
 
   const newest = await expectOwnNames(ledger, root.folder);
   // Read the hosts only once, because a member could change its endpoint while the root's owner is confirming them.

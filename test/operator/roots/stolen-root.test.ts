@@ -372,6 +372,15 @@ describe("the founder of a mesh whose root key is stolen", function () {
     expect(await found()).to.match(/^ok/);
   });
 
+  it("cannot give certified keys another --crl-url without --again", async () => {
+    const founder = await world.folder();
+    await certify(founder, OWN);
+    const repeat = (crlUrl?: string) =>
+      codeOf(certifyGroupKeys(founder.ledger, founder.operator.root, founder.sender, { crlUrl }));
+    expect([await repeat(), await repeat(OWN.crlUrl)]).to.deep.equal(["done", "done"]);
+    expect(await repeat("http://own.test/other.crl")).to.equal("option-unused");
+  });
+
   it("cannot give an option of a proposal beside --statement, nor names without --stolen", async () => {
     const replace = async (...words: string[]) =>
       (await swarmkeepInProcess(["mesh", "root", "replace", "--data", await scratchFolder(), ...words], {})).stderr;
