@@ -148,6 +148,7 @@ export const EXAMPLES: readonly string[] = [
   'anonymous verify presentation.bin --policy policy.json --session-key "$KEY" --challenge "$CHALLENGE"',
 
   "shards init",
+  "shards replace-master",
   "shards generate --fleet 1 --shards 5 --threshold 3",
   "shards run --fleet 1",
   "shards check --fleet 1 --replace",

@@ -112,13 +112,6 @@ async function delegate(context: CommandContext, options: DelegateOptions): Prom
       advice: "Give one of them.",
     });
   }
-  if (newKey && options.device === undefined) {
-    throw new SwarmkeepError("--new-key applies to one device", {
-      kind: "usage",
-      code: "option-missing",
-      advice: "Name it with --device.",
-    });
-  }
   const device = options.device === undefined ? undefined : await indexOfNamed(context, options.device);
   const { content, versions } = await withMaster(context, (master) =>
     device === undefined ? master.delegate(fleetId, { replace }) : master.keysOfDevice(fleetId, device, { newKey }),

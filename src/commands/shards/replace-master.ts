@@ -38,7 +38,7 @@ async function replace(context: CommandContext, options: ReplaceOptions): Promis
   tokenKeyLocation(options, "");
   await confirmPermanent(options.yes === true, () => [
     "All fleets of this folder get a new master for shards. Earlier backups and delegated keys will not open later data,",
-    "and devices with Swarmkeep 0.4.0 or earlier get no shards until they are updated.",
+    "and a device whose Swarmkeep lacks this command gets no shards until it is updated.",
   ]);
   await withRegistrar(context, async (registrar) => {
     const order = { place: tokenKeyLocation(options, freshLabel(registrar)), isLost: options.lost };
