@@ -108,6 +108,9 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
   );
   const total = expectBatchSize(lots);
   const shown = list && describeList(list);
+  const isTypeUnused = keyType !== keyTypeOf("ed25519") && !lots.some((lot) => "keyType" in lot);
+  if (isTypeUnused && list !== undefined && options.firstBoot === undefined)
+    warn(context, "--key-type has no effect, since no identity key is generated for this list");
   const isGenerated = list !== undefined && !lots.some((lot) => "publicKeys" in lot);
   const { firstBoot } = options;
   if (firstBoot === "est") warn(context, ANY_KEY_WARNING);

@@ -40,8 +40,6 @@ import { unusedOption } from "../../terminal/unread-options.js";
 const U32 = 0xffff_ffff;
 const DAY = 86_400;
 
-const DEFAULT_QUOTA = "4";
-
 export function registerRegistration(group: Command): void {
   policyOptions(
     group
@@ -73,7 +71,7 @@ function policyOptions(command: Command): Command {
   return command
     .option("--scope <scope...>", "scopes of the fleet; by default that of the batch")
     .option("--maximum-lifetime <time>", "longest lifetime of certificates; by default the --lifetime of the batch")
-    .option("--quota <number>", "certificates for each device in each period", DEFAULT_QUOTA)
+    .option("--quota <number>", "certificates for each device in each period; by default 4")
     .option("--compact-only", "register the fleet even if its lifetime and quota rule out X.509 certificates")
     .option(
       "--no-csr",
@@ -90,7 +88,7 @@ interface RegisterOptions {
   readonly rebase?: boolean;
   readonly scope?: readonly string[];
   readonly maximumLifetime?: string;
-  readonly quota: string;
+  readonly quota?: string;
   readonly grace?: string;
   readonly compactOnly?: boolean;
   readonly csr: boolean;
@@ -104,7 +102,7 @@ async function registerFirst(context: CommandContext, options: RegisterOptions, 
       ? undefined
       : parseDuration(options.maximumLifetime, "--maximum-lifetime", LIFETIMES);
   const terms = {
-    quota: parseCount(options.quota, "--quota", 0xffff),
+    quota: parseCount(options.quota ?? "4", "--quota", 0xffff),
     joinMethods: Object.values(JOIN_METHOD_BITS)
       .filter((bit) => options.csr || bit !== JOIN_METHOD_BITS.csr)
       .reduce((all, bit) => all | bit, 0),
@@ -144,7 +142,7 @@ function expectSamePolicy(options: RegisterOptions, wanted: FleetPolicy, registe
   const given = [
     ["--scope", "scopes", options.scope !== undefined],
     ["--maximum-lifetime", "maximumLifetime", options.maximumLifetime !== undefined],
-    ["--quota", "quota", options.quota !== DEFAULT_QUOTA],
+    ["--quota", "quota", options.quota !== undefined],
     ["--grace", "graceSeconds", options.grace !== undefined],
   ] as const;
   for (const [flag, field, isGiven] of given) {
