@@ -54,6 +54,7 @@ function scenario(): void {
   const [enrolled, renewed]: [AgentDevice[], AgentDevice[]] = [[], []];
   let rounds = 0;
   let earlierByEst: number[] = [];
+  let possibleSerials = 0;
   let revokedSerials: string[] = [];
   const serials = new Set<string>();
   const closers: (() => unknown)[] = [];
@@ -201,6 +202,7 @@ function scenario(): void {
     for (const device of enrolled) await expectAccepted(device);
     revokedSerials = leaves.map(({ serial }) => Buffer.from(serial).toString("hex"));
     if (SHARES_CRLS) await expectListedBy(mesh.validators);
+    if (SHARES_CRLS) possibleSerials = (await listedBy(mesh.validator(1))).length;
   });
 
   it("hands keys and records over to the next committee with two members of each version", async () => {
@@ -216,6 +218,18 @@ function scenario(): void {
   it("serves both agents and EST with three new members", () => upgrade(3));
   it("lists the revoked devices in the CRLs of three new members", () => expectListedBy(mesh.validators.slice(0, 3)));
   it("serves both agents and EST with four new members", () => upgrade(4));
+
+  it("lists fewer serials with four new members, and still the revoked certificates from before the upgrade", async () => {
+    // The versions before 0.3.0 kept no record of certificates, so all their possible serials stay listed.
+    const most = ["0.1.0", "0.2.0"].includes(OLD.version) ? Infinity : possibleSerials;
+    for (const member of mesh.validators) {
+      await eventually(`the list of validator ${member.place.number} is short`, async () =>
+        expect(await listedBy(member))
+          .to.have.length.below(most)
+          .and.include.members(revokedSerials),
+      );
+    }
+  });
 }
 
 describe(`a mesh of Swarmkeep ${OLD.version} that is upgraded one member at a time`, function () {
