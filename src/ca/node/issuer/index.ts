@@ -30,6 +30,7 @@ export interface IssuerHost extends IssuingHost {
   readonly ca: {
     readonly fleetIssuers: TwinsOptions["fleets"];
     readonly takeSignature: TwinsOptions["takeOriginal"];
+    readonly lists: { readonly warning: string | undefined };
     readonly est: TwinConsumer;
     readonly acme: TwinConsumer & TwinsOptions["acme"];
   };
@@ -80,7 +81,11 @@ export async function openIssuer(host: DaemonHost<IssuerHost>): Promise<IssuerMo
   );
   return {
     twins,
-    health: () => ({ ...health.fields(), deadlines: deadlines.report(), crlWarning: twins.crlWarning() }),
+    health: () => ({
+      ...health.fields(),
+      deadlines: deadlines.report(),
+      crlWarning: twins.crlWarning() ?? ca.lists.warning ?? null,
+    }),
     routes: [...withRootHeaders(documents.routes, stores.roots), ...keys.routes, ...twins.routes],
     openRoutes: [
       ...documents.routes.filter(({ method, path }) => method === "GET" && path === CHAIN_PATH.chain),
