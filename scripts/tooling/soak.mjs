@@ -5,6 +5,7 @@
  * `npm run soak -- --upgrade 0.3.0`: a mixed committee with the program of that version (test/e2e/upgrade.test.ts).
  *   `guide` follows the upgrade guide on a stored mesh of `up`, and `all` runs every released version and the guide.
  * `npm run soak -- --contracts 500 [--seed 7]`: that many runs of the model of the contracts (test/contracts/system).
+ * `npm run soak -- --issuance 200 [--seed 7]`: that many runs of the model of issuance (test/ca/node/model).
  * `npm run soak -- --long`: the tests that CI runs in a short form, at their full length (test/long-run.ts).
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
@@ -26,6 +27,7 @@ const options = {
   load: number,
   faults: number,
   contracts: number,
+  issuance: number,
   upgrade: { type: "string" },
   long: { type: "boolean" },
 };
@@ -36,7 +38,8 @@ for (const [name, value] of Object.entries(values)) {
 }
 if (long) longRuns();
 else if (upgrade !== undefined) await upgrades(upgrade);
-else if (values.contracts !== undefined) contracts();
+else if (values.contracts !== undefined) model("contracts", "test/contracts/system/system.test.ts", "SYSTEM");
+else if (values.issuance !== undefined) model("issuance", "test/ca/node/model/model.test.ts", "ISSUANCE");
 else if (values.faults === undefined) rotations();
 else await campaign(Number(values.faults), Number(values.seed ?? 1));
 
@@ -86,12 +89,12 @@ function longRuns() {
   for (const path of files) runTests(path, { SWARMKEEP_LONG_RUN: "1" });
 }
 
-function contracts() {
-  const other = Object.keys(values).find((name) => name !== "contracts" && name !== "seed");
-  if (other !== undefined) refuse(`--contracts excludes --${other}`);
-  runTests("test/contracts/system/system.test.ts", {
-    SWARMKEEP_SYSTEM_RUNS: values.contracts,
-    SWARMKEEP_SYSTEM_SEED: values.seed ?? "1",
+function model(option, file, variable) {
+  const other = Object.keys(values).find((name) => name !== option && name !== "seed");
+  if (other !== undefined) refuse(`--${option} excludes --${other}`);
+  runTests(file, {
+    [`SWARMKEEP_${variable}_RUNS`]: values[option],
+    [`SWARMKEEP_${variable}_SEED`]: values.seed ?? "1",
   });
 }
 

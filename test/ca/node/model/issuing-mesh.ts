@@ -19,7 +19,8 @@ import { Inheritance } from "../../../../src/ca/node/issuing/inheritance.js";
 import { signedRoute } from "../../../../src/ca/node/issuing/late-repeats.js";
 import { recordRoute } from "../../../../src/ca/node/record/routes.js";
 import type { RecordStore } from "../../../../src/ca/node/replication/record-store.js";
-import type { CalledRoute } from "../../../../src/committee/node/published.js";
+import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
+import type { CalledRoute, FrostTopic } from "../../../../src/committee/node/published.js";
 import { FleetRecord } from "../../../../src/fleet/fleet-record.js";
 import type { Office } from "../../../../src/ledger/projection.js";
 import { UNHURRIED } from "../../../base/net/unhurried.js";
@@ -80,8 +81,11 @@ export class IssuingMesh extends RecordMesh {
     await super.follow(...numbers);
     const before = projection.takeoverOf(office)?.before;
     for (const number of numbers) {
-      const { hasSeat, routes } = this.at(number);
-      Object.assign(this.seats[this.committee.indexOf(number)] ?? {}, { routes });
+      const { hasSeat, routes, est } = this.at(number);
+      // The members share one TLS key here, but the last one must not be able to use handshakes with the others.
+      const topic: FrostTopic = (order) =>
+        est.topic(order.seat === QUORUM.n ? { ...order, tlsKey: new Uint8Array(91) } : order);
+      Object.assign(this.seats[this.committee.indexOf(number)] ?? {}, { routes, topics: { [FROST_KIND.est]: topic } });
       await this.#inheritances
         .get(number)
         ?.begin(office, before && { office: before, isDisputed: false }, this.#since, hasSeat);

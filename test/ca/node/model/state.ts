@@ -16,9 +16,13 @@ export const INVARIANTS = {
   truthful: "what was acknowledged or reported is true",
 } as const;
 
+/** The kinds of request, in a period whose serials the dishonest member has claimed, that known faults affect. */
+export type Circumstance = "no fresh proof" | "served before";
+
 export interface Violation {
   readonly invariant: keyof typeof INVARIANTS;
   readonly text: string;
+  readonly circumstance?: Circumstance | undefined;
   /** Number of lines in the history when it was found. */
   readonly after: number;
 }
@@ -62,6 +66,8 @@ export interface Device {
   readonly enrolment: Enrolment;
   standing: "good" | "held" | "revoked";
   current?: { readonly certificate: Uint8Array; readonly key: ClientKey; readonly expires: number } | undefined;
+  /** The last period in which the dishonest member has claimed its serials, and whether it was served since. */
+  contested?: { readonly period: number; isServed: boolean };
   readonly codes: Code[];
   /** The keys that it has asked to have certified, in hexadecimal. */
   readonly keys: Set<string>;
@@ -87,6 +93,10 @@ export interface RunOptions {
   readonly steps: number;
   /** Behaves as on the contracts up to release 4. */
   readonly hasUndatedTransfers?: boolean;
+  /** Replaces the drawn behaviour of all devices. */
+  readonly habits?: Partial<Pick<Device, "enrolsBy" | "renewsBy" | "sends">>;
+  /** Replaces the usual ending. */
+  readonly ending?: (run: Run) => Promise<void>;
 }
 
 export class Run {
@@ -98,8 +108,6 @@ export class Run {
   readonly signingMessages: Message[] = [];
   readonly history: string[] = [];
   readonly violations: Violation[] = [];
-  /** How often each invariant was put to the test. */
-  readonly checks = { served: 0, listed: 0, oneKey: 0, isolated: 0, truthful: 0 };
   isMoving = false;
   /** Whether a member may lack a record that it has not had the time to fetch. */
   isSpreading = false;
@@ -143,10 +151,9 @@ export class Run {
   }
 
   /** Records a violation unless the invariant holds. The run continues, so that one fault does not hide another. */
-  check(invariant: Violation["invariant"], holds: boolean, text: string): void {
-    this.checks[invariant]++;
-    if (holds || this.violations.some((known) => known.text === text)) return;
-    this.violations.push({ invariant, text, after: this.history.length });
+  check(invariant: Violation["invariant"], holds: boolean, text: string, circumstance?: Circumstance): void {
+    if (holds || this.violations.some((known) => known.text === text && known.circumstance === circumstance)) return;
+    this.violations.push({ invariant, text, circumstance, after: this.history.length });
   }
 
   /** Waits for the minute within which members fetch each other's records. */

@@ -1,0 +1,33 @@
+/** Violations that the product still has. Each has a run that must show it, so that a mend cannot leave an excuse behind. */
+import type { RunOptions, Violation } from "./state.js";
+import { holdEnrolledFleet } from "./whole-fleets.js";
+
+export interface KnownFault {
+  readonly title: string;
+  readonly shownBy: RunOptions;
+  explains(violation: Violation, options: RunOptions): boolean;
+}
+
+export const KNOWN_FAULTS: readonly KnownFault[] = [
+  {
+    title: "a member's replays deny certificates to a client without a fresh proof",
+    shownBy: { seed: 16, steps: 16, habits: { renewsBy: "gateway", sends: "the same request" } },
+    explains: ({ circumstance, text }) =>
+      circumstance === "no fresh proof" && /(quota-exceeded|too-few-validators)$/.test(text),
+  },
+  {
+    title: "a member's replays leave a client with fresh proofs only one certificate in a period",
+    shownBy: { seed: 16, steps: 16 },
+    explains: ({ circumstance, text }) => circumstance === "served before" && text.endsWith("quota-exceeded"),
+  },
+  {
+    title: "a tenant's held certificates lengthen the CRL that all tenants fetch",
+    shownBy: { seed: 1, steps: 0, ending: holdEnrolledFleet },
+    explains: ({ text }, { ending }) => ending === holdEnrolledFleet && /hold adds \d+ bytes/.test(text),
+  },
+  {
+    title: "a fleet's return revives earlier records at contracts up to release 4",
+    shownBy: { seed: 10, steps: 40, hasUndatedTransfers: true },
+    explains: ({ invariant }, { hasUndatedTransfers = false }) => hasUndatedTransfers && invariant === "truthful",
+  },
+];
