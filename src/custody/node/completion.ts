@@ -10,7 +10,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { missingApprovals, requestedChange } from "../core/approval.js";
 import { checkReceipts } from "../core/ceremony.js";
-import { type KeyPlan, hasCustomerNonce, needsApproval, positionOf, shareCount } from "../core/plan.js";
+import { type KeyPlan, decodePlan, hasCustomerNonce, needsApproval, positionOf, shareCount } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
 import { type CompleteRecord, descendsByMandate, isSuccessor, supersedes } from "../core/succession.js";
@@ -117,7 +117,8 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
       await mandates.eraseProofs(id);
     } else {
       const isNew = erased.length > 0 || (own !== undefined && !isComplete(own));
-      if (isNew || rivalsOf(after).length > rivalsOf(kept).length) await vault.keep(id, after);
+      if (isNew || after.changes !== kept.changes || rivalsOf(after).length > rivalsOf(kept).length)
+        await vault.keep(id, after);
       // Also erase runs that started from an erased version: after the step `judge` they hold new shares, and could
       // still store them.
       const isOrphan = (previous: Uint8Array | null): boolean =>
@@ -221,8 +222,24 @@ function endsFormerCustomer(kept: KeptKey, next: KeyRecord): boolean {
 function afterCompletion(kept: KeptKey, { plan }: KeyRecord, own: HeldKey | undefined, mayErase: boolean): KeptKey {
   const known = own && versionOf(kept, recordDigest(own.record));
   const all = kept.versions.map((one) => (one === known ? (own as HeldKey) : one));
-  if (!mayErase) return { ...kept, versions: all };
+  if (!mayErase) return { ...withoutOutdatedHandovers(kept, plan), versions: all };
   const later = all.filter(({ record }) => !supersedes(plan, record.plan));
   const isChanged = all.some(({ record }) => record.plan.version < plan.version && needsApproval(plan, record.plan));
   return { ...kept, versions: withoutWithheld(later, plan), ...(isChanged && { changes: [] }) };
+}
+
+/**
+ * Drops the handovers that were requested before a repair of a listed key, since they name the former custodians. The
+ * customer ends all other requests by finishing the repair, which an approved handover would forbid. Only the first
+ * completion counts, so that a thief cannot cancel a later handover by sending the repair again.
+ */
+function withoutOutdatedHandovers(kept: KeptKey, plan: KeyPlan): KeptKey {
+  const before = newestComplete(kept)?.record.plan;
+  if (before === undefined || before.version >= plan.version || hasCustomerNonce(plan)) return kept;
+  if (!descendsByMandate(plan, before) || !needsApproval(plan, before)) return kept;
+  const isOutdated = ({ customer, version }: KeyPlan): boolean =>
+    !equalBytes(customer, plan.customer) && version <= plan.version;
+  const { changes: known = [] } = kept;
+  const changes = known.filter((one) => !isOutdated(decodePlan(one.plan)));
+  return changes.length === known.length ? kept : { ...kept, changes };
 }
