@@ -11,7 +11,7 @@ import { verifyMessage } from "ethers";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { parsePem } from "../../base/encoding/pem.js";
 import * as v from "../../base/encoding/schema.js";
-import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
+import { decodeDeviceCertificate, hasDeviceExtension } from "../../ca/core/x509/x509-leaf.js";
 import { accountUser, deviceUser, encodeGrant, expectValidGrant, grantText, invalidGrant } from "../core/users.js";
 import type { ClientCredentials } from "../../base/net/connection.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
@@ -193,5 +193,8 @@ function readGrant(folder: string, pin: Uint8Array): Omit<DeviceProof, "changed"
 
 function indexIn(certificate: Uint8Array): number {
   const x509 = decodeX509Certificate(certificate, "certificate");
-  return decodeDeviceCertificate(isTwin(x509) ? originalOf(x509) : certificate).index;
+  const original = isTwin(x509) ? originalOf(x509) : certificate;
+  if (!hasDeviceExtension(original))
+    throw new Error("tls.crt is not a device's certificate; enrol with the agent or EST");
+  return decodeDeviceCertificate(original).index;
 }
