@@ -22,6 +22,7 @@ import { expectNotOvertaken, isDispensable } from "./overtaking.js";
 import { type Contest, type Roll, callRoll, endangers, isSafe } from "./roll-call.js";
 import type { ShareOperations } from "./share-operations.js";
 import type { ShareVault } from "./share-vault.js";
+import { expectRecordOfKey, keepsThreshold } from "./standby-guard.js";
 
 export interface CompletionOptions {
   readonly vault: ShareVault;
@@ -41,7 +42,7 @@ export interface CompletionOptions {
  * @throws SwarmkeepError `custody-customer`, `custody-handover`, `custody-key-exists`, `custody-stranger`,
  *   `custody-version`; `custody-overtaken` after the version is completed
  */
-export function complete(options: CompletionOptions, next: CompleteRecord, user: Uint8Array): Promise<void> {
+export async function complete(options: CompletionOptions, next: CompleteRecord, user: Uint8Array): Promise<void> {
   const { vault, mandates, operations, identity, customers, signatures } = options;
   const { pin } = identity;
   const { record, receipts } = next;
@@ -52,8 +53,13 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
   const isOfCustomer = equalBytes(plan.customer, user);
   const isListed = plan.mandate?.isListed === true;
   const isOwn = positionOf(plan, pin) !== undefined;
-  const follow = (): Promise<void> =>
-    mandates.follow(next, pin, isOfCustomer && customers.includes(bytesToHex(user)), options.assertBelowKeyLimit);
+  const follow = (isVouchedFor = isOfCustomer): Promise<void> =>
+    mandates.follow(
+      next,
+      pin,
+      isVouchedFor && customers.includes(bytesToHex(plan.customer)),
+      options.assertBelowKeyLimit,
+    );
   const isCustomersOwn = isOfCustomer && hasCustomerNonce(plan);
   /** Returns a contest, and changes nothing, if the answers in `roll` do not show that finishing is safe. */
   const apply = async (roll: Roll): Promise<Contest | void> => {
@@ -73,9 +79,15 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
       return;
     }
     const isHandedOver = !isOwn && isOfCustomer && endsFormerCustomer(kept, record);
+    // The customer's version may undo the repair by which this custodian joined. It has to return to standby even if the
+    // customer does not tell it, or a thief of the client could use up one standby after another.
+    const isUndone = ({ record: repair }: HeldKey): boolean =>
+      !hasCustomerNonce(repair.plan) && descendsByMandate(repair.plan, plan) && isSuccessor(next, repair, signatures);
+    const isReturning = !isOwn && !isListed && hasCustomerNonce(plan) && kept.versions.every(isUndone);
     const isKnown = isOwn
       ? own !== undefined
       : isHandedOver ||
+        isReturning ||
         kept.versions.some(
           (one) =>
             // Accept changes outside the mandate only from the customer. Otherwise dishonest custodians with a
@@ -89,7 +101,10 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
     if (!isKnown) {
       // This custodian may hold only shares from a repair that never completed. It is then still on standby, so update
       // the record that it keeps for that role.
-      if (!isOwn && kept.versions.some((one) => equalBytes(one.record.plan.customer, plan.customer))) await follow();
+      const isRelated = (one: HeldKey): boolean =>
+        equalBytes(one.record.plan.customer, plan.customer) &&
+        (newestComplete(kept) === undefined || keepsThreshold(plan, one.record.plan));
+      if (!isOwn && kept.versions.some(isRelated)) await follow();
       // This custodian holds only versions that compete with this one or supersede it.
       if (isOwn || kept.versions.some((one) => supersedes(plan, one.record.plan))) throw versionUnknown(plan.version);
       if (isChoice && kept.versions.some((one) => isBeside(record, one.record)))
@@ -105,7 +120,7 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
     const erased = kept.versions.filter((one) => versionOf(after, recordDigest(one.record)) === undefined);
     const contest = await contestOf(mandates, record, kept, erased);
     if (contest !== undefined && !isSafe(contest, roll)) return contest;
-    await follow().catch((error: unknown) => {
+    await follow(isOfCustomer || isReturning).catch((error: unknown) => {
       // In a handover, ignore a conflict with the record that this custodian keeps as a standby. The former customer
       // may have forged that record to keep the shares from being erased.
       if (!isHandedOver || !(error instanceof SwarmkeepError) || error.code !== "custody-stranger") throw error;
@@ -137,10 +152,10 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
       return contest;
     });
   // Peers are asked without the key's lock, since they may be asking this custodian at the same time.
-  return attempt(new Map()).then(async (contest) => {
-    if (contest && (await attempt(await callRoll(identity, vault.addresses, contest))))
-      throw versionUnknown(plan.version);
-  });
+  if (!isOwn) await expectRecordOfKey(options, record, isOfCustomer);
+  const contest = await attempt(new Map());
+  if (contest && (await attempt(await callRoll(identity, vault.addresses, contest))))
+    throw versionUnknown(plan.version);
 }
 
 /** Returns the contest that finishing `next` has to pass; undefined if it endangers no stored version. */

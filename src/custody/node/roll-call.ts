@@ -65,16 +65,32 @@ export function isSafe({ next, witnesses, endangered, isLeaving }: Contest, roll
 }
 
 /** Asks the custodians of a contest for their versions, until the answers show that it is safe or all have arrived. */
-export async function callRoll(identity: TlsIdentity, book: AddressBook, contest: Contest): Promise<Roll> {
-  const roll = new Map([[bytesToHex(identity.pin), contest.held]]);
+export function callRoll(identity: TlsIdentity, book: AddressBook, contest: Contest): Promise<Roll> {
   const named = [...contest.endangered.flatMap(({ plan }) => plan.custodians), ...contest.witnesses];
+  const isEnough = (roll: Roll): boolean => isSafe(contest, roll);
+  return askVersions(identity, book, { keyId: contest.next.plan.keyId, named, held: contest.held, isEnough });
+}
+
+interface Question extends Pick<Contest, "held"> {
+  readonly keyId: Uint8Array;
+  readonly named: readonly Custodian[];
+  readonly isEnough: (roll: Roll) => boolean;
+}
+
+/** Asks custodians for their versions of a key, until the answers are enough or all have arrived. */
+export async function askVersions(
+  identity: TlsIdentity,
+  book: AddressBook,
+  { keyId, named, held, isEnough }: Question,
+): Promise<Roll> {
+  const roll = new Map([[bytesToHex(identity.pin), held]]);
   const peers = new Map(named.map((one) => [bytesToHex(one.pin), one]));
   peers.delete(bytesToHex(identity.pin));
   const client = CustodianClient.following(identity, { book });
   await Promise.allSettled(
     [...peers].map(async ([pin, target]) => {
-      roll.set(pin, (await client.status(target, contest.next.plan.keyId)).records);
-      if (isSafe(contest, roll)) client.abort();
+      roll.set(pin, (await client.status(target, keyId)).records);
+      if (isEnough(roll)) client.abort();
     }),
   );
   client.close();

@@ -39,6 +39,7 @@ import {
 import { type Mandates, notPermitted, stranger } from "./mandates.js";
 import { overtakesChange } from "./overtaking.js";
 import type { ShareVault } from "./share-vault.js";
+import { expectRunOfKey } from "./standby-guard.js";
 
 export interface RunStepsOptions {
   readonly vault: ShareVault;
@@ -65,7 +66,7 @@ export class RunSteps {
   }
 
   /** @param user pin of the caller's TLS key */
-  step(body: Uint8Array, user: Uint8Array): Promise<Uint8Array> {
+  async step(body: Uint8Array, user: Uint8Array): Promise<Uint8Array> {
     const { plan: encoded, step, messages, attached } = decodeRunRequest(body);
     const plan = decodePlan(encoded);
     const [previous, imported] = plan.previous === null ? [undefined, attached] : [attached, undefined];
@@ -121,6 +122,7 @@ export class RunSteps {
       else if (state !== run) await vault.runs.keep(state);
       return answer;
     };
+    if (step === STEP.join && isNewHere && isOfCustomer) await expectRunOfKey(this.#options, plan);
     return vault.inTurn(id, async () => {
       const kept = await vault.key(id);
       // A main key and its subkeys are checked against each other, so they must not arrive at the same time.

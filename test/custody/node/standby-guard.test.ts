@@ -1,0 +1,91 @@
+/** Attempts to take custodians on standby away from a key. */
+import { randomBytes } from "node:crypto";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+import { expect } from "chai";
+
+import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
+import { STEP } from "../../../src/custody/core/message.js";
+import type { KeyRecord } from "../../../src/custody/core/record.js";
+import { permit } from "../client/approving.js";
+import { codeOf, revokedPins } from "../client/custodian-servers.js";
+import { MESSAGE, type World, announce, invented, openWorld, refreshOf, withhold } from "./custody-world.js";
+
+describe("a custodian on standby", () => {
+  let world: World;
+  let first: KeyRecord;
+
+  beforeEach(async () => {
+    world = await openWorld(7);
+    const mandate = { standby: [3, 4].map(world.target), silence: 86_400, refresh: 0 };
+    first = await createKey(world.owner, "key", { ...world.key(), mandate });
+  });
+  afterEach(() => world.close());
+
+  const holder = (i: number) => ({ ...world.target(i), shares: 1 });
+
+  /** Stops and revokes a custodian, and returns the machines that hold the key after the first one has looked after it. */
+  async function afterLossOf(i: number): Promise<number[]> {
+    await world.server(i).stop();
+    revokedPins.add(bytesToHex(world.target(i).pin));
+    await world.look(0);
+    const record = (await world.owner.custodians.newest(world.target(0), first.plan.keyId))?.record as KeyRecord;
+    await world.owner.custodians.sign(record, MESSAGE);
+    return record.plan.custodians.map((one) => world.servers.findIndex(({ endpoint }) => endpoint === one.endpoint));
+  }
+
+  it("refuses a forged record from a thief of the client, also after a custodian has failed", async () => {
+    await world.server(2).stop();
+    for (const standby of [[3, 4], [5]]) {
+      const forged = await invented(first.plan, standby.map(world.target), first.keys);
+      expect(await codeOf(announce(world.owner.custodians, forged, [world.target(3)]))).to.equal("custody-key-exists");
+    }
+    expect(await afterLossOf(2)).to.deep.equal([0, 1, 3]);
+  });
+
+  it("takes no shares under the key's id without its custodians, from a thief or another customer", async () => {
+    const custodians = [3, 5, 6].map(holder);
+    const { mandate: _, ...bare } = first.plan;
+    const fresh = { ...bare, nonce: new Uint8Array(randomBytes(16)), custodians };
+    const join = world.owner.custodians.coordination(fresh).ask(0, STEP.join, []);
+    expect(await codeOf(join)).to.equal("custody-key-exists");
+    const before = {
+      ...first,
+      plan: { ...bare, customer: world.other.folder.identity.pin, custodians: [4, 5, 6].map(holder) },
+    };
+    const reshare = world.other.custodians.coordination({ ...refreshOf(before), custodians }, before);
+    expect(await codeOf(reshare.ask(0, STEP.join, []))).to.equal("custody-key-exists");
+  });
+
+  it("does not leave a repair for a withheld version that the custodians have not finished", async () => {
+    const withheld = await withhold(world.owner.custodians, refreshOf(first), first);
+    await afterLossOf(2);
+    for (const by of [world.owner.custodians, world.other.custodians])
+      await codeOf(announce(by, withheld, [world.target(4)]));
+    expect(await afterLossOf(1)).to.deep.equal([0, 4, 3]);
+  });
+
+  it("joins again after a version that is finished late has undone its repair", async () => {
+    const { custodians } = world.owner;
+    const late = await withhold(custodians, refreshOf(first), first);
+    await afterLossOf(2);
+    await codeOf(announce(custodians, await invented(first.plan, [world.target(3)], first.keys), [world.target(3)]));
+    await announce(custodians, late, [0, 1].map(world.target));
+    expect(await afterLossOf(2)).to.deep.equal([0, 1, 3]);
+    expect(await afterLossOf(1)).to.deep.equal([0, 4, 3]);
+    await custodians.sign(late.record, MESSAGE);
+  });
+
+  it("follows the customer after the custodians that it knew have left", async () => {
+    await world.server(3).stop();
+    for (const place of [1, 2]) {
+      const change = { without: [world.target(place).pin], custodians: [holder(place + 4)] };
+      await permit(world.owner, "key", change, world.clock);
+      await rotateKey(world.owner, "key", change);
+      await world.server(place).stop();
+    }
+    await world.server(3).start();
+    await rotateKey(world.owner, "key", { without: [] });
+    expect(await afterLossOf(6)).to.deep.equal([0, 5, 3]);
+  });
+});
