@@ -30,7 +30,7 @@ interface DelegateOptions {
   readonly out: string;
   readonly device?: string;
   readonly replace?: boolean;
-  readonly newKey?: boolean;
+  readonly anotherKey?: boolean;
 }
 
 export function registerOpeningCommands(group: Command): void {
@@ -50,7 +50,10 @@ export function registerOpeningCommands(group: Command): void {
     .requiredOption("--out <file>", "file for the key, which is secret")
     .option("--replace", "keys that were delegated before do not open versions generated from now on")
     .option("--device <device>", "write only this device's retained keys, encrypted for its `device restore-keys`")
-    .option("--new-key", "with --device: a first-boot device that lost its folder may request its root for a new key")
+    .option(
+      "--another-key",
+      "with --device: a first-boot device that lost its folder may request its root for a new key",
+    )
     .action(action(delegate));
 }
 
@@ -103,7 +106,7 @@ async function readFleetKey(path: string): Promise<FleetKey> {
 }
 
 async function delegate(context: CommandContext, options: DelegateOptions): Promise<void> {
-  const { out, replace = false, newKey = false } = options;
+  const { out, replace = false, anotherKey = false } = options;
   const fleetId = parseCount(options.fleet, "--fleet");
   if (replace && options.device !== undefined) {
     throw new SwarmkeepError("--replace applies to the key of a fleet, not to --device", {
@@ -114,7 +117,7 @@ async function delegate(context: CommandContext, options: DelegateOptions): Prom
   }
   const device = options.device === undefined ? undefined : await indexOfNamed(context, options.device);
   const { content, versions } = await withMaster(context, (master) =>
-    device === undefined ? master.delegate(fleetId, { replace }) : master.keysOfDevice(fleetId, device, { newKey }),
+    device === undefined ? master.delegate(fleetId, { replace }) : master.keysOfDevice(fleetId, device, { anotherKey }),
   );
   let previous: string | undefined;
   try {

@@ -47,10 +47,10 @@ export interface SealingMaster {
   delegate(fleetId: number, options?: { readonly replace?: boolean }): Promise<Delegation>;
   /**
    * Returns the retained keys of one device, encrypted for it, for `DeviceSealing.restoreKeys`.
-   * @param options `newKey`: a first-boot device that has lost its folder may request its root for another key, once
+   * @param options `anotherKey`: a first-boot device that has lost its folder may request its root for another key, once
    * @throws SwarmkeepError `no-shard-version`, `unknown-device`
    */
-  keysOfDevice(fleetId: number, device: number, options?: { readonly newKey?: boolean }): Promise<Delegation>;
+  keysOfDevice(fleetId: number, device: number, options?: { readonly anotherKey?: boolean }): Promise<Delegation>;
   /** Erases the master in memory, or ends the session with its token. */
   close(): Promise<void>;
 }
@@ -145,13 +145,13 @@ export async function openSealingMaster(
         };
         return withRetention(fleetId, write, newest);
       }),
-    keysOfDevice: (fleetId, device, { newKey = false } = {}) =>
+    keysOfDevice: (fleetId, device, { anotherKey = false } = {}) =>
       withRetention(fleetId, async ({ key, runs }) => {
         const isMember = runs.some((run) =>
           run.devices.some(([first, count]) => device >= first && device < first + count),
         );
         if (!isMember) throw unknownDevice(fleetId, device);
-        if (newKey) await withFleetLock(folder, fleetId, () => allowNewKey(access, fleetId, device));
+        if (anotherKey) await withFleetLock(folder, fleetId, () => allowNewKey(access, fleetId, device));
         const versions = versionKeys(await withRows(access, key, runs, device), device);
         const root = await deviceRoot(source, access.meshId, device);
         try {

@@ -121,7 +121,7 @@ describe("requests for a device root", () => {
     await expectFailure(second.seal("early"), "no-shard-root");
     await owner.step();
     await expectFailure(second.seal("refused"), "no-shard-root");
-    const { content } = await owner.withMaster((master) => master.keysOfDevice(1, INDEX, { newKey: true }));
+    const { content } = await owner.withMaster((master) => master.keysOfDevice(1, INDEX, { anotherKey: true }));
     await owner.generate();
     await second.shards.restoreKeys(content);
     expect(await second.open(data)).to.equal("data");
