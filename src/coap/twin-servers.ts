@@ -25,7 +25,7 @@ import { TWIN_PATH, decodeTwinAnswer, encodeTwinRequest } from "../ca/core/issue
 import { verifyTwin } from "../ca/core/issuer/twin.js";
 import type { EstServers } from "./est-servers.js";
 import { announcing } from "../base/compat/peer.js";
-import { formerAuthorities } from "../ca/core/roots/overlap.js";
+import { authoritiesAt } from "../ca/core/roots/overlap.js";
 
 const CHAIN_MILLISECONDS = 60_000;
 /** Name of the file with the last accepted issuer chain, in a gateway's folder. */
@@ -53,16 +53,13 @@ export class TwinServers {
     this.#trust = trust;
   }
 
-  /** Returns the authorities, DER: the issuer of new twins first, then the P-256 root, and those of an overlap. */
+  /** Returns the authorities, DER: the issuer of new twins first, the P-256 roots last. */
   async authorities(): Promise<Uint8Array[]> {
     const chain = await this.#chain();
     const issuer = leafIssuer(chain, chain.issuers.at(-1)?.generation ?? 0, seconds(systemClock));
     const issuers = chain.issuers.toSorted((a, b) => Number(b === issuer) - Number(a === issuer));
-    return [
-      ...issuers.map(({ certificate }) => certificate.encoded),
-      chain.root.encoded,
-      ...formerAuthorities(chain.overlap, seconds(systemClock)),
-    ];
+    const certificates = issuers.map(({ certificate }) => certificate);
+    return authoritiesAt(certificates, chain, seconds(systemClock));
   }
 
   /** @param certificate the verified original */

@@ -27,10 +27,19 @@ export function rootsAt(
   return [root, ifRunning(overlap, now)?.root].flatMap((one) => (one === undefined ? [] : [one.encoded]));
 }
 
-/** Returns the certificates that an overlap adds to EST's `cacerts`, DER. */
-export function formerAuthorities(overlap: Overlap | undefined, now: number): Uint8Array[] {
-  const running = ifRunning(overlap, now);
-  return running === undefined ? [] : [...running.certificates, running.root].map(({ encoded }) => encoded);
+/**
+ * Returns the certificates for EST's `cacerts`, DER. OpenSSL builds a path with the first certificate of an issuer that
+ * it finds, so that one is the `issuerToSend` for the issuer's last leaves.
+ */
+export function authoritiesAt(
+  issuers: readonly X509Certificate[],
+  chain: { readonly root: X509Certificate; readonly overlap?: Overlap | undefined },
+  now: number,
+): Uint8Array[] {
+  const overlap = ifRunning(chain.overlap, now);
+  const preferred = issuers.map(({ encoded, notAfter }) => issuerToSend(encoded, overlap, notAfter));
+  const all = [...issuers, ...(overlap?.certificates ?? [])].map(({ encoded }) => encoded);
+  return [...new Set([...preferred, ...all]), ...rootsAt(chain, now)];
 }
 
 /**

@@ -11,7 +11,7 @@ import { encodeLeafTwinRequest } from "../../../core/issuer/twin-api.js";
 import { outlasts, signedByIssuer } from "../../../core/issuer/twin.js";
 import { ISSUER_KIND, type IssuerSigning } from "../signing.js";
 import { Originals, type OriginalsOptions } from "./leaf-topic.js";
-import { formerAuthorities, issuerToSend } from "../../../core/roots/overlap.js";
+import { authoritiesAt, issuerToSend } from "../../../core/roots/overlap.js";
 import { decodeX509Certificate } from "../../../../base/encoding/x509/x509.js";
 import { authorityEnd } from "../../issuing/authority.js";
 
@@ -79,12 +79,12 @@ export class LeafTwins {
     return ends.filter((end) => end > this.#options.nowSeconds());
   }
 
-  /** Returns the CA certificates for twins, DER: the current issuer, any other, the root, and those of an overlap. */
+  /** Returns the CA certificates for twins, DER: the current issuer, any other, and then the roots. */
   authorities(): Uint8Array[] {
     const { chain, issuer } = this.expectIssuer();
     const others = chain.issuers.filter(({ number }) => number !== issuer.number);
-    const former = formerAuthorities(chain.overlap, this.#options.nowSeconds());
-    return [...[issuer, ...others].map(({ certificate }) => certificate.encoded), chain.root.encoded, ...former];
+    const certificates = [issuer, ...others].map(({ certificate }) => certificate);
+    return authoritiesAt(certificates, chain, this.#options.nowSeconds());
   }
 
   /** Returns a twin and its `issuerToSend`. The issuer may have been certified again since it signed. */

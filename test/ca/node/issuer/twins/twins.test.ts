@@ -79,13 +79,19 @@ describe("twins in validators", () => {
       const { overlap } = (world.chain = await withOverlap(made.chain, NOW + 100));
       const { part, shown } = world.member(1);
       const former = overlap.certificates.map(({ encoded }) => encoded);
-      expect(part.source.authorities().slice(3)).to.deep.equal([...former, overlap.root.encoded]);
+      expect(part.source.authorities().slice(2)).to.deep.equal([
+        ...former,
+        made.chain.root.encoded,
+        overlap.root.encoded,
+      ]);
       part.presentOn({ renew: (credentials) => void shown.push(credentials) });
       await until(() => (part.advance(), shown.length === 1));
       await world.clock.advance(101_000);
       await until(() => (part.advance(), shown.length === 2));
       expect(shown.map(({ chain }) => chain[1])).to.deep.equal([former[1], newer.certificate.encoded]);
       expect(part.source.authorities()).to.have.length(3);
+      world.chain = await withOverlap(made.chain, newer.certificate.notAfter);
+      expect(part.source.authorities()[0], "of an issuer that ends within the overlap").to.deep.equal(former[1]);
     });
 
     it("are signed once for a device, a member and a server, however many ask", async () => {
