@@ -1,6 +1,6 @@
-/** Scenario: a mesh lives for 25 years, in which its operator follows the warnings and replaces two keys. */
+/** Scenario: a mesh lives for 25 years, in which its operator follows the warnings and replaces three keys. */
 import { X509Certificate } from "node:crypto";
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -11,10 +11,12 @@ import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js"
 import { clockAhead } from "./mesh-clock.js";
 import { command, succeed } from "./processes.js";
 import { stopEveryUp, up } from "./up-process.js";
+import { stockClient } from "./stock-client.js";
+import { withTool } from "../tools.js";
 
 const YEAR = 365.25 * 86_400;
 
-describe("a mesh over 25 years", () => {
+withTool("openssl", "a mesh over 25 years", () => {
   after(async () => {
     await stopEveryUp();
     await removeScratchFolders();
@@ -23,7 +25,7 @@ describe("a mesh over 25 years", () => {
   it("keeps its devices, revocations and encrypted files through a renewed and a replaced root", async () => {
     const scratch = await scratchFolder();
     const at = (...names: string[]): string => join(scratch, ...names);
-    let clock = {};
+    let [clock, ahead, printed] = [{}, 0, ""];
     const within = (role: string): string[] => [
       "--data",
       at("mesh", role),
@@ -34,8 +36,8 @@ describe("a mesh over 25 years", () => {
       succeed([...words.split(" "), ...more, ...within(role)], clock);
     const startAfter = async (years: number): Promise<void> => {
       await stopEveryUp();
-      clock = clockAhead(years * YEAR);
-      await up(["--data", at("mesh")], clock);
+      [clock, ahead] = [clockAhead(years * YEAR), years * YEAR];
+      ({ printed } = await up(["--data", at("mesh")], clock));
     };
     /** Returns the commands in the warnings of `doctor` about things that end. */
     const advised = async (): Promise<string[]> => {
@@ -56,7 +58,7 @@ describe("a mesh over 25 years", () => {
       (await command(["device", "enroll", ...within("revoked")], clock).ended).stderr;
 
     const [port = 0] = await freePorts(6);
-    await up(["--data", at("mesh"), "--port", String(port)]);
+    ({ printed } = await up(["--data", at("mesh"), "--port", String(port)]));
     const firstRoot = new X509Certificate(await readFile(at("mesh", "roots", "root.pem")));
     await run("registrar", "fleet provision lamps --identity-keys 2 --scope grp:local");
     await run("registrar", "fleet register lamps");
@@ -74,15 +76,56 @@ describe("a mesh over 25 years", () => {
     ]);
     await run("customer", "keys encrypt archive", at("letter"), "--out", at("letter.age"));
 
+    const clientOf = (root: string, line: RegExp) =>
+      stockClient(
+        at("mesh", "roots", root),
+        () => line.exec(printed)?.[1] ?? "",
+        () => Date.now() / 1000 + ahead,
+      );
+    const [camera, underFirstRoot] = [
+      await clientOf("p256-root.pem", /EST, P-256 +([\d.:]+)/),
+      await clientOf("root.pem", /EST {2,}([\d.:]+)/),
+    ];
+    await writeFile(at("cameras.csv"), "Serial number\ncamera-1\n");
+    await run(
+      "registrar",
+      "fleet provision cameras --scope grp:local --first-boot est --lifetime 365d --inventory",
+      at("cameras.csv"),
+    );
+    await run("registrar", "fleet register cameras");
+    const enrolCamera = async (): Promise<number> => {
+      await run("registrar", "fleet code cameras --device camera-1 --out", at(`code-${ahead}`));
+      return camera.enrol((await readFile(at(`code-${ahead}`), "utf8")).trim());
+    };
+    expect(await enrolCamera(), "days, as its issuer").to.equal(90);
+    expect(await run("registrar", "fleet devices --fleet 2 --expires-within 100d")).to.contain("camera-1");
+
     await startAfter(19.25);
     const remedies = await advised();
-    expect(remedies).to.have.members(["mesh root renew", "mesh issuer add --replace-root"]);
+    expect(remedies).to.have.members(["mesh root renew", "mesh issuer renew-root"]);
     for (const remedy of remedies) await run("operator", remedy);
     expect(await refusalOfRevoked()).to.contain("(revoked)");
-    await decide("mesh root replace");
+    const renewedRoot = await camera.updateRoot();
+
+    await rename(at("mesh", "operator", "p256"), at("mesh", "operator", "p256-previous"));
+    expect(await decide("mesh root replace").catch(String)).to.contain("(p256-root-differs)");
+    const replaceP256Root = (): Promise<string> => run("operator", "mesh issuer add --replace-root");
+    const waiting = await replaceP256Root().catch(String);
+    const code = /approve-p256-root (\w{64})/.exec(waiting)?.[1] ?? expect.fail(waiting);
+    await Promise.all([1, 2, 3].map((number) => run(`validators/${number}`, "validator approve-p256-root", code)));
+    await replaceP256Root();
+    await run("operator", "mesh names permit more.test");
+    expect(await run("operator", "mesh root replace --out", at("second.json")).catch(String)).to.contain(
+      "(overlap-would-end)",
+    );
+    expect(await enrolCamera(), "under the previous root").to.equal(90);
+    expect((await camera.updateRoot()).publicKey.equals(renewedRoot.publicKey)).to.equal(false);
+    await underFirstRoot.authorities();
+    await run("operator", "mesh issuer renew --lifetime 1825d");
 
     await startAfter(25);
     expect(await advised()).to.deep.equal([]);
+    expect(await enrolCamera(), "under an issuer of five years").to.equal(365);
     await run("shelved", "device run --once --out", at("tls"));
     const root = new X509Certificate(await readFile(at("mesh", "shelved", "root.pem")));
     expect(root.publicKey.equals(firstRoot.publicKey)).to.equal(false);
@@ -115,6 +158,6 @@ describe("a mesh over 25 years", () => {
     );
     const grantsOf = async (role: string) =>
       JSON.parse(await run(role, "fleet grants --json")).grants.map(({ fleets }: { fleets: [] }) => fleets);
-    expect(await Promise.all(["registrar", "successor"].map(grantsOf))).to.deep.equal([[], [[1]]]);
+    expect(await Promise.all(["registrar", "successor"].map(grantsOf))).to.deep.equal([[], [[1, 2]]]);
   }).timeout(1_200_000);
 });
