@@ -66,7 +66,7 @@ describe("a mesh stored by a release", function () {
       expect(await sign()).not.to.equal(await sign());
     }
     for (const [version, count] of Object.entries(counted)) {
-      expect(await takeNumbers(counts, Number(version), 1)).to.equal(count);
+      expect(await takeNumbers(counts, new Uint8Array(32), Number(version), 1)).to.equal(count);
     }
   }
 
