@@ -4,11 +4,15 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { toBeHex } from "ethers";
 
+import { BoundedMap } from "../base/collections/bounded-map.js";
 import { concatBytes } from "../base/crypto/bytes.js";
 import { g1ForLedger, g1FromEip2537, g2ForLedger, g2FromLedger } from "../base/crypto/points.js";
 import type { BLS12381 } from "../../typechain-types/GroupKeys.js";
 import type { TlsKeyStruct } from "../../typechain-types/ValidatorRegistry.js";
 import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
+
+/** Validators convert the keys of each generation for every block, and the check of a point takes milliseconds. */
+const publicKeys = new BoundedMap<string, Uint8Array>(128);
 
 function words(bytes: Uint8Array): bigint[] {
   const hex = bytesToHex(bytes);
@@ -67,7 +71,8 @@ export function g1Bytes(point: { xHi: bigint; xLo: bigint; yHi: bigint; yLo: big
  * ```
  */
 export function blsPublicKey(point: { xHi: bigint; xLo: bigint; yHi: bigint; yLo: bigint }): Uint8Array {
-  return g1FromEip2537(g1Bytes(point)).toBytes();
+  const bytes = g1Bytes(point);
+  return publicKeys.remember(bytesToHex(bytes), () => g1FromEip2537(bytes).toBytes()).slice();
 }
 
 const G2_WORDS = ["x0Hi", "x0Lo", "x1Hi", "x1Lo", "y0Hi", "y0Lo", "y1Hi", "y1Lo"] as const;
