@@ -39,7 +39,8 @@ export function authorityFollower(context: Context): (signal: AbortSignal | unde
     const isOutdated =
       (await store.pemFile("chain")) !== undefined && !isAuthorityOf(await store.pemFile("ca"), mesh.trust.keys);
     if (isOutdated) await awaitCertification(now, signal);
-    if (isUnderRoot || isOutdated) await keepAuthority(store, mesh, checks.device, now, signal);
+    if (isUnderRoot || isOutdated || mesh.rootNews.isRecertified)
+      await keepAuthority(store, mesh, checks.device, now, signal);
   };
 }
 

@@ -139,9 +139,10 @@ export class Mesh {
     );
   }
 
-  /** Fetches the bundle if a member has reported another root history. */
+  /** Fetches the bundle if a member has reported another root history or cross-certificate. */
   async followRoots(signal?: AbortSignal): Promise<void> {
-    if (this.rootNews.take(this.#trust, seconds(this.#options.clock))) await this.refresh([], signal);
+    if (this.rootNews.take(this.#trust, seconds(this.#options.clock), this.#last?.bundle))
+      await this.refresh([], signal);
   }
 
   /** The verified contents of the device's trust bundle. @throws SwarmkeepError `no-bundle` */

@@ -1,9 +1,12 @@
 /** Cross-certificates that a thief of the root key makes for the true group keys, and those that the founder replaces. */
+import { X509Certificate } from "node:crypto";
+
 import { expect } from "chai";
 
 import { rootsPem } from "../../../src/ca/client/roots/device-roots.js";
 import { decodeBundle, encodeBundle } from "../../../src/ca/core/bundle.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
+import { rootHeaders } from "../../../src/ca/node/root-news.js";
 import type { Nearby } from "../../../src/device/nearby/nearby.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { makeCrossCertificate, validity } from "../../ca/core/fixtures.js";
@@ -45,6 +48,20 @@ describe("a device's cross-certificate", () => {
   });
   afterEach(() => device.agent.close());
   after(removeScratchFolders);
+
+  it("is replaced without a renewal once a member reports another one", async () => {
+    await device.agent.enrol();
+    await device.agent.close();
+    mesh.bundles.push(await certifiedAgain({ hosts: { dns: ["plant.example"], ip: [] } }));
+    const news = rootHeaders({ repeatedCross: decodeBundle(mesh.bundle).crossCertificates.at(-1) });
+    device = await openTestDevice(mesh, device.path, (...given) => {
+      const client = mesh.transport(...given);
+      return { ...client, request: async (request) => ({ ...(await client.request(request)), headers: news }) };
+    });
+    await device.agent.checkStanding();
+    expect(await stored()).to.deep.equal(mesh.bundle);
+    expect(new X509Certificate((await device.agent.tlsFiles())?.ca ?? "").raw.includes("plant.example")).to.equal(true);
+  });
 
   for (const [title, changes] of Object.entries(FORGED)) {
     it(`is not replaced by a neighbour's with ${title}, whose committee list is taken`, async () => {

@@ -1,6 +1,7 @@
 /**
  * Detects a renewed or replaced root CA. Members report the sequence number of their root history in a response header,
- * and the device fetches a new trust bundle if that number differs from its own.
+ * and the device fetches a new trust bundle if that number differs from its own. Another header does the same for the
+ * cross-certificate, whose name constraints can change under one root.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -10,7 +11,7 @@ import { when } from "../../../base/statements/time.js";
 import { pem } from "../../../base/encoding/pem.js";
 import type { ClientAnswer } from "../../../base/net/client.js";
 import { type MeshTrust, decodeBundle } from "../../core/bundle.js";
-import { ROOTS_HEADER, decodeRootHistory } from "../../core/roots/root-history.js";
+import { CROSS_HEADER, ROOTS_HEADER, crossMark, decodeRootHistory } from "../../core/roots/root-history.js";
 
 /** Seconds for which the bundle is not fetched again if the last fetch brought no other root history. */
 const QUIET_SECONDS = 60;
@@ -19,17 +20,33 @@ export class RootNews {
   /** The reported sequence numbers of the root history, by seat; mirrors share the key 0. They are unsigned hints. */
   readonly #reported = new Map<number, string>();
   #asked = { at: -Infinity, with: "" };
+  /** The reported marks of the cross-certificate, likewise. */
+  readonly #marks = new Map<number, string>();
+  #hasMark = false;
+
+  /** Whether a member has reported that the root has certified the same keys again. */
+  get isRecertified(): boolean {
+    return this.#hasMark;
+  }
 
   note(seat: number, { headers }: Pick<ClientAnswer, "headers">): void {
     const sequence = headers?.[ROOTS_HEADER];
     if (typeof sequence === "string") this.#reported.set(seat, sequence);
+    const mark = headers?.[CROSS_HEADER];
+    if (typeof mark !== "string") return;
+    this.#marks.set(seat, mark);
+    this.#hasMark = true;
   }
 
   /** Returns whether the bundle is to be fetched now. */
-  take(trust: MeshTrust | undefined, now: number): boolean {
+  take(trust: MeshTrust | undefined, now: number, bundle?: Uint8Array): boolean {
     const own = String(trust?.roots?.sequence);
     if (this.#asked.with === own && Math.abs(now - this.#asked.at) < QUIET_SECONDS) return false;
-    const differs = [...this.#reported.values()].some((sequence) => sequence !== own);
+    const cross = bundle && this.#marks.size > 0 ? decodeBundle(bundle).crossCertificates.at(-1) : undefined;
+    const differs =
+      [...this.#reported.values()].some((sequence) => sequence !== own) ||
+      (cross !== undefined && [...this.#marks.values()].some((mark) => mark !== crossMark(cross)));
+    this.#marks.clear();
     this.#reported.clear();
     if (differs) this.#asked = { at: now, with: own };
     return differs;

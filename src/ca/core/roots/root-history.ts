@@ -8,6 +8,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { boolean, bytes, list, nullable, tuple, uint } from "../../../base/encoding/reader.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import type { GroupKeys } from "../../../base/encoding/signatures.js";
 import { MAXIMUM_X509_LENGTH, type X509Certificate, decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
@@ -22,6 +23,11 @@ export const MAXIMUM_REPLACEMENTS = 32;
 export const MAXIMUM_HISTORY_LENGTH = 65_536;
 /** Response header in which validators report the sequence number of their history. */
 export const ROOTS_HEADER = "swarmkeep-roots";
+/** Names the cross-certificate in service by `crossMark`, once the root has certified the same keys again. */
+export const CROSS_HEADER = "swarmkeep-cross";
+
+/** Returns the end of a certificate's signature in hex. */
+export const crossMark = (certificate: Uint8Array): string => toHex0x(certificate.subarray(-8));
 
 export interface RootHistoryFields {
   /** Generation of the group keys that sign. */

@@ -68,6 +68,12 @@ export class RootStore {
     return rootsOf(this.#projection, this.#mesh);
   }
 
+  /** The cross-certificate in service, if the root has ever certified the same keys twice, as it does for new names. */
+  get repeatedCross(): Uint8Array | undefined {
+    const isRepeated = [...this.#projection.certifications.values()].some(({ length }) => length > 1);
+    return isRepeated ? crossCertificateOf(this.#projection)?.encoded : undefined;
+  }
+
   /** Returns the cross-certificates by a root's key, by ascending generation. */
   certifiedBy(root: X509Certificate): Map<number, X509Certificate> {
     return crossCertificatesBy(this.#projection, root);
