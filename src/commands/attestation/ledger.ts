@@ -24,6 +24,8 @@ import * as v from "../../base/encoding/schema.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
 import { PUBLIC_FILE, readIfPresent } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
+import { expectAgents } from "../../fleet/agent-need.js";
+import { batchesFolder } from "../../fleet/registrar-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { parseCount } from "../../base/runtime/option-values.js";
@@ -80,6 +82,7 @@ async function setPolicy(context: CommandContext, options: SetOptions, file?: st
   await withSharedRegistrar(context, async (registrar) => {
     const mesh = options.mesh === undefined ? registrar.mesh : await readMeshFile(options.mesh);
     await withLedger(mesh, async (ledger) => {
+      if (parsed !== undefined) await expectAgents(batchesFolder(registrar), ledger, fleetId, "appraisal policies");
       if (parsed !== undefined && !isUniversal(revisionOfPolicy(parsed))) {
         await withValidators(ledger, (validators) => expectCommitteeJudges(validators, parsed));
       }

@@ -2,6 +2,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
+import { needsAgent } from "../../fleet/agent-need.js";
 import { openBatchFolder } from "../../fleet/batch-folder.js";
 import { writeProvisioning } from "../../fleet/factory.js";
 import { withLedger } from "../../committee/client/ledger.js";
@@ -168,7 +169,8 @@ async function exportDevices(
   await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, async (ledger) => {
       const batch = await openBatchFolder(batchPath(registrar, name));
-      const { base, count } = batch.facts;
+      const { base, count, firstBoot } = batch.facts;
+      if (firstBoot === "est") throw needsAgent("provisioning files", `the batch ${name}`);
       const indexes = (await namedDevices(context, registrar, options.device, name)).map(({ index }) => index);
       const outside = indexes.find((index) => index < base || index >= base + count);
       if (outside !== undefined) {

@@ -39,6 +39,7 @@ import { SCHEME } from "../../shards/keys/splitting.js";
 import { when } from "../../base/statements/time.js";
 import { parseCount, parseDuration, checkedScope } from "../../base/runtime/option-values.js";
 import { parseRetention, warnOfEnding } from "./retention.js";
+import { expectAgents } from "../../fleet/agent-need.js";
 import { type CommandContext, action, asSwarmkeepError, parseHex, renderError } from "../../terminal/command.js";
 import { type DailyFeesOptions, dailyFeesOf, dailyFeesOption } from "../shared/daily-fees.js";
 import { type TokenOptions, choose, parseKeyType, tokenKeyLocation, withTokenOptions } from "../shared/options.js";
@@ -273,6 +274,7 @@ export function describeRun(run: Run): { readonly fields: Record<string, number 
 async function generate(context: CommandContext, options: SettingsOptions): Promise<void> {
   const changes = changesOf(options);
   await withGenerator(context, changes.fleetId, async (generator) => {
+    await expectAgents(generator.batches, generator.ledger, changes.fleetId, "shards");
     const inForce = await versionInForce(generator, changes.fleetId);
     if (inForce !== undefined && inForce.run === undefined)
       process.stderr.write(`warning: ${describeUnknown(inForce)}\n`);
