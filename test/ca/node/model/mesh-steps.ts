@@ -1,5 +1,5 @@
 /** Steps of time, of the committee and of the contracts. */
-import { ask } from "./devices.js";
+import { DEVICE_STEPS, ask } from "./devices.js";
 import { QUORUM } from "./issuing-mesh.js";
 import { DAY } from "./ledger.js";
 import { addFleet, setStanding } from "./registrars.js";
@@ -18,6 +18,8 @@ export const MESH_STEPS = {
   /** Replaces some members or all. The dishonest ones use the handover to try the codes that they know. */
   async rotate(run, device) {
     const { mesh } = run;
+    // A code for any key is most at risk just after its use.
+    if (device.enrolsBy === "first-boot code" && device.standing === "good") await DEVICE_STEPS.reset(run, device);
     if (run.chance(0.7)) await forgeUses(run);
     const leaving = run.draws.pick(mesh.committee, run.one([1, 2, QUORUM.t, QUORUM.t, QUORUM.n]));
     let highest = Math.max(...mesh.committee);
