@@ -23,11 +23,20 @@ export const indexAt = (place: number): number => Math.floor(place / MAXIMUM_SER
 export const positionAt = (place: number): number => place % MAXIMUM_SERIALS_PER_DEVICE;
 
 const PLACE_BYTES = 6;
-export const MAXIMUM_REPORT_LENGTH = PLACE_BYTES * CRL_ROOM + 128;
+const PACKED = { maximumLength: PLACE_BYTES * CRL_ROOM + 16, maximumDepth: 1 } as const;
+export const MAXIMUM_REPORT_LENGTH = PACKED.maximumLength + 128;
+
+/** The content of a report. */
+export interface Reported {
+  /** The serials that the member does not deny. */
+  readonly places: Places;
+  /** Those of them that are in its record. A gap in that record could hide the others. */
+  readonly recorded: Places;
+}
 
 export interface CrlReport {
   readonly seat: number;
-  /** The result of `encodePlaces`. */
+  /** The result of `encodeReported`. */
   readonly packed: Uint8Array;
   /** The member's partial BLS signature of `reportToSign`, 96 bytes. */
   readonly signature: Uint8Array;
@@ -55,6 +64,26 @@ export function decodePlaces(packed: Uint8Array): Places {
   return places;
 }
 
+export function encodeReported({ places, recorded }: Reported): Uint8Array {
+  let at = 0;
+  const inGaps = places.filter((place) => {
+    while ((recorded[at] ?? Infinity) < place) at++;
+    return recorded[at] !== place;
+  });
+  return encodeCbor([encodePlaces(recorded), encodePlaces(inGaps)]);
+}
+
+const readPacked = tuple({ recorded: bytes(0, PACKED.maximumLength), inGaps: bytes(0, PACKED.maximumLength) });
+
+/** @throws Refusal `malformed` */
+export function decodeReported(packed: Uint8Array): Reported {
+  const parts = readPacked(decodeCbor(packed, "report.places", PACKED), "report.places");
+  const [recorded, inGaps] = [decodePlaces(parts.recorded), decodePlaces(parts.inGaps)];
+  const places = inGaps.length === 0 ? recorded : reportedBy(1, [recorded, inGaps]);
+  if (places.length < recorded.length + inGaps.length) throw malformed("report.places", "repeat a serial");
+  return { places, recorded };
+}
+
 /**
  * Returns the message of a report's signature. It has the seat, so that no reports combine to a group signature.
  * @param digest SHA-256 of the packed places
@@ -69,7 +98,7 @@ export function reportToSign(
 
 const readReport = tuple({
   seat: uint(MAXIMUM_COMMITTEE),
-  packed: bytes(0, PLACE_BYTES * CRL_ROOM),
+  packed: bytes(0, PACKED.maximumLength),
   signature: bytes(96),
 });
 

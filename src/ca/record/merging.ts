@@ -225,6 +225,14 @@ export function confirmedCertificates(counts: ReadonlyMap<Entry, number>, f: num
   return found.concat(marks.filter((mark) => marked.has(withoutWay(mark)))).sort();
 }
 
+/** Returns the marks of late repeats that more than f members report. Unlike other marks, they follow no certificate. */
+export function confirmedLateMarks(reports: readonly Entries[], f: number): Entry[] {
+  const marks = reports.map(({ entries }) => ({
+    entries: entries.filter((entry, i) => isHearsay(entry) && !entries[i - 1]?.startsWith(withoutWay(entry))),
+  }));
+  return [...countsOf(marks)].flatMap(([mark, count]) => (count > f ? mark : []));
+}
+
 /** Returns the time since which more than f members have recorded certificates; null if at most f have a record. */
 export function beginningOf(reports: readonly RecordPage[], f: number): number | null {
   return reports.flatMap(({ begins }) => begins ?? []).toSorted((a, b) => a - b)[f] ?? null;

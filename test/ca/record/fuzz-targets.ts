@@ -15,6 +15,12 @@ export function recordTargets(): FuzzTarget[] {
       reports.decodeCrlReport,
       reports.encodeCrlReport,
     ),
+    fuzzTarget(
+      "decodeReported",
+      [reports.encodeReported({ places: Float64Array.of(0, 1, 257), recorded: Float64Array.of(1) })],
+      reports.decodeReported,
+      reports.encodeReported,
+    ),
     fuzzTarget("decodePlaces", [packed], reports.decodePlaces, reports.encodePlaces),
     fuzzTarget(
       "decodeReportRequest",

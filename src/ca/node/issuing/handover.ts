@@ -32,6 +32,7 @@ import {
   beginningOf,
   confirmedClaims,
   confirmedCertificates,
+  confirmedLateMarks,
   countsOf,
   witnessesOf,
 } from "../../record/merging.js";
@@ -112,6 +113,8 @@ export class Handover {
   readonly #lacking = new Set<Office>();
   /** The time from which the previous members' record of certificates is complete. */
   #begins = Infinity;
+  /** The end of the latest gap that more than f members have despite their own handover. No earlier committee fills it. */
+  #gapEnd = 0;
   /** The number of refusals copied from each member, by account. */
   readonly #relayed = new Map<string, number>();
   #relayLimit = MAXIMUM_RELAYED;
@@ -152,8 +155,9 @@ export class Handover {
     const isWhole = this.#lacking.size === 0;
     const { begins: own, through } = issued.state;
     // The copy began at `through`. It continues this member's record only if neither has a later gap.
-    const isContinued = own !== null && (this.#begins === Infinity || Math.max(own, this.#begins) <= through);
-    const copied = isWhole ? Math.min(isContinued ? own : this.#begins, this.#since.claims * periodSeconds) : time;
+    const theirs = Math.max(this.#begins, this.#gapEnd);
+    const isContinued = own !== null && (theirs === Infinity || Math.max(own, theirs) <= through);
+    const copied = isWhole ? Math.min(isContinued ? own : theirs, this.#since.claims * periodSeconds) : time;
     // The previous committee cannot fill a gap in the present term.
     const begins = own !== null && own > time ? own : copied;
     // If too few previous members answered, the progress is not stored, so the next handover asks them again.
@@ -236,6 +240,10 @@ export class Handover {
     // dishonest one could send short pages for ever.
     if (isFew && reports.length <= f) return range.to;
     const names = [...later, officeName(from)];
+    if (table === "certificates") {
+      const ends = reports.map(({ known, begins }) => (known !== null && names.includes(known) ? (begins ?? 0) : 0));
+      this.#gapEnd = Math.max(this.#gapEnd, ends.toSorted((a, b) => b - a)[f] ?? 0);
+    }
     // The committee before a recovery may be dishonest as a whole, so only its direct successor reads it.
     const before = signingStatus.projection.takeoverOf(from)?.before;
     const isRecovery =
@@ -277,6 +285,7 @@ export class Handover {
       // it.
       const needed = Math.min(t, reports.length) - outdated;
       await issued.certificates.takeOver(certificates.filter(isNew), (entry) => (witnesses.get(entry) ?? 0) >= needed);
+      await issued.certificates.store(confirmedLateMarks(reports, f));
       const begins = (isOutdated ? null : beginningOf(reports, f)) ?? Infinity;
       this.#begins = Math.min(this.#begins, begins);
       this.taken.certificates += certificates.length;

@@ -71,6 +71,8 @@ interface Pending {
 }
 
 export class Inheritance {
+  /** When the committee took office, in seconds since 1970. Set by `begin`. */
+  termStart?: number;
   readonly #options: InheritanceOptions;
   readonly #readers: SerialReaders;
   #pending: Pending | undefined;
@@ -95,6 +97,7 @@ export class Inheritance {
    */
   async begin(office: Office, before: Before | undefined, time: number, holdsSeat: boolean): Promise<void> {
     this.close();
+    this.termStart = time;
     const { path, signingStatus, issued, clock, log } = this.#options;
     const { parameters } = signingStatus.projection.genesis ?? {};
     const [done, name] = [await lastDone(path), officeName(office)];

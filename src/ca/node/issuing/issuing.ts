@@ -66,7 +66,7 @@ export interface IssuingOptions {
   readonly context: MeshContext;
   readonly signingStatus: SigningStatus;
   readonly issued: IssuedStore;
-  readonly inheritance: Pick<Inheritance, "learn">;
+  readonly inheritance: Pick<Inheritance, "learn" | "termStart">;
   readonly replication: Replicating;
   readonly prover: WordProver;
   readonly checks: SignatureChecks;

@@ -6,6 +6,7 @@
  * before the signer releases its part of the signature.
  */
 import { expectToken } from "../../../base/net/server-errors.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import type { FrostTopicRequest, FrostTopic, FrostTopicAnswer } from "../../../committee/node/published.js";
 import { type DeviceSerial, expectDevice } from "../../core/issuance-rules.js";
 import type { CertificateFacts } from "../record/certificate-log.js";
@@ -69,6 +70,9 @@ export async function prepareClaim(
     const claims = [...forms].map(([form, message], i) =>
       issued.claim(serial, message, form, i === 0 ? facts : undefined),
     );
+    const { termStart = 0 } = inheritance;
+    if (facts.notBefore < termStart - CLOCK_SKEW_SECONDS)
+      claims.push(issued.certificates.markLate(serial.index, facts, termStart));
     if (mayBeTaken) await Promise.all(claims);
     // The claim of a free serial cannot be refused, so it shares one transaction with the use of the proof.
     await Promise.all([...claims, singleUse?.markUsed()]);

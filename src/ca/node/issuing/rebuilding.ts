@@ -10,7 +10,14 @@ import { backoff, retry } from "../../../base/runtime/retry.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { officeName } from "../../../committee/node/published.js";
 import { END_OF_INDEXES } from "../../record/entries.js";
-import { beginningOf, confirmedCertificates, confirmedClaims, countsOf, witnessesOf } from "../../record/merging.js";
+import {
+  beginningOf,
+  confirmedCertificates,
+  confirmedClaims,
+  confirmedLateMarks,
+  countsOf,
+  witnessesOf,
+} from "../../record/merging.js";
 import type { DeviceRange } from "../../record/pages.js";
 import { FellowMembers, type FellowOptions } from "./fellow-members.js";
 import type { IssuedStore } from "./issued-store.js";
@@ -124,6 +131,7 @@ export class Rebuilding {
         confirmedCertificates(countsOf(reports), liars),
         (entry) => (witnesses.get(entry) ?? 0) >= t - lost,
       );
+      await issued.certificates.store(confirmedLateMarks(reports, liars));
       this.#begins ??= beginningOf(reports, f);
     }
     const inHandover = reports.filter(({ known }) => known !== officeName(office)).length;

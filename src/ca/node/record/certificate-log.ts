@@ -106,6 +106,14 @@ export class CertificateLog {
     this.#store.writeUnsynced(() => this.add([entry])).catch(() => undefined);
   }
 
+  /**
+   * Notes the serial of a certificate that began before the present term, durably. Handovers select entries by their
+   * time, so they would skip the certificate's own entry, and later CRLs would omit it.
+   */
+  markLate(index: number, facts: CertificateFacts, termStart: number): Promise<void> {
+    return this.store([hearsayOf(entryOfFacts(index, { ...facts, notBefore: termStart }))]);
+  }
+
   ofDevice(index: number): readonly Entry[] {
     return this.#all.ofDevice(index);
   }

@@ -14,9 +14,12 @@ export const WORD_DEVICES = 256;
 /** The states of a device, in the order in which their entries get room. */
 export const STATE = { revoked: 0, held: 1, released: 2 } as const;
 
-/** Returns the rank of an entry in a `CrlRoom`. Doubtful serials come after all that are known to be used. */
-export const rankOf = ({ state }: HeadDevice, isDoubtful: boolean): number =>
-  state + (isDoubtful ? STATE.released + 1 : 0);
+/** The evidence that a serial was used, strongest first: the records of more than f members, any record, or a gap. */
+const EVIDENCE = { confirmed: 0, recorded: 1, gap: 2 } as const;
+
+/** Returns the rank of an entry in a `CrlRoom`. */
+export const rankOf = ({ state }: HeadDevice, evidence: keyof typeof EVIDENCE): number =>
+  state + EVIDENCE[evidence] * (STATE.released + 1);
 
 /** A device that can have unexpired X.509 certificates. */
 export interface HeadDevice extends ListedDevice {

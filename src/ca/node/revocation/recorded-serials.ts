@@ -4,7 +4,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { periodsOf } from "../../core/crl.js";
-import { placeOf } from "../../core/crl-reports.js";
+import { type Reported, placeOf, reportedBy } from "../../core/crl-reports.js";
 import { CrlRoom, type FittedEntries } from "../../core/crl-room.js";
 import { type SerialOf, meshSerials } from "../../core/mesh-serials.js";
 import { periodAt, slack, spanOf } from "../../core/periods.js";
@@ -24,26 +24,31 @@ export async function recordedSerials(
   listed: ListedDevices,
   { meshId, issued, begins }: MemberRecord,
   room = new CrlRoom(),
-): Promise<FittedEntries> {
+): Promise<FittedEntries & Reported> {
   // Wait for the claims that were queued before this member learned of a revocation.
   await issued.store.writeUnsynced(() => undefined);
   const [inGap, serialOf] = [gapFinder(listed, begins), meshSerials(meshId, nativeSha256)];
+  const recorded: number[] = [];
   for await (const word of listed.words()) {
     const entries = entriesOfWord(issued, word);
     if (entries.size === 0 && begins === 0) continue;
     for (const device of await listed.inWord(word)) {
       const { index, registrar } = device;
-      const [sure, doubtful] = [rankOf(device, false), rankOf(device, true)];
+      const [sure, doubtful] = [rankOf(device, "recorded"), rankOf(device, "gap")];
       if (room.isFull(registrar, sure)) continue;
       const used = positionsOf(entries.get(index) ?? [], device, listed, serialOf);
-      for (const position of used) room.add(registrar, sure, placeOf(index, position));
+      for (const position of used) {
+        room.add(registrar, sure, placeOf(index, position));
+        recorded.push(placeOf(index, position));
+      }
       if (begins === 0 || room.isFull(registrar, doubtful)) continue;
       for (const position of await inGap(device)) {
         if (!used.has(position)) room.add(registrar, doubtful, placeOf(index, position));
       }
     }
   }
-  return room.fit();
+  const fitted = room.fit();
+  return { ...fitted, recorded: reportedBy(2, [fitted.places, Float64Array.from(recorded).sort()]) };
 }
 
 function entriesOfWord({ certificates }: MemberRecord["issued"], word: number): Map<number, readonly Entry[]> {
@@ -67,7 +72,7 @@ function positionsOf(
   const [open, likely, found] = [new Set<string>(), new Set<number>(), new Set<number>()];
   for (const entry of entries) {
     const { serial, notBefore, expires, way } = certificateOf(entry);
-    if (isMark(entry) || (way !== "unknown" && expires + slack(times) <= head.issued)) continue;
+    if ((way !== "unknown" || isMark(entry)) && expires + slack(times) <= head.issued) continue;
     open.add(serial);
     likely.add(periods.indexOf(periodAt(notBefore, times, spanOf(device, times, expires - notBefore))));
   }

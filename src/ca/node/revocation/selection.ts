@@ -1,6 +1,6 @@
 /** Selects the serials of a head's CRLs from members' reports. Equal reports give every member the same result. */
 import type { Quorum } from "../../../base/statements/quorum.js";
-import { type Places, placeOf, reportedBy } from "../../core/crl-reports.js";
+import { type Places, type Reported, placeOf, reportedBy } from "../../core/crl-reports.js";
 import { CRL_ROOM, CrlRoom, type FittedEntries } from "../../core/crl-room.js";
 import { type ListedDevices, rankOf } from "./listed-devices.js";
 
@@ -9,21 +9,26 @@ export function undenied(reports: readonly Places[], { t }: Pick<Quorum, "t">): 
   return reportedBy(reports.length - t + 1, reports);
 }
 
-/** Returns the undenied places that fit into a CRL. Those that only dishonest members may have reported are cut first. */
+/** Returns the undenied places that fit into a CRL. Those of gaps are cut first, then those that at most f have recorded. */
 export async function selectSerials(
   listed: ListedDevices,
-  reports: readonly Places[],
+  reports: readonly Reported[],
   quorum: Pick<Quorum, "t" | "f">,
   size = CRL_ROOM,
 ): Promise<FittedEntries> {
-  const places = undenied(reports, quorum);
+  const places = undenied(
+    reports.map((one) => one.places),
+    quorum,
+  );
   if (places.length <= size) return { places, crowded: [] };
-  const [room, confirmed] = [new CrlRoom(size), new Set(reportedBy(quorum.f + 1, reports))];
+  const [room, records] = [new CrlRoom(size), reports.map((one) => one.recorded)];
+  const [confirmed, recorded] = [new Set(reportedBy(quorum.f + 1, records)), new Set(reportedBy(1, records))];
   for await (const { devices } of listed.selected(places)) {
     for (const device of devices) {
       for (const position of device.positions ?? []) {
         const place = placeOf(device.index, position);
-        room.add(device.registrar, rankOf(device, !confirmed.has(place)), place);
+        const evidence = confirmed.has(place) ? "confirmed" : recorded.has(place) ? "recorded" : "gap";
+        room.add(device.registrar, rankOf(device, evidence), place);
       }
     }
   }

@@ -16,13 +16,14 @@ import type { FrostSigning } from "../../../committee/node/published.js";
 import {
   MAXIMUM_REPORT_LENGTH,
   type Places,
+  type Reported,
   decodeCrlReport,
   encodeCrlReport,
   encodeReportRequest,
-  encodePlaces,
+  encodeReported,
   reportToSign,
   reportedBy,
-  decodePlaces,
+  decodeReported,
 } from "../../core/crl-reports.js";
 import type { DrlHead } from "../../core/drl.js";
 import { CA_PATH } from "../../core/paths.js";
@@ -48,9 +49,8 @@ export interface SerialAgreementOptions extends Pick<FrostSigning, "committee" |
 }
 
 /** A verified report. */
-interface Report {
+interface Report extends Reported {
   readonly seat: number;
-  readonly places: Places;
   readonly encoded: Uint8Array;
   /** SHA-256 of `encoded`. */
   readonly digest: Uint8Array;
@@ -146,11 +146,11 @@ export class SerialAgreement {
 
   async #read(collector: number, digests: readonly Uint8Array[]): Promise<Selection> {
     const { quorum } = this.#options.committee;
-    const reports = new Map<number, Places>();
+    const reports = new Map<number, Reported>();
     for (const digest of digests) {
-      const { seat, places } = this.#withDigest(digest) ?? (await this.#fetch(collector, digest));
+      const { seat, ...reported } = this.#withDigest(digest) ?? (await this.#fetch(collector, digest));
       if (reports.has(seat)) throw this.#bad(`two reports of seat ${seat}`);
-      reports.set(seat, places);
+      reports.set(seat, reported);
     }
     if (reports.size < quorum.t) throw this.#bad(`${reports.size} reports instead of ${quorum.t}`);
     const { places } = await selectSerials(await this.#listed(), [...reports.values()], quorum);
@@ -162,8 +162,7 @@ export class SerialAgreement {
     this.mayBeLong = possible > TOLERATED_ENTRIES;
     const reports = possible === 0 ? undefined : await this.#survey(!this.mayBeLong);
     if (reports === undefined) return { ...ALL_POSSIBLE, crowded: [] };
-    const all = reports.map(({ places }) => places);
-    const fitted = await selectSerials(await this.#listed(), all, this.#options.committee.quorum);
+    const fitted = await selectSerials(await this.#listed(), reports, this.#options.committee.quorum);
     return { ...fitted, reports: reports.map(({ digest }) => digest) };
   }
 
@@ -221,7 +220,7 @@ export class SerialAgreement {
     if (key === undefined || !checks.bls.verify(key, reportToSign(this.head, seat, nativeSha256(packed)), signature)) {
       throw this.#bad(`a report that seat ${seat} has not signed`);
     }
-    return { seat, places: decodePlaces(packed), encoded, digest: nativeSha256(encoded) };
+    return { seat, ...decodeReported(packed), encoded, digest: nativeSha256(encoded) };
   }
 
   async #makeReport(): Promise<Report> {
@@ -229,12 +228,13 @@ export class SerialAgreement {
     const begins = inheritance.recordBegins ?? Infinity;
     if (begins === Infinity && this.#isTermYoung())
       throw pending("this member is still copying records of certificates");
-    const { places, crowded } = await recordedSerials(await this.#listed(), { meshId: context.meshId, issued, begins });
+    const record = { meshId: context.meshId, issued, begins };
+    const { crowded, ...reported } = await recordedSerials(await this.#listed(), record);
     this.#crowded = crowded;
-    const [{ seat }, packed] = [signer, encodePlaces(places)];
+    const [{ seat }, packed] = [signer, encodeReported(reported)];
     const signature = signer.barePartial(reportToSign(this.head, seat, nativeSha256(packed)));
     const encoded = encodeCrlReport({ seat, packed, signature });
-    return { seat, places, encoded, digest: nativeSha256(encoded) };
+    return { seat, ...reported, encoded, digest: nativeSha256(encoded) };
   }
 
   #withDigest(digest: Uint8Array): Report | undefined {

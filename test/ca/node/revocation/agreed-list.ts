@@ -1,5 +1,6 @@
 /** Builds the CRL on which honest members agree, from their databases, without a network or signatures. */
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
+import type { Reported } from "../../../../src/ca/core/crl-reports.js";
 import type { DrlHead } from "../../../../src/ca/core/drl.js";
 import type { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import { recordedSerials } from "../../../../src/ca/node/revocation/recorded-serials.js";
@@ -24,10 +25,10 @@ interface Members {
 export async function agreedList(members: Members): Promise<Uint8Array> {
   const { lists, head, finalised, stores, n = 4, kind = FROST_KIND.crl, meshId = usualMeshId } = members;
   const listed = await lists.devicesOf(head, finalised);
-  const reports: Float64Array[] = [];
+  const reports: Reported[] = [];
   for (const issued of stores) {
     const record = { meshId, issued, begins: issued.state.begins ?? 0 };
-    reports.push(reports[stores.indexOf(issued)] ?? (await recordedSerials(listed, record)).places);
+    reports.push(reports[stores.indexOf(issued)] ?? (await recordedSerials(listed, record)));
   }
   const { places } = await selectSerials(listed, reports, quorumOf(n));
   return (await lists.toSign(kind, head, finalised, undefined, places)) as Uint8Array;

@@ -4,17 +4,18 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { indexAt, placeOf } from "../../../../src/ca/core/crl-reports.js";
+import { decodeReported, encodeReported, indexAt, placeOf } from "../../../../src/ca/core/crl-reports.js";
 import { CRL_ROOM, CrlRoom } from "../../../../src/ca/core/crl-room.js";
 import { MAXIMUM_CRL_LENGTH, crlEntryPieces, decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
 import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
+import { prepareClaim } from "../../../../src/ca/node/issuing/pipeline.js";
 import { recordedSerials } from "../../../../src/ca/node/revocation/recorded-serials.js";
 import { selectSerials } from "../../../../src/ca/node/revocation/selection.js";
-import { hexOf, serialOf } from "../../../../src/ca/record/entries.js";
+import { bytesOf, hexOf, serialOf } from "../../../../src/ca/record/entries.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { applierTo } from "../../../ledger/support/events.js";
 import { NOW, meshId, signX509 } from "../../core/fixtures.js";
-import { NOW as FOUNDED, PERIOD_SECONDS, RecordMesh, down } from "../record/record-mesh.js";
+import { NOW as FOUNDED, PERIOD, PERIOD_SECONDS, RecordMesh, down, factsOf } from "../record/record-mesh.js";
 import { agreedList } from "./agreed-list.js";
 import { DAY, LARGE, SMALL, type YearLedger, issuedEntry, twoCertificatesEach, yearLedger } from "./year-ledger.js";
 
@@ -71,8 +72,50 @@ describe("a member's report for a CRL", () => {
     expect([...places].map(indexAt)).to.deep.equal([SMALL, LARGE, LARGE, LARGE + 256, LARGE + 256]);
     expect(crowded).to.deep.equal([ledger.projection.fleets.get(2n)?.registrar]);
     const invented = Float64Array.of(placeOf(LARGE, 0), placeOf(LARGE + 256, 0));
-    const selected = await selectSerials(await devices(), [places, places, invented], { t: 3, f: 1 }, 5);
+    const reports = [places, places, invented].map((one) => ({ places: one, recorded: one }));
+    const selected = await selectSerials(await devices(), reports, { t: 3, f: 1 }, 5);
     expect(selected.places, "one member displaces nothing").to.deep.equal(places);
+  });
+
+  it("displaces no certificate that another member has recorded by the serials of a gap", async () => {
+    ledger.flip("revoked", LARGE, 100);
+    const report = async (begins: number) =>
+      recordedSerials(await devices(), { meshId, issued, begins }, new CrlRoom(1_000));
+    const copying = decodeReported(encodeReported(await report(Infinity)));
+    await issued.certificates.store(twoCertificatesEach(100));
+    const whole = await report(0);
+    for (const others of [[whole], [whole, whole]]) {
+      const { places } = await selectSerials(await devices(), [copying, copying, ...others], { t: 3, f: 1 }, 1_000);
+      expect(whole.places.filter((place) => places.includes(place)).length).to.equal(200);
+    }
+  });
+
+  it("has a certificate that was completed several terms after its start, also at members that were out of office", async () => {
+    const mesh = await RecordMesh.found(6);
+    const rotate = async (office: number[]): Promise<void> => {
+      await mesh.time.advance(1000 * DAY);
+      await mesh.rotate(office);
+      await mesh.settled(office, true);
+    };
+    const entry = issuedEntry(SMALL);
+    const facts = { ...factsOf(SMALL, 0), serial: bytesOf(serialOf(entry)), expires: FOUNDED + 365 * DAY };
+    const certificate = { serial: { index: SMALL, period: PERIOD, k: 0 }, x509: Uint8Array.of(1), facts };
+    const good = await yearLedger();
+    const common = { signingStatus: { inOffice: () => good }, prover: { prove: () => undefined } };
+    const sign = async (number: number) =>
+      (await prepareClaim({ ...mesh.at(number), ...common } as never, certificate))();
+    // The fourth member signs too, but reports nothing.
+    await sign(1);
+    await rotate([3, 4, 5, 6]);
+    await rotate([1, 2, 3, 4]);
+    for (const number of [1, 2]) await sign(number);
+    await rotate([1, 3, 4, 5]);
+    await rotate([3, 4, 5, 6]);
+    for (const number of [3, 5, 6]) {
+      const { places } = await recordedSerials(await devices(), { ...mesh.at(number), meshId, begins: 0 });
+      expect([...places].map(indexAt)).to.deep.equal([SMALL]);
+    }
+    expect((await mesh.record().certificatesOf(SMALL)).items, "a mark is not shown as a certificate").to.deep.equal([]);
   });
 
   it("cannot make a list longer than devices accept", () => {
@@ -116,6 +159,21 @@ describe("the time since which a member can deny serials", () => {
     await mesh.rotate([2, 3, 4, 5]);
     await mesh.settled([2, 3, 4, 5]);
     for (const number of [2, 3, 4, 5]) await restore(number);
+    await rotate(FOUR);
+    expect(FOUR.map(begins)).to.deep.equal(FOUR.map(() => LATER));
+  });
+
+  it("moves for all if more than f members were restored, since the others cannot confirm every certificate", async () => {
+    for (const number of [1, 2]) await restore(number);
+    await rotate(FOUR);
+    expect(FOUR.map(begins)).to.deep.equal(FOUR.map(() => LATER));
+  });
+
+  it("keeps a gap of the previous committee when the one before it is read too", async () => {
+    mesh = await RecordMesh.found(8);
+    await mesh.rotate([5, 6, 7, 8], [7, 8]);
+    await mesh.settled([5, 6]);
+    for (const number of [5, 6, 7, 8]) await mesh.at(number).issued.remember({ begins: LATER });
     await rotate(FOUR);
     expect(FOUR.map(begins)).to.deep.equal(FOUR.map(() => LATER));
   });

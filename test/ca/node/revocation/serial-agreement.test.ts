@@ -90,7 +90,7 @@ describe("the serials of a CRL", function () {
 
   /** Returns a report with the fourth member's signature. */
   function lie(places: Float64Array, seat = 4): Uint8Array {
-    const packed = reports.encodePlaces(places);
+    const packed = reports.encodeReported({ places, recorded: places });
     const signature = at(4).member.signer.barePartial(reports.reportToSign(ledger.head, seat, nativeSha256(packed)));
     return reports.encodeCrlReport({ seat, packed, signature });
   }
