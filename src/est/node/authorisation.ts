@@ -26,7 +26,7 @@ const COMPARED = 16;
 type Records = UseRecords & Pick<IssuingOptions, "issued" | "context" | "nowSeconds">;
 
 /** A certificate whose serial is claimed. */
-export interface ClaimedCertificate {
+interface ClaimedCertificate {
   readonly slot: CertificateSlot;
   /** TBSCertificate, DER. */
   readonly message: Uint8Array;
@@ -79,8 +79,19 @@ export class Authorisation {
         { ...slots[0] },
       );
     }
-    // A request for a key that the device has never had cannot be the replay of one that was served.
-    checkReserve(order.context, () => isFresh || (order.isKeyAgreed && this.#entriesOfKey().length === 0));
+    checkReserve(order.context, () => isFresh || this.#isForNewKey());
+  }
+
+  /** Names the rate limits of the request. Requests that others can replay must not keep a fresh proof waiting. */
+  lane(): string {
+    const { serial, code, handshake } = this.#order;
+    if (code !== undefined) return `${serial.index} ${hexOf(code.codeHash)}`;
+    return `${serial.index} ${handshake ? "handshake" : this.#isForNewKey() ? "new key" : "request"}`;
+  }
+
+  /** A request for a key that the device has never had cannot be the replay of one that was served. */
+  #isForNewKey(): boolean {
+    return this.#order.isKeyAgreed && this.#entriesOfKey().length === 0;
   }
 
   #usedAt(): number | undefined {

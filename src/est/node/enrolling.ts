@@ -52,7 +52,7 @@ import {
   recordDelivery,
   recordUse,
 } from "./single-use.js";
-import { Authorisation, type ClaimedCertificate } from "./authorisation.js";
+import { Authorisation } from "./authorisation.js";
 import { credentialOf, estRequesterOf } from "./requester.js";
 import type { ForwardedNames } from "../../ca/core/names/device-names.js";
 import { type CertificateToSign, prepareSignature } from "../../ca/node/issuing/pipeline.js";
@@ -98,7 +98,7 @@ export function estTopic(options: EnrollingOptions): FrostTopic {
         markUsed: () => recordUse(options, order, nowSeconds()).then(() => naming.take(decoded)),
       },
     };
-    const prepared = await prepareSignature(options, certificate, seat, laneOf(order));
+    const prepared = await prepareSignature(options, certificate, seat, authorisation.lane());
     recentSlots.remember(order.identity, decoded, nowSeconds());
     return prepared;
   };
@@ -138,11 +138,6 @@ function authorisationOf(
         serverKey,
       ).order.message,
   );
-}
-
-/** Names the limits of a request. Requests that others can replay must not keep a code or a handshake waiting. */
-function laneOf({ serial, code, handshake }: JudgedRequest): string {
-  return `${serial.index} ${code ? bytesToHex(code.codeHash) : handshake ? "handshake" : "request"}`;
 }
 
 function rulesOf(
@@ -300,10 +295,11 @@ export class EstEnrolment {
     const { fields, serial } = accepted.order;
     const { index } = serial;
     await inheritance.learn(serial);
-    const repeated = this.#repeated(csr, accepted);
+    const authorisation = this.#authorisation(csr, accepted);
+    const repeated = authorisation.repeated();
     const signed = repeated && this.#signed.get(bytesToHex(repeated.message));
     if (signed !== undefined) return signed;
-    const lane = laneOf(accepted.order);
+    const lane = authorisation.lane();
     const name = `${lane} ${bytesToHex(hashOfKey(fields.key))}`;
     if (this.#working.has(name)) throw inProgressError();
     // Keeps one device from filling its fleet's part of the queue.
@@ -323,10 +319,10 @@ export class EstEnrolment {
     }
   }
 
-  #repeated(csr: Uint8Array, { order, proof, forwarded }: Accepted): ClaimedCertificate | undefined {
+  #authorisation(csr: Uint8Array, { order, proof, forwarded }: Accepted): Authorisation {
     const request = { ...order.serial, notBefore: order.fields.notBefore, csr, ...proof, ...forwarded };
     const { tlsKey } = this.#options.signingStatus.inOffice().signer;
-    return authorisationOf(this.#options, order, request, tlsKey).repeated();
+    return authorisationOf(this.#options, order, request, tlsKey);
   }
 
   /**
@@ -354,7 +350,7 @@ export class EstEnrolment {
     const outlasts = nowSeconds() + order.fields.expires - order.fields.notBefore > end;
     const issuerEnd = outlasts && (await areAble(office().signing, "issuer-end", signal)) ? end : undefined;
     const [{ signing }, now, period] = [office(), nowSeconds(), this.#period(order.serial.index).period];
-    const own = this.#repeated(csr, accepted)?.slot;
+    const own = this.#authorisation(csr, accepted).repeated()?.slot;
     const recent = own === undefined ? recentSlots.find(order.identity, now) : undefined;
     const next = { period, k: this.#nextSerial(order.serial.index, period, proof, now), notBefore: now };
     const isNamed = order.fields.ownNames !== undefined || forwarded.serials !== undefined;

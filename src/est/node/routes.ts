@@ -19,6 +19,7 @@ import { RetrySpread } from "../../base/net/retry-spread.js";
 import { tooManyRequests } from "../../base/net/server-errors.js";
 import type { Answer, Exchange, Peer, Route } from "../../base/net/server.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
+import { presentedCertificate } from "../core/est-proofs.js";
 import type { EstProof } from "../core/est-request.js";
 import { judgedCertificate } from "../../ca/core/issuer/twin.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -140,7 +141,11 @@ export function estRoutes(options: EstOptions): Route[] {
     }
     if (name !== undefined) exchange.countFor?.(name);
     try {
-      const handshake = presented !== undefined && clientCert === undefined ? peer.handshake?.() : undefined;
+      // A device can forward the enrolment of another one. If that code fails, the key must not become its own.
+      const [holder] = outcomeOf(() => code && presented && presentedCertificate(presented).index);
+      const isForOther = !renews && factory === undefined && code !== undefined && code.index !== holder;
+      const handshake =
+        presented !== undefined && clientCert === undefined && !isForOther ? peer.handshake?.() : undefined;
       const proofs = { certificate: current(), code, ...(factory && { factory }), ...(handshake && { handshake }) };
       const way = via?.startsWith("CoAP/") === true ? "coap" : "est";
       const certificate = await options.enrol(parseBase64Body(body), proofs, signal, issuer, way);

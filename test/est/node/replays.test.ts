@@ -39,6 +39,14 @@ function newKey() {
   return { privateKey, key, sign, request };
 }
 
+type Key = ReturnType<typeof newKey>;
+
+/** Returns a request with the attribute `renewal`. */
+async function keyChange(certificate: Uint8Array, current: Key, next: Key): Promise<Uint8Array> {
+  const { serial } = decodeDeviceCertificate(certificate);
+  return next.request("next", renewalAttribute(await current.sign(renewedKeyProof(meshId, BASE, serial, next.key))));
+}
+
 const device = newKey();
 const csr = await device.request();
 const signedPart = (certificate: Uint8Array): Uint8Array => decodeX509Certificate(certificate, "certificate").tbs;
@@ -50,8 +58,8 @@ describe("an EST device whose requests are sent again", () => {
   afterEach(() => mesh.close());
   after(removeScratchFolders);
 
-  async function newCode(characters: string, index = BASE) {
-    const list = codesMessage([[index, characters, device.key]], { expiry: mesh.world.now + 20 * DAY });
+  async function newCode(characters: string, index = BASE, key = device.key) {
+    const list = codesMessage([[index, characters, key]], { expiry: mesh.world.now + 20 * DAY });
     await Promise.all(mesh.seats.map(({ est }) => est.codes.take(list)));
     return { code: { index, characters } };
   }
@@ -117,9 +125,8 @@ describe("an EST device whose requests are sent again", () => {
     let [certificate, current] = [await enrolled(YEAR), device];
     const seen: (readonly [Uint8Array, Uint8Array])[] = [[csr, certificate]];
     async function changeKey(): Promise<void> {
-      const [next, { serial }] = [newKey(), decodeDeviceCertificate(certificate)];
-      const agreed = renewalAttribute(await current.sign(renewedKeyProof(meshId, BASE, serial, next.key)));
-      const request = await next.request("next", agreed);
+      const next = newKey();
+      const request = await keyChange(certificate, current, next);
       seen.push([request, certificate]);
       [certificate, current] = [await mesh.enrol(1, request, { certificate }), next];
     }
@@ -208,6 +215,21 @@ describe("an EST device whose requests are sent again", () => {
     for (let i = 0; i < 16; i++) await signAt(1, { certificate }, 1);
     expect(await codeOf(signAt(1, { certificate }, 1))).to.equal("too-many-requests");
     await mesh.enrol(1, csr, { certificate, ...(await newCode("second")) });
+  });
+
+  it("changes its key through a gateway while replays exhaust its rate limit at the signers", async () => {
+    const certificate = await enrolled(DAY);
+    await mesh.setDay(1);
+    for (let i = 0; i < 16; i++) await signAt(1, { certificate }, 1);
+    await mesh.enrol(1, await keyChange(certificate, device, newKey()), { certificate });
+  });
+
+  it("is not given the key of another device whose used or wrong code it sends to simpleenroll", async () => {
+    const [shown, other] = [[await enrolled(DAY), device.privateKey] as const, newKey()];
+    await newCode("other", BASE + 1, other.key);
+    const enrol = async (code: string) => mesh.post(await other.request(), { shown, auth: `${BASE + 1}:${code}` });
+    expect(decodeDeviceCertificate(await enrol("other")).index).to.equal(BASE + 1);
+    expect([await codeOf(enrol("other")), await codeOf(enrol("wrong"))]).to.deep.equal(["code-used", "wrong-code"]);
   });
 
   it("does not share a rate limit with the holder of its used code or of its former key", async () => {
