@@ -97,9 +97,9 @@ export class Locator {
   async announce(own: Target, keys: readonly (readonly Target[])[]): Promise<void> {
     const { signal } = this.#end;
     const peers = peersOf(keys, own.pin, own.endpoint);
-    const missing = await this.#tell(peers, own, signal);
-    const reached = peers.filter((one) => !missing.includes(one));
-    for (const target of missing.slice(0, PEERS_AT_ONCE)) {
+    const missing = new Set(await this.#tell(peers, own, signal));
+    const reached = peers.filter((one) => !missing.has(one));
+    for (const target of [...missing].slice(0, PEERS_AT_ONCE)) {
       if ((await this.#search(target.pin, reached, signal)) !== undefined) await this.#tell([target], own, signal);
     }
   }
