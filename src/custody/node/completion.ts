@@ -13,10 +13,24 @@ import { checkReceipts } from "../core/ceremony.js";
 import { type KeyPlan, decodePlan, hasCustomerNonce, needsApproval, positionOf, shareCount } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
-import { type CompleteRecord, descendsByMandate, isSuccessor, supersedes } from "../core/succession.js";
+import {
+  type CompleteRecord,
+  descendsByMandate,
+  isSuccessor,
+  isWithinMandate,
+  supersedes,
+} from "../core/succession.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type KeptKey, isComplete, newestComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
-import { expectCustomer, expectStaying, isBeside, isSameKey, keyExists, versionUnknown } from "./key-versions.js";
+import {
+  expectCustomer,
+  expectStaying,
+  isBeside,
+  isSameKey,
+  keyExists,
+  parentOf,
+  versionUnknown,
+} from "./key-versions.js";
 import type { Mandates } from "./mandates.js";
 import { expectNotOvertaken, isDispensable } from "./overtaking.js";
 import { type Contest, type Roll, callRoll, endangers, isSafe } from "./roll-call.js";
@@ -82,7 +96,9 @@ export async function complete(options: CompletionOptions, next: CompleteRecord,
     // The customer's version may undo the repair by which this custodian joined. It has to return to standby even if the
     // customer does not tell it, or a thief of the client could use up one standby after another.
     const isUndone = ({ record: repair }: HeldKey): boolean =>
-      !hasCustomerNonce(repair.plan) && descendsByMandate(repair.plan, plan) && isSuccessor(next, repair, signatures);
+      !hasCustomerNonce(repair.plan) &&
+      isWithinMandate(byShares(repair.plan), byShares(plan)) &&
+      isSuccessor(next, repair, signatures);
     const isReturning = !isOwn && !isListed && hasCustomerNonce(plan) && kept.versions.every(isUndone);
     const isKnown = isOwn
       ? own !== undefined
@@ -118,7 +134,7 @@ export async function complete(options: CompletionOptions, next: CompleteRecord,
         : afterCompletion(kept, record, own && { ...own, receipts }, isOfCustomer || !isListed);
     const after = isChoice ? { ...stays, chosen: record } : stays;
     const erased = kept.versions.filter((one) => versionOf(after, recordDigest(one.record)) === undefined);
-    const contest = await contestOf(mandates, record, kept, erased);
+    const contest = await contestOf(options, record, kept, erased);
     if (contest !== undefined && !isSafe(contest, roll)) return contest;
     await follow(isOfCustomer || isReturning).catch((error: unknown) => {
       // In a handover, ignore a conflict with the record that this custodian keeps as a standby. The former customer
@@ -158,9 +174,14 @@ export async function complete(options: CompletionOptions, next: CompleteRecord,
     throw versionUnknown(plan.version);
 }
 
+/** Sorts a plan's custodians by their shares, since a customer can reorder them without approval. */
+function byShares(plan: KeyPlan): KeyPlan {
+  return { ...plan, custodians: plan.custodians.toSorted((a, b) => a.shares - b.shares) };
+}
+
 /** Returns the contest that finishing `next` has to pass; undefined if it endangers no stored version. */
 async function contestOf(
-  mandates: Mandates,
+  { mandates, identity }: CompletionOptions,
   next: KeyRecord,
   kept: KeptKey,
   erased: readonly HeldKey[],
@@ -178,7 +199,11 @@ async function contestOf(
     kept.versions.some(({ record }) => positionOf(record.plan, pin) !== undefined);
   const witnesses = plan.custodians.filter(({ pin }, i) => isPeer(pin) && (reasons.get(i) ?? "silent") === "silent");
   const held = kept.versions.map(({ record }) => recordDigest(record));
-  return { next, witnesses, endangered, held, isLeaving: versionOf(kept, recordDigest(next)) === undefined };
+  // Such a plan may date from before this custodian joined, so that only the repair is still usable.
+  const mayUndoRepair =
+    parentOf(plan, kept) === undefined && plan.mandate?.standby.some(({ pin }) => equalBytes(pin, identity.pin));
+  const isLeaving = versionOf(kept, recordDigest(next)) === undefined && !mayUndoRepair;
+  return { next, witnesses, endangered, held, isLeaving };
 }
 
 /**

@@ -25,7 +25,7 @@ export interface Contest {
   readonly endangered: readonly KeyRecord[];
   /** The digests of this custodian's own records. */
   readonly held: readonly Uint8Array[];
-  /** Whether `next` leaves this custodian out. */
+  /** Whether `next` leaves this custodian out, other than by undoing the repair by which it joined. */
   readonly isLeaving: boolean;
 }
 

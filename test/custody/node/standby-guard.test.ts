@@ -8,7 +8,7 @@ import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.j
 import { STEP } from "../../../src/custody/core/message.js";
 import type { KeyRecord } from "../../../src/custody/core/record.js";
 import { permit } from "../client/approving.js";
-import { codeOf, revokedPins } from "../client/custodian-servers.js";
+import { codeOf, newKey, revokedPins } from "../client/custodian-servers.js";
 import { MESSAGE, type World, announce, invented, openWorld, refreshOf, withhold } from "./custody-world.js";
 
 describe("a custodian on standby", () => {
@@ -74,6 +74,33 @@ describe("a custodian on standby", () => {
     expect(await afterLossOf(2)).to.deep.equal([0, 1, 3]);
     expect(await afterLossOf(1)).to.deep.equal([0, 4, 3]);
     await custodians.sign(late.record, MESSAGE);
+  });
+
+  it("joins again if the late version has the custodians in another order", async () => {
+    const { custodians } = world.owner;
+    const late = await withhold(custodians, { ...refreshOf(first), custodians: [0, 2, 1].map(holder) }, first);
+    await afterLossOf(2);
+    await announce(custodians, late, [0, 1].map(world.target));
+    expect(await afterLossOf(2)).to.deep.equal([0, 3, 1]);
+  });
+
+  it("keeps the shares of its repair if a peer has finished a late version that is no longer usable", async () => {
+    const { custodians, folder } = world.owner;
+    const mandate = { standby: [5, 6].map(world.target), silence: 86_400, refresh: 0 };
+    const settings = { ...newKey(world.servers.slice(0, 5), 3, folder.identity.pin), mandate };
+    const before = await createKey(world.owner, "three-of-five", settings);
+    const late = await withhold(custodians, refreshOf(before), before);
+    for (const i of [3, 4]) {
+      await world.server(i).stop();
+      revokedPins.add(bytesToHex(world.target(i).pin));
+    }
+    await world.look(0);
+    const repaired = (await custodians.successor(before))?.record as KeyRecord;
+    await announce(custodians, late, [world.target(0)]);
+    await world.server(2).stop();
+    await world.look(1, 5);
+    await codeOf(announce(custodians, late, [world.target(6)]));
+    expect(await codeOf(custodians.sign(repaired, MESSAGE))).to.equal("it worked");
   });
 
   it("follows the customer after the custodians that it knew have left", async () => {
