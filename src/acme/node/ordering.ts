@@ -195,7 +195,7 @@ export class Ordering {
     request: Uint8Array,
     signal: AbortSignal,
     onIssued: (certificate: Uint8Array) => void,
-    issuerEnd = Infinity,
+    issuerEnd?: number,
   ): Promise<void> {
     expectReady(order);
     const csr = this.#options.proofs.requestOf(request, subscriber);
@@ -237,13 +237,14 @@ export class Ordering {
     subscriber: Subscriber,
     request: Uint8Array,
     needs: readonly ReportedCapability[],
-    issuerEnd: number,
+    issuerEnd: number | undefined,
     stop: AbortSignal,
   ): Promise<Uint8Array> {
     const { office, clock, collect = collectCertificate } = this.#options;
     const { period, k, notBefore, ends } = this.#nextSlot(subscriber.index);
-    const latest = notBefore + CLOCK_SKEW_SECONDS + this.#policyOf(subscriber).maximumLifetime;
-    const isShort = issuerEnd < latest && (await areAble(office().signing, "not-after", stop));
+    const latest = (): number => notBefore + CLOCK_SKEW_SECONDS + this.#policyOf(subscriber).maximumLifetime;
+    const isShort =
+      issuerEnd !== undefined && issuerEnd < latest() && (await areAble(office().signing, "not-after", stop));
     const expires = notAfter === undefined ? (isShort ? issuerEnd : undefined) : notAfter + 1;
     const slot = { period, k, notBefore: startOf(start) ?? notBefore };
     const encode = (chosen: CertificateSlot): Uint8Array => encodeAcmeOrder({ ...chosen, account, request, expires });
