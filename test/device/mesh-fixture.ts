@@ -457,13 +457,14 @@ export class TestMesh {
   readonly #listedSince = new Map<number, number>();
   readonly #crls = new Map<number, Uint8Array>();
   #root = new Uint8Array();
+  #rootSeconds = 0;
   #tick = 1;
   /** Events of a re-key. */
   #succession: readonly LedgerEvent[] = [];
 
   #validity(): typeof certificates.validity {
     const now = Math.floor(this.clock.now() / 1000);
-    return { notBefore: now - 1_000_000, notAfter: now + 1_000_000 };
+    return { notBefore: now - 1_000_000, notAfter: now + this.#rootSeconds };
   }
 
   private constructor(n: number, clock: LeapingClock) {
@@ -475,8 +476,9 @@ export class TestMesh {
   }
 
   /** @param clock by default, a leaping clock that starts at NOW */
-  static async create(n = 4, clock: LeapingClock = new LeapingClock()): Promise<TestMesh> {
+  static async create(n = 4, clock: LeapingClock = new LeapingClock(), rootSeconds = 1_000_000): Promise<TestMesh> {
     const mesh = new TestMesh(n, clock);
+    mesh.#rootSeconds = rootSeconds;
     mesh.#root = Uint8Array.from(await certificates.makeRoot(certificates.rootHolder, mesh.#validity()));
     mesh.rootFingerprint = Uint8Array.from(sha256(mesh.#root));
     await mesh.publishBundle();

@@ -26,7 +26,7 @@ describe("a new appraisal policy", () => {
   let file: string;
 
   beforeEach(async () => {
-    mesh = await TestMesh.create(4);
+    mesh = await TestMesh.create(4, undefined, 5 * YEAR);
     mesh.maximumLifetime = YEAR;
     letMembersAttest(mesh);
     device = await makeDevice(mesh, { changes: { lifetimeSeconds: YEAR } });

@@ -12,7 +12,7 @@ describe("a lifetime that members shorten", () => {
   after(removeScratchFolders);
 
   async function start() {
-    const mesh = await TestMesh.create(4);
+    const mesh = await TestMesh.create(4, undefined, 5 * YEAR);
     const { agent } = await makeDevice(mesh);
     await agent.adoptBundle(mesh.bundle);
     return { mesh, agent };

@@ -18,7 +18,11 @@ import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../../src/b
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { MemberCertificates, memberTopic } from "../../../../src/ca/node/issuing/member-certificates.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
-import { encodeMemberRequest, FROST_KIND } from "../../../../src/committee/core/member-messages.js";
+import {
+  decodeMemberRequest,
+  encodeMemberRequest,
+  FROST_KIND,
+} from "../../../../src/committee/core/member-messages.js";
 import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import {
   NOW,
@@ -29,6 +33,7 @@ import {
   meshId,
   signX509,
   trust,
+  validity,
 } from "../../core/fixtures.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { applierTo } from "../../../ledger/support/events.js";
@@ -114,6 +119,33 @@ describe("the credentials of a validator", () => {
     own.advance(undefined, signal);
     expect(own.credentials.chain).to.deep.equal([stored, crossCertificate]);
     expect(told).to.deep.equal([[stored], [stored, crossCertificate]]);
+  });
+
+  it("requests a certificate that ends with the root, except in the root's last minutes", async () => {
+    const projection = new Projection();
+    identify(projection, await makeRoot());
+    const apply = applierTo(projection);
+    apply("anchor", "GenesisAccepted", { meshId: hexlify(meshId), parameters: { certificatePeriodSeconds: 3_600n } });
+    apply("anchor", "KeysCertified", {
+      generation: 1n,
+      certificate: hexlify(await makeCrossCertificate(await makeRoot())),
+    });
+    const office = { projection, committee: { generation: 1 }, finalised: { timestamp: NOW } };
+    const lifetimeAt = async (left: number): Promise<number> => {
+      now = validity.notAfter + 1 - left;
+      const own = await open({ ...office, inOffice: () => office } as never);
+      return new Promise((resolve) => {
+        const topic = ({ request }: { request: Uint8Array }): never => {
+          resolve(decodeMemberRequest(request).expires - now);
+          throw new Error("not signed");
+        };
+        own.advance(
+          { signer: { seat: 1 }, topics: { [FROST_KIND.member]: topic } } as never,
+          new AbortController().signal,
+        );
+      });
+    };
+    expect([await lifetimeAt(3_600), await lifetimeAt(100)]).to.deep.equal([3_600, 86_400]);
   });
 
   it("signs a member certificate only for the requesting seat's account and registered key", async () => {
