@@ -1,5 +1,14 @@
 /** Merges several members' records of certificates into the certificates and refused requests that a registrar sees. */
-import { type Entry, type Way, certificateOf, isMark, refusalOf, withoutWay } from "../ca/record/entries.js";
+import {
+  type Entry,
+  type Way,
+  certificateOf,
+  isMark,
+  refusalOf,
+  twinEndOf,
+  withoutKey,
+  withoutWay,
+} from "../ca/record/entries.js";
 import { type Report, confirmedCertificates, countsOf, witnessesOf } from "../ca/record/merging.js";
 import { agreedByMoreThan } from "../base/statements/quorum.js";
 import { bareSerialCounts, bySerialAlone } from "./compat/bare-serials.js";
@@ -22,6 +31,8 @@ export interface IssuedCertificate {
   readonly way: Exclude<Way, "twin">;
   /** Whether any member reports a P-256 twin of the certificate. */
   readonly hasTwin: boolean;
+  /** The latest end of an issuer that has signed a twin, if its signers have recorded one. */
+  readonly twinEnd?: number;
   /** The number of members that report the certificate, always more than f. */
   readonly witnesses: number;
   /** Set if fewer than t members vouch for it: the request failed, or one of its signers does not report it. */
@@ -58,6 +69,8 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
   const vouching = witnessesOf(reports);
   const bare = bareSerialCounts(reports);
   const marks = new Set(entries.filter(isMark));
+  // The entries ascend, so the latest end of a certificate's twins remains.
+  const twinEnds = new Map([...marks].map((mark) => [withoutKey(mark), twinEndOf(mark)]));
   const certificates = entries
     .filter((entry) => !marks.has(entry))
     .map((entry): IssuedCertificate => {
@@ -65,11 +78,13 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
       const witnesses = counts.get(entry) ?? 0;
       if (way === "unknown" || way === "twin") return withoutDetails(entry, witnesses);
       const has = (mark: string): boolean => marks.size > 0 && marks.has(withoutWay(entry) + mark);
+      const twinEnd = twinEnds.get(withoutKey(entry));
       const isSigned = (vouching.get(entry) ?? 0) + (bare.get(fields.serial) ?? 0) >= needed;
       return {
         ...fields,
         way: way === "est" && has("04") ? "coap" : way,
         hasTwin: has("05"),
+        ...(twinEnd !== undefined && { twinEnd }),
         witnesses,
         ...(!isSigned && { isUnconfirmed: true }),
       };

@@ -116,6 +116,15 @@ export const isMark = (entry: Entry): boolean => entry.endsWith("04") || entry.e
 /** Returns the fields that a certificate has in common with its marks. */
 export const withoutWay = (entry: Entry): string => entry.slice(0, -2);
 
+const TWIN_END = "f".repeat(54);
+/** Returns the device, the times and the serial of a certificate or mark. */
+export const withoutKey = (entry: Entry): string => entry.slice(0, 64);
+/** Returns the mark for the end of a twin's issuer. It has the time in place of the key, so older programs ignore it. */
+export const twinEndMark = (entry: Entry, end: number): Entry => `${withoutKey(entry)}${TWIN_END}${digits(end, 5)}05`;
+/** Returns undefined for any other entry than a `twinEndMark`. */
+export const twinEndOf = (entry: Entry): number | undefined =>
+  entry.startsWith(TWIN_END, 64) ? numberAt(entry, 59, 5) : undefined;
+
 export function certificateOf(entry: Entry): CertificateEntry {
   return {
     index: deviceOf(entry),

@@ -13,6 +13,7 @@ import {
   hearsayOf,
   isHearsay,
   isMark,
+  twinEndOf,
   withoutWay,
 } from "./entries.js";
 import { type DeviceRange, MAXIMUM_PAGE_BYTES, type RecordPage } from "./pages.js";
@@ -212,13 +213,13 @@ export function confirmedClaims(reports: readonly Entries[], { n, f }: Pick<Quor
 /**
  * Returns the certificates that more than f members report, ascending, with their marks: the notes that a certificate
  * got a twin or went through a CoAP gateway. One report is enough for a mark, since only one member sees a gateway's
- * request, and only some members sign a twin.
+ * request, and only some members sign a twin. The end of a twin needs more than f reports, like a certificate.
  */
 export function confirmedCertificates(counts: ReadonlyMap<Entry, number>, f: number): Entry[] {
   const [found, marks]: [Entry[], Entry[]] = [[], []];
   for (const [entry, count] of counts) {
     if (isHearsay(entry)) continue;
-    if (isMark(entry)) marks.push(entry);
+    if (isMark(entry) && twinEndOf(entry) === undefined) marks.push(entry);
     else if (count > f) found.push(entry);
   }
   const marked = new Set(marks.length === 0 ? [] : found.map(withoutWay));

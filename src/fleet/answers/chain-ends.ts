@@ -12,8 +12,12 @@ export interface ChainEnds {
   issuerChain(): Promise<Pick<IssuerChain, "issuers"> | undefined>;
 }
 
-/** Returns whether a certificate ends with the issuer of its twin. An agent gets a new twin from each issuer by itself. */
-export const endsWithTwin = ({ hasTwin, way }: IssuedCertificate): boolean => hasTwin && way !== "own";
+/**
+ * Returns whether the end of a twin's issuer has to be looked up, since the record lacks it. That is impossible for an
+ * agent, which may have a twin from any later issuer.
+ */
+export const needsIssuerChain = ({ hasTwin, twinEnd, way }: IssuedCertificate): boolean =>
+  hasTwin && twinEnd === undefined && way !== "own";
 
 /** Returns the first second after the validity of the P-256 issuer that signed twins at `issued`. */
 export function issuerEndAt({ issuers }: Pick<IssuerChain, "issuers">, issued: number, now: number): number {

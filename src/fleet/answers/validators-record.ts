@@ -10,7 +10,7 @@ import type { CertificateEntry, RefusalEntry } from "./answers.js";
 import { type DeviceRecord, NO_RECORD } from "./device-state.js";
 import { type FleetLedger, readFleetLedger } from "./fleet-ledger.js";
 import type { RecordSource } from "./registrar-answers.js";
-import { type ChainEnds, endsWithTwin, issuerEndAt } from "./chain-ends.js";
+import { type ChainEnds, needsIssuerChain, issuerEndAt } from "./chain-ends.js";
 
 export type OpenRecord = Pick<
   FleetRecord,
@@ -27,7 +27,7 @@ export class ValidatorsRecord implements RecordSource {
   readonly #ends: ChainEnds | undefined;
   #chain: ReturnType<ChainEnds["issuerChain"]> | undefined;
 
-  /** @param ends without it, each certificate is reported with its own expiry */
+  /** @param ends without it, only the ends in the record count */
   constructor(ledger: FleetLedger, open: (fleetId: number) => OpenRecord, ends?: ChainEnds) {
     this.#ends = ends;
     this.#ledger = ledger;
@@ -91,9 +91,9 @@ export class ValidatorsRecord implements RecordSource {
   async #chainEnds(certificates: readonly IssuedCertificate[]): Promise<(one: IssuedCertificate) => number> {
     const ends = this.#ends;
     if (ends === undefined) return () => Infinity;
-    const chain = certificates.some(endsWithTwin) ? await (this.#chain ??= ends.issuerChain()) : undefined;
+    const chain = certificates.some(needsIssuerChain) ? await (this.#chain ??= ends.issuerChain()) : undefined;
     return (one) =>
-      Math.min(ends.root + 1, chain && endsWithTwin(one) ? issuerEndAt(chain, one.notBefore, ends.now) : Infinity);
+      Math.min(ends.root + 1, chain && needsIssuerChain(one) ? issuerEndAt(chain, one.notBefore, ends.now) : Infinity);
   }
 
   #items<Item>({ items, missing, begins }: RecordAnswer<Item>): readonly Item[] {
@@ -116,11 +116,11 @@ function notCounted(devices: readonly number[]): string {
 
 /** @param longest seconds from the start of a period until all its certificates have ended */
 function entryOf(
-  { serial, way, notBefore, expires }: IssuedCertificate,
+  { serial, way, notBefore, expires, twinEnd = Infinity }: IssuedCertificate,
   longest: number,
   chainEnd: number,
 ): CertificateEntry {
-  return { serial, kind: way, notBefore, expires: Math.min(expires ?? notBefore + longest, chainEnd) };
+  return { serial, kind: way, notBefore, expires: Math.min(expires ?? notBefore + longest, twinEnd, chainEnd) };
 }
 
 function refusalOf({ time, code, message, advice, isProven, isConfirmed }: DeviceRefusal): RefusalEntry {

@@ -1,9 +1,10 @@
-/** Reports of certificates that outlast a CA above them, as earlier versions have issued them. */
+/** Reports of certificates that outlast a CA above them. */
 import { expect } from "chai";
 
 import { fitsStanding, standingOf } from "../../../src/fleet/answers/device-state.js";
 import { ValidatorsRecord } from "../../../src/fleet/answers/validators-record.js";
-import type { IssuedCertificate } from "../../../src/fleet/record-merging.js";
+import { certificateEntry, twinEndMark } from "../../../src/ca/record/entries.js";
+import { type IssuedCertificate, certificatesIn } from "../../../src/fleet/record-merging.js";
 import { NOW, meshId } from "../../ca/core/fixtures.js";
 import { madeChain } from "../../ca/core/issuer/made-chain.js";
 
@@ -36,7 +37,19 @@ describe("the reported end of a year-long certificate", () => {
     expect(await reported({ hasTwin: true }, { day: 5, isRevoked: true })).to.deep.equal([5, "expired", false]);
   });
 
-  it("does not depend on the P-256 issuer for an agent, which replaces its twin", async () => {
-    expect(await reported({ hasTwin: true, way: "own" })).to.deep.equal([365, "active", false]);
+  it("follows an agent's newest twin, if more than f members have recorded its issuer's end", async () => {
+    const fields = { index: 0, notBefore: NOW, expires: NOW + 365 * DAY, serial: "1".repeat(32), key: "e".repeat(64) };
+    const entry = certificateEntry({ ...fields, way: "own" });
+    const daysBy = async (...members: number[][]) => {
+      const marksOf = (days: number[]) => days.map((day) => twinEndMark(entry, NOW + day * DAY));
+      const reports = members.map((days) => ({
+        entries: [entry, certificateEntry({ ...fields, way: "twin" }), ...marksOf(days)],
+      }));
+      return (await reported(certificatesIn(reports as never, 1, 3)[0] ?? expect.fail()))[0];
+    };
+    expect(await daysBy([], [], [1])).to.equal(365);
+    expect(await daysBy([90], [90], [90, 143])).to.equal(90);
+    expect(await daysBy([90], [90, 143], [90, 143])).to.equal(143);
+    expect(await daysBy([90], [90, 400], [400])).to.equal(365);
   });
 });

@@ -19,6 +19,7 @@ import {
   isMark,
   lastOf,
   timeOf,
+  twinEndMark,
 } from "../../record/entries.js";
 import { type DeviceRange, LAST_SHOWN, PAGE_BYTES } from "../../record/pages.js";
 import { ALL_DEVICES, EntryTable, type Slice, inSlices, keyOf, timeFrom } from "./entry-table.js";
@@ -99,11 +100,14 @@ export class CertificateLog {
   /**
    * Adds a "mark", an extra entry which notes that a certificate got a twin or went to a CoAP gateway. Write errors are
    * ignored, since the certificate's own entry is not affected.
+   * @param twinEnd the first second after the validity of the twin's issuer
    */
-  mark(index: number, facts: CertificateFacts & { readonly way: "coap" | "twin" }): void {
+  mark(index: number, facts: CertificateFacts & { readonly way: "coap" | "twin" }, twinEnd?: number): void {
     const entry = entryOfFacts(index, facts);
     // A mark is only a hint, so it shares the disk synchronisation of the next certificate.
-    this.#store.writeUnsynced(() => this.add([entry])).catch(() => undefined);
+    this.#store
+      .writeUnsynced(() => this.add(twinEnd === undefined ? [entry] : [entry, twinEndMark(entry, twinEnd)]))
+      .catch(() => undefined);
   }
 
   /**

@@ -23,7 +23,7 @@ import { expectDevice } from "../../../core/issuance-rules.js";
 import { type CertifiedIssuer, leafIssuer } from "../../../core/issuer/chain.js";
 import { nameRefused } from "../../../core/names/name-grants.js";
 import { decodeLeafTwinRequest } from "../../../core/issuer/twin-api.js";
-import { type MeshLeaf, decodeOriginal, twinToSign } from "../../../core/issuer/twin.js";
+import { type MeshLeaf, decodeOriginal, outlasts, twinToSign } from "../../../core/issuer/twin.js";
 import { checkSignedBySwarm } from "../../../core/x509/x509-authority.js";
 import { type IssuingOptions, issuanceLedger } from "../../issuing/issuing.js";
 import type { ChainStore } from "../chain-store.js";
@@ -51,10 +51,10 @@ export class Originals {
   /** Originals with a verified signature, by key generation and certificate hash. */
   readonly #verified = new BoundedMap<string, MeshLeaf>(VERIFIED);
   /**
-   * Originals for which the record of certificates already notes a twin. This saves repeated writes: the owner runs
+   * The issuer of whose twin the record already has a mark, by original. This saves repeated writes: the owner runs
    * these checks twice, and every signer runs them again for a retry.
    */
-  readonly #marked = new WeakSet<MeshLeaf>();
+  readonly #marked = new WeakMap<MeshLeaf, number>();
   readonly #orders: TokenBuckets;
 
   constructor(options: OriginalsOptions) {
@@ -122,9 +122,15 @@ export class Originals {
     if (names.uriName === this.keepsUriName(original)) {
       const { holder, leaf } = original;
       const tbs = twinToSign(original, issuer, names);
-      if (holder.kind !== "member" && !this.#marked.has(original)) {
-        this.#marked.add(original);
-        issued.certificates.mark(holder.index, { ...leaf, way: "twin" });
+      if (holder.kind !== "member" && this.#marked.get(original) !== issuer.number) {
+        this.#marked.set(original, issuer.number);
+        // Reports need the end of an issuer that the original outlasts, and that of each later one.
+        const needsEnd = outlasts(original, issuer) || issuer.leavesFrom > leaf.notBefore;
+        issued.certificates.mark(
+          holder.index,
+          { ...leaf, way: "twin" },
+          needsEnd ? issuer.certificate.notAfter + 1 : undefined,
+        );
       }
       return tbs;
     }

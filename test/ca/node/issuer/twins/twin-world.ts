@@ -53,8 +53,8 @@ export class TwinWorld {
   readonly clock = new FakeClock(1000 * NOW);
   readonly projection = new Projection();
   readonly members: Member[] = [];
-  /** Entries that signers have added to their record. */
-  readonly marks = new Set<string>();
+  /** Entries, or ends of issuers, that signers have added to their record. */
+  readonly marks = new Set<string | number>();
   /** Each order of a signature. */
   readonly orders: { owner: number; kind: IssuerKind; issuer: number }[] = [];
   /** Seats that neither order nor answer. */
@@ -129,7 +129,10 @@ export class TwinWorld {
     const issuing = {
       signingStatus,
       issued: {
-        certificates: { mark: (index: number, facts: CertificateFacts) => this.marks.add(entryOfFacts(index, facts)) },
+        certificates: {
+          mark: (index: number, facts: CertificateFacts, end?: number) =>
+            this.marks.add(end ?? entryOfFacts(index, facts)),
+        },
       },
       prover: { prove: async () => undefined },
       checks: { device: nativeSignatures },

@@ -72,6 +72,7 @@ describe("twins in validators", () => {
       world.areUpdated = true;
       const short = verify((await source.twinOf(original)).twin);
       expect([short.x509.notAfter, hex(short.original)]).to.deep.equal([newer.certificate.notAfter, hex(original)]);
+      expect([...world.marks]).to.deep.equal([newer.certificate.notAfter + 1]);
       expect(verify((await ask(original)).twin).x509.notAfter).to.equal(expires - 1);
     });
 
