@@ -9,6 +9,7 @@ import { operatedMesh } from "../operator/issuer/operated-mesh.js";
 import { renewFirstRootCrl } from "../operator/issuer/root-lists.js";
 import type { Progress } from "../terminal/progress.js";
 import { type LocalMesh, patiently, together } from "./local-mesh.js";
+import { obstacleOfRefusal } from "./obstacle.js";
 import type { Workspace } from "./workspace.js";
 
 /** Folder with the roots and their CRLs. */
@@ -31,7 +32,9 @@ export async function renewIssuer({ workspace, running, operator: keeper, ledger
 export async function provideIssuer(local: LocalMesh, progress: Progress): Promise<void> {
   if (local.obstacle !== undefined) return;
   await progress.step("P-256 issuer", async () => {
-    const { isChanged, quorum } = await patiently(() => renewIssuer(local));
+    const renewed = await patiently(() => renewIssuer(local)).catch(obstacleOfRefusal);
+    if (typeof renewed === "string") return { detail: `warning: not renewed: ${renewed}`, value: undefined };
+    const { isChanged, quorum } = renewed;
     const how = isChanged ? "generated jointly, under a second root" : "as before";
     const detail = `experimental; ${how}; ${quorum.t} sign, but ${quorum.f + 1} could compute the key`;
     return { detail, value: undefined };

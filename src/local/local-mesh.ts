@@ -42,7 +42,7 @@ import type { DaemonProcess, ExplorerProcess } from "./daemon-process.js";
 import { type RunningChain, attachNode } from "./development-node.js";
 import { startGethNode } from "./geth/geth-node.js";
 import { awaitLostRevocations, expectFinalBlocks } from "./lost-blocks.js";
-import { deadlinesOfRoots, obstacleAt, obstacleOfKeys } from "./obstacle.js";
+import { deadlinesOfRoots, obstacleAt, obstacleOfKeys, obstacleOfRefusal } from "./obstacle.js";
 import { initialiseAll, validatorFolder, validatorName, validatorsElsewhere } from "./validator-folders.js";
 import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";
 import { type Workspace, seatsOf } from "./workspace.js";
@@ -208,7 +208,7 @@ export async function bringUp(
   );
   await startAll(workspace, running, ledger, members, progress);
   await together(afterStart(), generateKeys(running, ledger, progress));
-  const obstacle = workspace.continues
+  let obstacle = workspace.continues
     ? ((await obstacleOfKeys(ledger)) ??
       obstacleAt(Math.floor(Date.now() / 1000), await blockTime(ledger.endpoint), await deadlinesOfRoots(operator)))
     : undefined;
@@ -231,8 +231,14 @@ export async function bringUp(
     for (const opened of clients.values()) (await opened.catch(() => undefined))?.close();
   });
   // Skip this if validators run on other machines: the local chain has to start whether or not they answer.
-  if (elsewhere.length === 0 && obstacle === undefined)
-    await certify({ operator, ledger, validators }, name === undefined ? [] : [name], progress);
+  if (elsewhere.length === 0 && obstacle === undefined) {
+    try {
+      await certify({ operator, ledger, validators }, name === undefined ? [] : [name], progress);
+    } catch (error) {
+      obstacle = `the group keys need \`swarmkeep mesh certify\`: ${obstacleOfRefusal(error)}`;
+      progress.say(`warning: ${obstacle}`);
+    }
+  }
   return { workspace, operator, mesh, ledger, validators, running, elsewhere, obstacle };
 }
 

@@ -5,6 +5,7 @@
 import { decodeX509Certificate } from "../base/encoding/x509/x509.js";
 import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
 import { type Deadline, deadlineOf, describeDeadline, remedyOf } from "../base/statements/deadlines.js";
+import { SwarmkeepError } from "../base/statements/errors.js";
 import { when } from "../base/statements/time.js";
 import { keyStanding } from "../committee/client/key-standing.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
@@ -32,6 +33,15 @@ export async function deadlinesOfRoots(keeper: RootOwner): Promise<Deadline[]> {
   return roots.flatMap(([subject, root]) =>
     root ? deadlineOf(subject, decodeX509Certificate(root.certificate, "root").notAfter) : [],
   );
+}
+
+/** Refusals whose remedy is a command that needs the running mesh. */
+const FOR_THE_FOUNDER = new Set(["overlap-would-end", "issuers-overlap", "p256-root-differs"]);
+
+/** Returns a refusal that awaits the founder's decision, with its remedy. Any other error is thrown again. */
+export function obstacleOfRefusal(error: unknown): string {
+  if (!(error instanceof SwarmkeepError) || !FOR_THE_FOUNDER.has(error.code)) throw error;
+  return `${error.message}. ${error.advice}`;
 }
 
 /** Returns why the ledger accepts no decision of the group keys, with the remedy; undefined if it accepts them. */
