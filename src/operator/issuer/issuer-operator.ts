@@ -79,7 +79,7 @@ export class IssuerOperator {
   async add(options: AddOptions = {}): Promise<ChainChange> {
     const { keeper, mesh, now } = this.#options;
     this.#expectClosedAdmission();
-    await mesh.keys(keeper.root);
+    const { hosts, names, crlUrl } = await mesh.keys(keeper.root);
     const { newest: known, all } = await this.#versions.publisher.versions();
     const existing = await openSecondRoot(keeper);
     if (known !== undefined && (options.replaceRoot !== true || isRootOf(existing, known)))
@@ -92,6 +92,13 @@ export class IssuerOperator {
     const isSameKey = known !== undefined && haveSameRootKey({ root }, known);
     // The validators' rule: each key of the first root has one P-256 root key.
     if (known !== undefined && !isSameKey && replaced === undefined) throw rootFixed();
+    if (isSameKey && options.stolen === true) {
+      throw new SwarmkeepError("the new P-256 root has the stolen key", {
+        kind: "usage",
+        code: "same-root",
+        advice: "Rename the folder p256, and repeat the command with another --key-label or --external-root.",
+      });
+    }
     // Start again at 1 if a thief of the previous root key has used up the issuer numbers.
     const number = known === undefined || known.lastNumber >= 2 ** 31 ? 1 : known.lastNumber + 1;
     const begun = await this.#versions.sign(known, async (sequence, time) => {
@@ -99,7 +106,12 @@ export class IssuerOperator {
         replaced && !isSameKey && options.stolen !== true
           ? await overlapAfter(keeper, mesh, replaced, time)
           : undefined;
-      const kept = replaced && overlap ? await this.#issuersToKeep(replaced, time) : [];
+      const kept = replaced && overlap ? usableIssuers(replaced, mesh.generation, time) : [];
+      // A P-256 root that is new to this folder may be a thief's, with any keys and names.
+      const stored = await this.#versions.publisher.stored();
+      const isOwn = stored !== undefined && known !== undefined && haveSameRootKey(stored, known);
+      if (!isOwn) await this.#expectGenerated(kept);
+      const terms = isOwn ? undefined : { meshId: mesh.meshId, hosts, names, crlUrl };
       // Earlier issuers still chain to the same key, or to the root in the overlap, so their revocations continue.
       const isContinued = known !== undefined && (isSameKey || overlap !== undefined);
       const entries = isContinued
@@ -113,7 +125,7 @@ export class IssuerOperator {
       });
       const issuers: CertifiedIssuer[] = [];
       for (const issuer of kept.filter(({ certificate }) => !isListed(rootCrl, certificate)))
-        issuers.push({ ...issuer, certificate: await certifyAgain(issuer, root, second) });
+        issuers.push({ ...issuer, certificate: await certifyAgain(issuer, root, second, terms) });
       const wanted = issuers.length === 0 ? number : undefined;
       return { root, rootCrl, lastNumber: wanted ?? number - 1, wanted, issuers, overlap };
     });
@@ -137,12 +149,10 @@ export class IssuerOperator {
     return replaceRoot && isEnding && !isReplacing ? this.renewRoot() : this.#renew(chain, false);
   }
 
-  /** Returns the usable issuers of a chain. If its root is new to this folder, the committee has to confirm their keys. */
-  async #issuersToKeep(chain: IssuerChain, time: number): Promise<CertifiedIssuer[]> {
+  /** Checks that the committee has generated the keys of these issuers. */
+  async #expectGenerated(issuers: readonly CertifiedIssuer[]): Promise<void> {
     const { mesh } = this.#options;
-    const [usable, stored] = [usableIssuers(chain, mesh.generation, time), await this.#versions.publisher.stored()];
-    if (stored !== undefined && haveSameRootKey(stored, chain)) return usable;
-    for (const { number, certificate } of usable) {
+    for (const { number, certificate } of issuers) {
       if (equalBytes(await generatedKey(mesh, number, await mesh.keys()), certificate.key.bytes)) continue;
       throw new SwarmkeepError(
         `the committee has not generated the key that the P-256 root certifies as issuer ${number}`,
@@ -153,7 +163,6 @@ export class IssuerOperator {
         },
       );
     }
-    return usable;
   }
 
   /**
@@ -289,7 +298,7 @@ export class IssuerOperator {
         kind: "usage",
         code: "p256-root-differs",
         advice:
-          "For a new P-256 root, run `swarmkeep mesh issuer add --replace-root` now. To keep the present one, restore that folder and repeat this command. `swarmkeep mesh root status` shows the new root.",
+          "For a new P-256 root, run `swarmkeep mesh issuer add --replace-root` now, with --stolen if somebody else may have the present one's key. To keep the present one, restore that folder and repeat this command. `swarmkeep mesh root status` shows the new root.",
         cause,
       });
     });

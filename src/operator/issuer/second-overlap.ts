@@ -5,7 +5,13 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { when } from "../../base/statements/time.js";
 import { type CertifiedIssuer, type IssuerChain, usableIssuers } from "../../ca/core/issuer/chain.js";
 import type { ChainOverlap } from "../../ca/core/issuer/chain-overlap.js";
-import { certifyUnder } from "../../ca/core/issuer/issuer-certificate.js";
+import { signerOf } from "../../ca/core/issuer/document-kinds.js";
+import {
+  type IssuerCertificateRequest,
+  certifyUnder,
+  createIssuerCertificate,
+} from "../../ca/core/issuer/issuer-certificate.js";
+import { serialsOf } from "../../ca/core/issuer/issuer-serials.js";
 import { createRootCrl, isListed } from "../../ca/core/issuer/root-crl.js";
 import { ifRunning } from "../../ca/core/roots/overlap.js";
 import { hasSameKey } from "../../ca/core/roots/root-steps.js";
@@ -26,6 +32,8 @@ export async function overlapAfter(
   chain: IssuerChain,
   now: number,
 ): Promise<ChainOverlap | undefined> {
+  // Only the last replaced key of the first root has an overlap. An earlier one may have been stolen.
+  if (signerOf(chain) + 1 !== mesh.replacedRoots?.length) return undefined;
   const { root, rootCrl } = chain;
   const certificates = usableIssuers(chain, mesh.generation, now).map(({ certificate }) => certificate);
   const isLost = (await openFormerRoot(keeper, root)) === undefined;
@@ -34,13 +42,22 @@ export async function overlapAfter(
   return ifRunning({ root, rootCrl, certificates, until }, now);
 }
 
-/** Has a root certify an issuer that another root has certified. */
+/**
+ * Has a root certify an issuer that another root has certified.
+ * @param terms replace the names and the CRL address of the other root's certificate
+ */
 export function certifyAgain(
   { number, certificate }: CertifiedIssuer,
   root: X509Certificate,
   signer: RootAuthority,
+  terms?: Pick<IssuerCertificateRequest, "meshId" | "hosts" | "names" | "crlUrl">,
 ): Promise<X509Certificate> {
-  return certifyUnder(certificate, root, (tbs) => signer.sign(`issuer-${number}`, tbs));
+  const sign = (tbs: Uint8Array): Promise<Uint8Array> => signer.sign(`issuer-${number}`, tbs);
+  if (terms === undefined) return certifyUnder(certificate, root, sign);
+  const { notBefore, notAfter, key } = certificate;
+  const validity = { notBefore, notAfter: Math.min(notAfter, root.notAfter) };
+  const revision = serialsOf(terms.meshId, certificate).length - 1;
+  return createIssuerCertificate({ ...terms, ...validity, root, number, publicKey: key.bytes, revision, sign });
 }
 
 /**

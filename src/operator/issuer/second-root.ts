@@ -119,7 +119,7 @@ export async function expectSecondRoot(
     kind: "usage",
     code: "p256-root-differs",
     advice:
-      "Restore that folder from a backup. If the key is lost, or the chain is not yours, run `swarmkeep mesh issuer add --replace-root`.",
+      "Restore that folder from a backup. If the key is lost, run `swarmkeep mesh issuer add --replace-root`. Add --stolen if the key is stolen or the chain is not yours.",
   });
 }
 

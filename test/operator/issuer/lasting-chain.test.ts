@@ -8,6 +8,7 @@ import { expect } from "chai";
 
 import { pem } from "../../../src/base/encoding/pem.js";
 import type { X509Certificate } from "../../../src/base/encoding/x509/x509.js";
+import { createRootCertificate } from "../../../src/base/encoding/x509/x509-root.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
 import { withoutOverlap } from "../../../src/ca/core/compat/first-key-chain.js";
@@ -19,7 +20,7 @@ import { rootWarnings } from "../../../src/ca/core/issuer/root-deadlines.js";
 import { issuerToSend, rootsAt } from "../../../src/ca/core/roots/overlap.js";
 import { documentFor } from "../../../src/ca/node/compat/first-root.js";
 import { RootDocument } from "../../../src/ca/node/issuer/root-document.js";
-import { deadlinesOfRoots, obstacleAt } from "../../../src/local/obstacle.js";
+import { deadlinesOfRoots, obstacleAt, obstacleOfRefusal } from "../../../src/local/obstacle.js";
 import { type AddOptions, IssuerOperator } from "../../../src/operator/issuer/issuer-operator.js";
 import { lifetimeRisk } from "../../../src/operator/issuer/issuer-report.js";
 import { addLaterRoot, createRoot, openRoot, openRootOf } from "../../../src/operator/mesh/root-ca.js";
@@ -27,7 +28,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { madeChain, madeRoot, plainKey } from "../../ca/core/issuer/made-chain.js";
 import { codeOf, errorOf } from "../../errors.js";
 import { run, withTool } from "../../tools.js";
-import { DAY, MESH_ID, type OperatorWorld, operatorWorld, recordsOf } from "./operator-world.js";
+import { DAY, MESH_ID, type OperatorWorld, operatorWorld } from "./operator-world.js";
 
 const YEAR = 365 * DAY;
 
@@ -68,7 +69,7 @@ describe("the P-256 chain over years", () => {
     const next = await addLaterRoot(world.path, (empty) => createRoot(empty, sealer, "Next", world.state.now));
     Object.assign(world.trust, {
       rootCertificate: next,
-      replacedRoots: [root.certificate],
+      replacedRoots: [...(world.trust.replacedRoots ?? []), root.certificate],
       overlapUntil,
       wasRootStolen: overlapUntil === 0,
     });
@@ -192,6 +193,14 @@ describe("the P-256 chain over years", () => {
     expect([old, chain.root].map(isAcceptedUnder)).to.deep.equal([false, true]);
   });
 
+  it("makes a re-key during the overlap of a lost key an obstacle of a local mesh", async () => {
+    await replaced("lost");
+    world.state.generation = 2;
+    expect(await operator().add().catch(obstacleOfRefusal)).to.include("mesh issuer end-overlap");
+    await operator().endOverlap();
+    expect(isAcceptedUnder((await operator().add()).chain.root)).to.equal(true);
+  });
+
   for (const which of ["first", "P-256"]) {
     it(`keeps neither the old root nor its issuers if the ${which} root's key was stolen`, async () => {
       await (which === "first" ? replaced("kept", {}, 0) : replaced("kept", { stolen: true }));
@@ -209,12 +218,38 @@ describe("the P-256 chain over years", () => {
       sign: byFirstRoot,
     });
     for (const one of world.validators) await one.chain.take(chain.encoded);
-    for (const holder of world.mesh().holders) {
-      const { request } = holder;
-      holder.request = async (path, body) => (path.endsWith("/1") ? recordsOf(1, 1) : request(path, body));
-    }
     await replaceFirstRoot();
     expect(await codeOf(operator().add({ replaceRoot: true }))).to.equal("p256-root-differs");
+  });
+
+  /** Has a thief of the first root's key add the issuer, with a P-256 root and a name of its own. */
+  async function addedByThief(): Promise<void> {
+    world.state.names = ["thief.test"];
+    await world.operator({ ...keeper, folder: { path: await scratchFolder() } }).add();
+    world.state.names = [];
+  }
+
+  it("passes no name of a thief's chain on to the new P-256 root", async () => {
+    await addedByThief();
+    await replaceFirstRoot();
+    await operator().add({ replaceRoot: true });
+    expect(Buffer.from(newest().encoded).includes("thief.test")).to.equal(false);
+  });
+
+  it("gives a thief's P-256 root no overlap from a later, planned replacement", async () => {
+    await addedByThief();
+    await replaceFirstRoot(0);
+    await replaceFirstRoot();
+    expect((await operator().add({ replaceRoot: true })).chain.overlap?.until).to.equal(undefined);
+  });
+
+  it("refuses a new certificate for the stolen key as its replacement", async () => {
+    const [{ chain }, path] = [await operator().add(), join(world.path, "p256")];
+    const { key, sign } = await openRoot(path, keeper.sealer);
+    const again = await createRootCertificate({ ...chain.root, key, commonName: "Next", sign: (tbs) => sign("", tbs) });
+    await writeFile(join(path, "root.pem"), pem("CERTIFICATE", again));
+    await replaceFirstRoot();
+    expect(await codeOf(operator().add({ replaceRoot: true, stolen: true }))).to.equal("same-root");
   });
 
   it("asks a new external root once for each signature of an overlap", async () => {

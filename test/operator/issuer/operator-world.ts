@@ -91,7 +91,9 @@ export async function operatorWorld(folder: string, makeRoot?: (path: string) =>
       const store = { [CHAIN_PATH.chain]: chain, [CHAIN_PATH.firstRootCrl]: list }[route.replace(/\?.*/, "")];
       if (store === undefined) {
         const number = Number(route.split("/").at(-1));
-        return chain.current()?.wanted === number ? state.records(number, position) : encodeIssuerRecords([]);
+        const { wanted, issuers = [] } = chain.current() ?? {};
+        const isKnown = wanted === number || issuers.some((one) => one.number === number);
+        return isKnown ? state.records(number, position) : encodeIssuerRecords([]);
       }
       const stored = body === undefined ? store.current() : await store.take(body);
       if (stored !== undefined) return stored.encoded;
