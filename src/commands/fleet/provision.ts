@@ -175,7 +175,7 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
         `folder       ${batch.path}${firstBoot ? "" : "; the delivery of each device is in devices/<position>"}`,
         `first start  devices look for the mesh at today's validators${lastingNames ? ` and at ${lastingNames.join(", ")}` : "; for long storage, add a DNS name with --lasting-name"}`,
         firstBoot
-          ? "shards       none: they need a key in the manifest"
+          ? "shards       each device requests its shard root at its first use"
           : master === undefined
             ? "shards       after `swarmkeep shards init`, each device gets its shard root with its first shards"
             : "shards       the deliveries contain the devices' shard roots",
