@@ -81,6 +81,16 @@ export interface HandoverOptions extends SerialRules {
   readonly signal: AbortSignal;
 }
 
+/** The previous members' records of certificates. */
+export interface PreviousRecords {
+  readonly sources: readonly RecordSource[];
+  readonly quorum: Quorum;
+  /** The values of `known` in the pages of a member that has completed its own handover. */
+  readonly terms: readonly string[];
+  /** Aborted when the handover ends. */
+  readonly signal: AbortSignal;
+}
+
 /** An earlier committee. */
 interface Earlier {
   readonly peers: Peers;
@@ -132,6 +142,12 @@ export class Handover {
   /** Number of committees that were asked. */
   get offices(): number {
     return this.#earlier.size;
+  }
+
+  get previousRecords(): PreviousRecords {
+    const { office, before, signal } = this.#options;
+    const sources = signal.aborted ? [] : this.#sources(before, "certificates", 0);
+    return { sources, quorum: quorumOf(before.committee.length), terms: [before, office].map(officeName), signal };
   }
 
   /** Takes over a whole table, as background work. @throws the signal's reason; errors of the database */
@@ -207,15 +223,13 @@ export class Handover {
     signal: AbortSignal,
     isUrgent: boolean,
   ): Promise<number> {
-    const { office, signingStatus, own, account, patience } = this.#options;
-    const { members, hadSeat, reader, remaining } = this.#committee(from);
+    const { office, signingStatus, patience } = this.#options;
+    const { members, reader, remaining } = this.#committee(from);
     const { n, f } = quorumOf(from.committee.length);
-    const request = { ceremony: Number(office.ceremony), table, since: this.#since[table] };
-    const sources = members.map((member) => member.source(request));
-    const self: RecordSource | undefined = own && { name: account, read: async (part) => own({ ...request, ...part }) };
+    const since = this.#since[table];
     // The members of a committee that was removed from office may be permanently unavailable.
     const isGone = office.ceremony < from.ceremony;
-    const { end, reports } = await reader.round(self && hadSeat ? [...sources, self] : sources, range, {
+    const { end, reports } = await reader.round(this.#sources(from, table, since), range, {
       f,
       needed: remaining.get(table) ?? n - f,
       // Claims are awaited without a time limit, because a missing claim could let a serial be signed twice.
@@ -231,7 +245,7 @@ export class Handover {
       table,
       reports.map((one) => ({
         ...one,
-        entries: this.#limits?.permitted(table, one.entries, request.since) ?? one.entries,
+        entries: this.#limits?.permitted(table, one.entries, since) ?? one.entries,
       })),
       quorumOf(from.committee.length),
       members.filter(({ isOutdated }) => isOutdated).length,
@@ -308,6 +322,15 @@ export class Handover {
         }
       }
     }
+  }
+
+  #sources(from: Office, table: Table, since: number): RecordSource[] {
+    const { office, own, account } = this.#options;
+    const { members, hadSeat } = this.#committee(from);
+    const request = { ceremony: Number(office.ceremony), table, since };
+    const sources = members.map((member) => member.source(request));
+    const self: RecordSource | undefined = own && { name: account, read: async (part) => own({ ...request, ...part }) };
+    return self && hadSeat ? [...sources, self] : sources;
   }
 
   #committee(office: Office): Earlier {

@@ -21,7 +21,7 @@ import { type HandoverRequest, type RecordPage, decodeHandoverRequest, encodeRec
 import { stateAfterJournal } from "../compat/issued-journal.js";
 import { SerialReaders } from "../compat/serial-readers.js";
 import { removeReports } from "../compat/serial-report.js";
-import { Handover, type HandoverOptions, firstPeriodAt } from "./handover.js";
+import { Handover, type HandoverOptions, type PreviousRecords, firstPeriodAt } from "./handover.js";
 import type { IssuedStore } from "./issued-store.js";
 import { crlTimesOf, isBegunLongPeriod } from "./fleet-periods.js";
 import { Rebuilding, recordsLost, stillRebuilding } from "./rebuilding.js";
@@ -210,6 +210,12 @@ export class Inheritance {
     if (isLost || lacksSerials || begins === null) return undefined;
     const pending = this.#pending;
     return pending === undefined || known === officeName(pending.office) || begins >= pending.time ? begins : undefined;
+  }
+
+  /** The records that are being copied; undefined if there are none, or this member's own record is incomplete too. */
+  get previousRecords(): PreviousRecords | undefined {
+    const { isLost, lacksSerials } = this.#options.issued.state;
+    return isLost || lacksSerials ? undefined : this.#pending?.handover?.previousRecords;
   }
 
   /** The index below which this validator has taken over the certificates of all devices. */

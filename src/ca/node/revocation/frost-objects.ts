@@ -33,11 +33,12 @@ import {
 import { refusalsIn } from "../issuing/collecting.js";
 import type { Replicating } from "../replication/replication.js";
 import { ListAgreement, type Listed } from "./list-agreement.js";
+import { PreviousSerials } from "./previous-serials.js";
 import type { RevokedStore } from "./revoked-store.js";
 import { type Selection, SerialAgreement, type SerialAgreementOptions } from "./serial-agreement.js";
 import type { HeadStore } from "./head-store.js";
 import type { ListKind, RevocationFiles } from "./revocation-files.js";
-import type { FileName, PublishedFile, X509Files } from "./x509-files.js";
+import { CRL_DOWNLOAD, type FileName, type PublishedFile, type X509Files } from "./x509-files.js";
 import type { RootStore } from "../issuing/root-store.js";
 
 type ResultKind = FrostResult["kind"];
@@ -54,7 +55,7 @@ const RETRY_MILLISECONDS = 10_000;
 /** Longest wait of the next head for a long CRL, in seconds and as a part of a head's lifetime. */
 const LIST_WAIT = { seconds: 60, part: 1 / 4 } as const;
 
-export interface FrostObjectsOptions extends Omit<FrostSigning, "topics">, SerialAgreementOptions {
+export interface FrostObjectsOptions extends Omit<FrostSigning, "topics">, Omit<SerialAgreementOptions, "previous"> {
   readonly signingStatus: SigningStatus;
   readonly heads: HeadStore;
   readonly files: X509Files;
@@ -73,7 +74,7 @@ export interface FrostObjectsOptions extends Omit<FrostSigning, "topics">, Seria
 }
 
 export class FrostObjects {
-  readonly #options: FrostObjectsOptions;
+  readonly #options: FrostObjectsOptions & SerialAgreementOptions;
   /** Messages that this member signs on others' request. */
   readonly topics: FrostTopics;
   readonly agreement: ListAgreement;
@@ -90,7 +91,7 @@ export class FrostObjects {
   readonly #verdicts = new WeakMap<PublishedFile, boolean>();
 
   constructor(options: FrostObjectsOptions) {
-    this.#options = options;
+    this.#options = { ...options, previous: new PreviousSerials(options.context.meshId, options.clock) };
     this.agreement = new ListAgreement({ book: options.revoked, peers: options.peers });
     const list = (kind: ListKind) => ({
       [kind]: async ({ number, seat, request }: FrostCommitRequest) => {
@@ -224,14 +225,18 @@ export class FrostObjects {
     const { peers, trust, checks, replication, log } = this.#options;
     const name = kind === FROST_KIND.crl ? "crl" : "deltaCrl";
     void replication.refresh();
-    for (const seat of peers.seats) {
+    // Try all members with the short default timeout first, so that a silent one does not cost a minute.
+    const attempts = peers.seats.map((seat) => ({ seat, limits: { maximumAnswerBytes: MAXIMUM_CRL_LENGTH } }));
+    for (const { seat, limits } of attempts) {
       try {
-        const list = readCrlFrame(await peers.get(seat, CA_PATH[name], { maximumAnswerBytes: MAXIMUM_CRL_LENGTH }));
+        const list = readCrlFrame(await peers.get(seat, CA_PATH[name], limits));
         if (list.number !== number || (list.base === undefined) !== (name === "crl")) continue;
         checkSignedBySwarm(list, trust.keys.ed25519, checks.device, "revocation list");
         return await this.#putList(name, list.encoded);
       } catch (error) {
         log.debug({ seat, error }, "has no valid revocation list");
+        const isSlow = error instanceof SwarmkeepError && error.code === "timeout";
+        if (isSlow && limits !== CRL_DOWNLOAD) attempts.push({ seat, limits: CRL_DOWNLOAD });
       }
     }
   }

@@ -29,6 +29,8 @@ export interface HeadDevice extends ListedDevice {
   readonly registrar: string;
   /** The block of its batch's registration. */
   readonly registeredIn: number;
+  /** The block whose time is `since`. */
+  readonly listedIn: number;
 }
 
 export interface LedgerTimes {
@@ -112,21 +114,22 @@ export class ListedDevices {
     let batch: BatchFacts | undefined;
     // Neighbours are often listed in the same block, and then have the same periods.
     let last: { block: number; since: number; periods: number[] } | undefined;
-    for (const { bit, since: block, held } of bits) {
+    for (const { bit, since: listedIn, held } of bits) {
       const index = WORD_DEVICES * word + bit;
       if (batch === undefined || index >= batch.end) [batch, last] = [this.#batchOf(BigInt(index)), undefined];
       // A batch's last word can have bits without a device.
       if (batch === undefined) continue;
-      if (last?.block !== block) {
-        const since = await this.ledger.timeOf(block);
+      if (last?.block !== listedIn) {
+        const since = await this.ledger.timeOf(listedIn);
         const isOffered = isX509Offered(batch, this.times);
-        last = { block, since, periods: isOffered ? periodsOf({ ...batch, since }, this.head.issued, this.times) : [] };
+        const periods = isOffered ? periodsOf({ ...batch, since }, this.head.issued, this.times) : [];
+        last = { block: listedIn, since, periods };
       }
       if (last.periods.length === 0) continue;
       const { maximumLifetime, quota, registrar, registeredIn } = batch;
       const { since, periods } = last;
       const state = given ?? (held ? STATE.held : STATE.revoked);
-      devices.push({ index, since, held, state, periods, maximumLifetime, quota, registrar, registeredIn });
+      devices.push({ index, since, held, state, periods, maximumLifetime, quota, registrar, registeredIn, listedIn });
     }
     return devices;
   }

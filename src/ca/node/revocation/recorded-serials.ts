@@ -12,22 +12,29 @@ import { type Entry, byDevice, certificateOf, deviceOf, isMark } from "../../rec
 import type { IssuedStore } from "../issuing/issued-store.js";
 import { type HeadDevice, type ListedDevices, WORD_DEVICES, rankOf } from "./listed-devices.js";
 
+/** The part of the previous committee's record that a member has read ahead of the handover. */
+export interface ReadAhead extends Pick<MemberRecord, "begins"> {
+  /** Returns the positions of a device's certificates; undefined if they have not been read. */
+  positionsOf(device: HeadDevice): readonly number[] | undefined;
+}
+
 export interface MemberRecord {
   readonly meshId: Uint8Array;
   readonly issued: Pick<IssuedStore, "store" | "certificates">;
   /** The time since which the record has no gaps, in seconds since 1970; 0 if it has none at all. */
   readonly begins: number;
+  readonly ahead?: ReadAhead | undefined;
 }
 
 /** Returns the serials that a member cannot deny: those in its record, and all that a gap in the record could hide. */
 export async function recordedSerials(
   listed: ListedDevices,
-  { meshId, issued, begins }: MemberRecord,
+  { meshId, issued, begins, ahead }: MemberRecord,
   room = new CrlRoom(),
 ): Promise<FittedEntries & Reported> {
   // Wait for the claims that were queued before this member learned of a revocation.
   await issued.store.writeUnsynced(() => undefined);
-  const [inGap, serialOf] = [gapFinder(listed, begins), meshSerials(meshId, nativeSha256)];
+  const [inGap, serialOf] = [gapFinder(listed), meshSerials(meshId, nativeSha256)];
   const recorded: number[] = [];
   for await (const word of listed.words()) {
     const entries = entriesOfWord(issued, word);
@@ -37,12 +44,15 @@ export async function recordedSerials(
       const [sure, doubtful] = [rankOf(device, "recorded"), rankOf(device, "gap")];
       if (room.isFull(registrar, sure)) continue;
       const used = positionsOf(entries.get(index) ?? [], device, listed, serialOf);
+      const earlier = ahead?.positionsOf(device);
+      for (const position of earlier ?? []) used.add(position);
       for (const position of used) {
         room.add(registrar, sure, placeOf(index, position));
         recorded.push(placeOf(index, position));
       }
-      if (begins === 0 || room.isFull(registrar, doubtful)) continue;
-      for (const position of await inGap(device)) {
+      const gapEnd = ahead && earlier ? ahead.begins : begins;
+      if (gapEnd === 0 || room.isFull(registrar, doubtful)) continue;
+      for (const position of await inGap(device, gapEnd)) {
         if (!used.has(position)) room.add(registrar, doubtful, placeOf(index, position));
       }
     }
@@ -62,7 +72,7 @@ function entriesOfWord({ certificates }: MemberRecord["issued"], word: number): 
 }
 
 /** Returns the positions of a device's unexpired certificates. The record has their serials, but not period and k. */
-function positionsOf(
+export function positionsOf(
   entries: readonly Entry[],
   device: HeadDevice,
   { head, times }: ListedDevices,
@@ -91,11 +101,11 @@ function positionsOf(
 }
 
 /** Returns a function that lists the positions that a device can have used between its registration and `begins`. */
-function gapFinder({ ledger, head, times }: ListedDevices, begins: number): (device: HeadDevice) => Promise<number[]> {
-  // A handover rounds `begins` down to a period, and a migrated record has no expiry times for two periods.
-  const end = begins + 2 * times.certificatePeriodSeconds + CLOCK_SKEW_SECONDS;
+function gapFinder({ ledger, head, times }: ListedDevices): (device: HeadDevice, begins: number) => Promise<number[]> {
   const registrations = new Map<number, number>();
-  return async (device) => {
+  return async (device, begins) => {
+    // A handover rounds `begins` down to a period, and a migrated record has no expiry times for two periods.
+    const end = begins + 2 * times.certificatePeriodSeconds + CLOCK_SKEW_SECONDS;
     const { periods, quota, registeredIn } = device;
     // The ledger node may have pruned the block.
     const registered = registrations.get(registeredIn) ?? (await ledger.timeOf(registeredIn).catch(() => 0));

@@ -7,6 +7,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { lacks } from "../../../base/compat/peer.js";
+import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
 import { seconds } from "../../../base/runtime/clock.js";
 import { retry } from "../../../base/runtime/retry.js";
@@ -27,7 +28,9 @@ import {
 } from "../../core/crl-reports.js";
 import type { DrlHead } from "../../core/drl.js";
 import { CA_PATH } from "../../core/paths.js";
+import type { Inheritance } from "../issuing/inheritance.js";
 import type { ListedDevices } from "./listed-devices.js";
+import type { PreviousSerials } from "./previous-serials.js";
 import { type MemberRecord, recordedSerials } from "./recorded-serials.js";
 import { selectSerials, undenied } from "./selection.js";
 
@@ -42,7 +45,9 @@ const HANDOVER_WAIT = 1 / 4;
 export interface SerialAgreementOptions extends Pick<FrostSigning, "committee" | "signer" | "peers" | "clock"> {
   readonly context: Pick<MemberRecord, "meshId">;
   readonly issued: MemberRecord["issued"];
-  readonly inheritance: { readonly recordBegins: number | undefined };
+  readonly inheritance: Pick<Inheritance, "recordBegins" | "previousRecords">;
+  /** Shared by all heads of a term. */
+  readonly previous: PreviousSerials;
   readonly checks: SignatureChecks;
   /** Timestamp of the block in which the committee took office. */
   readonly since: number;
@@ -215,20 +220,24 @@ export class SerialAgreement {
     const { peers, committee, checks } = this.#options;
     const request = encodeReportRequest({ number: this.head.number, digest });
     const encoded = await peers.post(from, CA_PATH.crlReport, request, undefined, REPORT_LIMITS);
+    const received = nativeSha256(encoded);
+    if (digest !== null && !equalBytes(received, digest))
+      throw this.#bad(`a report that seat ${from} has not proposed`);
     const { seat, packed, signature } = decodeCrlReport(encoded);
     const key = committee.keys.verificationKeys.find((one) => one.seat === seat)?.g1;
     if (key === undefined || !checks.bls.verify(key, reportToSign(this.head, seat, nativeSha256(packed)), signature)) {
       throw this.#bad(`a report that seat ${seat} has not signed`);
     }
-    return { seat, ...decodeReported(packed), encoded, digest: nativeSha256(encoded) };
+    return { seat, ...decodeReported(packed), encoded, digest: received };
   }
 
   async #makeReport(): Promise<Report> {
-    const { context, issued, inheritance, signer } = this.#options;
+    const { context, issued, inheritance, previous, signer } = this.#options;
+    if (inheritance.recordBegins === undefined) await this.#readAhead();
     const begins = inheritance.recordBegins ?? Infinity;
     if (begins === Infinity && this.#isTermYoung())
       throw pending("this member is still copying records of certificates");
-    const record = { meshId: context.meshId, issued, begins };
+    const record = { meshId: context.meshId, issued, begins, ahead: begins === Infinity ? previous : undefined };
     const { crowded, ...reported } = await recordedSerials(await this.#listed(), record);
     this.#crowded = crowded;
     const [{ seat }, packed] = [signer, encodeReported(reported)];
@@ -237,13 +246,21 @@ export class SerialAgreement {
     return { seat, ...reported, encoded, digest: nativeSha256(encoded) };
   }
 
+  /** Begins halfway through the wait for the handover, so that a quick handover causes no second reading. */
+  async #readAhead(): Promise<void> {
+    const { inheritance, previous } = this.#options;
+    if (this.#isTermYoung(HANDOVER_WAIT / 2) || (await this.#possible()) <= TOLERATED_ENTRIES) return;
+    const records = inheritance.previousRecords;
+    if (records !== undefined) await previous.read(await this.#listed(), records);
+  }
+
   #withDigest(digest: Uint8Array): Report | undefined {
     return [...this.#reports.values()].find((report) => bytesToHex(report.digest) === bytesToHex(digest));
   }
 
-  #isTermYoung(): boolean {
+  #isTermYoung(part = HANDOVER_WAIT): boolean {
     const { clock, since } = this.#options;
-    return seconds(clock) < since + HANDOVER_WAIT * (this.head.expires - this.head.issued);
+    return seconds(clock) < since + part * (this.head.expires - this.head.issued);
   }
 
   #bad(what: string): SwarmkeepError {

@@ -14,6 +14,9 @@ import { type ListHistory, historyOf } from "./list-history.js";
 
 export type FileName = "authority" | "firstAuthority" | "crl" | "deltaCrl";
 
+/** Limits for the download of a CRL from another member. */
+export const CRL_DOWNLOAD = { maximumAnswerBytes: MAXIMUM_CRL_LENGTH, timeoutMilliseconds: 60_000 } as const;
+
 export interface PublishedFile {
   /** DER. */
   readonly content: Uint8Array;

@@ -10,23 +10,18 @@ import { parseEndpoint } from "../../../base/net/endpoint.js";
 import { IdleConnections } from "../../../base/net/idle-connections.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 
+interface Limits {
+  readonly maximumAnswerBytes?: number;
+  readonly timeoutMilliseconds?: number;
+}
+
 export interface Peers {
   /** The other members' seats. */
   readonly seats: readonly number[];
   /** Posts a CBOR body to a member. @throws SwarmkeepError of kind `network` or `refused` */
-  post(
-    seat: number,
-    path: string,
-    body: Uint8Array,
-    signal?: AbortSignal,
-    limits?: { readonly maximumAnswerBytes?: number; readonly timeoutMilliseconds?: number },
-  ): Promise<Uint8Array>;
+  post(seat: number, path: string, body: Uint8Array, signal?: AbortSignal, limits?: Limits): Promise<Uint8Array>;
   /** Gets `path` from a member. @throws SwarmkeepError of kind `network` or `refused` */
-  get(
-    seat: number,
-    path: string,
-    options?: { readonly signal?: AbortSignal; readonly maximumAnswerBytes?: number },
-  ): Promise<Uint8Array>;
+  get(seat: number, path: string, options?: Limits & { readonly signal?: AbortSignal }): Promise<Uint8Array>;
   close(): void;
 }
 

@@ -7,6 +7,7 @@ import { systemClock } from "../../../../src/base/runtime/clock.js";
 import type { DataFolder } from "../../../../src/base/runtime/data-folder.js";
 import { nativeSha256 } from "../../../../src/base/runtime/sha256.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
+import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import * as reports from "../../../../src/ca/core/crl-reports.js";
 import { crlTwinToSign } from "../../../../src/ca/core/issuer/crl-twin.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
@@ -26,7 +27,7 @@ import { IS_LONG_RUN } from "../../../long-run.js";
 import { NOW, p256Holder } from "../../core/fixtures.js";
 import { madeTwins } from "../../core/issuer/made-twins.js";
 import { type TestMember, fourMembers } from "../four-members.js";
-import { factsOf } from "../record/record-mesh.js";
+import { RecordMesh, factsOf } from "../record/record-mesh.js";
 import { DAY, LARGE, SMALL, type YearLedger, issuedEntry, twoCertificatesEach, yearLedger } from "./year-ledger.js";
 
 const NEVER = new AbortController().signal;
@@ -211,6 +212,47 @@ describe("the serials of a CRL", function () {
     expect(await signed()).to.equal(undefined);
     now += 450;
     expect(await signed()).to.have.length.above(8_000);
+  });
+
+  it("are exact while one previous member slows down the handover to a wholly new committee", async () => {
+    const mesh = await RecordMesh.found(8);
+    const entries = [issuedEntry(LARGE), issuedEntry(LARGE + 19_999)];
+    for (const number of [2, 3, 4]) await mesh.at(number).issued.certificates.store(entries);
+    mesh.at(4).answer = () => new Promise(() => undefined);
+    await mesh.rotate([5, 6, 7, 8]);
+    for (const seat of [1, 2, 3, 4]) {
+      for (const name of ["recordBegins", "previousRecords"] as const) {
+        Object.defineProperty(at(seat).inheritance, name, { get: () => mesh.at(4 + seat).inheritance[name] });
+      }
+    }
+    ledger.flip("revoked", LARGE, 20_000);
+    now += 450;
+    const { places } = reports.decodeReported(reports.decodeCrlReport(await reportOf(1)).packed);
+    expect(reports.indexAt(places.at(-1) ?? 0)).to.equal(LARGE + 19_999);
+    expect(await signed()).to.deep.equal([CERTIFICATE, ...entries].map(serialOf));
+    expect(at(1).inheritance.recordBegins).to.equal(undefined);
+  });
+
+  it("are not taken from another report than the proposed one", async () => {
+    const proposed = propose([await reportOf(1), await reportOf(2), lie(Float64Array.of(1))]);
+    const { report } = at(4).frost;
+    at(4).frost.report = async (body) => {
+      const answer = await report(body);
+      return reports.decodeCrlReport(answer).seat === 4 ? lie(Float64Array.of(2)) : answer;
+    };
+    expect(await codeOf(proposed)).to.equal("bad-reports");
+  });
+
+  it("reach a member that was away, also if the download takes half a minute", async () => {
+    const { member, frost, list } = at(4);
+    member.isAway = true;
+    await signed();
+    member.peers.get = async (seat, _, { timeoutMilliseconds = 5_000 } = {}) => {
+      if (timeoutMilliseconds > 30_000) return at(seat).list();
+      throw new SwarmkeepError("no answer", { kind: "network", code: "timeout", advice: "Try again." });
+    };
+    await frost.take({ kind: FROST_KIND.crl, number: ledger.head.number, signature: at(1).list().subarray(-64) });
+    expect(list()).to.deep.equal(at(1).list());
   });
 
   it("hold back the next head until a long list is signed, for at most a minute", async () => {

@@ -94,6 +94,7 @@ describe("revocation of one certificate", () => {
     const lists = new RevocationFiles({ projection, ticks, generation: 1, meshId, timeOf: async () => NOW });
     const frost = new FrostObjects({
       ...member,
+      context: { meshId },
       signingStatus,
       files,
       lists,

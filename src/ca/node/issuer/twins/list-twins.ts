@@ -23,10 +23,10 @@ import {
 } from "../../../core/issuer/twin-api.js";
 import { signedByIssuer } from "../../../core/issuer/twin.js";
 import { signedBySwarm } from "../../../core/x509/x509-authority.js";
-import { MAXIMUM_CRL_LENGTH, readCrlFrame, verifyCrl } from "../../../core/x509/x509-crl.js";
+import { readCrlFrame, verifyCrl } from "../../../core/x509/x509-crl.js";
 import { neededAuthority } from "../../issuing/authority.js";
 import type { IssuingOptions } from "../../issuing/issuing.js";
-import type { X509Files } from "../../revocation/x509-files.js";
+import { CRL_DOWNLOAD, type X509Files } from "../../revocation/x509-files.js";
 import type { ChainStore } from "../chain-store.js";
 import { ISSUER_KIND, type IssuerSigning } from "../signing.js";
 import type { ListFiles } from "./list-files.js";
@@ -202,7 +202,7 @@ export class ListTwins {
   /** Fetches the TBSCertList that another member has for a head, without verifying it. */
   async #listOf(seat: number, isDelta: boolean, number: number): Promise<Uint8Array> {
     const { signingStatus, peers, clock, signal } = this.#options;
-    const options = { signal, maximumAnswerBytes: MAXIMUM_CRL_LENGTH };
+    const options = { signal, ...CRL_DOWNLOAD };
     const name = `${signingStatus.committee?.accounts.get(seat)} ${isDelta}`;
     let download = this.#downloads.get(name);
     if (download?.number !== number) {

@@ -1,0 +1,118 @@
+/**
+ * Reads the serials of revoked devices from the previous committee, ahead of a slow handover
+ * (docs/protocol/certificates.md, section 4.1). The handover waits for every member at each page. Here each member is
+ * read at its own speed and t of them are enough, so that f slow ones cannot keep a certificate off the CRL.
+ */
+import { type Clock, pause } from "../../../base/runtime/clock.js";
+import { nativeSha256 } from "../../../base/runtime/sha256.js";
+import { KeyedQueues } from "../../../base/runtime/work-queue.js";
+import { type Places, placeOf, reportedBy } from "../../core/crl-reports.js";
+import { CrlRoom } from "../../core/crl-room.js";
+import { type SerialOf, meshSerials } from "../../core/mesh-serials.js";
+import { END_OF_INDEXES, type Entry, byDevice, deviceOf } from "../../record/entries.js";
+import { GRACE_MILLISECONDS, type RecordSource } from "../../record/merging.js";
+import type { PreviousRecords } from "../issuing/handover.js";
+import { type HeadDevice, type ListedDevices, rankOf } from "./listed-devices.js";
+import { type ReadAhead, positionsOf } from "./recorded-serials.js";
+import { undenied } from "./selection.js";
+
+/** Longest wait of a report, which is shorter than the timeout of its readers. The reading continues afterwards. */
+const WAIT_MILLISECONDS = 20_000;
+
+/** The serials in one previous member's record, and the time since which that record has no gaps. */
+interface Answer {
+  readonly places: Places;
+  readonly begins: number;
+}
+
+export class PreviousSerials implements ReadAhead {
+  begins = 0;
+  readonly #clock: Clock;
+  readonly #serialOf: SerialOf;
+  readonly #passes = new KeyedQueues();
+  /** Each device's serials as period * quota + k, since their positions change from head to head. */
+  readonly #used = new Map<number, readonly number[]>();
+  /** The devices that were listed up to this block have been read. */
+  #block = -1;
+
+  constructor(meshId: Uint8Array, clock: Clock) {
+    [this.#serialOf, this.#clock] = [meshSerials(meshId, nativeSha256), clock];
+  }
+
+  positionsOf({ index, listedIn, periods, quota }: HeadDevice): number[] | undefined {
+    if (listedIn > this.#block) return undefined;
+    return (this.#used.get(index) ?? [])
+      .map((serial) => periods.indexOf(Math.floor(serial / quota)) * quota + (serial % quota))
+      .filter((position) => position >= 0);
+  }
+
+  /** Reads the devices that were listed since the last call. Resolves after `WAIT_MILLISECONDS` at the latest. */
+  async read(listed: ListedDevices, records: PreviousRecords): Promise<void> {
+    const over = new AbortController();
+    const pass = this.#passes.run("", () => this.#pass(listed, records));
+    await Promise.race([pass, pause(WAIT_MILLISECONDS, over.signal, this.#clock)]).finally(() => over.abort());
+  }
+
+  async #pass(listed: ListedDevices, records: PreviousRecords): Promise<void> {
+    const { quorum, signal } = records;
+    if (signal.aborted || listed.head.blockNumber <= this.#block) return;
+    const answers = await this.#askAll(listed, records);
+    if (answers.length < quorum.t) return;
+    const all = answers.map(({ places }) => places);
+    for await (const { devices } of listed.selected(undenied(all, quorum))) {
+      for (const { index, positions = [], periods, quota } of devices) {
+        const serials = positions.map((at) => (periods[Math.floor(at / quota)] as number) * quota + (at % quota));
+        this.#used.set(index, serials);
+      }
+    }
+    // Adopt a gap that more than f members have, as the handover does.
+    const gapEnds = answers.map(({ begins }) => begins).sort((a, b) => b - a);
+    this.begins = Math.max(this.begins, gapEnds[quorum.f] ?? 0);
+    this.#block = listed.head.blockNumber;
+  }
+
+  /** If the first t answers leave a serial in doubt, the other members get as much time again, and a grace. */
+  async #askAll(listed: ListedDevices, records: PreviousRecords): Promise<Answer[]> {
+    const [{ sources, quorum }, clock] = [records, this.#clock];
+    const [over, started, answers] = [new AbortController(), clock.now(), [] as Answer[]];
+    const signal = AbortSignal.any([records.signal, over.signal]);
+    const ended = new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
+    const asked = sources.map(async (source) => {
+      const answer = await this.#ask(source, listed, { ...records, signal });
+      if (answer === undefined || answers.push(answer) < quorum.t) return;
+      const all = answers.map(({ places }) => places);
+      const isInDoubt = undenied(all, quorum).length > reportedBy(quorum.f + 1, all).length;
+      if (isInDoubt) await pause(clock.now() - started + GRACE_MILLISECONDS, signal, clock);
+      over.abort();
+    });
+    await Promise.race([ended, Promise.allSettled(asked)]);
+    over.abort();
+    return [...answers];
+  }
+
+  /** @returns undefined if the member has not completed its own handover, and so cannot deny a serial */
+  async #ask(
+    source: RecordSource,
+    listed: ListedDevices,
+    { terms, signal }: PreviousRecords,
+  ): Promise<Answer | undefined> {
+    const room = new CrlRoom();
+    let [entries, end, begins] = [new Map<number, readonly Entry[]>(), 0, 0];
+    for await (const { devices } of listed.selected()) {
+      for (const device of devices.filter(({ listedIn }) => listedIn > this.#block).sort((a, b) => a.index - b.index)) {
+        signal.throwIfAborted();
+        const { index, registrar } = device;
+        if (index >= end) {
+          const page = await source.read({ from: index, to: END_OF_INDEXES }, signal);
+          if (page.begins === null || page.known === null || !terms.includes(page.known)) return undefined;
+          entries = new Map(byDevice(page.entries).map((own) => [deviceOf(own[0] as Entry), own]));
+          [end, begins] = [page.end, Math.max(begins, page.begins)];
+        }
+        for (const position of positionsOf(entries.get(index) ?? [], device, listed, this.#serialOf)) {
+          room.add(registrar, rankOf(device, "recorded"), placeOf(index, position));
+        }
+      }
+    }
+    return { places: room.fit().places, begins };
+  }
+}

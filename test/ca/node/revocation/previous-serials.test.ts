@@ -1,0 +1,75 @@
+/** A member with an empty record reads ahead from four previous members, of which the first may be dishonest. */
+import { expect } from "chai";
+
+import { FakeClock } from "../../../../src/base/runtime/clock.js";
+import { quorumOf } from "../../../../src/base/statements/quorum.js";
+import { decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
+import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
+import { PreviousSerials } from "../../../../src/ca/node/revocation/previous-serials.js";
+import { recordedSerials } from "../../../../src/ca/node/revocation/recorded-serials.js";
+import { type Entry, deviceOf, hexOf, serialOf } from "../../../../src/ca/record/entries.js";
+import type { RecordSource } from "../../../../src/ca/record/merging.js";
+import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { NOW, meshId, signX509 } from "../../core/fixtures.js";
+import { DAY, LARGE, SMALL, type YearLedger, issuedEntry, yearLedger } from "./year-ledger.js";
+
+const CERTIFICATE = issuedEntry(SMALL + 1, NOW - DAY, { k: 2 });
+const SILENT: RecordSource = { name: "", read: () => new Promise(() => undefined) };
+
+/** Returns a member whose pages have one device each. */
+function memberWith(all: readonly Entry[], { known = "previous", begins = 0 } = {}): RecordSource {
+  return {
+    name: "",
+    read: async ({ from }) => ({ entries: all.filter((one) => deviceOf(one) === from), end: from + 1, known, begins }),
+  };
+}
+
+describe("the serials that a member reads ahead of a handover", () => {
+  const [signer, other] = [memberWith([CERTIFICATE]), memberWith([])];
+  let ledger: YearLedger, issued: IssuedStore, clock: FakeClock, ahead: PreviousSerials;
+
+  async function reported(...sources: RecordSource[]): Promise<string[]> {
+    const [{ head, finalised }, lists, { signal }] = [ledger, ledger.newLists(), new AbortController()];
+    const listed = await lists.devicesOf(head, finalised);
+    await ahead.read(listed, { sources, quorum: quorumOf(4), terms: ["previous"], signal });
+    const { places } = await recordedSerials(listed, { meshId, issued, begins: Infinity, ahead });
+    const list = await lists.toSign(FROST_KIND.crl, head, finalised, undefined, places);
+    return decodeCrl(signX509(list as Uint8Array)).entries.map(({ serial }) => hexOf(serial));
+  }
+  beforeEach(async () => {
+    [ledger, issued] = [await yearLedger(), await IssuedStore.open(await scratchFolder())];
+    ahead = new PreviousSerials(meshId, (clock = new FakeClock(1000 * NOW)));
+    ledger.flip("revoked", SMALL, 2);
+  });
+  afterEach(() => issued.close().then(removeScratchFolders));
+
+  it("include one that a dishonest signer denies, and none that it invents", async () => {
+    const liar = memberWith([issuedEntry(SMALL)], { begins: NOW });
+    expect(await reported(liar, other, signer, signer)).to.deep.equal([serialOf(CERTIFICATE)]);
+  });
+
+  it("are kept for later heads, which add the devices that were revoked since", async () => {
+    await reported(SILENT, other, signer, signer);
+    ledger.flip("revoked", LARGE, 1, 11);
+    Object.assign(ledger.head, { number: 11, blockNumber: 11, issued: NOW + 100 * DAY, expires: NOW + 101 * DAY });
+    const later = memberWith([issuedEntry(LARGE)]);
+    expect(await reported(SILENT, other, later, later)).to.deep.equal([CERTIFICATE, issuedEntry(LARGE)].map(serialOf));
+  });
+
+  for (const [what, page] of [
+    ["have a gap", { begins: NOW }],
+    ["had not completed their own handover", { known: "earlier" }],
+  ] as const) {
+    it(`are all possible ones if more than f members ${what}`, async () => {
+      expect(await reported(other, memberWith([], page), memberWith([], page), other)).to.include(
+        serialOf(CERTIFICATE),
+      );
+    });
+  }
+
+  it("are all possible ones if fewer than t members answer within 20 s", async () => {
+    const slow: RecordSource = { name: "", read: (...all) => clock.advance(20_000).then(() => SILENT.read(...all)) };
+    expect(await reported(other, other, SILENT, slow)).to.include(serialOf(CERTIFICATE));
+  });
+});
