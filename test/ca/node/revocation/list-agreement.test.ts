@@ -226,7 +226,7 @@ describe("the lists of a head with a dishonest member", () => {
       for (const seat of [1, 2, 3]) {
         const result = await collect(name, [await record(seat)]);
         // The signature may be complete before this member has read the proposal.
-        await at(seat).frost.agreement.accept(head, 4, result.request);
+        await at(seat).frost.topics[result.kind]?.({ ...result, seat: 4, tlsKey: new Uint8Array() });
         await at(seat).frost.take(result);
       }
       await signWithoutFourth();
