@@ -40,7 +40,7 @@ function routesOf(validator: Validator): Route[] {
             ? `${SHARD_PATH.map}/${fleet}/${subject}`
             : query.has(AHEAD) || path === SHARD_PATH.mapSign
               ? `${path}?${new URLSearchParams([...query]).toString()}`
-              : path.replace(":digest", digest);
+              : path.replace(":digest", digest).replace(":fleet", fleet ?? "");
       const { channelBinding: binding, pskIdentity, certificate } = peer;
       return validator.answer({ path: full, body, binding, pskIdentity, certificate });
     },
@@ -60,6 +60,7 @@ function routesOf(validator: Validator): Route[] {
     route("POST", CA_PATH.revocations),
     route("GET", `${SHARD_PATH.map}/:fleet/:subject`),
     route("POST", SHARD_PATH.mapSign),
+    route("POST", `${SHARD_PATH.master}/:fleet`),
     route("POST", SHARD_PATH.shards),
     route("POST", ATTESTATION_PATH.credentialClaims),
     { ...route("POST", ATTESTATION_PATH.verdict), bodyBytes: MAXIMUM_ATTESTATION_LENGTH },

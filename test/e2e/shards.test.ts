@@ -157,6 +157,30 @@ describe("keys in shards in a swarm of processes", () => {
     expect(await succeed(shards("open", file("sealed"), "--out", "-"))).to.equal("release 7");
   });
 
+  it("a device follows a new master once the operators have approved it", async () => {
+    const code = /approve-shard-master (\w+)/.exec(await succeed(shards("replace-master", "--yes")))?.[1] ?? "";
+    expect(await succeed(shards("master-code"))).to.contain(` ${code} --fleet`);
+    newest = /version +(\d+)/.exec(await succeed(generate()))?.[1] ?? "";
+    await read();
+    const approve = (given: string, folder: string): string[] => [
+      "validator",
+      "approve-shard-master",
+      given,
+      "--fleet",
+      fleetId,
+      "--data",
+      folder,
+    ];
+    const mistyped = code.replace(/^./, (digit) => (digit === "0" ? "1" : "0"));
+    expect((await command(approve(mistyped, mesh.validator(1).place.folder)).ended).stderr).to.contain(
+      "(bad-master-code)",
+    );
+    expect((await command(own("reconstruct")).ended).stderr).to.contain("(master-not-approved)");
+    for (const { place } of mesh.validators) await succeed(approve(code, place.folder));
+    expect(await succeed(own("reconstruct"))).to.contain(`of version ${newest}`);
+    expect(await succeed(own("open", file("sealed"), "--out", "-", "--offline"))).to.equal("release 7");
+  });
+
   it("a holder with corrupted shards is identified and replaced, and the device works without it", async () => {
     const pack = join(mesh.validator(3).place.folder, "shards", `${fleetId}-0-${newest}.pack`);
     const content = await readFile(pack);

@@ -60,6 +60,8 @@ export const TAG = {
   shardTopic: "swarmkeep/shards/v1",
   sealedRoot: "swarmkeep/sealed-root/v1",
   rootRequest: "swarmkeep/root-request/v1",
+  rootSignature: "swarmkeep/root-signature/v1",
+  masterApproval: "swarmkeep/master-approval/v1",
   rootName: "swarmkeep/root-name/v1",
   carriedKey: "swarmkeep/carried-key/v1",
   oneTimeKey: "swarmkeep/one-time-key/v1",

@@ -96,6 +96,7 @@ export const EXAMPLES: readonly string[] = [
   "validator apply --mesh mesh.json --device-folder /var/lib/swarmkeep/device",
   "validator approve --statement grant.json --yes",
   'validator approve-p256-root "$CODE"',
+  'validator approve-shard-master "$CODE" --fleet 1',
   "validator declare-compromise --mesh mesh.json",
   'validator history --account "$ACCOUNT" --mesh mesh.json',
   "validator claim --mesh mesh.json",
@@ -149,6 +150,7 @@ export const EXAMPLES: readonly string[] = [
 
   "shards init",
   "shards replace-master",
+  "shards master-code",
   "shards generate --fleet 1 --shards 5 --threshold 3",
   "shards run --fleet 1",
   "shards check --fleet 1 --replace",

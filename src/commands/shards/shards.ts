@@ -377,7 +377,7 @@ function describeUnconfirmed({ version, order, unconfirmedSeconds }: VersionInFo
 
 function describeUnknown({ version, order }: VersionInForce): string {
   const keys = `the next one gets ${order.oneTimeKeys} one-time keys and ${daysOf(order.retainSeconds)} days of retention unless --one-time-keys and --retain are given`;
-  return `neither this folder nor the holders have all entries of version ${version}, so its holders cannot be checked; ${keys}`;
+  return `neither this folder nor the holders have all entries of version ${version}, so its holders cannot be checked; ${keys}. If its devices have another master, this one needs an approval: see \`swarmkeep shards master-code\``;
 }
 
 async function check(

@@ -18,6 +18,9 @@ import { approvalName } from "../../committee/core/open-transfer.js";
 import { approve, isApproved } from "../../committee/node/signing/approvals.js";
 import { isApprovalCode } from "../../ca/core/issuer/document-kinds.js";
 import { approveP256Root } from "../../ca/node/issuer/chain-admission.js";
+import { numbersOf } from "../../fleet/grants.js";
+import { isMasterCode } from "../../shards/core/master-approval.js";
+import { approveMaster } from "../../shards/node/approved-masters.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { text } from "../shared/sessions.js";
 
@@ -83,6 +86,30 @@ export function registerApproveP256Root(group: Command): void {
         }
         await approveP256Root(await approvalsFolder(await validatorPath(context)), code);
         context.print({ code, approved: true }, "Approved: this validator accepts the P-256 root with that code.");
+      }),
+    );
+}
+
+export function registerApproveShardMaster(group: Command): void {
+  group
+    .command("approve-shard-master")
+    .description("let the devices of fleets change to another master for shards, whose owner can read what they seal")
+    .argument("<code>", "as printed by `shards master-code`; confirm it with the fleets' owner over another channel")
+    .requiredOption("--fleet <number...>", "the fleets")
+    .action(
+      action(async (context: CommandContext, options: { readonly fleet: readonly string[] }, given: string) => {
+        const [code, fleets] = [given.toLowerCase(), numbersOf(options.fleet, "--fleet").map(Number)];
+        if (!isMasterCode(code)) {
+          throw new SwarmkeepError(`${JSON.stringify(given)} is mistyped, or is not the code of a master`, {
+            kind: "usage",
+            code: "bad-master-code",
+            advice: "Give the 72 hexadecimal digits that `swarmkeep shards master-code` prints.",
+          });
+        }
+        const folder = await approvalsFolder(await validatorPath(context));
+        for (const fleetId of fleets) await approveMaster(folder, fleetId, code);
+        const verdict = `Approved: this validator confirms only that master to the devices of fleet ${fleets.join(", ")}.`;
+        context.print({ code, fleets, approved: true }, verdict);
       }),
     );
 }

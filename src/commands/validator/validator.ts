@@ -42,7 +42,7 @@ import {
 } from "../shared/options.js";
 import { registerApply } from "./apply.js";
 import { type DailyFeesOptions, dailyFeesOf, dailyFeesOption } from "../shared/daily-fees.js";
-import { registerApprove, registerApproveP256Root } from "./approve.js";
+import { registerApprove, registerApproveP256Root, registerApproveShardMaster } from "./approve.js";
 import { registerDeclare } from "./declare.js";
 import { registerRewards } from "./rewards.js";
 import { registerStake } from "./stake.js";
@@ -223,6 +223,7 @@ export function register(group: Command): void {
   registerApply(group);
   registerApprove(group);
   registerApproveP256Root(group);
+  registerApproveShardMaster(group);
   registerDeclare(group);
   registerRewards(group);
   registerStake(group);

@@ -1,6 +1,6 @@
 /**
  * Drops what a thief of the group keys can have told a device about its shards, once its owner confirms a recovery. A
- * false device root stays until the registrar's next version replaces it.
+ * false device root stays until the real master is approved, or the owner restores the device's keys.
  */
 import { existsSync } from "node:fs";
 

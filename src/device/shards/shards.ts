@@ -69,8 +69,9 @@ import type { DeviceKeystore } from "../../ca/client/provisioning/keystore.js";
 import type { Mesh } from "../mesh/mesh.js";
 import type { Transport } from "../mesh/transport.js";
 import { judgeFailures, tooFewAnswers } from "../mesh/refusals.js";
-import type { InForce, KeyUser, UseOptions } from "../../shards/client/key-user.js";
+import type { InForce, KeyUser, RebuildOptions, UseOptions } from "../../shards/client/key-user.js";
 import { durableBudget, setCountersAside, takeNumbers } from "./shard-counters.js";
+import { expectApprovedRoot } from "./root-approval.js";
 import { MAP_FILE } from "./shard-recovery.js";
 import { type RootedShards, type SigningDevice, findRoot, noShardRoot } from "./shard-root.js";
 import { EXCLUSION_FILE, exclusionIn, shardStanding } from "./shard-exclusion.js";
@@ -355,7 +356,7 @@ export function createDeviceShards<Methods>(
   const obtainShards = async (
     context: ShardContext,
     terms: ShardMapTerms,
-    { offline = false, signal }: UseOptions,
+    { offline = false, signal, isConfirmed }: RebuildOptions,
   ): Promise<RootedShards> => {
     const known = await keystore.shardRoot?.();
     let found: RootedShards | undefined;
@@ -364,6 +365,8 @@ export function createDeviceShards<Methods>(
       if (known !== undefined && stored !== undefined) return { root: Uint8Array.from(known), fetched: stored };
       if (offline) throw new ShardError("too-few-shards", "no shards of this version are stored");
       found = await fromHolders(known, context, terms, signal);
+      if (known !== undefined && found.root !== known && (await isConfirmed?.(found.root)) !== true)
+        await expectApprovedRoot(found.root, context, terms, { mesh, checks, fetch: fetchWith(signal), signal });
       await keep(known, found);
       return { ...found, root: Uint8Array.from(found.root) };
     } finally {
@@ -381,7 +384,7 @@ export function createDeviceShards<Methods>(
 
   const rebuild = async <T>(
     use: (rebuilt: InForce & Rebuilt) => Promise<T> | T,
-    given: UseOptions = {},
+    given: RebuildOptions = {},
   ): Promise<T> => {
     const { offline = false, signal } = given;
     if (offline) wipe(await storedRoot());

@@ -10,7 +10,7 @@ import { wipe } from "../../base/runtime/kdf.js";
 import { type ShardContext, deviceShardKeys, shardId } from "../../shards/keys/derivation.js";
 import { type Source, messageKeys } from "../../shards/keys/deterministic-aead.js";
 import { type VersionKeys, isSameVersion, openDeviceKeys, wipeDeviceKeys, withVersion } from "../keys/device-keys.js";
-import type { InForce, KeyAccess, Retaining, UseOptions } from "../../shards/client/key-user.js";
+import type { InForce, KeyAccess, RebuildOptions, Retaining, UseOptions } from "../../shards/client/key-user.js";
 import { joinKeys, splitKeys, unwrapKeys, wrapKeys } from "../../shards/keys/envelope.js";
 import { ShardError } from "../../shards/core/errors.js";
 import { firstGood } from "../../shards/keys/first-good.js";
@@ -65,8 +65,8 @@ export interface DeviceSealing {
    */
   reseal(sealed: () => Pieces, write: WriteSealed, options?: SealOptions): Promise<SealedVersion & { from: number }>;
   /**
-   * Adds the keys that the registrar wrote for this device, and returns their versions. That also confirms that the
-   * device's root is the registrar's.
+   * Adds the keys that the registrar wrote for this device, and returns their versions. If they were written for
+   * another root that the holders deliver, the device changes to that root.
    * @throws SwarmkeepError `not-own-keys`
    */
   restoreKeys(content: Uint8Array, options?: UseOptions): Promise<readonly number[]>;
@@ -139,7 +139,7 @@ export function createSealing(
     }, given);
 
   /** Returns the current version's number if its seed can be rebuilt. The attempt also detects a revocation. */
-  const refresh = async (given: UseOptions): Promise<number | undefined> => {
+  const refresh = async (given: RebuildOptions): Promise<number | undefined> => {
     try {
       return await options.rebuild(({ terms }) => terms.version, given);
     } catch (error) {
@@ -210,8 +210,9 @@ export function createSealing(
       return { ...(await seal({ length, chunks }, write, given)), from };
     },
     async restoreKeys(content, given = {}) {
-      // Refresh first, because the device may receive its root with its shards.
-      await refresh(given);
+      // Refresh first, because the device may receive its root with its shards. The file does not pass through
+      // validators, so it can correct a planted root.
+      await refresh({ ...given, isConfirmed: (root) => isWrittenFor(root, content) });
       const root = await options.root();
       let added: readonly VersionKeys[] = [];
       try {
@@ -297,11 +298,21 @@ function noOpeningKey(version: number): SwarmkeepError {
   );
 }
 
+async function isWrittenFor(root: Uint8Array, content: Uint8Array): Promise<boolean> {
+  try {
+    wipeDeviceKeys(await openDeviceKeys(root, content));
+    return true;
+  } catch (error) {
+    if (error instanceof ShardError) return false;
+    throw error;
+  }
+}
+
 function notOwnKeys(device: number, cause: unknown): SwarmkeepError {
   return new SwarmkeepError(`these keys were not written for device ${device}, or were modified`, {
     kind: "refused",
     code: "not-own-keys",
-    advice: `Ask the registrar to run \`swarmkeep shards delegate --device ${device}\`. The device needs the root of that registrar's newest version, which \`swarmkeep device reconstruct\` fetches.`,
+    advice: `Ask the registrar to run \`swarmkeep shards delegate --device ${device}\`. To change its root, the device has to reach the holders of a version by that registrar.`,
     details: { device },
     cause,
   });

@@ -15,6 +15,11 @@ export interface UseOptions {
   readonly signal?: AbortSignal;
 }
 
+export interface RebuildOptions extends UseOptions {
+  /** Returns whether the device's owner vouches for another root, which then needs no approval by operators. */
+  readonly isConfirmed?: (root: Uint8Array) => Promise<boolean>;
+}
+
 /** The current version's secrets and metadata, available only while its seed is in memory. */
 export interface InForce {
   readonly root: Uint8Array;
@@ -34,7 +39,7 @@ export interface KeyAccess {
   /** Returns the device's root, which the caller erases. @throws SwarmkeepError `no-shard-root` */
   root(): Promise<Uint8Array>;
   /** Rebuilds the seed, and calls `retain` before `use`. */
-  rebuild<T>(use: (inForce: InForce) => Promise<T> | T, options: UseOptions): Promise<T>;
+  rebuild<T>(use: (inForce: InForce) => Promise<T> | T, options: RebuildOptions): Promise<T>;
   /** Returns the shards that the device has cached, whichever version they belong to, unverified. */
   storedShards(): Promise<Pick<FetchedShards, "entry" | "sealed"> | undefined>;
   /**

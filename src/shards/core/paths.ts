@@ -2,6 +2,7 @@
 export const SHARD_PATH = {
   map: "/v1/shard-map",
   mapSign: "/v1/shard-map/sign",
+  master: "/v1/shard-map/master",
   shards: "/v1/shards",
   signed: "/v1/shards/signed",
   delivery: "/v1/shards/deliver",

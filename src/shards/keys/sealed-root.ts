@@ -2,7 +2,7 @@
  * Delivers the root of a device that did not receive it at the factory: sealed to the identity key in the manifest, and
  * stored by holders beside the shards (docs/protocol/shards.md, section 9). Anybody can encrypt to a public key, so
  * the device accepts a device root only if the shard ids derived from it appear in its entry in the signed shard map.
- * That check does not stop a thief of the group keys, who can sign a map.
+ * That check does not stop the author of a map, so a stored root is replaced only with `root-signature.ts`.
  */
 import type { KeyObject } from "node:crypto";
 

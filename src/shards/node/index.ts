@@ -6,6 +6,7 @@ import { encodePartialAnswer } from "../../committee/core/api.js";
 import { SHARD_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { CalledRoute, DaemonHost, DaemonModule, ValidatorHost } from "../../committee/node/published.js";
+import { confirmMaster } from "./approved-masters.js";
 import { holderRoutes } from "./holder-routes.js";
 import { Holding, type HoldingOptions } from "./holding.js";
 import { MapProver } from "./map-prover.js";
@@ -47,6 +48,14 @@ export async function openValidatorShards(
       handle: async ({ body, query }) => ({
         body: encodePartialAnswer(await signMap({ ...member, maps }, body, askingDevice(query))),
       }),
+    },
+    {
+      method: "POST",
+      path: `${SHARD_PATH.master}/:fleet`,
+      async handle({ body, parameters: { fleet } }) {
+        const message = await confirmMaster(host.folder.file("approvals"), context.meshId, indexParameter(fleet), body);
+        return { body: encodePartialAnswer(member.signingStatus.inOffice().signer.partial(message)) };
+      },
     },
   ];
   return { ...holding, routes: [...routes, ...holding.routes] };

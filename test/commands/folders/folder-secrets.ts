@@ -114,7 +114,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
     /^(authority|crl|crl-delta|root-crl|validator|validator-twin|validator-twin-address)\.der$/,
     /^(committee-list|head|issuer-chain|presence|revocations)\.cbor$/,
     /^(acme\/taken-over|inherited|records-term|remembered-mesh\.bin|chain\/node\.json)$/,
-    /^(approvals\/\w+\.json|crl-twins\/[\w-]+\.crl|(attested|issued|votes)\/\w+\.journal|issued\/issued\.sqlite)$/,
+    /^(approvals\/(\w+\.json|shard-master-\d+)|crl-twins\/[\w-]+\.crl|(attested|issued|votes)\/\w+\.journal|issued\/issued\.sqlite)$/,
   ],
   holder: [/^holder\.json$/],
   registrar: [

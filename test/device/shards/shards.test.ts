@@ -494,28 +494,37 @@ describe("a device and the holders of its shards", () => {
       await expectFailure(seed(true), "no-shard-map");
       for (const { store } of holdings.values()) await store.drop("1-0-1");
       await rotateWithRoot(1, source);
-      await seed();
+      await expectFailure(seed(), "master-not-approved");
       await shards.restoreKeys(await keysFrom(source));
       expect(await device.keystore.shardRoot?.()).to.deep.equal(await rootOf(source));
       expect((await shards.signOnce(DIGEST)).signature.index).to.equal(0);
     });
 
-    it("returns to its real shard root, data and counters after a thief's version has outlasted the recovery", async () => {
+    it("keeps its real shard root, data and counters although a thief's version outlasts the recovery", async () => {
       await rotateWithRoot(1, source);
       await shards.signOnce(DIGEST);
       let data: Buffer = Buffer.alloc(0);
       await shards.seal(inMemory(Buffer.from("data")), async (pieces) => void (data = await collect(pieces)));
       await rotateWithRoot(2, thief);
       await recover();
-      await shards.signOnce(DIGEST);
-      await expectFailure(shards.restoreKeys(await keysFrom(source)), "not-own-keys");
-      // Version 1 is in force again, so its count of used keys has to continue.
-      tell("MapInvalidated", { subject: 0n, version: 2n });
-      await writeFile(join(device.path, "shard-map.cbor"), "");
-      expect((await shards.signOnce(DIGEST)).signature.index).to.equal(1);
+      await expectFailure(seed(), "master-not-approved");
       await shards.restoreKeys(await keysFrom(source));
+      await expectFailure(shards.restoreKeys(await sealDeviceKeys(new Uint8Array(32), [])), "not-own-keys");
       expect(await device.keystore.shardRoot?.()).to.deep.equal(await rootOf(source));
       expect(await textOf(shards.open([data]))).to.equal("data");
+      expect(JSON.parse(await readFile(join(device.path, "one-time.json"), "utf8"))).to.deep.equal({ 1: 1 });
+    });
+
+    it("continues the counters of a root to which it returns", async () => {
+      await rotateWithRoot(1, source);
+      await shards.signOnce(DIGEST);
+      await rotateWithRoot(2, thief);
+      await shards.restoreKeys(await keysFrom(thief));
+      await shards.signOnce(DIGEST);
+      tell("MapInvalidated", { subject: 0n, version: 2n });
+      await recover();
+      await shards.restoreKeys(await keysFrom(source));
+      expect((await shards.signOnce(DIGEST)).signature.index).to.equal(1);
     });
 
     it("forgets a thief's shard version and false report of a revocation at a recovery", async () => {

@@ -8,6 +8,11 @@ import { writeMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { openDeviceKeys } from "../../../src/sealing/keys/device-keys.js";
 import { openWithFleetKey } from "../../../src/sealing/keys/fleet-opening.js";
 import { contextAt } from "../../../src/sealing/keys/sealed-data.js";
+import { openHolders } from "../../../src/shards/client/registrar/shard-holders.js";
+import { fromHex0x } from "../../../src/base/encoding/hex.js";
+import { decodeHolders } from "../../../src/shards/core/shard-map.js";
+import { masterCode } from "../../../src/shards/core/master-approval.js";
+import { rootSignatureId, signRoot, signingMaster } from "../../../src/shards/keys/root-signature.js";
 import { SHARD_PATH } from "../../../src/shards/core/paths.js";
 import { deviceRoot } from "../../../src/shards/keys/derivation.js";
 import { seal } from "../../../src/shards/keys/deterministic-aead.js";
@@ -48,8 +53,11 @@ describe("a new master for shards", () => {
     );
     const [stolen, stolenRoot] = [await stealFolder(), await deviceRoot(owner.source, meshId, INDEX)];
     await expectOverwritten(masterFile(), async () => void (await owner.replace()));
-    // The daemon was started with the old master.
-    expect(await owner.step()).to.deep.equal(["rotated"]);
+    // The daemon leaves time for the approval.
+    expect(await owner.step()).to.deep.equal([]);
+    expect(await owner.open(await device.seal("meanwhile"))).to.equal("meanwhile");
+    await owner.approve();
+    await owner.generate();
     const [after] = await Promise.all([device.seal("after"), device.seal("at the same time")]);
     expect([await owner.open(bare), await owner.open(before, stolen)]).to.deep.equal(["bare", "before"]);
     await expectFailure(owner.open(after, stolen), "not-sealed");
@@ -60,10 +68,50 @@ describe("a new master for shards", () => {
     );
 
     await owner.replace();
+    await owner.approve();
     await owner.generate();
     const [all, key] = [[before, after, await device.seal("last")], await delegated()];
     for (const open of [owner.open, device.open, (data: Buffer) => textOf(openWithFleetKey(key, [data]))])
       expect(await Promise.all(all.map((data) => open(data)))).to.deep.equal(["before", "after", "last"]);
+  });
+
+  it("gives a thief of the registrar's account no device that has a root, even with f members", async () => {
+    const [thief, root] = [await world.newOwner(), await device.keystore.shardRoot?.()];
+    const expectRefusal = async (reason: string): Promise<void> => {
+      expect((await expectFailure(device.seal("secret"), "master-not-approved")).message).to.include(reason);
+      expect(await device.keystore.shardRoot?.()).to.deep.equal(root);
+    };
+    await cp(join(owner.path, "batches"), join(thief.path, "batches"), { recursive: true });
+    await thief.replace();
+    const run = await thief.generate();
+    await expectRefusal("fewer than 2 members");
+
+    // Neither a withdrawn approval counts, nor that of another fleet.
+    await thief.approve([1, 2, 3, 4]);
+    await owner.approve([2, 3, 4]);
+    await thief.approve([2, 3, 4], 2);
+    await expectRefusal("fewer than 2 members");
+
+    // Nor does an answer that is not signed with the member's share.
+    const second = world.tls.mesh.validators[1] ?? expect.fail();
+    await thief.approve([2]);
+    second.misbehaviour = "wrong-partial";
+    await expectRefusal("fewer than 2 members");
+    second.misbehaviour = undefined;
+
+    // The approved master's signature holds only for its own root.
+    const context = { meshId, device: INDEX, version: run.version };
+    const bytes = await signRoot(await signingMaster(owner.source), context);
+    await thief.turn((generator) => {
+      const holders = openHolders(generator, decodeHolders(fromHex0x(run.holders)));
+      const row = { id: rootSignatureId(context), device: INDEX, bytes };
+      return holders.deliver(run, run.replicas, [row]).finally(() => holders.close());
+    });
+    await expectRefusal("no holder has shown its signature");
+
+    expect(await device.open(before)).to.equal("before");
+    await owner.generate();
+    expect(await owner.open(await device.seal("after"))).to.equal("after");
   });
 
   it("leaves no device with an unfinished version or a map of its own from the old master", async () => {
@@ -75,6 +123,7 @@ describe("a new master for shards", () => {
     world.instead.clear();
     const stolen = await stealFolder();
     await owner.replace();
+    await owner.approve();
     await owner.generate();
     const after = await device.seal("after");
     expect(await owner.open(after)).to.equal("after");
@@ -83,6 +132,7 @@ describe("a new master for shards", () => {
 
   it("moves devices to a buyer or successor that has nothing of the previous folder", async () => {
     const [buyer, handed] = [await world.newOwner(), await delegated()];
+    await buyer.approve();
     await buyer.generate();
     await expectFailure(device.seal("early"), "too-few-shards");
     expect(await device.open(before)).to.equal("before");
@@ -101,6 +151,7 @@ describe("a new master for shards", () => {
     await rm(masterFile());
     await expectFailure(owner.replace(), "no-shard-master");
     await owner.replace({ isLost: true });
+    await owner.approve();
     await owner.generate();
     const { keepShardRoot } = device.keystore;
     for (const isStored of [false, true]) {
@@ -129,7 +180,9 @@ describe("a new master for shards", () => {
     expect([await owner.open(before), await owner.open(await device.seal("after"))]).to.deep.equal(["before", "after"]);
     const { code, stdout, stderr } = await command();
     expect(code, stderr).to.equal(0);
-    expect(JSON.parse(stdout)).to.nested.include({ "versions[0].fleetId": 1, "versions[0].version": 3 });
+    await owner.source.refresh();
+    const { publicKey } = await signingMaster(owner.source);
+    expect(JSON.parse(stdout)).to.deep.include({ fleets: [1], code: masterCode(publicKey) });
     expect(old.equals(await readFile(masterFile()))).to.equal(false);
   });
 });

@@ -37,6 +37,9 @@ import { versionInForce } from "../../../src/shards/client/registrar/shard-recov
 import { generateShards } from "../../../src/shards/client/registrar/shard-runs.js";
 import { type GeneratorTurn, generatorTurns, keepShards } from "../../../src/shards/client/registrar/shard-service.js";
 import { nextSettings } from "../../../src/shards/client/registrar/shard-settings.js";
+import { masterCode } from "../../../src/shards/core/master-approval.js";
+import { signingMaster } from "../../../src/shards/keys/root-signature.js";
+import { approveMaster, confirmMaster } from "../../../src/shards/node/approved-masters.js";
 import { SHARD_PATH } from "../../../src/shards/core/paths.js";
 import { shardMapToSign } from "../../../src/shards/core/shard-map.js";
 import { deviceRoot } from "../../../src/shards/keys/derivation.js";
@@ -94,6 +97,9 @@ export async function openOwnerWorld(kind: KindOfKey) {
       Object.assign(calling, { context: { meshId, separators: { shards: read.separator("shards") } } });
     });
 
+  /** The members' folders of approvals, in the order of their seats. */
+  const approvals = await Promise.all(tls.mesh.validators.map(() => scratchFolder()));
+
   /** Creates a registrar's folder with a new master, and keeps it open as a daemon does. */
   async function newOwner() {
     const path = join(await scratchFolder(), "registrar");
@@ -122,6 +128,12 @@ export async function openOwnerWorld(kind: KindOfKey) {
         turn(async (own) => generateShards(own, nextSettings((await versionInForce(own, 1))?.order, changes))),
       replace: (options?: ReplacementOptions) =>
         withLedger(file, (read) => replaceMaster(registrar, ofFixtures(read), options)),
+      /** Lets operators approve the folder's present master; by default f + 1 of them. */
+      async approve(seats = [3, 4], fleetId = 1): Promise<void> {
+        await source.refresh();
+        const code = masterCode((await signingMaster(source)).publicKey);
+        for (const seat of seats) await approveMaster(approvals[seat - 1] as string, fleetId, code);
+      },
       /** Runs one step of `shards run`, and returns the names of its events. */
       async step(): Promise<string[]> {
         const [stop, events] = [new AbortController(), [] as string[]];
@@ -190,10 +202,12 @@ export async function openOwnerWorld(kind: KindOfKey) {
       .addHolder(onLedger, index, hexlify(identity.pin), `127.0.0.1:${server.port}`);
   }
   for (const validator of tls.mesh.validators) {
-    validator.holder = async ({ path, body }) =>
-      path.startsWith(SHARD_PATH.mapSign)
-        ? validator.partOf(shardMapToSign(externalAad, body))
-        : currentMap({ ...calling, signingStatus: calling.ledger as SigningStatus }, 1, INDEX + 1);
+    validator.holder = async ({ path, body }) => {
+      if (path.startsWith(SHARD_PATH.mapSign)) return validator.partOf(shardMapToSign(externalAad, body));
+      if (path === `${SHARD_PATH.master}/1`)
+        return validator.partOf(await confirmMaster(approvals[validator.seat - 1] as string, meshId, 1, body));
+      return currentMap({ ...calling, signingStatus: calling.ledger as SigningStatus }, 1, INDEX + 1);
+    };
   }
 
   /** Creates a folder of the device. The committee certifies any key for it. */
@@ -238,5 +252,5 @@ export async function openOwnerWorld(kind: KindOfKey) {
   const close = async (): Promise<void> => {
     for (const one of closers.toReversed()) await one();
   };
-  return { mesh, file, onLedger, calling, instead, owner, device: await newDevice(), newOwner, newDevice, close };
+  return { tls, mesh, file, onLedger, calling, instead, owner, device: await newDevice(), newOwner, newDevice, close };
 }

@@ -62,6 +62,7 @@ describe("requests for a device root", () => {
       const { signature, root } = await device.shards.signOnce(digest);
       expect(verifyOnce(signature, root, digest, new Set())).to.equal(true);
       await owner.replace();
+      await owner.approve();
       await owner.generate();
       const after = await device.seal("after");
       for (const { open } of [owner, device])

@@ -189,6 +189,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   // Key shards.
   "GET /v1/shard-map/:fleet/:subject": ANYONE,
   "POST /v1/shard-map/sign": ANYONE,
+  "POST /v1/shard-map/master/:fleet": ANYONE,
   "POST /v1/shards": { access: "device" },
   "POST /v1/shards/signed": by("device"),
   "POST /v1/shards/deliver": by("registrar"),

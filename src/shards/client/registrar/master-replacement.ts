@@ -29,7 +29,7 @@ export interface ReplacementOptions {
 }
 
 /**
- * Puts a new master in force. Devices change to it with their fleet's next version.
+ * Puts a new master in force. Devices change to it with their fleet's next version, if operators have approved it.
  * @param registrar is opened with the folder's lock
  * @returns the fleets that need that version
  * @throws SwarmkeepError `master-not-lost`, `token-key-exists`, `folder-locked`, and the errors of `openMaster`

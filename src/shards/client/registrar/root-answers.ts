@@ -15,11 +15,12 @@ import {
 } from "../../core/root-request.js";
 import { type Holder, decodeHolders } from "../../core/shard-map.js";
 import { holdersOf } from "../../keys/placement.js";
-import { sealRoot, sealedRootId } from "../../keys/sealed-root.js";
+import { signingMaster } from "../../keys/root-signature.js";
 import { type GeneratorFiles, isOfFormerMaster } from "./carried-key.js";
 import { readRequestedKeys, saveRequestedKeys } from "./requested-keys.js";
 import type { Run } from "./shard-folder.js";
 import { type HolderAccess, type OpenHolders, type ShardRow, openHolders } from "./shard-holders.js";
+import { rootRows } from "./shard-roots.js";
 
 /** Time after which a holder is asked for no further requests, so that a slow one cannot hold up a rotation. */
 const COLLECTING_SECONDS = 20;
@@ -36,20 +37,24 @@ export async function answerRootRequests(generator: GeneratorFiles & HolderAcces
     const requests = await validRequests(generator, holders, run);
     if (requests.length === 0) return 0;
     const known = await readRequestedKeys(generator, fleetId);
-    const answers = new Map<number, ShardRow & Pick<RootRequest, "recipient">>();
+    const master = await signingMaster(generator.source);
+    const answers = new Map<number, { readonly rows: readonly ShardRow[] } & Pick<RootRequest, "recipient">>();
     for (const { device, recipient, certificate } of requests.toSorted((a, b) => a.version - b.version)) {
       const earlier = known.get(device);
       if (earlier !== undefined && isSameKey(earlier.key, recipient)) continue;
       // A first-boot device keeps its first key, so that a certificate that is obtained later does not get its root.
       if (certificate !== null && earlier?.isReplaceable === false) continue;
       const context = { meshId: generator.ledger.mesh.meshId, device, version };
-      const bytes = await sealRoot(generator.source, recipient, context).catch(ifInvalidKey);
-      if (bytes !== undefined) answers.set(device, { id: sealedRootId(context), device, bytes, recipient });
+      const rows = await rootRows(master, recipient, context).catch(ifInvalidKey);
+      if (rows !== undefined) answers.set(device, { rows, recipient });
     }
-    const delivered = await deliverToAny(holders, run, [...answers.values()]);
-    for (const { device, recipient } of delivered) known.set(device, { key: recipient, isReplaceable: false });
-    if (delivered.size > 0) await saveRequestedKeys(generator, fleetId, known);
-    return delivered.size;
+    const all = [...answers.values()].flatMap(({ rows }) => rows);
+    const delivered = await deliverToAny(holders, run, all);
+    // A key is recorded once its root is out. A signature that is still missing comes with the next version.
+    const answered = [...answers].filter(([, { rows }]) => delivered.has(rows[0] as ShardRow));
+    for (const [device, { recipient }] of answered) known.set(device, { key: recipient, isReplaceable: false });
+    if (answered.length > 0) await saveRequestedKeys(generator, fleetId, known);
+    return answered.length;
   } finally {
     holders.close();
   }
@@ -112,7 +117,7 @@ async function readTrust({ ledger, nowSeconds }: HolderAccess, fleetId: number):
 }
 
 /** Returns the rows that at least one of their holders has accepted. */
-async function deliverToAny<Row extends ShardRow>(holders: OpenHolders, run: Run, rows: Row[]): Promise<Set<Row>> {
+async function deliverToAny(holders: OpenHolders, run: Run, rows: ShardRow[]): Promise<Set<ShardRow>> {
   const placed = rows.map((row) => ({ row, at: holdersOf(row.id, holders.list, run.replicas) }));
   const deliveries = holders.list.map(async (holder) => {
     const own = placed.filter(({ at }) => at.includes(holder)).map(({ row }) => row);

@@ -14,12 +14,13 @@ import { deviceRoot, deviceShardKeys, shardId } from "../../keys/derivation.js";
 import { type ShardEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../../keys/entry.js";
 import { holdersOf } from "../../keys/placement.js";
 import { OPENING_INDEX, retentionOf } from "../../keys/retention.js";
+import { rootSignatureId, signingMaster } from "../../keys/root-signature.js";
 import { sealedRootId } from "../../keys/sealed-root.js";
 import { openShard } from "../../keys/shard.js";
 import { type EntryFile, type Run, openEntryFile, runFolder, saveRun } from "./shard-folder.js";
 import { type OpenHolders, type ShardRow, openHolders, reachableHolders, registeredHolders } from "./shard-holders.js";
-import { type RootRecipient, fleetRecipients } from "./shard-roots.js";
-import { type Generator, countOf, entryIdOf, sealedRootRows } from "./shard-runs.js";
+import { type RootRecipient, fleetRecipients, rootRows } from "./shard-roots.js";
+import { type Generator, countOf, entryIdOf } from "./shard-runs.js";
 
 /** Shards that a holder has to return in one challenge. */
 const SAMPLE = 8;
@@ -186,8 +187,11 @@ async function sealedAnew(copying: Copying, chunk: readonly Uint8Array[]): Promi
   const { generator, run, recipient } = copying;
   const { meshId } = generator.ledger.mesh;
   const contexts = chunk.map((encoded) => ({ meshId, device: decodeEntry(encoded).device, version: run.version }));
-  const changing = contexts.filter((context) => newHoldersOf(copying, sealedRootId(context)).length > 0);
-  return (await Promise.all(changing.map((one) => sealedRootRows(generator.source, recipient, one)))).flat();
+  const changing = contexts.filter((context) =>
+    [sealedRootId(context), rootSignatureId(context)].some((id) => newHoldersOf(copying, id).length > 0),
+  );
+  const master = await signingMaster(generator.source);
+  return (await Promise.all(changing.map((one) => rootRows(master, recipient(one.device), one)))).flat();
 }
 
 /** Returns the holders that store this id only after the change. */

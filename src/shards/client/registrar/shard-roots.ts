@@ -15,6 +15,10 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { decodeRecord, deliveryPath, manifestOf, openBatchFolder } from "../../../fleet/batch-folder.js";
 import type { Batch } from "../../../ledger/projection.js";
 import { batchesOfFleet } from "../../../committee/client/mesh-state.js";
+import type { ShardContext } from "../../keys/derivation.js";
+import { type SigningMaster, rootSignatureId, signRoot } from "../../keys/root-signature.js";
+import { sealRoot, sealedRootId } from "../../keys/sealed-root.js";
+import type { ShardRow } from "./shard-holders.js";
 import { type GeneratorFiles, firstVersionOf } from "./carried-key.js";
 import { readRequestedKeys } from "./requested-keys.js";
 
@@ -23,6 +27,20 @@ import { readRequestedKeys } from "./requested-keys.js";
  * or is in none of this folder's batches.
  */
 export type RootRecipient = (device: number) => DeviceKey | undefined;
+
+/** Returns a device's sealed root and the master's signature on that root; nothing for a device without a recipient. */
+export async function rootRows(
+  master: SigningMaster,
+  recipient: DeviceKey | undefined,
+  context: ShardContext,
+): Promise<readonly ShardRow[]> {
+  if (recipient === undefined) return [];
+  const { device } = context;
+  return [
+    { id: sealedRootId(context), device, bytes: await sealRoot(master.source, recipient, context) },
+    { id: rootSignatureId(context), device, bytes: await signRoot(master, context) },
+  ];
+}
 
 /** Returns the recipients of a fleet's sealed roots. @throws the errors of `rootRecipients` */
 export async function fleetRecipients(

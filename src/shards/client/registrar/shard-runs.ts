@@ -14,20 +14,13 @@ import type { TransactionSender } from "../../../ledger/sender.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { wipe } from "../../../base/runtime/kdf.js";
-import {
-  ENTRY_INDEX,
-  type KeySource,
-  type ShardContext,
-  deviceRoot,
-  deviceShardKeys,
-  shardId,
-} from "../../keys/derivation.js";
+import { ENTRY_INDEX, type KeySource, deviceRoot, deviceShardKeys, shardId } from "../../keys/derivation.js";
 import { EntryTree, encodePlacedEntry, entryLeaf } from "../../keys/entry.js";
 import { type FleetKey, openingKey, wipeFleetKey } from "../../keys/fleet-key.js";
 import { type GeneratedDevice, generateDevice } from "../../keys/generate.js";
 import { MAXIMUM_ONE_TIME_KEYS } from "../../keys/one-time-keys.js";
 import { DEFAULT_RETAIN_SECONDS, MAXIMUM_RETAIN_SECONDS } from "../../keys/retention.js";
-import { sealRoot, sealedRootId } from "../../keys/sealed-root.js";
+import { signingMaster } from "../../keys/root-signature.js";
 import { checkSharing } from "../../keys/splitting.js";
 import { type MeshLedger, blockTime, assertNotMoving } from "../../../committee/client/ledger.js";
 import { firstVersionOf } from "./carried-key.js";
@@ -57,7 +50,7 @@ import {
   registeredHolders,
 } from "./shard-holders.js";
 import { beginVersion, eraseVersions, readRetention, removeRows, retireChain, secretOf } from "./shard-retention.js";
-import { type RootRecipient, fleetRecipients } from "./shard-roots.js";
+import { fleetRecipients, rootRows } from "./shard-roots.js";
 import { batchesOfFleet } from "../../../committee/client/mesh-state.js";
 
 /** Devices in one chunk. */
@@ -273,6 +266,7 @@ async function generateAll(
   const oneTime = { count: oneTimeKeys, type: oneTimeType };
   const total = countOf(begun);
   const recipient = await fleetRecipients(generator, begun.fleetId);
+  const master = await signingMaster(source);
   let run = begun;
   while (run.generated < total) {
     const size = Math.min(CHUNK, total - run.generated);
@@ -287,7 +281,7 @@ async function generateAll(
       if (one.opening !== undefined) rows.push({ ...one.opening, device: one.device });
       made.push(one);
       rows.push(...one.shards.map(({ id, bytes }) => ({ id, device: one.device, bytes })));
-      rows.push(...(await sealedRootRows(source, recipient, context)));
+      rows.push(...(await rootRows(master, recipient(context.device), context)));
     }
     await holders.deliver(run, run.replicas, rows);
     await entries.append(made.map(({ entry }) => entry));
@@ -295,18 +289,6 @@ async function generateAll(
     onProgress?.(run.generated, total, "shards");
   }
   return run;
-}
-
-/** Returns the sealed roots that holders store for devices without a root from the factory. */
-export async function sealedRootRows(
-  source: KeySource,
-  recipient: RootRecipient,
-  context: ShardContext,
-): Promise<readonly ShardRow[]> {
-  const key = recipient(context.device);
-  if (key === undefined) return [];
-  const bytes = await sealRoot(source, key, context);
-  return [{ id: sealedRootId(context), device: context.device, bytes }];
 }
 
 /** Delivers each device's entry, with its Merkle path, to the holders that the entry's id selects. */

@@ -138,7 +138,6 @@ async function look(
   if (inForce !== undefined) report(inForce, watch, onEvent);
   if (
     inForce === undefined ||
-    (await isOfFormerMaster(generator, { fleetId, version: inForce.version })) ||
     (await isDue(generator, fleetId, seconds(clock))) ||
     (await hasGrown(generator, inForce))
   ) {
@@ -148,7 +147,8 @@ async function look(
     });
   }
   const { run } = inForce;
-  if (run === undefined) return;
+  // A replaced master's version cannot be repaired. It stays until it is due, so that operators can approve the new one.
+  if (run === undefined || (await isOfFormerMaster(generator, run))) return;
   await answerRootRequests(generator, run);
   const gone: Holder[] = [];
   for (const { holder, isGood, problem } of await checkHolders(generator, run)) {
