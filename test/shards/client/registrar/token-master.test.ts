@@ -193,6 +193,7 @@ describe("keys in a PKCS#11 token", () => {
       const successor = { ...place, key: "successor" };
       for (const given of [successor, undefined]) {
         await owner.replace({ place: given });
+        await owner.approve();
         expect(await readdir(join(owner.path, "shards"))).to.not.include("master.sealed");
         await owner.generate();
         sealed.push(await device.seal("data"));
