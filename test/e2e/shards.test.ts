@@ -2,6 +2,7 @@
  * Scenario: keys in shards, with the commands of a registrar and of a device's owner. The fleet was provisioned before
  * its master existed, so its devices get the roots of their shards with the first ones.
  */
+import { statSync } from "node:fs";
 import { cp, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -182,7 +183,12 @@ describe("keys in shards in a swarm of processes", () => {
   });
 
   it("a holder with corrupted shards is identified and replaced, and the device works without it", async () => {
-    const pack = join(mesh.validator(3).place.folder, "shards", `${fleetId}-0-${newest}.pack`);
+    // Shards are placed by their hashes, so a given validator may have none.
+    const packs = mesh.validators.map(({ place: { folder, port } }) => {
+      const pack = join(folder, "shards", `${fleetId}-0-${newest}.pack`);
+      return { pack, port, size: statSync(pack, { throwIfNoEntry: false })?.size ?? 0 };
+    });
+    const { pack, port } = packs.reduce((largest, one) => (one.size > largest.size ? one : largest));
     const content = await readFile(pack);
     await writeFile(
       pack,
@@ -191,10 +197,10 @@ describe("keys in shards in a swarm of processes", () => {
     const failing = await command(ofFleet("check")).ended;
     expect(failing.code, failing.stderr).to.equal(4);
     expect(failing.stderr).to.contain("(holders-failed)");
-    expect(failing.stdout).to.contain(`failed       127.0.0.1:${mesh.validator(3).place.port}: `);
+    expect(failing.stdout).to.contain(`failed       127.0.0.1:${port}: `);
     const checked = await succeed(ofFleet("check", "--replace"));
     expect(checked).to.contain(`version      ${newest} of fleet ${fleetId}`);
-    expect(checked).to.contain(`failed       127.0.0.1:${mesh.validator(3).place.port}: `);
+    expect(checked).to.contain(`failed       127.0.0.1:${port}: `);
     expect(checked).to.match(/replaced +[1-9]/);
     await read();
     await rm(join(device, "shards.cbor"));
