@@ -6,6 +6,7 @@
  *   `guide` follows the upgrade guide on a stored mesh of `up`, and `all` runs every released version and the guide.
  * `npm run soak -- --contracts 500 [--seed 7]`: that many runs of the model of the contracts (test/contracts/system).
  * `npm run soak -- --issuance 200 [--seed 7]`: that many runs of the model of issuance (test/ca/node/model).
+ * `npm run soak -- --matrix 5 [--seed 7]`: that many plans of the matrix of features, in its long form (test/matrix).
  * `npm run soak -- --long`: the tests that CI runs in a short form, at their full length (test/long-run.ts).
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
@@ -28,6 +29,7 @@ const options = {
   faults: number,
   contracts: number,
   issuance: number,
+  matrix: number,
   upgrade: { type: "string" },
   long: { type: "boolean" },
 };
@@ -40,6 +42,7 @@ if (long) longRuns();
 else if (upgrade !== undefined) await upgrades(upgrade);
 else if (values.contracts !== undefined) model("contracts", "test/contracts/system/system.test.ts", "SYSTEM");
 else if (values.issuance !== undefined) model("issuance", "test/ca/node/model/model.test.ts", "ISSUANCE");
+else if (values.matrix !== undefined) matrix(Number(values.matrix), Number(values.seed ?? 1));
 else if (values.faults === undefined) rotations();
 else await campaign(Number(values.faults), Number(values.seed ?? 1));
 
@@ -96,6 +99,13 @@ function model(option, file, variable) {
     [`SWARMKEEP_${variable}_RUNS`]: values[option],
     [`SWARMKEEP_${variable}_SEED`]: values.seed ?? "1",
   });
+}
+
+function matrix(plans, first) {
+  const other = Object.keys(values).find((name) => name !== "matrix" && name !== "seed");
+  if (other !== undefined) refuse(`--matrix excludes --${other}`);
+  for (let seed = first; seed < first + plans; seed++)
+    runTests("test/matrix/matrix.test.ts", { SWARMKEEP_MATRIX_SEED: String(seed), SWARMKEEP_LONG_RUN: "1" });
 }
 
 function rotations() {

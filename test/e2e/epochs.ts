@@ -30,7 +30,7 @@ export async function skipToProbationHead(mesh: ScenarioMesh): Promise<number> {
 }
 
 /** Starts the next rotation, unless one is under way or the committee in office is on probation. */
-async function endEpoch({ ledger, registrar }: ScenarioMesh): Promise<void> {
+export async function endEpoch({ ledger, registrar }: Pick<ScenarioMesh, "ledger" | "registrar">): Promise<void> {
   const { groupKeys, registry, rotation } = ledger.contracts;
   if ((await rotation.isFrozen()) || (await groupKeys.inProbation())) return;
   const { endpoint, addresses } = ledger;

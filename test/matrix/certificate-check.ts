@@ -1,0 +1,38 @@
+/** Checks that a device's choices have taken effect in its certificate, and that the registrar's report agrees. */
+import type { X509Certificate } from "node:crypto";
+
+import { expect } from "chai";
+
+import { type Device, certificatesIn } from "./device.js";
+
+const KEY_TYPES = { "Ed25519 key": "ed25519", "P-256 key": "ec", "token key": "ec", "RSA key": "rsa" };
+const ISSUER_TYPES = { ed25519: "ed25519", p256: "ec" };
+/** Certificates are dated back for slow clocks. */
+const SLACK_SECONDS = 900;
+
+const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo) / 1000;
+
+export async function checkCertificate(device: Device): Promise<void> {
+  const { setup, publicKey, ownName } = device;
+  const [own, issuer = own] = await certificatesIn(device.credentials.chain);
+  expect(own.publicKey.asymmetricKeyType, "key").to.equal(KEY_TYPES[setup.key]);
+  expect(publicKey?.equals(own.publicKey), "certifies the device's key").not.to.equal(false);
+  expect(issuer.publicKey.asymmetricKeyType, "issuer").to.equal(ISSUER_TYPES[setup.issuer]);
+  expect(own.verify(issuer.publicKey), "signed by its issuer").to.equal(true);
+  if (ownName !== undefined) {
+    expect(own.subjectAltName, "names").to.include(`DNS:${ownName}`);
+    if (setup.enrolment !== "ACME") expect(own.subject, "subject").to.include(`CN=${ownName}`);
+  }
+
+  expect(endOf(own), "ends no later than its issuer").to.be.at.most(endOf(issuer));
+  // A policy cuts certificates to the day for which its records last.
+  const days = device.hasPolicy ? 1 : Number.parseInt(setup.lifetime, 10);
+  const wanted = Date.parse(own.validFrom) / 1000 + days * 86_400;
+  expect(endOf(own), "lifetime").to.be.closeTo(Math.min(wanted, endOf(issuer)), SLACK_SECONDS);
+
+  const report = await device.byRegistrar<{ state: string; certificate: { expires: number } }>(
+    `fleet show index:${device.index}`,
+  );
+  expect(report.state, "reported state").to.equal("active");
+  expect(report.certificate.expires, "reported end").to.be.closeTo(endOf(own), SLACK_SECONDS);
+}

@@ -1,0 +1,128 @@
+/** A device in a fleet of its own: its key, its files and its registration. */
+import { type KeyObject, X509Certificate, createPublicKey, generateKeyPairSync } from "node:crypto";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
+
+import { parsePem } from "../../src/base/encoding/pem.js";
+import { subjectPublicKeyInfo } from "../../src/base/encoding/public-key-info.js";
+import { openTokenRoot } from "../../src/ca/client/roots/root-token.js";
+import type { Setup } from "./choices.js";
+import { type Credentials, TOKEN } from "./gnutls.js";
+import { type Mesh, SCOPE } from "./mesh.js";
+
+const KEY_PAIRS = {
+  "Ed25519 key": () => generateKeyPairSync("ed25519"),
+  "P-256 key": () => generateKeyPairSync("ec", { namedCurve: "P-256" }),
+  "RSA key": () => generateKeyPairSync("rsa", { modulusLength: 2_048 }),
+};
+
+export async function certificatesIn(path: string): Promise<[X509Certificate, ...X509Certificate[]]> {
+  return parsePem(await readFile(path, "utf8")).map(({ der }) => new X509Certificate(der)) as [X509Certificate];
+}
+
+export abstract class Device {
+  readonly mesh: Mesh;
+  readonly setup: Setup;
+  /** Also its serial number, and the name of its batch. */
+  readonly name: string;
+  registrar = "registrar";
+  fleet = 0;
+  index = 0;
+  /** Undefined if the agent makes the key. */
+  publicKey: KeyObject | undefined;
+  /** The name that its certificates have to have in its registrar's domain. */
+  ownName: string | undefined;
+  hasPolicy = false;
+  /** The pin of its client of custody, if that cannot read the device's key. */
+  custodyClient: string | undefined;
+
+  constructor(mesh: Mesh, setup: Setup, name: string) {
+    [this.mesh, this.setup, this.name] = [mesh, setup, name];
+  }
+
+  /** Makes the key, and returns the options of `fleet provision`. */
+  protected abstract manufacture(): Promise<string[]>;
+  /** Gets the first certificate. */
+  abstract enrol(): Promise<void>;
+  /** Does what the device does regularly. */
+  abstract look(): Promise<void>;
+  /** Gets another certificate. */
+  abstract renew(): Promise<void>;
+
+  path(...names: string[]): string {
+    return this.mesh.path(this.name, ...names);
+  }
+
+  async write(name: string, content: string | Uint8Array): Promise<string> {
+    await writeFile(this.path(name), content, { mode: 0o600 });
+    return this.path(name);
+  }
+
+  /** Runs a command in the agent's data folder. */
+  run<T = unknown>(words: string, ...more: string[]): Promise<T> {
+    return this.mesh.as<T>(`${this.name}/agent`, words, ...more);
+  }
+
+  byRegistrar<T = unknown>(words: string, ...more: string[]): Promise<T> {
+    return this.mesh.as<T>(this.registrar, words, ...more);
+  }
+
+  get credentials(): Credentials {
+    const inToken = `pkcs11:token=${TOKEN.token};object=${this.name};type=private`;
+    return {
+      key: this.setup.key === "token key" ? inToken : this.path("tls/tls.key"),
+      chain: this.path("tls/tls.crt"),
+    };
+  }
+
+  async certificate(): Promise<X509Certificate> {
+    return (await certificatesIn(this.credentials.chain))[0];
+  }
+
+  /** @param file for a key that is not in a token */
+  protected async makeKey(file: string): Promise<KeyObject> {
+    if (this.setup.key === "token key") {
+      const { key } = await openTokenRoot({ ...TOKEN, key: this.name }, "create");
+      return (this.publicKey = createPublicKey({
+        key: Buffer.from(subjectPublicKeyInfo(key)),
+        format: "der",
+        type: "spki",
+      }));
+    }
+    const { privateKey, publicKey } = KEY_PAIRS[this.setup.key]();
+    await this.write(file, privateKey.export({ format: "pem", type: "pkcs8" }));
+    return (this.publicKey = publicKey);
+  }
+
+  protected async withoutKey(client: "agent" | "est"): Promise<string[]> {
+    return [`--first-boot=${client}`, `--inventory=${await this.write("list.csv", `serial\n${this.name}\n`)}`];
+  }
+
+  /** Only one device at a time may register, since a batch is made for the next free index. */
+  async register(): Promise<void> {
+    await mkdir(this.path("tls"), { recursive: true });
+    const options = await this.manufacture();
+    await this.byRegistrar(
+      `fleet provision ${this.name} --scope ${SCOPE} --lifetime ${this.setup.lifetime}`,
+      ...options,
+    );
+    const { fleet, base } = await this.byRegistrar<{ fleet: string; base: string }>(
+      `fleet register ${this.name} --quota 10`,
+    );
+    [this.fleet, this.index] = [Number(fleet), Number(base)];
+  }
+
+  /** Signs the fleet's settings, which a new registrar has to repeat. */
+  async configure(): Promise<void> {
+    if (this.setup.issuer === "p256") await this.byRegistrar(`fleet issuer ${this.fleet} --default p256`);
+  }
+
+  async rename(domain: string): Promise<void> {
+    await this.byRegistrar(`fleet host-names ${this.fleet} --pattern d{index}.${domain}`);
+    await this.byRegistrar(`fleet common-name ${this.fleet} --pattern d{index}.${domain}`);
+    this.ownName = `d${this.index}.${domain}`;
+  }
+
+  protected async newCode(): Promise<string> {
+    return (await this.byRegistrar<{ code: string }>(`fleet code ${this.name} --device index:${this.index}`)).code;
+  }
+}

@@ -1,0 +1,62 @@
+/** Each pair of choices works on a real mesh, or is refused with its reason. */
+import { cp } from "node:fs/promises";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+import { expect } from "chai";
+
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { TYPESCRIPT, run, withTool } from "../tools.js";
+import { type Case, KNOWN_FAULTS, REFUSALS, appliesTo } from "./choices.js";
+import { casesOf, planOf, titleOf } from "./plan.js";
+
+const SEED = process.env["SWARMKEEP_MATRIX_SEED"] ?? "0";
+const PROGRAM = fileURLToPath(new URL("run.ts", import.meta.url));
+/** Validators would keep the young generation small, which costs processor time. */
+const NODE = ["--no-warnings", "--min-semi-space-size=64", "--max-semi-space-size=64", ...TYPESCRIPT];
+const SECONDS = 1_800;
+
+function defineCases(): void {
+  const { lives, refused } = planOf(Number(SEED));
+  let outcomes: Map<string, string | null>;
+  let crash: string;
+
+  before(async function () {
+    this.timeout(0);
+    const [folder, logs] = [await scratchFolder(), process.env["SWARMKEEP_E2E_LOGS"]];
+    const { stdout, stderr } = await run(process.execPath, [...NODE, PROGRAM, folder, SEED], "", SECONDS);
+    outcomes = new Map(stdout.match(/^\[.*/gm)?.map((line) => JSON.parse(line)));
+    crash = stderr;
+    if (logs !== undefined) await cp(join(folder, "validators.log"), join(logs, `matrix-${SEED}.log`));
+  });
+  after(removeScratchFolders);
+
+  function outcomeOf(one: Case): string {
+    if (!outcomes.has(titleOf(one))) expect.fail(`the run ended before this case: ${crash}`);
+    return outcomes.get(titleOf(one)) ?? "works";
+  }
+
+  for (const one of lives.flatMap(casesOf)) {
+    const fault = KNOWN_FAULTS.find((pairs) => appliesTo(pairs, Object.values(one)));
+    it(`${fault ? "KNOWN FAULT, still fails" : "works"}: ${titleOf(one)}`, () => {
+      if (!(fault?.failure ?? /^works$/).test(outcomeOf(one))) expect.fail(outcomeOf(one));
+    });
+  }
+
+  for (const { command, code, reason, ...pairs } of REFUSALS) {
+    for (const one of refused.filter((chosen) => appliesTo(pairs, Object.values(chosen)))) {
+      const named = Object.values(one).filter((choice) =>
+        [...pairs.these, ...pairs.those, pairs.only].includes(choice),
+      );
+      it(`is refused by ${command}: ${named.join(", ")}`, () => {
+        expect(outcomeOf(one), outcomeOf(one))
+          .to.match(new RegExp(`^${command}\\b.*"code":"${code}"`, "s"))
+          .and.match(reason);
+      });
+    }
+  }
+}
+
+describe(`the matrix of features, seed ${SEED}`, () => {
+  withTool("softhsm2-util", "the matrix", () => withTool("gnutls-cli", "the matrix", defineCases));
+});

@@ -1,0 +1,128 @@
+/** Devices that have only a stock client of EST or ACME. They trust the root that they got from the factory. */
+import { copyFile, readFile } from "node:fs/promises";
+import { Agent } from "node:https";
+import { X509Certificate } from "node:crypto";
+
+import { parseSinglePem } from "../../src/base/encoding/pem.js";
+import { decodeCertsOnly } from "../../src/ca/core/x509/cms.js";
+import { AcmeUser, type Binding, type Directory, type Reply, send } from "../acme/node/acme-user.js";
+import { Device } from "./device.js";
+import { type Credentials, exchange, generate } from "./gnutls.js";
+
+const ROOT_FILES = { ed25519: "root.pem", p256: "p256-root.pem" } as const;
+
+abstract class StockDevice extends Device {
+  protected async manufacture(): Promise<string[]> {
+    await this.makeKey("tls/tls.key");
+    await copyFile(this.mesh.path("roots", ROOT_FILES[this.setup.issuer]), this.path("tls/ca.crt"));
+    return this.withoutKey("est");
+  }
+
+  protected get server() {
+    return { port: this.mesh.contact.ports[this.setup.issuer], name: "127.0.0.1", roots: this.path("tls/ca.crt") };
+  }
+
+  protected async request(fields: object): Promise<Buffer> {
+    const text = await generate("request", this.credentials.key, this.path("template"), fields);
+    return Buffer.from(parseSinglePem(text.replaceAll("NEW ", ""), "CERTIFICATE REQUEST"));
+  }
+
+  async look(): Promise<void> {}
+}
+
+export class EstDevice extends StockDevice {
+  #subjects = 0;
+
+  async #ask(operation: string, { body = "", password = "", own = undefined as Credentials | undefined } = {}) {
+    const lines = [
+      `${body ? "POST" : "GET"} /.well-known/est/${operation} HTTP/1.1`,
+      "host: 127.0.0.1",
+      "connection: close",
+      ...(body ? ["content-type: application/pkcs10", `content-length: ${body.length}`] : []),
+      ...(password ? [`authorization: Basic ${btoa(`${this.name}:${password}`)}`] : []),
+    ];
+    const log = await exchange(this.server, [...lines, "", body].join("\r\n"), own);
+    const [, status, content = log] = /HTTP\/1\.1 (\d+).*?\r\n\r\n(.*?)(- Peer has closed|$)/s.exec(log) ?? [];
+    if (status !== "200") throw new Error(`${operation}: ${status} ${content}`);
+    return decodeCertsOnly(Buffer.from(content, "base64")).map((one) => new X509Certificate(one));
+  }
+
+  async #certify(operation: string, proof: { password: string } | { own: Credentials }): Promise<void> {
+    const body = (await this.request({ cn: `subject ${this.#subjects}` })).toString("base64");
+    const [own] = (await this.#ask(operation, { body, ...proof })) as [X509Certificate];
+    const authorities = await this.#ask("cacerts");
+    const issuer = authorities.find((one) => own.verify(one.publicKey) && !one.verify(one.publicKey));
+    await this.write("tls/tls.crt", [own, issuer].join(""));
+  }
+
+  async enrol(): Promise<void> {
+    if (this.setup.enrolment === "EST code") return this.#certify("simpleenroll", { password: await this.newCode() });
+    const { key } = this.credentials;
+    const chain = await this.write(
+      "factory.pem",
+      await generate("self-signed", key, this.path("template"), { cn: this.name }),
+    );
+    await this.byRegistrar(`fleet factory-keys ${this.name} --certificates`, chain);
+    await this.#certify("simpleenroll", { own: { key, chain } });
+  }
+
+  /** RSA and Ed25519 repeat the bytes of the last request. The same certificate is a valid answer, unless it is outdated. */
+  async renew(): Promise<void> {
+    const before = await this.certificate();
+    await this.#certify("simplereenroll", { own: this.credentials });
+    const isOutdated = this.ownName !== undefined && before.checkHost(this.ownName) === undefined;
+    if (isOutdated || !before.raw.equals((await this.certificate()).raw)) return;
+    this.#subjects++;
+    await this.#certify("simplereenroll", { own: this.credentials });
+  }
+}
+
+function accepted(reply: Reply): Reply {
+  if (reply.status >= 300) throw new Error(`ACME: ${reply.text}`);
+  return reply;
+}
+
+export class AcmeDevice extends StockDevice {
+  #user!: AcmeUser;
+  #domain = "";
+
+  async #directory() {
+    const agent = new Agent({ ca: await readFile(this.server.roots), keepAlive: true });
+    const { json } = accepted(await send(agent, "GET", `https://127.0.0.1:${this.server.port}/acme/directory`));
+    const publish = (name: string, value: string): void => void this.mesh.names.texts.set(name, value);
+    return { directory: json as unknown as Directory, agent, publish };
+  }
+
+  override async configure(): Promise<void> {
+    await super.configure();
+    const binding = await this.byRegistrar<Binding & { deviceDomain: string }>(
+      `fleet acme ${this.name} --device index:${this.index}`,
+    );
+    this.#domain = binding.deviceDomain;
+    this.#user = new AcmeUser(await this.#directory());
+    accepted(await this.#user.register(binding));
+  }
+
+  /** A server chooses its names in its orders. */
+  override async rename(domain: string): Promise<void> {
+    this.ownName = `d${this.index}.${domain}`;
+  }
+
+  enrol(): Promise<void> {
+    return this.renew();
+  }
+
+  async renew(): Promise<void> {
+    const user = this.#user.at(await this.#directory());
+    user.kid = accepted(await user.find()).location;
+    const name = this.ownName ?? `www.${this.#domain}`;
+    const order = await user.ready([name]);
+    const csr = (await this.request({ cn: name, dns_name: name })).toString("base64url");
+    accepted(await user.post(order.json.finalize, { csr }));
+    await this.write(
+      "tls/tls.crt",
+      accepted(await user.post((await user.settled(order.location)).json.certificate)).text,
+    );
+    user.server.agent.destroy();
+  }
+}
