@@ -106,6 +106,7 @@ export {
   keyTypeName,
 } from "../ca/client/provisioning/provisioning.js";
 export {
+  type DatedData,
   type DeviceFiles,
   type DeviceStore,
   PEM_FILES,

@@ -85,3 +85,5 @@ export type { Observation, Outcome, Trust, TrustInputs } from "../custody/core/t
 export type { WeighedCustodian, WeightInputs } from "../custody/core/weights.js";
 export type { CopyHolders, DirectoryCopies } from "../custody/client/directory-copies.js";
 export type { DirectoryCopy } from "../custody/core/directory-copy.js";
+export type { AddressBook } from "../custody/client/address-book.js";
+export type { Addresses } from "../custody/client/locator.js";

@@ -339,6 +339,7 @@ export {
   encodeAttestationRequest,
   signAttestationClaim,
   verifyAttestationRequest,
+  type CodeProof,
 } from "../attestation/core/attestation-request.js";
 export { type DisclosedClaims, verifyClaimDisclosure } from "../attestation/core/anonymous/claim-disclosure.js";
 export {

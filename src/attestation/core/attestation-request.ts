@@ -28,7 +28,7 @@ const SIGNED_LIMITS: CborLimits = { maximumLength: 4_096, maximumDepth: 4 };
 export const MAXIMUM_ATTESTATION_LENGTH = MAXIMUM_EVIDENCE_LENGTH + MAXIMUM_POLICY_LENGTH + 4_608;
 
 /** Shows that a device knows the code of its first boot. */
-interface CodeProof {
+export interface CodeProof {
   readonly ticket: string;
   /** The key that is derived from the code. */
   readonly key: DeviceKey;
