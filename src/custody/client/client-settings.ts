@@ -20,7 +20,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { isTwin, originalOf } from "../../ca/core/issuer/twin.js";
-import { DEVICE_GRANT_FILE, decodeDeviceGrant, isGrantedTo } from "../core/device-grant.js";
+import { DEVICE_GRANT_FILE, decodeDeviceGrant, isGrantedTo } from "../../ca/core/device-grant.js";
 
 const FILE = "client.json";
 const MAXIMUM_FILE_BYTES = 16_384;

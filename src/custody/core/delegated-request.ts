@@ -15,7 +15,7 @@ import { TAG } from "../../base/statements/tags.js";
 import type { Custodian, KeyPlan } from "./plan.js";
 import { ECDSA_BODY_BYTES } from "./ecdsa-requests.js";
 import { MAXIMUM_MESSAGE_BYTES } from "./requests.js";
-import { CERTIFICATE_BYTES, DEVICE_GRANT_BYTES } from "./device-grant.js";
+import { CERTIFICATE_BYTES, DEVICE_GRANT_BYTES } from "../../ca/core/device-grant.js";
 
 export interface DelegatedRequest {
   readonly keyId: Uint8Array;

@@ -11,6 +11,7 @@ import { bytes, tuple, uint } from "../../base/encoding/reader.js";
 import { bytesToNumberBE, concatBytes, equalBytes, toBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
+import { LATEST_END } from "../../ca/core/device-grant.js";
 
 const prefixOf = (word: string, length: number): Uint8Array =>
   concatBytes(utf8ToBytes(word), new Uint8Array(length - word.length));
@@ -67,7 +68,6 @@ export interface Grant {
 /** A grant cannot be revoked, so its lifetime is limited to a year. */
 export const GRANT_SECONDS = 366 * 86_400;
 export const GRANT_BYTES = 80;
-export const LATEST_END = 253_402_300_799;
 
 /** Message that the account signs, and its wallet shows. @param client pin of the client's key */
 export function grantText(client: Uint8Array, until: number): string {
@@ -100,4 +100,9 @@ export function invalidGrant(problem: string): SwarmkeepError {
     code: "custody-grant",
     advice: "Run `swarmkeep keys identify --account`, and have the account sign exactly the text that it prints.",
   });
+}
+
+/** Distinguishes a device's grant from an account's, which is shorter than any certificate. */
+export function isDeviceGrant(encoded: Uint8Array): boolean {
+  return encoded.length > GRANT_BYTES;
 }

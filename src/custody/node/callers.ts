@@ -20,13 +20,14 @@ import {
   grantText,
   invalidGrant,
   isPin,
+  isDeviceGrant,
 } from "../core/users.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type CallerOptions, expectClientKey, expectRecentRevocations } from "../../committee/node/published.js";
 import { callerOf } from "../../ca/node/published.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { when } from "../../base/statements/time.js";
-import { DEVICE_GRANT_SECONDS, decodeDeviceGrant, isDeviceGrant, isGrantedTo } from "../core/device-grant.js";
+import { DEVICE_GRANT_SECONDS, decodeDeviceGrant, isGrantedTo } from "../../ca/core/device-grant.js";
 
 /** Returns the ids for a certificate. The caller must check that the client holds the certificate's private key. */
 export type Identify = (certificate: Uint8Array | undefined) => Caller;

@@ -16,7 +16,7 @@ import {
   deviceGrantToSign,
   encodeDeviceGrant,
   isGrantedTo,
-} from "../../custody/core/device-grant.js";
+} from "../../ca/core/device-grant.js";
 
 /** Age at which a grant is replaced. A grant that a wrong clock has dated this far ahead is replaced too. */
 const RENEWAL_SECONDS = 43_200;

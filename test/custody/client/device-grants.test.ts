@@ -21,7 +21,7 @@ import {
   decodeDeviceGrant,
   deviceGrantToSign,
   encodeDeviceGrant,
-} from "../../../src/custody/core/device-grant.js";
+} from "../../../src/ca/core/device-grant.js";
 import type { KeyRecord } from "../../../src/custody/core/record.js";
 import { decodeGrant, deviceUser } from "../../../src/custody/core/users.js";
 import { grantingUser, identifier, identifyWithoutLedger } from "../../../src/custody/node/callers.js";

@@ -131,7 +131,7 @@ import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
 import { custodians, planOf, recordKeys } from "./custodians.js";
 import { decodeDirectoryCopy, encodeDirectoryCopy } from "../../../src/custody/core/directory-copy.js";
 import { decodeAddressMessage, encodeAddressMessage } from "../../../src/custody/core/address.js";
-import { decodeDeviceGrant, encodeDeviceGrant } from "../../../src/custody/core/device-grant.js";
+import { decodeDeviceGrant, encodeDeviceGrant } from "../../../src/ca/core/device-grant.js";
 
 const shares = [1, 1, 1, 1];
 const all = custodians(shares);

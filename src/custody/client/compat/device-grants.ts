@@ -1,7 +1,7 @@
 /** The error for custodians before 0.5.0, which accept only the grants of accounts. */
 import { lacks } from "../../../base/compat/peer.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import { isDeviceGrant } from "../../core/device-grant.js";
+import { isDeviceGrant } from "../../core/users.js";
 
 /** Gives a clearer error when a custodian cannot decode a device's grant. */
 export function custodianWithoutDeviceGrants(endpoint: string, grant: Uint8Array | undefined, error: unknown): unknown {

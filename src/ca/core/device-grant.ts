@@ -11,7 +11,6 @@ import { bytes, tuple, uint } from "../../base/encoding/reader.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { TAG } from "../../base/statements/tags.js";
-import { GRANT_BYTES, LATEST_END } from "./users.js";
 
 export interface DeviceGrant {
   /** Seconds since 1970. */
@@ -26,6 +25,7 @@ export interface DeviceGrant {
 export const DEVICE_GRANT_FILE = "custody.grant";
 /** The lifetime that a device gives a grant, and the longest that custodians accept, which allows for clock skew. */
 export const DEVICE_GRANT_SECONDS = { standard: 7 * 86_400, maximum: 8 * 86_400 } as const;
+export const LATEST_END = 253_402_300_799;
 export const CERTIFICATE_BYTES = 4_096;
 export const DEVICE_GRANT_BYTES = CERTIFICATE_BYTES + 80;
 
@@ -34,11 +34,6 @@ const readGrant = tuple<DeviceGrant>({
   certificate: bytes(1, CERTIFICATE_BYTES),
   signature: bytes(64),
 });
-
-/** Distinguishes a device's grant from an account's, which is shorter than any certificate. */
-export function isDeviceGrant(encoded: Uint8Array): boolean {
-  return encoded.length > GRANT_BYTES;
-}
 
 export function encodeDeviceGrant({ until, certificate, signature }: DeviceGrant): Uint8Array {
   return encodeCbor([until, certificate, signature]);
