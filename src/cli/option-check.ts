@@ -53,7 +53,8 @@ export function warnOfOverrides(command: Command): void {
       overridden.push(unusedOption(`the first ${before.flag}`, `beside a later ${flag}`));
     });
   }
-  command.hook("preAction", () => overridden.forEach((warning) => warn(command, warning)));
+  // Only after a success: such scripts read the first line of a failed command as its error.
+  command.hook("postAction", () => overridden.forEach((warning) => warn(command, warning)));
 }
 
 function warn(command: Command, warning: SwarmkeepError): void {

@@ -1,4 +1,4 @@
-/** No command ignores an option silently. The helpers that run commands in other tests fail on `option-unread`. */
+/** No command ignores an option silently. The functions that run commands in other tests fail on `option-unread`. */
 import { expect } from "chai";
 import { Command, type Option } from "commander";
 
