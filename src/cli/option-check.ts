@@ -22,6 +22,7 @@ export function rulesOf(command: Command, words: string): readonly OptionRule[] 
 export function checkOptions(command: Command, words = command.name()): void {
   for (const inner of command.commands) checkOptions(inner, `${words} ${inner.name()}`);
   warnOfOverrides(command);
+  const warnings = warningsAfterSuccess(command);
   command.hook("preAction", () => {
     const operands = [ARGUMENT, SECOND_ARGUMENT].slice(0, command.args.length);
     const given = [...givenOptions(command).map(({ long }) => long), ...operands];
@@ -32,7 +33,9 @@ export function checkOptions(command: Command, words = command.name()): void {
       const reason = rival === undefined ? `without ${without?.join(" or ")}` : `beside ${rival}`;
       for (const option of options.filter(isGiven)) {
         if (!isHarmless) throw unusedOption(option, reason);
-        warn(command, unusedOption(option, reason));
+        // A daemon's end would be too late.
+        if (words === "explorer" || isGiven("--watch")) warn(command, unusedOption(option, reason));
+        else warnings.push(unusedOption(option, reason));
         warned.add(command);
       }
     }
@@ -42,7 +45,7 @@ export function checkOptions(command: Command, words = command.name()): void {
 /** Warns of a value that a later one replaces. That is no error, since scripts override their own defaults in this way. */
 export function warnOfOverrides(command: Command): void {
   const last = new Map<string, { readonly flag: string; readonly value: unknown }>();
-  const overridden: SwarmkeepError[] = [];
+  const overridden = warningsAfterSuccess(command);
   for (const option of command.options) {
     command.on(`option:${option.name()}`, () => {
       const [name, flag] = [option.attributeName(), `--${option.name()}`];
@@ -53,8 +56,13 @@ export function warnOfOverrides(command: Command): void {
       overridden.push(unusedOption(`the first ${before.flag}`, `beside a later ${flag}`));
     });
   }
-  // Only after a success: such scripts read the first line of a failed command as its error.
-  command.hook("postAction", () => overridden.forEach((warning) => warn(command, warning)));
+}
+
+/** Returns a list that is printed if the command succeeds. Scripts read the first line of a failed one as its error. */
+function warningsAfterSuccess(command: Command): SwarmkeepError[] {
+  const warnings: SwarmkeepError[] = [];
+  command.hook("postAction", () => warnings.forEach((warning) => warn(command, warning)));
+  return warnings;
 }
 
 function warn(command: Command, warning: SwarmkeepError): void {
