@@ -198,7 +198,11 @@ describe("commands of a device", function () {
     const certificate = join(folder, "device", "certificate.cbor");
     const proof = join(folder, "device", "proof.cbor");
     await fail(["cert", "verify", certificate], 2, "option-missing");
-    await fail(["cert", "verify", certificate, "--proof", proof, "--challenge", CHALLENGE], 2, "option-unused");
+    await fail(
+      ["cert", "verify", certificate, "--no-revocation", "--scope", "geo:u3", "--challenge", CHALLENGE],
+      4,
+      "malformed",
+    );
     expect(await succeed(["cert", "verify", certificate, "--no-revocation"])).to.match(/^accepted\n[^]*not checked/);
     expect(await succeed(["cert", "verify", certificate, "--proof", proof])).to.match(/^accepted\n[^]*head/);
   });

@@ -26,7 +26,6 @@ import {
 } from "../shared/trust.js";
 import { checkStoredCrl } from "../shared/verifier-memory.js";
 import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
-import { unusedOption } from "../../terminal/unread-options.js";
 
 interface VerifyOptions extends TrustOptions, GraceOption {
   readonly challenge?: string;
@@ -69,14 +68,13 @@ export function register(group: Command): void {
         const standard = derOf(encoded);
         const isX509 = standard !== encoded || encoded[0] === DER.sequence;
         // A caller that expects a presentation must not accept a copy of a public certificate in its place.
-        const ofPresentation = (["challenge", "audience"] as const).find((name) => options[name] !== undefined);
-        if (ofPresentation !== undefined && (isX509 || !isPresentation(encoded)))
-          throw unusedOption(`--${ofPresentation}`, "for a certificate, which proves no possession of its key");
-        const facts = isX509
-          ? await judgeX509(standard, setting, options)
-          : isPresentation(encoded)
+        const expectsPresentation = (options.challenge ?? options.audience) !== undefined;
+        const facts =
+          expectsPresentation || (!isX509 && isPresentation(encoded))
             ? await judgePresentation(encoded, setting, options)
-            : await judgeCertificate(encoded, setting, options);
+            : isX509
+              ? await judgeX509(standard, setting, options)
+              : await judgeCertificate(encoded, setting, options);
         context.print({ accepted: true, ...facts }, `accepted\n${describe(facts, "  ")}`);
       }),
     );
