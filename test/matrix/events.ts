@@ -146,6 +146,11 @@ export const EVENTS: Readonly<Record<Case["event"], MeshEvent>> = {
       await mesh.as("founder", "mesh issuer renew");
       await mesh.untilServing();
       await verifier.renew();
+      // An agent keeps the previous ca.crt until the committee has signed its own certificate with the new keys.
+      await mesh.until("the verifier's ca.crt has the new keys", async () => {
+        await verifier.look();
+        return verifier.trustsOwnIssuer();
+      });
     },
     confirm: hasPresentIssuer,
   },
