@@ -11,18 +11,16 @@ import { fromHex0x } from "../../base/encoding/hex.js";
 import { type ErasingOptions, erasureTime } from "../../base/runtime/witnessed-time.js";
 import { type LogEntry, headAfter } from "../core/attestation-chain.js";
 import { expectAscending } from "../../base/encoding/reader.js";
-import { Refusal, malformed } from "../../base/encoding/refusal.js";
+import { malformed } from "../../base/encoding/refusal.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { Bls } from "../../base/crypto/bls.js";
-import { AttestationLogState, type LoggedBatch } from "../ledger/attestation-log-state.js";
+import { AttestationLogState } from "../ledger/attestation-log-state.js";
 import { INTERFACES } from "../../ledger/contracts.js";
 import { signatureStruct } from "../../ledger/points.js";
 import type { Office, Takeover } from "../../ledger/projection.js";
 import type { TransactionSender } from "../../ledger/sender.js";
 import type { LedgerSource } from "../../ledger/source.js";
-import { ATTESTATION_PATH } from "../core/paths.js";
 import {
-  BATCH_BYTES,
   type BatchProposal,
   PAGE_RECORDS,
   decodeBatchContent,
@@ -32,7 +30,6 @@ import {
 } from "../core/attestation-batches.js";
 import { DeadlineTable } from "../core/attestation-deadlines.js";
 import { placeInTurn } from "../../committee/core/turns.js";
-import type { Clock } from "../../base/runtime/clock.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
@@ -41,7 +38,6 @@ import {
   type FinalisedBlock,
   type InOfficeParts,
   type MeshContext,
-  type SigningStatus,
   Turns,
   notInOffice,
 } from "../../committee/node/published.js";
@@ -52,18 +48,17 @@ import type { DeadlineStore } from "./deadline-store.js";
 import { Enforcer } from "./enforcer.js";
 import { tenantOf } from "./fair-order.js";
 import { heartbeatsOf } from "./heartbeats.js";
-import type { PendingRecords } from "./pending-records.js";
-import { isNotice, leafOf, rootOf, summaryOf } from "./record-summary.js";
+import { obtainContent, storedContent } from "./logged-content.js";
+import { type ConfirmerOptions, RecordConfirmer } from "./record-confirmer.js";
+import { leafOf, rootOf } from "./record-summary.js";
 import { cleaned, recoveryUpTo, withHeldWords } from "./recovered-deadlines.js";
 import { discardHopeless, recordsToPropose } from "./waiting-records.js";
-import { type Reports, type Witnesses, collectReports } from "./witnesses.js";
+import type { Witnesses } from "./witnesses.js";
 
-export interface LogKeeperOptions extends ErasingOptions {
+export interface LogKeeperOptions extends ErasingOptions, ConfirmerOptions {
   readonly context: MeshContext;
   /** The address of the AttestationLog contract. */
   readonly address: string;
-  readonly signingStatus: SigningStatus;
-  readonly pending: PendingRecords;
   readonly files: BatchFiles;
   readonly deadlines: DeadlineStore;
   /** Connects to the members whose records may be in no batch yet. */
@@ -75,7 +70,6 @@ export interface LogKeeperOptions extends ErasingOptions {
   /** Seconds between the turns of members. */
   readonly turnSeconds: number;
   readonly bls: Bls;
-  readonly clock: Clock;
   readonly log: Logger;
 }
 
@@ -90,10 +84,9 @@ export class LogKeeper {
   readonly #separator: Uint8Array;
   readonly #turns: Turns;
   readonly #enforcer: Enforcer;
+  readonly #confirmer: RecordConfirmer;
   readonly #stop = new AbortController();
   #committees: { readonly office: Office; readonly witnesses: readonly Witnesses[] } | undefined;
-  /** The running request for the other members' pending records, if there is one. */
-  #collecting: Promise<Reports> | undefined;
   #isBusy = false;
   /** The last interval of the batch schedule for which this member has finished its work. */
   #done: number | undefined;
@@ -111,6 +104,7 @@ export class LogKeeper {
     this.#separator = domainSeparator({ chainId, meshId, verifyingContract: fromHex0x(address) });
     this.#turns = new Turns(options.turnSeconds);
     this.#enforcer = new Enforcer(options);
+    this.#confirmer = new RecordConfirmer(options, () => this.#witnesses(), this.#stop.signal);
   }
 
   /** Performs the work due at a new final block, unless a previous call is running. May take seconds; never rejects. */
@@ -128,7 +122,7 @@ export class LogKeeper {
 
   close(): void {
     this.#stop.abort(new Error("the validator stops"));
-    for (const { peers } of this.#committees?.witnesses ?? []) peers.close();
+    for (const { peers } of this.#witnesses()) peers.close();
   }
 
   /** Returns a page of the records that this member has signed. */
@@ -198,7 +192,7 @@ export class LogKeeper {
     expectAscending(leaves, "batch.payloads");
     const times = { now: finalised.timestamp, oldestHead: this.#oldestHead(finalised.timestamp) };
     const notices = trueNotices(signingStatus.projection, table, payloads, times);
-    const unknown = await this.#unknown(leaves, new Set(notices.map(leafOf)));
+    const unknown = await this.#confirmer.unknown(leaves, new Set(notices.map(leafOf)));
     if (unknown.length > 0) return encodeBatchAnswer({ unknown });
     const outdated = this.#outdated(payloads, batch.policyBlock, finalised.number);
     if (outdated.length > 0) return encodeBatchAnswer({ unknown: outdated });
@@ -209,13 +203,17 @@ export class LogKeeper {
     });
   }
 
+  #witnesses(): readonly Witnesses[] {
+    return this.#committees?.witnesses ?? [];
+  }
+
   async #advance(finalised: FinalisedBlock): Promise<void> {
     const { signingStatus, pending } = this.#options;
     const { projection, office } = signingStatus;
     if (office === undefined || projection.genesis === undefined) return;
     if (this.#committees === undefined) await this.#recall(finalised);
     if (this.#committees?.office !== office) {
-      for (const { peers } of this.#committees?.witnesses ?? []) peers.close();
+      for (const { peers } of this.#witnesses()) peers.close();
       this.#committees = { office, witnesses: this.#options.witnesses(office) };
     }
     const interval = Math.floor(finalised.timestamp / Number(projection.genesis.parameters.headSeconds));
@@ -230,7 +228,7 @@ export class LogKeeper {
         now: erasureTime(this.#options, finalised.timestamp),
         oldestHead: this.#oldestHead(finalised.timestamp),
       };
-      if (isNew) await discardHopeless(pending, times, () => this.#reported());
+      if (isNew) await discardHopeless(pending, times, () => this.#confirmer.reports());
     }
   }
 
@@ -259,7 +257,8 @@ export class LogKeeper {
     const { newest } = projection.stateOf(AttestationLogState);
     if (newest === undefined || equalBytes(deadlines.table.root, fromHex0x(newest.deadlines))) return deadlines.table;
     const root = fromHex0x(newest.deadlines);
-    const payloads = applied?.number === Number(newest.number) ? applied.payloads : await this.#stored(newest);
+    const payloads =
+      applied?.number === Number(newest.number) ? applied.payloads : await storedContent(this.#options, newest);
     const block = Number(newest.policyBlock);
     const beats = heartbeatsOf(projection, payloads, block);
     const follows = (table: DeadlineTable): Promise<boolean> =>
@@ -271,7 +270,7 @@ export class LogKeeper {
       const table = cleaned(deadlines.table, projection, block, await this.#timeOf(earlier));
       if ((await follows(table)) || (await follows(new DeadlineTable()))) return deadlines.table;
     }
-    const peers = (this.#committees?.witnesses ?? []).map((witnesses) => witnesses.peers);
+    const peers = this.#witnesses().map((witnesses) => witnesses.peers);
     if (await deadlines.copy(root, projection.wordCountAt(finalised.number), peers, this.#stop.signal)) {
       return deadlines.table;
     }
@@ -326,7 +325,7 @@ export class LogKeeper {
     let applied: AppliedBatch | undefined;
     for (const batch of signingStatus.projection.stateOf(AttestationLogState).batchesAfter(BigInt(pending.logged))) {
       const number = Number(batch.number);
-      const payloads = await this.#contentOf(batch);
+      const payloads = await obtainContent(this.#options, batch, this.#witnesses(), this.#stop.signal);
       if (payloads === undefined) {
         log.debug({ number }, "a batch of attestation records is not available yet");
         return undefined;
@@ -348,7 +347,11 @@ export class LogKeeper {
       .batchesAfter(0n)
       .filter((one) => one.number <= pending.logged);
     for (const batch of applied.toReversed()) {
-      if (pending.recent.add(Number(batch.number), await this.#stored(batch)) < this.#oldestHead(timestamp)) return;
+      if (
+        pending.recent.add(Number(batch.number), await storedContent(this.#options, batch)) <
+        this.#oldestHead(timestamp)
+      )
+        return;
     }
   }
 
@@ -356,68 +359,6 @@ export class LogKeeper {
   #oldestHead(now: number): number {
     const lifetime = this.#options.signingStatus.projection.genesis?.parameters.headLifetimeSeconds ?? 0n;
     return now - Number(lifetime) - CLOCK_SKEW_SECONDS;
-  }
-
-  /**
-   * Decodes the content of a batch; undefined if it has another root. A thief's batch with other data than records
-   * counts as empty.
-   * @throws Refusal `malformed`
-   */
-  #withRoot(encoded: Uint8Array, root: string): readonly Uint8Array[] | undefined {
-    const payloads = this.#options.pending.reuse(decodeBatchContent(encoded));
-    if (payloads.length === 0 || !equalBytes(rootOf(payloads), fromHex0x(root))) return undefined;
-    try {
-      for (const payload of payloads) summaryOf(payload);
-      return payloads;
-    } catch (error) {
-      if (error instanceof Refusal) return [];
-      throw error;
-    }
-  }
-
-  /** Reads a batch's payloads from disk. Returns an empty list if the file is missing, or damaged and now deleted. */
-  async #stored({ number, root }: LoggedBatch): Promise<readonly Uint8Array[]> {
-    const { files, log } = this.#options;
-    const stored = await files.read(Number(number), fromHex0x(root));
-    if (stored === undefined) return [];
-    try {
-      const payloads = this.#withRoot(stored, root);
-      if (payloads !== undefined) return payloads;
-    } catch (error) {
-      if (!(error instanceof Refusal)) throw error;
-    }
-    log.warn({ number: Number(number) }, "deleting the damaged file of a batch of attestation records");
-    await files.remove(Number(number), fromHex0x(root));
-    return [];
-  }
-
-  /**
-   * Returns a batch's payloads: an empty list if the members have deleted the batch, or undefined if too few members
-   * respond.
-   */
-  async #contentOf(batch: LoggedBatch): Promise<readonly Uint8Array[] | undefined> {
-    const own = await this.#stored(batch);
-    if (own.length > 0) return own;
-    const { number, root } = batch;
-    let isGone = true;
-    for (const { peers, f, isOusted } of this.#committees?.witnesses ?? []) {
-      let refusals = 0;
-      for (const seat of peers.seats) {
-        try {
-          const options = { signal: this.#stop.signal, maximumAnswerBytes: BATCH_BYTES };
-          const answer = await peers.get(seat, `${ATTESTATION_PATH.batch}/${number}`, options);
-          const found = this.#withRoot(answer, root);
-          if (found !== undefined) return found;
-        } catch (error) {
-          this.#stop.signal.throwIfAborted();
-          if (error instanceof SwarmkeepError && error.code === "batch-unknown") refusals++;
-        }
-      }
-      // More than f honest members stored the batch before signing, so if all but f report it missing, it was deleted.
-      // A committee that a recovery has replaced may be silent for good.
-      isGone &&= isOusted === true || refusals >= peers.seats.length - f;
-    }
-    return isGone ? [] : undefined;
   }
 
   /** @returns whether nothing is left to do in this interval */
@@ -438,7 +379,7 @@ export class LogKeeper {
     const newest = await AttestationLog__factory.connect(address, source.endpoint.provider).head();
     // Another member's batch is in a block that is not final yet.
     if (Number(newest.number) > head.number) return true;
-    const records = recordsToPropose(signingStatus.projection, pending, await this.#reported());
+    const records = recordsToPropose(signingStatus.projection, pending, await this.#confirmer.reports());
     const chosen = [...dueNotices(signingStatus.projection, table, finalised.timestamp), ...records];
     if (chosen.length === 0) return true;
     const batch = { number: head.number + 1, previousHead: head.digest, policyBlock: finalised.number };
@@ -501,43 +442,5 @@ export class LogKeeper {
     const termAt = (payload: Uint8Array, at: number): number | undefined =>
       heartbeatsOf(projection, [payload], at)[0]?.term;
     return payloads.flatMap((one, position) => (termAt(one, policyBlock) === termAt(one, block) ? [] : [position]));
-  }
-
-  /**
-   * Returns the positions of the records that this member cannot confirm: those already logged, and those that neither
-   * it nor more than f others have signed.
-   * @param notices the leaves of true notices of absence, which need no signer
-   */
-  async #unknown(leaves: readonly string[], notices: ReadonlySet<string>): Promise<readonly number[]> {
-    const { pending } = this.#options;
-    const missing = (reported?: ReadonlyMap<string, unknown>): readonly number[] =>
-      leaves.flatMap((leaf, position) => {
-        const isSigned = pending.has(leaf) || notices.has(leaf) || reported?.has(leaf) === true;
-        return isSigned && !pending.recent.has(leaf) ? [] : [position];
-      });
-    const unsigned = missing();
-    return unsigned.length === 0 ? unsigned : missing((await this.#reported()).confirmed);
-  }
-
-  /** Other data than records would stop every proposal, and no later record could correct one that is dated ahead. */
-  #isPastRecord(payload: Uint8Array): boolean {
-    const { signingStatus, clock } = this.#options;
-    const now = Math.max(clock.now() / 1_000, signingStatus.finalised?.timestamp ?? 0);
-    try {
-      return summaryOf(payload).issued <= now + CLOCK_SKEW_SECONDS && !isNotice(payload);
-    } catch (error) {
-      if (error instanceof Refusal) return false;
-      throw error;
-    }
-  }
-
-  #reported(): Promise<Reports> {
-    const witnesses = this.#committees?.witnesses ?? [];
-    const { pending, clock } = this.#options;
-    const isPossible = (leaf: string, payload: Uint8Array): boolean => pending.has(leaf) || this.#isPastRecord(payload);
-    this.#collecting ??= collectReports(witnesses, clock, this.#stop.signal, isPossible).finally(() => {
-      this.#collecting = undefined;
-    });
-    return this.#collecting;
   }
 }

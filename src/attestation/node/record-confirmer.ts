@@ -1,0 +1,70 @@
+/** Decides which attestation records a member confirms for the log (docs/protocol/attestation.md, section 4). */
+import { Refusal } from "../../base/encoding/refusal.js";
+import type { Clock } from "../../base/runtime/clock.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import type { SigningStatus } from "../../committee/node/published.js";
+import type { PendingRecords } from "./pending-records.js";
+import { isNotice, summaryOf } from "./record-summary.js";
+import { type Reports, type Witnesses, collectReports } from "./witnesses.js";
+
+export interface ConfirmerOptions {
+  readonly signingStatus: SigningStatus;
+  readonly pending: PendingRecords;
+  readonly clock: Clock;
+}
+
+export class RecordConfirmer {
+  readonly #options: ConfirmerOptions;
+  readonly #committees: () => readonly Witnesses[];
+  readonly #signal: AbortSignal;
+  /** The running request for the other members' pending records, if there is one. */
+  #collecting: Promise<Reports> | undefined;
+
+  constructor(options: ConfirmerOptions, committees: () => readonly Witnesses[], signal: AbortSignal) {
+    this.#options = options;
+    this.#committees = committees;
+    this.#signal = signal;
+  }
+
+  /**
+   * Returns the positions of the records that this member cannot confirm: those already logged, and those that it has
+   * not signed and that the reports do not confirm.
+   * @param notices the leaves of true notices of absence, which need no signer
+   */
+  async unknown(leaves: readonly string[], notices: ReadonlySet<string>): Promise<readonly number[]> {
+    const { pending } = this.#options;
+    const missing = (reported?: ReadonlyMap<string, unknown>): readonly number[] =>
+      leaves.flatMap((leaf, position) => {
+        const isSigned = pending.has(leaf) || notices.has(leaf) || reported?.has(leaf) === true;
+        return isSigned && !pending.recent.has(leaf) ? [] : [position];
+      });
+    const unsigned = missing();
+    return unsigned.length === 0 ? unsigned : missing((await this.reports()).confirmed);
+  }
+
+  /** Requests the pending records of the other members. Concurrent calls share one request. */
+  reports(): Promise<Reports> {
+    this.#collecting ??= this.#collect().finally(() => {
+      this.#collecting = undefined;
+    });
+    return this.#collecting;
+  }
+
+  async #collect(): Promise<Reports> {
+    const { pending, clock } = this.#options;
+    const isPossible = (leaf: string, payload: Uint8Array): boolean => pending.has(leaf) || this.#isPastRecord(payload);
+    return collectReports(this.#committees(), clock, this.#signal, isPossible);
+  }
+
+  /** Other data than records would stop every proposal, and no later record could correct one that is dated ahead. */
+  #isPastRecord(payload: Uint8Array): boolean {
+    const { signingStatus, clock } = this.#options;
+    const now = Math.max(clock.now() / 1_000, signingStatus.finalised?.timestamp ?? 0);
+    try {
+      return summaryOf(payload).issued <= now + CLOCK_SKEW_SECONDS && !isNotice(payload);
+    } catch (error) {
+      if (error instanceof Refusal) return false;
+      throw error;
+    }
+  }
+}
