@@ -63,6 +63,9 @@ export interface AssemblyOptions extends Pick<MemberHost, "keys" | "signingStatu
   readonly signal: AbortSignal;
 }
 
+/** Calls from the committee and the CA to the modules that are opened after them. */
+type OtherModules = CommitteeParts & Required<Pick<ValidatorModule, "onAttestation">>;
+
 /** The committee and the CA, which every validator has. */
 interface Core extends IssuingHost, Reached {
   readonly stores: Stores;
@@ -90,9 +93,12 @@ export interface Parts extends Core {
 export async function assemble(options: AssemblyOptions): Promise<Parts> {
   const { settings, keys } = options;
   const modules: ValidatorModule[] = [];
-  const others: CommitteeParts = {
+  const others: OtherModules = {
     hooks: () => modules.flatMap(({ termHooks }) => termHooks ?? []),
     isEligible: (account) => modules.every((module) => module.isEligible?.(account) ?? true),
+    onAttestation(record) {
+      for (const module of modules) module.onAttestation?.(record);
+    },
   };
   let opened: Promise<Core> | undefined;
   const host: DaemonHost<Core> = {
@@ -120,7 +126,7 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
 async function openCore(
   host: DaemonHost,
   reached: Reached,
-  others: CommitteeParts,
+  others: OtherModules,
   { keys, settings, signingStatus, bls, metrics, onShown, signal }: AssemblyOptions,
 ): Promise<Core> {
   const { folder, identity, mesh, projection, clock, log, atEnd } = host;
@@ -213,6 +219,7 @@ async function openCore(
       nodes,
       devices,
       queue,
+      onAttestation: others.onAttestation,
       nowSeconds,
     },
     term: () => committee.term,

@@ -1,5 +1,5 @@
 /** Scenario: machines attest, and their records reach the ledger although a validator is killed. */
-import { readFile, rm, writeFile } from "node:fs/promises";
+import { readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -60,6 +60,15 @@ describe("attestation in a swarm of processes", () => {
       if (found >= records) return void expect(found).to.equal(records);
       await untilBatchAfter(mesh, all.at(-1)?.blockNumber ?? 0);
     }
+  }
+
+  /** Returns the journals of pending records of all validators. */
+  async function journals(): Promise<Buffer> {
+    const files = mesh.validators.map(async ({ place }) => {
+      const folder = join(place.folder, "attested");
+      return Promise.all((await readdir(folder)).map((name) => readFile(join(folder, name))));
+    });
+    return Buffer.concat((await Promise.all(files)).flat());
   }
 
   /** Compares the explorer's pages with the commands, and with the records that the two devices got. */
@@ -125,6 +134,7 @@ describe("attestation in a swarm of processes", () => {
 
     const accepted = await good.agent.attest(sourceOf(good), { policy: Buffer.from(policy) });
     expect(accepted.reason).to.equal(ATTESTATION_REASON.accepted);
+    expect((await journals()).includes(Buffer.from(accepted.encoded.subarray(-96))), "its signature").to.equal(true);
     await writeFile(file, "kernel 2");
     const refused = await bad.agent.attest(sourceOf(bad), { policy: Buffer.from(policy) });
     expect(refused.reason).to.equal(ATTESTATION_REASON.measurement);

@@ -6,7 +6,7 @@
 import { MAXIMUM_BATCH, attestationLeaf, batchRoot } from "./attestation-chain.js";
 import { MAXIMUM_RECORD_LENGTH } from "../../ca/core/attestation-record.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
-import { type Reader, bytes, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
+import { type Reader, bytes, extendedTuple, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { type PartialAnswer, decodePartialAnswer, encodePartialAnswer } from "../../committee/core/api.js";
@@ -29,12 +29,17 @@ export interface PendingPage {
   readonly payloads: readonly Uint8Array[];
   /** Position from which the next page begins; null after the last one. */
   readonly next: number | null;
+  /** The committee's signature of each payload, or null where the member has none. Omitted if it has none at all. */
+  readonly signatures?: readonly (Uint8Array | null)[];
 }
 
-const readPage = tuple<PendingPage>({ payloads: list(payload, 0, PAGE_RECORDS), next: nullable(uint()) });
+const readPage = extendedTuple(
+  { payloads: list(payload, 0, PAGE_RECORDS), next: nullable(uint()) },
+  { signatures: list(nullable(bytes(96)), 0, PAGE_RECORDS) },
+);
 
-export function encodePendingPage({ payloads: all, next }: PendingPage): Uint8Array {
-  return encodeCbor([all, next]);
+export function encodePendingPage({ payloads: all, next, signatures }: PendingPage): Uint8Array {
+  return encodeCbor(signatures === undefined ? [all, next] : [all, next, signatures]);
 }
 
 /** Decodes a CBOR-encoded `PendingPage`. @throws Refusal `malformed` */

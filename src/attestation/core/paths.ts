@@ -3,6 +3,8 @@ import { CAPABILITY_PATH } from "../../base/compat/capabilities.js";
 
 export const ATTESTATION_PATH = {
   verdict: "/v1/attestation",
+  /** Takes a passing record with the committee's signature, which a device returns to the members. */
+  record: "/v1/attestation/record",
   /** Activates the attestation key of a TPM (src/attestation/evidence/tpm/activation.ts). */
   tpmActivation: "/v1/attestation/tpm",
   /** Returns a fleet's current appraisal policy, given its SHA-256 in hex. */

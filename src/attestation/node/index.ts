@@ -42,7 +42,7 @@ export async function openAttestation(host: DaemonHost<IssuingHost>, proofs: Age
   const { openAttestationLog } = await import("./open-log.js");
   const { attestationLogRoutes } = await import("./log-routes.js");
   const opened = await openAttestationLog({ ...host, ...member, address, office, turnSeconds: TURN_SECONDS });
-  const { keeper, pending, deadlines } = opened;
+  const { keeper, pending, signatures, deadlines } = opened;
   return {
     routes: [
       ...verdictRoutes({ issuing, proofs, verdictChecks, expectRevision, pending }),
@@ -52,6 +52,10 @@ export async function openAttestation(host: DaemonHost<IssuingHost>, proofs: Age
     onFinalised: (finalised) => void keeper.advance(finalised),
     isEligible: (account) =>
       isAttestedValidator(projection, deadlines.table, account, signingStatus.finalised?.timestamp ?? 0),
+    onAttestation: (record) =>
+      void signatures
+        .take(record)
+        .catch((error: unknown) => log.warn({ error }, "a record's signature was not stored")),
     logBatch: (batch) => keeper.content(batch).catch(() => undefined),
   };
 }

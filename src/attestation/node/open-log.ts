@@ -7,9 +7,13 @@ import { DeadlineStore } from "./deadline-store.js";
 import { LogKeeper, type LogKeeperOptions } from "./log-keeper.js";
 import type { MemberChannel } from "../../committee/node/published.js";
 import { PendingRecords } from "./pending-records.js";
+import { RecordSignatures } from "./record-signatures.js";
 import { type Witnesses, witnessesOf } from "./witnesses.js";
 
-export interface OpenLogOptions extends Omit<LogKeeperOptions, "pending" | "files" | "deadlines" | "witnesses"> {
+export interface OpenLogOptions extends Omit<
+  LogKeeperOptions,
+  "pending" | "signatures" | "files" | "deadlines" | "witnesses"
+> {
   /** Account of this validator. */
   readonly account: string;
   readonly channel: MemberChannel;
@@ -30,7 +34,8 @@ export async function openAttestationLog({ folder, account, channel, atEnd, ...o
   const deadlines = await DeadlineStore.open(folder.file("attestation-deadlines.cbor"), options.log);
   const { projection } = options.signingStatus;
   const witnesses = (office: Office): readonly Witnesses[] => witnessesOf(projection, office, account, channel);
-  const keeper = new LogKeeper({ ...options, pending, files, deadlines, witnesses });
+  const signatures = new RecordSignatures({ ...options, pending });
+  const keeper = new LogKeeper({ ...options, pending, signatures, files, deadlines, witnesses });
   atEnd(() => keeper.close());
-  return { pending, keeper, deadlines };
+  return { pending, signatures, keeper, deadlines };
 }

@@ -15,6 +15,8 @@ import { hashLeaf, leafOf, summaryOf } from "./record-summary.js";
 
 interface Pending {
   readonly payload: Uint8Array;
+  /** The committee's signature, once the device has returned it. */
+  signature?: Uint8Array;
   tenant: Tenant;
   /** The pagination cursor. It is stable when other records are added or removed, so that readers skip no record. */
   position: number;
@@ -26,10 +28,12 @@ interface Pending {
 
 /**
  * The type of a journal entry, in its first byte. `signed` is followed by a record's payload. `removed` is followed by
- * the number of the last processed batch, and the Merkle leaves of the records that are no longer pending.
+ * the number of the last processed batch, and the Merkle leaves of the records that are no longer pending. `proven` is
+ * followed by the committee's signature and the payload.
  */
-const ENTRY = { signed: 0, removed: 1 } as const;
+const ENTRY = { signed: 0, removed: 1, proven: 2 } as const;
 const LEAF = 32;
+const SIGNATURE = 96;
 /** Maximum number of leaves in one `removed` entry, since a journal entry has at most 1 MiB. */
 const LEAVES_OF_ENTRY = 16_384;
 /** Maximum number of pending records per device. */
@@ -73,6 +77,8 @@ export class PendingRecords {
       // A copy, so that it does not keep the whole segment in memory.
       const content = Uint8Array.from(entry.subarray(1));
       if (entry[0] === ENTRY.signed) pending.#restore(content, sequence);
+      else if (entry[0] === ENTRY.proven)
+        pending.#restore(content.subarray(SIGNATURE), sequence).signature = content.subarray(0, SIGNATURE);
       else {
         const removed = Buffer.from(content);
         pending.#logged = Number(removed.readBigUInt64BE());
@@ -93,6 +99,19 @@ export class PendingRecords {
 
   has(leaf: string): boolean {
     return this.#records.has(leaf);
+  }
+
+  /** Whether the record is pending, with the committee's signature. */
+  hasSignature(leaf: string): boolean {
+    return this.#records.get(leaf)?.signature !== undefined;
+  }
+
+  /** Stores the committee's verified signature of a record, if that is pending. Resolves once it is on disk. */
+  async addSignature(leaf: string, signature: Uint8Array): Promise<void> {
+    const record = this.#records.get(leaf);
+    if (record === undefined) return;
+    record.signature = Uint8Array.from(signature);
+    await this.#store(record);
   }
 
   /**
@@ -123,8 +142,10 @@ export class PendingRecords {
   page(from: number): PendingPage {
     const rest = this.#onDisk().filter(({ position }) => position >= from);
     rest.sort((a, b) => a.position - b.position);
-    const payloads = rest.slice(0, PAGE_RECORDS).map(({ payload }) => payload);
-    return { payloads, next: rest[PAGE_RECORDS]?.position ?? null };
+    const records = rest.slice(0, PAGE_RECORDS);
+    const page = { payloads: records.map(({ payload }) => payload), next: rest[PAGE_RECORDS]?.position ?? null };
+    const signatures = records.map(({ signature = null }) => signature);
+    return signatures.some((one) => one !== null) ? { ...page, signatures } : page;
   }
 
   /**
@@ -202,7 +223,9 @@ export class PendingRecords {
   }
 
   async #store(record: Pending): Promise<void> {
-    record.sequence = await this.#journal.append(Buffer.concat([Uint8Array.of(ENTRY.signed), record.payload]));
+    const { payload, signature } = record;
+    const head = signature === undefined ? [Uint8Array.of(ENTRY.signed)] : [Uint8Array.of(ENTRY.proven), signature];
+    record.sequence = await this.#journal.append(Buffer.concat([...head, payload]));
   }
 
   #expectRoom(index: number): void {
@@ -214,13 +237,13 @@ export class PendingRecords {
     throw recordsWaiting(`fleet ${tenant.fleetId} has its whole share of ${this.#room} attestation records`, index);
   }
 
-  #restore(payload: Uint8Array, sequence: number): void {
+  #restore(payload: Uint8Array, sequence: number): Pending {
     const known = this.#records.get(leafOf(payload));
     if (known === undefined) {
       const ofDevice = this.#ofDevice.get(summaryOf(payload).index) ?? [];
       for (const leaf of evictedLeaves(ofDevice, MAXIMUM_OF_DEVICE)) this.#forget(leaf);
     }
-    (known ?? this.#remember(payload)).sequence = sequence;
+    return Object.assign(known ?? this.#remember(payload), { sequence });
   }
 
   #remember(payload: Uint8Array): Pending {

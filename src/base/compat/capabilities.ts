@@ -68,6 +68,7 @@ export const TRIED = {
   // Version 0.3.0 limits the body of an unknown route to 16 KiB.
   "step-batches": { since: "0.4.0", what: "batches of ECDSA steps", refusals: [NO_ROUTE, "body-too-large"] },
   "first-boot-attestation": { since: "0.5.0", what: "an attestation with a first-boot code", refusals: ["malformed"] },
+  "record-signatures": { since: "0.5.0", what: "the return of a signed attestation record", refusals: [NO_ROUTE] },
   "crl-reports": { since: "0.5.0", what: "reports of the issued serials for a CRL", refusals: [NO_ROUTE] },
   "committee-list": { since: "0.5.0", what: "the committee list without a bundle", refusals: [NO_ROUTE] },
   "custodian-addresses": { since: "0.5.0", what: "addresses of custodians that have moved", refusals: [NO_ROUTE] },

@@ -36,6 +36,8 @@ export interface ValidatorModule extends DaemonModule {
   readonly termHooks?: TermHooks;
   /** Returns whether this module allows a candidate to take a seat. */
   isEligible?(account: string): boolean;
+  /** Takes the verified attestation record of a certificate request, the only way in which older agents return one. */
+  onAttestation?(record: Uint8Array): void;
   /** Returns the attestation records behind one entry (`batch`) of the attestation log, which the side port serves. */
   logBatch?(batch: number): Promise<Uint8Array | undefined>;
 }

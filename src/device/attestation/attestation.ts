@@ -26,9 +26,12 @@ import type { SignedDrlHead } from "../../ca/core/drl.js";
 import { isSameKey } from "../../base/encoding/same-key.js";
 import { ATTESTATION_PATH } from "../../attestation/core/paths.js";
 import { coseStatementDigest } from "../../committee/core/evidence.js";
+import { GatherError } from "../../committee/core/gather.js";
+import { ifSupported } from "../../base/compat/peer.js";
 import { refused } from "../../base/statements/errors.js";
 import type { DeviceIdentity } from "../../ca/client/provisioning/identity.js";
 import type { IssuanceContext } from "../certificates/issuance.js";
+import type { Mesh } from "../mesh/mesh.js";
 import { askInRounds } from "../mesh/rounds.js";
 import { signByBls } from "../mesh/swarm-signing.js";
 import type { EvidenceSource } from "../../attestation/client/evidence-source.js";
@@ -69,7 +72,7 @@ export async function obtainRecord(context: IssuanceContext, options: Attestatio
   const { source, policy, signer, identity, key, attempts, signal } = options;
   const { index } = store.provisioning;
   const policyHash = policyDigest(policy);
-  return askInRounds(context, { attempts, signal }, async () => {
+  const record = await askInRounds(context, { attempts, signal }, async () => {
     // Fetch the head in every round: it may have expired, or the group keys may have changed.
     const head = await options.head();
     const { externalAad } = mesh.trust;
@@ -88,6 +91,27 @@ export async function obtainRecord(context: IssuanceContext, options: Attestatio
     const signature = await signByBls(mesh, ATTESTATION_PATH.verdict, { signed, body, signal }, checks);
     return { ...decodeAttestationPayload(payload), encoded: encodeAttestationRecord(payload, signature) };
   });
+  if (record.reason === ATTESTATION_REASON.accepted) await returnRecord(mesh, record.encoded, signal);
+  return record;
+}
+
+/**
+ * Sends a passing record to t members, so that an honest signer has its signature. Dishonest or failing signers could
+ * otherwise keep the record out of the log (docs/protocol/attestation.md, section 4).
+ * @throws the signal's reason
+ */
+async function returnRecord(mesh: Mesh, record: Uint8Array, signal: AbortSignal | undefined): Promise<void> {
+  const request = { method: "POST", path: ATTESTATION_PATH.record, body: record } as const;
+  try {
+    await mesh.ask(
+      mesh.quorum.t,
+      (member, stop) => ifSupported("record-signatures", mesh.request(member, { ...request, signal: stop })),
+      { signal },
+    );
+  } catch (error) {
+    // The record is valid anyway, and is logged if t of its signers report it.
+    if (!(error instanceof GatherError)) throw error;
+  }
 }
 
 /**

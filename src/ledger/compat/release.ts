@@ -56,6 +56,8 @@ export interface ReleaseRules {
   readonly weighsDealings: boolean;
   /** Whether the state has the time at which a fleet got its registrar. No program without it knows such contracts. */
   readonly datesTransfers: boolean;
+  /** Whether the log takes a passing attestation only from a quorum. No program without that rule knows such contracts. */
+  readonly provesPasses: boolean;
   /** Number of indexes that a batch of `count` devices takes from a grant with `remaining` left. */
   charge(count: bigint, remaining: bigint): bigint;
 }
@@ -86,6 +88,7 @@ const FIRST: ReleaseRules = {
   canDissolve: false,
   weighsDealings: false,
   datesTransfers: false,
+  provesPasses: false,
   charge: chargeDevices,
 };
 const SECOND: ReleaseRules = {
@@ -113,6 +116,7 @@ export const RELEASES: Readonly<Record<Release, ReleaseRules>> = {
     canDissolve: true,
     weighsDealings: true,
     datesTransfers: true,
+    provesPasses: true,
   },
 };
 

@@ -69,9 +69,9 @@ describe("the log of attestation records under load", () => {
     expect(await leavesOf(2)).to.deep.equal([leafOf(next)]);
   });
 
-  it("keeps a record for a day for a member that does not answer, and any record until it expires without a quorum", async () => {
+  it("keeps a failure for a day for a member that does not answer, and any record until it expires without a quorum", async () => {
     world = await LogWorld.open();
-    await world.attest([1]);
+    await world.attest([1], FAILED);
     await world.attest([4], { expires: world.now + 3 * DAY });
     world.member(4).side = 1;
     await pass(DAY);

@@ -25,7 +25,7 @@ describe("routes of the attestation log", () => {
     const keeper = { sign: async () => Uint8Array.of((signed += 1)) } as unknown as LogKeeper;
     const committee = { accounts: new Map([[3, MEMBER]]) };
     const status = { inOffice: () => ({ committee }) } as unknown as SigningStatus;
-    const route = attestationLogRoutes({ keeper, deadlines: undefined as never }, status).find(
+    const route = attestationLogRoutes({ keeper } as never, status).find(
       ({ method, path }) => method === "POST" && path === ATTESTATION_PATH.batch,
     );
     const ask = async (caller: object): Promise<unknown> =>
@@ -37,10 +37,7 @@ describe("routes of the attestation log", () => {
   });
 
   it("refuses an anonymous client's attestation batch before reading its body", async () => {
-    const routes = attestationLogRoutes(
-      { keeper: undefined as never, deadlines: undefined as never },
-      undefined as never,
-    );
+    const routes = attestationLogRoutes({} as never, undefined as never);
     const { server } = await serve({
       routes: guardedRoutes(routes, { identify: () => ({ kind: "anyone" }), status: {} as SigningStatus }),
     });

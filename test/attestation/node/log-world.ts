@@ -4,7 +4,12 @@ import { join } from "node:path";
 import { getBytes } from "ethers";
 import { network } from "hardhat";
 
-import { type AttestationRecord, decodeAttestationPayload } from "../../../src/ca/core/attestation-record.js";
+import {
+  type AttestationRecord,
+  attestationToSign,
+  decodeAttestationPayload,
+  encodeAttestationRecord,
+} from "../../../src/ca/core/attestation-record.js";
 import { commit, encodeScalar, g1 } from "../../../src/base/crypto/group.js";
 import { evaluate } from "../../../src/base/crypto/lagrange.js";
 import { Endpoint } from "../../../src/ledger/endpoint.js";
@@ -24,6 +29,7 @@ import { BatchFiles } from "../../../src/attestation/node/batch-files.js";
 import { DeadlineStore } from "../../../src/attestation/node/deadline-store.js";
 import { LogKeeper } from "../../../src/attestation/node/log-keeper.js";
 import { PendingRecords } from "../../../src/attestation/node/pending-records.js";
+import { RecordSignatures } from "../../../src/attestation/node/record-signatures.js";
 import type { Witnesses } from "../../../src/attestation/node/witnesses.js";
 import type { Committee } from "../../../src/committee/node/office/committee.js";
 import type { MeshContext } from "../../../src/committee/node/mesh-context.js";
@@ -42,6 +48,12 @@ const QUORUM = quorumOf(SEATS.length);
 /** Shares of the group key of test/contracts/mesh.ts, from a dealer. */
 const POLYNOMIAL = [BigInt(`0x${Buffer.from(GROUP_SECRET).toString("hex")}`), 1234n, 5678n];
 const shareOf = (seat: number): bigint => evaluate(POLYNOMIAL, seat, g1.order);
+const EXTERNAL_AAD = new Uint8Array(32).fill(7);
+
+/** Returns a record with the signature of the group key, or of another secret. */
+export function signedRecord(payload: Uint8Array, secret: Uint8Array = GROUP_SECRET): Uint8Array {
+  return encodeAttestationRecord(payload, blstBls.sign(secret, attestationToSign(EXTERNAL_AAD, payload)));
+}
 
 /** Members on this machine need no patience with each other. */
 const hastyClock: Clock = {
@@ -59,6 +71,7 @@ export class LogMember {
   readonly projection = new Projection().register(AttestationLogState);
   readonly status = new SigningStatus(this.projection);
   pending!: PendingRecords;
+  signatures!: RecordSignatures;
   files!: BatchFiles;
   deadlines!: DeadlineStore;
   keeper!: LogKeeper;
@@ -108,23 +121,29 @@ export class LogMember {
     };
     const verificationKeys = new Map(SEATS.map((one) => [one as number, commit(g1, shareOf(one)).toBytes()]));
     const groupKey = blstBls.publicKey(GROUP_SECRET);
-    const committee = { quorum: QUORUM, blsKey: { groupKey, t: QUORUM.t, verificationKeys } } as unknown as Committee;
+    const blsKey = { groupKey, t: QUORUM.t, verificationKeys };
+    const committee = { quorum: QUORUM, generation: 1, keys: { bls: groupKey }, blsKey } as unknown as Committee;
     Object.assign(this.status, { committee, signer, silence: undefined, doubts: () => undefined });
     const peers = this.#peers();
+    const context = {
+      chainId: 31337n,
+      meshId: getBytes(world.mesh.meshId),
+      addresses: { anchor: String(world.mesh.anchor.target) },
+      separators: { anchor: EXTERNAL_AAD },
+    } as MeshContext;
+    const { source, clock } = world;
+    const shared = { context, signingStatus: this.status, pending: this.pending, source, bls: blstBls, clock };
+    this.signatures = new RecordSignatures(shared);
     this.keeper = new LogKeeper({
-      context: { chainId: 31337n, meshId: getBytes(world.mesh.meshId) } as MeshContext,
+      ...shared,
       address: world.address,
-      signingStatus: this.status,
-      pending: this.pending,
+      signatures: this.signatures,
       files: this.files,
       deadlines: this.deadlines,
-      witnesses: (): readonly Witnesses[] => [{ peers, f: QUORUM.f }, ...world.ousted],
-      source: world.source,
+      witnesses: (): readonly Witnesses[] => [{ peers, ...QUORUM }, ...world.ousted],
       sender: { send: (call: Call) => world.send(call) } as never,
       office: () => ({ peers }),
       turnSeconds: 3,
-      bls: blstBls,
-      clock: world.clock,
       log: silentLogger,
     });
   }
@@ -232,10 +251,12 @@ export class LogWorld {
     return payloadAt(await this.mesh.on.networkHelpers.time.latest(), rest);
   }
 
-  /** Has members sign a record, as if its machine had asked them. */
+  /** Has members sign a record, as if its machine had asked them. If they are a quorum, it returns their signature. */
   async attest(seats: readonly number[], rest?: Partial<AttestationRecord>): Promise<Uint8Array> {
     const payload = await this.record(rest);
     for (const seat of seats) await this.member(seat).pending.add(payload);
+    if (seats.length >= QUORUM.t)
+      for (const seat of seats) await this.member(seat).signatures.take(signedRecord(payload));
     return payload;
   }
 
@@ -286,7 +307,7 @@ export class LogWorld {
   async recover(answer: Answer = () => Promise.reject(new Error("not reachable"))): Promise<void> {
     const ask = (_seat: number, path: string): Promise<Uint8Array> => answer(path);
     const peers = { seats: [...SEATS], get: ask, post: ask, close: () => undefined };
-    this.ousted = [{ peers, f: QUORUM.f, isOusted: true }];
+    this.ousted = [{ peers, ...QUORUM, isOusted: true }];
     await this.mesh.on.networkHelpers.mine();
     const blockNumber = await this.mesh.on.networkHelpers.time.latestBlock();
     for (const { projection } of this.members) {

@@ -102,6 +102,7 @@ export const protocolTargets: readonly FuzzTarget[] = [
     "decodePendingPage",
     [
       { payloads: [word, key32], next: 7 },
+      { payloads: [word, key32], next: null, signatures: [null, new Uint8Array(96)] },
       { payloads: [], next: null },
     ],
     attestation.encodePendingPage,

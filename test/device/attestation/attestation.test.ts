@@ -34,13 +34,16 @@ import { generateDeviceKey, softwareIdentity } from "../../../src/ca/client/prov
 import { preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
 import { sha256 } from "../../../src/base/runtime/kdf.js";
 import { JOIN_METHOD, KEY_TYPE } from "../../../src/base/statements/cose.js";
-import { letMembersAttest } from "../../attestation/evidence/attesting-members.js";
+import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
+import { CA_PATH } from "../../../src/ca/core/paths.js";
+import { judgeAgentRequest } from "../../../src/ca/node/issuing/agent-requests.js";
+import { attestingOptions, letMembersAttest } from "../../attestation/evidence/attesting-members.js";
 import { NONCE, snpMachine } from "../../attestation/evidence/made-evidence.js";
 import { NOW, meshId } from "../../ca/core/fixtures.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { codeOfCall } from "../../errors.js";
 import { type TestDevice, expectFailure, makeDevice, openTestDevice } from "../device-fixture.js";
-import { TestMesh, checks } from "../mesh-fixture.js";
+import { type Call, TestMesh, checks } from "../mesh-fixture.js";
 import type { EvidenceSource } from "../../../src/attestation/client/evidence-source.js";
 
 const AGE = 3_600;
@@ -86,6 +89,38 @@ describe("attestation of a device", () => {
     mesh.validator(2).misbehaviour = "garbage";
     expect((await next.agent.enrol({ newKey: KEY_TYPE.p256 })).key.type).to.equal(KEY_TYPE.p256);
     await next.agent.close();
+  });
+
+  it("returns a passing record to the members, and succeeds if they lack that route", async () => {
+    const returned: Uint8Array[] = [];
+    for (const member of mesh.validators) {
+      member.onCall = ({ path, body }) => void (path === ATTESTATION_PATH.record && returned.push(body));
+    }
+    const { encoded } = await device.agent.attest(source, { policy });
+    expect(returned.length).to.be.at.least(3);
+    for (const body of returned.splice(0)) expect(body).to.deep.equal(encoded);
+    await writeFile(file, "kernel 2");
+    expect((await device.agent.attest(source, { policy })).reason).to.equal(ATTESTATION_REASON.measurement);
+    expect(returned).to.deep.equal([]);
+  });
+
+  it("gives members the record of a certificate request, which is how older agents return it", async () => {
+    await storeEvidenceSettings(join(device.path, "evidence.json"), { kind: "software", files: [file] });
+    mesh.appraisal = encodePolicy(parsePolicyFile(policy, "policy.json"));
+    const requests: Call[] = [];
+    for (const member of mesh.validators) {
+      member.onCall = (call) => void (call.path === CA_PATH.issue && requests.push(call));
+    }
+    await device.agent.renew();
+    const { body, binding } = requests.at(-1) as Call;
+    const taken: Uint8Array[] = [];
+    const options = {
+      ...attestingOptions(mesh, mesh.validator(1)),
+      issued: { hasSigned: () => false },
+      onAttestation: (record: Uint8Array) => taken.push(record),
+    };
+    judgeAgentRequest(options as never, body, { binding });
+    expect(taken).to.deep.equal([await device.store.attestation()]);
   });
 
   it("is under the fleet's policy without a file, until the registrar changes that", async () => {

@@ -110,6 +110,7 @@ export function judgeAgentRequest(
   const judge = (asOf: IssuanceLedger) => judgeIssuance(request, trust, asOf, channel, now, checks, memory);
   const { order, lateness }: Judged<ApprovedRequest> =
     members === undefined ? { order: judge(ledger) } : judgeAlsoLate(judge, ledger);
+  if (order.attestation !== undefined) options.onAttestation?.(order.attestation);
   return {
     order,
     serial: order.serial,

@@ -75,6 +75,8 @@ export interface IssuingOptions {
   /** Rate limit for each device, applied once the request is verified as the device's own. */
   readonly devices: TokenBuckets;
   readonly queue: IssuanceQueue;
+  /** Called with the attestation record of each valid request that has one. */
+  readonly onAttestation?: (record: Uint8Array) => void;
   readonly nowSeconds: () => number;
 }
 

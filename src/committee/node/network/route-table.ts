@@ -169,6 +169,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
 
   // Attestation and anonymous credentials.
   "POST /v1/attestation": by("device"),
+  "POST /v1/attestation/record": ANYONE,
   "POST /v1/attestation/tpm": ANYONE,
   "POST /v1/attestation/trial": by("registrar"),
   "GET /v1/attestation/revision": ANYONE,
