@@ -119,7 +119,7 @@ describe("attestation of a device", () => {
       issued: { hasSigned: () => false },
       onAttestation: (record: Uint8Array) => taken.push(record),
     };
-    judgeAgentRequest(options as never, body, { binding });
+    judgeAgentRequest(options as never, body, { binding, device: undefined });
     expect(taken).to.deep.equal([await device.store.attestation()]);
   });
 
