@@ -9,6 +9,8 @@ import { openDeviceKeys } from "../../../src/sealing/keys/device-keys.js";
 import { openWithFleetKey } from "../../../src/sealing/keys/fleet-opening.js";
 import { contextAt } from "../../../src/sealing/keys/sealed-data.js";
 import { openHolders } from "../../../src/shards/client/registrar/shard-holders.js";
+import { generateShards } from "../../../src/shards/client/registrar/shard-runs.js";
+import { settingsOfRun } from "../../../src/shards/client/registrar/shard-settings.js";
 import { fromHex0x } from "../../../src/base/encoding/hex.js";
 import { decodeHolders } from "../../../src/shards/core/shard-map.js";
 import { masterCode } from "../../../src/shards/core/master-approval.js";
@@ -128,6 +130,31 @@ describe("a new master for shards", () => {
     const after = await device.seal("after");
     expect(await owner.open(after)).to.equal("after");
     await expectFailure(owner.open(after, stolen), "not-sealed");
+  });
+
+  it("gives a thief of the old folder no data of a version that was begun before the replacement", async () => {
+    const [stolen, last] = [await stealFolder(), await owner.generate()];
+    const early = await device.seal("early");
+    world.instead.set(SHARD_PATH.delivery, () => expect.fail("interrupted"));
+    await expectFailure(owner.generate(), "holder-away");
+    world.instead.clear();
+    await owner.replace();
+    await owner.approve();
+    // Devices use the interrupted version's number as soon as it is on the ledger, even if another one follows.
+    let isPlaced = false;
+    const stopped = new Error("stopped after one version");
+    const onProgress = (_done: number, _total: number, what: string): void => {
+      if (isPlaced) throw stopped;
+      isPlaced = what === "entries";
+    };
+    await owner
+      .turn((generator) => generateShards({ ...generator, onProgress }, settingsOfRun(last)))
+      .catch((error: unknown) => expect(error).to.equal(stopped));
+    const after = await device.seal("after");
+    expect(await device.keystore.shardRoot?.()).to.deep.equal(await deviceRoot(owner.source, meshId, INDEX));
+    expect([await owner.open(early), await owner.open(after)]).to.deep.equal(["early", "after"]);
+    const { content } = await owner.withMaster((master) => master.delegate(1), stolen);
+    await expectFailure(textOf(openWithFleetKey(decodeFleetKey(content), [after])), "not-sealed");
   });
 
   it("moves devices to a buyer or successor that has nothing of the previous folder", async () => {

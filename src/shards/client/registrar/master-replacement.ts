@@ -92,8 +92,13 @@ async function restartChain(
       if (run.validFrom === 0 && !run.isOnLedger) await removeRun(access.folder, run);
       else await retireChain(access, key, run);
     }
-    await saveRetention(access, { runs, key: { ...key, chain: newChain() } });
-    return key.next;
+    // A version that was never sent has no data, and must not keep its secret: a copy of the old folder has it too.
+    const last = key.next - 1;
+    const isKept = (await keptRuns(access.folder, fleetId)).some(({ version }) => version >= last);
+    const next = last === newest + 1 && !isKept ? last : key.next;
+    const versions = key.versions.filter(({ version }) => next === key.next || version !== last);
+    await saveRetention(access, { runs, key: { ...key, next, versions, chain: newChain() } });
+    return next;
   } finally {
     wipeFleetKey(key);
   }
