@@ -3,7 +3,9 @@
  * entries, only the registrars with the most lose some, so that none can end the list or displace a smaller one.
  */
 
-/** Maximum number of devices' entries. At 52 bytes each, they and all single revocations fit into 64 MiB. */
+/** Maximum length of an entry. */
+export const CRL_ENTRY_BYTES = 52;
+/** Maximum number of devices' entries. They and all single revocations fit into 64 MiB. */
 export const CRL_ROOM = 1_000_000;
 
 export interface FittedEntries {

@@ -117,6 +117,13 @@ describe("proposals to the committee", () => {
     expect(SUCCESSOR.parse(SUCCESSOR.format(successor))).to.deep.equal(successor);
   });
 
+  it("tells the approver of a grant how much its registrar can add to the shared CRL", async () => {
+    const { grant } = await proposals(await loadFixture(opened));
+    const shown = (indexes: bigint): string => GRANT.proposed({ ...grant, indexes }).description;
+    expect(shown(1_000n)).to.include("up to 256000 entries (13.4 MB)");
+    expect(shown(100_000n)).to.include("up to 1000000 entries (52 MB)");
+  });
+
   it("computes proposal digests whose signatures the contracts accept", async () => {
     const mesh = await loadFixture(opened);
     const { grant, admission, successor, rekey, resize, cancellation } = await proposals(mesh);

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { AbiCoder, keccak256 } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
+import { CRL_ENTRY_BYTES, CRL_ROOM } from "../../../ca/core/crl-room.js";
 import { MAXIMUM_INDEXES } from "../../../ca/core/drl-tree.js";
 import { checkedNameSpace } from "../../../base/encoding/x509/name-spaces.js";
 import { meshNames } from "../../names/mesh-names.js";
@@ -14,6 +15,7 @@ import { GRANT_COUNTING } from "../../../ledger/compat/release.js";
 import { checkedScope, parseCount } from "../../../base/runtime/option-values.js";
 import { isScope } from "../../../base/statements/scope.js";
 import { when } from "../../../base/statements/time.js";
+import { MAXIMUM_SERIALS_PER_DEVICE } from "../../../base/statements/x509.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { badStatement } from "../proposal-fields.js";
 import { type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
@@ -50,6 +52,13 @@ export const MAXIMUM_SCOPES = 8;
 export const MAXIMUM_CANDIDATES = 255;
 
 const namesIn = (scopes: readonly string[]): string[] => scopes.flatMap((scope) => nameSpaceOfScope(scope) ?? []);
+
+/** States the worst case, since the registrar chooses lifetimes and quotas, and all tenants share one CRL. */
+function crlLine(indexes: bigint): string {
+  const entries = Math.min(Number(indexes) * MAXIMUM_SERIALS_PER_DEVICE, CRL_ROOM);
+  const megabytes = Math.ceil((entries * CRL_ENTRY_BYTES) / 100_000) / 10;
+  return `By revoking or holding them, it can add up to ${entries} entries (${megabytes} MB) to the CRL that all tenants fetch.`;
+}
 
 /** Rejects names that an earlier grant already covers, since validators would ignore them. @throws Refusal */
 async function expectNamesFree(
@@ -139,6 +148,7 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
       ...(candidates === 0n ? [] : [`  of which  ${candidates} gateways may become candidates for the committee`]),
       `  in mesh   ${meshId}, chain ${chainId}, fleet registry ${fleets}`,
       "Each of these devices can get certificates of this mesh. The ledger accepts the grant once.",
+      ...(others.length === 0 ? [] : [crlLine(indexes)]),
     ];
   },
   expectCurrent: expectNamesFree,
