@@ -3,6 +3,7 @@ import { fromHex0x } from "../base/encoding/hex.js";
 import { countForAddress } from "../base/net/request-rate.js";
 import { ManifestNodes } from "../ca/core/manifest-nodes.js";
 import type { X509Trust } from "../ca/core/x509/x509-leaf.js";
+import { blockTime } from "../ledger/block-time.js";
 import { MeshReader } from "../ledger/mesh-reader.js";
 import { MemberServers } from "../ca/client/member-servers.js";
 import type { ServerCredentials } from "../base/net/server.js";
@@ -156,6 +157,7 @@ async function openCore(
     signingStatus,
     issued,
     connect: (accounts, seat) => registeredPeers(projection, accounts, seat, channel),
+    timeOf: (block) => blockTime(projection, source, block),
     account,
     meshId: mesh.meshId,
     path: folder.file("inherited"),

@@ -69,6 +69,7 @@ export const TRIED = {
   "step-batches": { since: "0.4.0", what: "batches of ECDSA steps", refusals: [NO_ROUTE, "body-too-large"] },
   "first-boot-attestation": { since: "0.5.0", what: "an attestation with a first-boot code", refusals: ["malformed"] },
   "crl-reports": { since: "0.5.0", what: "reports of the issued serials for a CRL", refusals: [NO_ROUTE] },
+  "record-gaps": { since: "0.5.0", what: "the gaps in a record of certificates", refusals: ["malformed"] },
   "committee-list": { since: "0.5.0", what: "the committee list without a bundle", refusals: [NO_ROUTE] },
   "custodian-addresses": { since: "0.5.0", what: "addresses of custodians that have moved", refusals: [NO_ROUTE] },
   "device-grants": { since: "0.5.0", what: "a device's grant for a custody client", refusals: ["malformed"] },

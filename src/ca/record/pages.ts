@@ -3,7 +3,7 @@
  * answer them (docs/protocol/committee.md, section 2.7).
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
-import { bytes, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
+import { boolean, bytes, extendedTuple, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import {
   END_OF_INDEXES,
@@ -16,6 +16,7 @@ import {
   entriesIn,
   hexOf,
 } from "./entries.js";
+import { type Coverage, type Gap, MAXIMUM_GAPS } from "./gaps.js";
 
 /** Target page size in bytes. A member exceeds it to complete the last device's entries. */
 export const PAGE_BYTES = 128 << 10;
@@ -40,6 +41,8 @@ export interface RecordPage {
   readonly known: string | null;
   /** The time from which the member's certificate record is complete; null if the member has no record. */
   readonly begins: number | null;
+  /** Only for a request `withGaps`. The record is then complete from `begins` on except for these gaps. */
+  readonly coverage?: Omit<Coverage, "begins">;
 }
 
 /** A new member's request for an earlier committee's records. */
@@ -49,6 +52,7 @@ export interface HandoverRequest extends DeviceRange {
   readonly table: Table;
   /** The first period of claims, or the earliest time of other entries. */
   readonly since: number;
+  readonly withGaps?: boolean;
 }
 
 /** The position in this list is the view's number on the wire. */
@@ -74,11 +78,14 @@ export interface RecordAccess {
 }
 
 const REQUEST: CborLimits = { maximumLength: 256, maximumDepth: 1 };
-const PAGE: CborLimits = { maximumLength: MAXIMUM_PAGE_BYTES, maximumDepth: 1 };
+const PAGE: CborLimits = { maximumLength: MAXIMUM_PAGE_BYTES, maximumDepth: 4 };
 const INDEX = uint(END_OF_INDEXES);
 const TIME = uint(2 ** 40 - 1);
 
-const readHandover = tuple({ ceremony: uint(), table: uint(TABLES.length - 1), from: INDEX, to: INDEX, since: TIME });
+const readHandover = extendedTuple(
+  { ceremony: uint(), table: uint(TABLES.length - 1), from: INDEX, to: INDEX, since: TIME },
+  { withGaps: boolean },
+);
 const readQuery = tuple({
   fleetId: uint(),
   expiry: uint(),
@@ -89,20 +96,24 @@ const readQuery = tuple({
   since: TIME,
   serial: nullable(bytes(16)),
 });
-const readPage = tuple({
-  entries: bytes(0, MAXIMUM_PAGE_BYTES),
-  end: INDEX,
-  known: nullable(text("the name of a committee term", (name) => name.length <= 100)),
-  begins: nullable(TIME),
-});
+const readGaps = list((value, field) => list(TIME, 2, 2)(value, field) as unknown as Gap, 0, MAXIMUM_GAPS);
+const readPage = extendedTuple(
+  {
+    entries: bytes(0, MAXIMUM_PAGE_BYTES),
+    end: INDEX,
+    known: nullable(text("the name of a committee term", (name) => name.length <= 100)),
+    begins: nullable(TIME),
+  },
+  { coverage: tuple({ through: TIME, gaps: readGaps }) },
+);
 
 function withDevices<T extends DeviceRange>(request: T, field: string): T {
   if (request.from < request.to) return request;
   throw malformed(`${field}.to`, `is ${request.to}, which is not above the first index, ${request.from}`);
 }
 
-export function encodeHandoverRequest({ ceremony, table, from, to, since }: HandoverRequest): Uint8Array {
-  return encodeCbor([ceremony, TABLES.indexOf(table), from, to, since]);
+export function encodeHandoverRequest({ ceremony, table, from, to, since, withGaps }: HandoverRequest): Uint8Array {
+  return encodeCbor([ceremony, TABLES.indexOf(table), from, to, since, ...(withGaps === undefined ? [] : [withGaps])]);
 }
 
 /** Decodes a CBOR-encoded `HandoverRequest`. @throws Refusal `malformed` */
@@ -125,8 +136,9 @@ export function decodeRecordQuery(encoded: Uint8Array): RecordAccess & RecordQue
   return withDevices({ ...query, view: VIEWS[query.view] as View }, "query");
 }
 
-export function encodeRecordPage({ entries, end, known, begins }: RecordPage): Uint8Array {
-  return encodeCbor([bytesOf(entries.join("")), end, known, begins]);
+export function encodeRecordPage({ entries, end, known, begins, coverage }: RecordPage): Uint8Array {
+  const further = coverage === undefined ? [] : [[coverage.through, coverage.gaps]];
+  return encodeCbor([bytesOf(entries.join("")), end, known, begins, ...further]);
 }
 
 /**

@@ -35,7 +35,9 @@ export function recordTargets(): FuzzTarget[] {
     ),
     fuzzTarget(
       "decodeHandoverRequest",
-      [pages.encodeHandoverRequest({ ceremony: 3, table: "refusals", ...range, since: 70 })],
+      [{}, { withGaps: true }].map((more) =>
+        pages.encodeHandoverRequest({ ceremony: 3, table: "refusals", ...range, since: 70, ...more }),
+      ),
       pages.decodeHandoverRequest,
       pages.encodeHandoverRequest,
     ),
@@ -49,7 +51,9 @@ export function recordTargets(): FuzzTarget[] {
     ),
     fuzzTarget(
       "decodeRecordPage",
-      [pages.encodeRecordPage({ entries, end: 8, known: "1/2/3", begins: 0 })],
+      [{}, { coverage: { through: 9, gaps: [[5, 7] as const] } }].map((more) =>
+        pages.encodeRecordPage({ entries, end: 8, known: "1/2/3", begins: 0, ...more }),
+      ),
       (bytes) => pages.decodeRecordPage(bytes, "claims", range),
       pages.encodeRecordPage,
     ),

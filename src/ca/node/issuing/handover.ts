@@ -6,7 +6,7 @@
  */
 import { ZeroAddress } from "ethers";
 
-import type { Office } from "../../../ledger/projection.js";
+import type { Office, Projection } from "../../../ledger/projection.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import { Pace, ownTurn } from "../../../base/runtime/pace.js";
@@ -20,10 +20,13 @@ import {
   RECORD_KEPT,
   type Table,
   byDevice,
+  deviceOf,
+  withoutWay,
   periodOfClaim,
   refusalOf,
   claimOf,
 } from "../../record/entries.js";
+import { type Gap, limited, overlapOf, unionOf } from "../../record/gaps.js";
 import {
   GRACE_MILLISECONDS,
   RecordReader,
@@ -37,6 +40,7 @@ import {
   witnessesOf,
 } from "../../record/merging.js";
 import type { DeviceRange, HandoverRequest, RecordPage } from "../../record/pages.js";
+import { CopyGaps } from "./copy-gaps.js";
 import type { IssuedStore, SerialRules } from "./issued-store.js";
 import { PreviousMember } from "./previous-members.js";
 import { RecoveryLimits } from "./recovery-limits.js";
@@ -61,6 +65,8 @@ const RELAYED = { proven: 4, unproven: 1 } as const;
 export const MAXIMUM_RELAYED = 16_384;
 /** Number of copied refusals that are written at a time. New claims have to wait behind them. */
 const RELAYED_AT_ONCE = 64;
+/** Time for which the members that could fill a gap are asked whether they are back. */
+const PROBE_MILLISECONDS = 10_000;
 
 export interface HandoverOptions extends SerialRules {
   readonly signingStatus: SigningStatus;
@@ -70,6 +76,8 @@ export interface HandoverOptions extends SerialRules {
   /** Account of this member. */
   readonly account: string;
   readonly clock: Clock;
+  /** Returns the time of a finalised block in seconds since 1970. */
+  readonly timeOf: (block: number) => Promise<number>;
   readonly office: Office;
   readonly before: Office;
   /** Timestamp of the block in which the new committee took office, in seconds. */
@@ -91,6 +99,13 @@ export interface PreviousRecords {
   readonly signal: AbortSignal;
 }
 
+/** A gap to be filled from the committee `before`. */
+export interface Filling {
+  readonly gap: Gap;
+  /** The committees after that one. */
+  readonly later: readonly Office[];
+}
+
 /** An earlier committee. */
 interface Earlier {
   readonly peers: Peers;
@@ -107,6 +122,21 @@ interface Earlier {
 /** Returns the first period for which a committee that takes office at `time` can sign. */
 export const firstPeriodAt = (time: number, periodSeconds: number): number =>
   Math.max(0, Math.floor((time - CLOCK_SKEW_SECONDS) / periodSeconds));
+
+/** Returns when a committee took office; undefined if that has been pruned. */
+export async function startOfTerm(
+  { signingStatus, timeOf }: Pick<HandoverOptions, "signingStatus" | "timeOf">,
+  office: Office,
+): Promise<number | undefined> {
+  const takeover = signingStatus.projection.takeoverOf(office);
+  return takeover && timeOf(takeover.blockNumber).catch(() => undefined);
+}
+
+/** The committee before a recovery may be dishonest as a whole, so only its direct successor reads it. */
+export function mayReadBefore(projection: Projection, office: Office): boolean {
+  const before = projection.takeoverOf(office)?.before;
+  return !projection.recoveries.has(office.ceremony) || office.ceremony <= (before?.ceremony ?? 0n);
+}
 
 export class Handover {
   /** For each table, the device index below which all records have been copied. */
@@ -125,16 +155,24 @@ export class Handover {
   #begins = Infinity;
   /** The end of the latest gap that more than f members have despite their own handover. No earlier committee fills it. */
   #gapEnd = 0;
+  readonly #missing = new CopyGaps();
+  /** The times whose certificates this member lacks, and requests. */
+  readonly #wanted: Gap;
+  readonly #later: readonly Office[];
   /** The number of refusals copied from each member, by account. */
   readonly #relayed = new Map<string, number>();
   #relayLimit = MAXIMUM_RELAYED;
 
-  constructor(options: HandoverOptions) {
+  constructor(options: HandoverOptions, filling?: Filling) {
     this.#options = options;
     const { issued, time, periodSeconds, office } = options;
     const { projection } = options.signingStatus;
     this.#limits = projection.recoveries.has(office.ceremony) ? new RecoveryLimits(projection, time) : undefined;
-    const certificates = Math.max(0, issued.state.through - OVERLAP_SECONDS);
+    const { through, gaps } = issued.state;
+    // The previous members may have what this one missed at the last handover.
+    this.#wanted = filling?.gap ?? [Math.min(through, gaps.find(([, end]) => end >= through)?.[0] ?? through), time];
+    this.#later = filling?.later ?? [office];
+    const certificates = Math.max(0, this.#wanted[0] - OVERLAP_SECONDS);
     const refusals = Math.max(certificates, time - RECORD_KEPT.seconds);
     this.#since = { claims: firstPeriodAt(time, periodSeconds), certificates, refusals };
   }
@@ -152,47 +190,71 @@ export class Handover {
 
   /** Takes over a whole table, as background work. @throws the signal's reason; errors of the database */
   async takeOver(table: Table): Promise<void> {
-    const { before, office, signal } = this.#options;
+    const { before, signal } = this.#options;
     const pace = new Pace("background");
     while (this.reached[table] < END_OF_INDEXES) {
       await pace.step();
       const from = this.reached[table];
       const range = this.#limits ? this.#limits.rangeFrom(from) : { from, to: END_OF_INDEXES };
-      this.reached[table] = range
-        ? await this.#take(table, range, before, [officeName(office)], signal, false)
-        : END_OF_INDEXES;
+      this.reached[table] = range ? await this.#take(table, range, before, this.#later, signal, false) : END_OF_INDEXES;
     }
   }
 
   /** Takes over the certificates, and notes how complete they are. @returns false if too few members reported them */
   async takeOverCertificates(): Promise<boolean> {
-    const { issued, office, before, time, periodSeconds } = this.#options;
+    const { issued, office, time, periodSeconds } = this.#options;
     await this.takeOver("certificates");
-    const isWhole = this.#lacking.size === 0;
     const { begins: own, through } = issued.state;
     // The copy began at `through`. It continues this member's record only if neither has a later gap.
     const theirs = Math.max(this.#begins, this.#gapEnd);
     const isContinued = own !== null && (theirs === Infinity || Math.max(own, theirs) <= through);
-    const copied = isWhole ? Math.min(isContinued ? own : theirs, this.#since.claims * periodSeconds) : time;
+    // A copy that has no beginning because nobody answered is one gap, which can still be filled.
+    const first = theirs === Infinity && this.#lacksPrevious ? 0 : theirs;
+    const copied = Math.min(isContinued ? own : first, this.#since.claims * periodSeconds);
     // The previous committee cannot fill a gap in the present term.
     const begins = own !== null && own > time ? own : copied;
-    // If too few previous members answered, the progress is not stored, so the next handover asks them again.
-    // Committees before the previous one have already had that second chance.
-    await issued.remember(
-      this.#lacking.has(before) ? { begins } : { known: officeName(office), through: time, begins },
-    );
-    return isWhole;
+    const gaps = limited(unionOf(this.#unfilled(), overlapOf([[through, time]], this.#missing.gaps)));
+    await issued.remember({ known: officeName(office), through: time, begins, gaps });
+    return this.#lacking.size === 0;
+  }
+
+  /** Copies the certificates of the constructor's gap. @returns false if too few members answer */
+  async fillGap(): Promise<boolean> {
+    const { issued, before, signal } = this.#options;
+    const { n, f } = quorumOf(before.committee.length);
+    const sources = this.#sources(before, "certificates", this.#since.certificates);
+    const probe = { f, needed: n - f, patience: PROBE_MILLISECONDS, signal };
+    const { reports } = await this.#committee(before).reader.round(sources, { from: 0, to: 1 }, probe);
+    if (reports.length < n - f) return false;
+    await this.takeOver("certificates");
+    if (this.#lacksPrevious) return false;
+    signal.throwIfAborted();
+    await issued.remember({ gaps: limited(this.#unfilled()) });
+    return true;
+  }
+
+  get #lacksPrevious(): boolean {
+    return this.#lacking.has(this.#options.before);
+  }
+
+  /** Returns the parts of this member's earlier gaps that the copy has not filled. */
+  #unfilled(): Gap[] {
+    const { issued, periodSeconds } = this.#options;
+    const [[start, end], theirs] = [this.#wanted, Math.max(this.#begins, this.#gapEnd)];
+    // The beginning of a record can be two periods later than it says.
+    const first = Math.max(start, theirs > 0 ? theirs + 2 * periodSeconds : 0);
+    return overlapOf(issued.state.gaps, unionOf([[0, first]], this.#missing.gaps, [[end, Infinity]]));
   }
 
   /** Copies the claims of one device. @returns false if that fails, or takes 2 s longer than `GRACE_MILLISECONDS` */
   lookUp(index: number): Promise<boolean> {
     const known = this.#lookups.get(index);
     if (known !== undefined || this.#lookups.size >= MAXIMUM_LOOKUPS) return known ?? Promise.resolve(false);
-    const { before, office, clock, signal } = this.#options;
+    const { before, clock, signal } = this.#options;
     const over = new AbortController();
     const stop = AbortSignal.any([signal, over.signal]);
     void pause(GRACE_MILLISECONDS + 2_000, stop, clock).then(() => over.abort());
-    const lookup = this.#take("claims", { from: index, to: index + 1 }, before, [officeName(office)], stop, true)
+    const lookup = this.#take("claims", { from: index, to: index + 1 }, before, this.#later, stop, true)
       .then(
         () => true,
         () => false,
@@ -212,14 +274,14 @@ export class Handover {
   /**
    * Copies one page of records from a committee, starting at the beginning of the range. If too few of its members had
    * completed their own handover, the same devices are also read from the committee before it.
-   * @param later the names of the terms of office after `from`
+   * @param later the committees after `from`, newest first
    * @returns the device index at which the next page begins
    */
   async #take(
     table: Table,
     range: DeviceRange,
     from: Office,
-    later: readonly string[],
+    later: readonly Office[],
     signal: AbortSignal,
     isUrgent: boolean,
   ): Promise<number> {
@@ -240,34 +302,46 @@ export class Handover {
     if (!isUrgent && end < range.to) await ownTurn();
     const isFew = reports.length < n - f;
     if (isFew) remaining.set(table, reports.length);
-    if (table === "certificates" && isFew) this.#lacking.add(from);
-    await this.#store(
-      table,
-      reports.map((one) => ({
-        ...one,
-        entries: this.#limits?.permitted(table, one.entries, since) ?? one.entries,
-      })),
-      quorumOf(from.committee.length),
-      members.filter(({ isOutdated }) => isOutdated).length,
-    );
+    const permitted = reports.map((one) => ({
+      ...one,
+      entries: this.#limits?.permitted(table, one.entries, since) ?? one.entries,
+    }));
+    const outdated = members.filter(({ isOutdated }) => isOutdated).length;
+    await this.#store(table, permitted, quorumOf(from.committee.length), outdated);
+    if (table === "certificates" && isFew) await this.#noteFew(permitted, from, later.at(-1) as Office);
     // Skip the rest of the range. An entry needs more than f reports, so these few members cannot confirm any, and a
     // dishonest one could send short pages for ever.
     if (isFew && reports.length <= f) return range.to;
-    const names = [...later, officeName(from)];
+    const names = [...later, from].map(officeName);
     if (table === "certificates") {
       const ends = reports.map(({ known, begins }) => (known !== null && names.includes(known) ? (begins ?? 0) : 0));
       this.#gapEnd = Math.max(this.#gapEnd, ends.toSorted((a, b) => b - a)[f] ?? 0);
     }
-    // The committee before a recovery may be dishonest as a whole, so only its direct successor reads it.
+    if (table === "refusals" || (table === "certificates" && isFew)) return end;
     const before = signingStatus.projection.takeoverOf(from)?.before;
-    const isRecovery =
-      signingStatus.projection.recoveries.has(from.ceremony) && from.ceremony > (before?.ceremony ?? 0n);
-    const isLast = isGone || isRecovery || table === "refusals" || (table === "certificates" && isFew);
-    if (isLast || isChainWhole(reports, new Set(names), f)) return end;
-    if (before === undefined || names.includes(officeName(before))) return end;
+    const isWhole = isChainWhole(reports, new Set(names), f);
+    const isLast = isWhole || isGone || !mayReadBefore(signingStatus.projection, from);
+    if (isLast || before === undefined || names.includes(officeName(before))) {
+      if (table !== "certificates") return end;
+      const counted = reports.filter(({ known }) => !isWhole || (known !== null && names.includes(known)));
+      this.#missing.noteQuorum(counted, f, (await startOfTerm(this.#options, from)) ?? Infinity);
+      return end;
+    }
     for (let at = range.from; at < end;)
-      at = await this.#take(table, { from: at, to: end }, before, names, signal, isUrgent);
+      at = await this.#take(table, { from: at, to: end }, before, [...later, from], signal, isUrgent);
     return end;
+  }
+
+  /** Notes the gap that a page of certificates from fewer than n - f members leaves. @param next the committee after theirs */
+  async #noteFew(reports: readonly Report[], from: Office, next: Office): Promise<void> {
+    const { issued, time } = this.#options;
+    this.#lacking.add(from);
+    const end = (await startOfTerm(this.#options, next)) ?? time;
+    const marks = this.#missing.noteFew(reports, quorumOf(from.committee.length).f, end, time);
+    // A mark beside this member's own entry would withdraw its word for that certificate.
+    const isNew = (mark: Entry): boolean =>
+      !issued.certificates.ofDevice(deviceOf(mark)).some((own) => withoutWay(own) === withoutWay(mark));
+    await issued.certificates.store(marks.filter(isNew));
   }
 
   /**
@@ -327,7 +401,7 @@ export class Handover {
   #sources(from: Office, table: Table, since: number): RecordSource[] {
     const { office, own, account } = this.#options;
     const { members, hadSeat } = this.#committee(from);
-    const request = { ceremony: Number(office.ceremony), table, since };
+    const request = { ceremony: Number(office.ceremony), table, since, withGaps: table === "certificates" };
     const sources = members.map((member) => member.source(request));
     const self: RecordSource | undefined = own && { name: account, read: async (part) => own({ ...request, ...part }) };
     return self && hadSeat ? [...sources, self] : sources;

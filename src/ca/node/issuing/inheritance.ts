@@ -17,10 +17,12 @@ import { type SigningStatus, officeName } from "../../../committee/node/publishe
 import type { DeviceSerial } from "../../core/issuance-rules.js";
 import { decodeSerialsRequest } from "../../core/compat/issued-serials.js";
 import { END_OF_INDEXES } from "../../record/entries.js";
+import { type Gap, completeFrom, gapsOf, gapsUntil } from "../../record/gaps.js";
 import { type HandoverRequest, type RecordPage, decodeHandoverRequest, encodeRecordPage } from "../../record/pages.js";
 import { stateAfterJournal } from "../compat/issued-journal.js";
 import { SerialReaders } from "../compat/serial-readers.js";
 import { removeReports } from "../compat/serial-report.js";
+import { keepFillingGaps } from "./gap-filling.js";
 import { Handover, type HandoverOptions, type PreviousRecords, firstPeriodAt } from "./handover.js";
 import type { IssuedStore } from "./issued-store.js";
 import { crlTimesOf, isBegunLongPeriod } from "./fleet-periods.js";
@@ -42,6 +44,7 @@ export interface InheritanceOptions {
   readonly signingStatus: SigningStatus;
   readonly issued: IssuedStore;
   readonly connect: HandoverOptions["connect"];
+  readonly timeOf: HandoverOptions["timeOf"];
   /** Account of this member. */
   readonly account: string;
   readonly meshId: Uint8Array;
@@ -57,6 +60,8 @@ interface Before {
   /** Whether another process signed for this validator then, so that its own records are incomplete. */
   readonly isDisputed: boolean;
 }
+
+type Times = Pick<HandoverOptions, "time" | "periodSeconds" | "patience">;
 
 interface Pending {
   readonly office: Office;
@@ -115,7 +120,8 @@ export class Inheritance {
       const lostAt = Math.max(seconds(clock), signingStatus.finalised?.timestamp ?? time);
       await issued.remember({ lostAt, lostPeriod: Math.floor((lostAt + CLOCK_SKEW_SECONDS) / periodSeconds) });
     }
-    if (holdsSeat) this.#readFellows(office, before?.office);
+    const times = { time, periodSeconds, patience: 1000 * Number(parameters.phaseSeconds) };
+    if (holdsSeat) this.#readFellows(office, before?.office, times);
     if (!holdsSeat || (done === name && issued.state.known === name)) return;
     if (before === undefined) {
       const begins = Math.max(issued.state.begins ?? 0, office.generation === 1n ? 0 : time);
@@ -136,15 +142,17 @@ export class Inheritance {
       if (!pending.stop.signal.aborted) log.error({ error }, "counters were not taken over");
       return AFTER_FAILURE;
     };
-    const times = { time, periodSeconds, patience: 1000 * Number(parameters.phaseSeconds) };
     const { signal } = pending.stop;
     retry(() => this.#inherit(pending, before, times), { delayAfter, clock, signal }).catch(() => undefined);
   }
 
-  #readFellows(office: Office, before: Office | undefined): void {
+  #readFellows(office: Office, before: Office | undefined, times: Times): void {
     const { issued, signingStatus } = this.#options;
     const common = { ...this.#options, office, signal: (this.#term = new AbortController()).signal };
     void keepWitnessing({ ...common, isBusy: () => this.isPending });
+    const ownRecord = (): HandoverOptions["own"] =>
+      this.#isDisputed || signingStatus.isDisputed ? undefined : (request) => this.#ownPage(request, common.signal);
+    void keepFillingGaps({ ...common, ...times, ownRecord });
     if (!issued.state.isLost) return;
     const isRecovery = signingStatus.projection.recoveries.has(office.ceremony);
     this.#rebuilding = new Rebuilding({ ...common, before: isRecovery ? undefined : before });
@@ -204,12 +212,19 @@ export class Inheritance {
     return issued.state.isLost && signingStatus.signer !== undefined ? stillRebuilding().message : undefined;
   }
 
-  /** The time since which this member's record of certificates has no gaps; undefined while it is being copied. */
-  get recordBegins(): number | undefined {
+  /** Whether this member's record of certificates is still being copied or rebuilt. */
+  get isCopying(): boolean {
     const { isLost, lacksSerials, known, begins } = this.#options.issued.state;
-    if (isLost || lacksSerials || begins === null) return undefined;
+    if (isLost || lacksSerials || begins === null) return true;
     const pending = this.#pending;
-    return pending === undefined || known === officeName(pending.office) || begins >= pending.time ? begins : undefined;
+    return pending !== undefined && known !== officeName(pending.office) && begins < pending.time;
+  }
+
+  /** The times for which this member's record may lack certificates, including those that it is still copying. */
+  get recordGaps(): readonly Gap[] {
+    const { state } = this.#options.issued;
+    if (state.isLost || state.lacksSerials || state.begins === null) return [[0, Infinity]];
+    return this.#pending === undefined ? gapsOf(state) : gapsUntil(this.#pending.time, state);
   }
 
   /** The records that are being copied; undefined if there are none, or this member's own record is incomplete too. */
@@ -253,11 +268,12 @@ export class Inheritance {
     return this.#page(request);
   }
 
-  #page({ table, since, ...range }: HandoverRequest): RecordPage {
+  #page({ table, since, withGaps, ...range }: HandoverRequest): RecordPage {
     const { issued } = this.#options;
-    const { known = null, begins } = issued.state;
-    if (table === "claims") return { ...issued.page(range, since), known: this.#known ?? null, begins };
-    return { ...issued[table].page(range, since), known, begins };
+    const { known = null, begins, through, gaps } = issued.state;
+    const times = withGaps ? { begins, coverage: { through, gaps } } : { begins: completeFrom(issued.state) };
+    if (table === "claims") return { ...issued.page(range, since), known: this.#known ?? null, ...times };
+    return { ...issued[table].page(range, since), known, ...times };
   }
 
   /**
@@ -296,11 +312,7 @@ export class Inheritance {
     this.#pending = undefined;
   }
 
-  async #inherit(
-    pending: Pending,
-    before: Before,
-    times: { readonly time: number; readonly periodSeconds: number; readonly patience: number },
-  ): Promise<void> {
+  async #inherit(pending: Pending, before: Before, times: Times): Promise<void> {
     const { issued, signingStatus, clock } = this.#options;
     const { office, stop } = pending;
     // This validator's own records count as one report, unless another process has signed in its name. Wait until that

@@ -23,6 +23,7 @@ import {
   digits,
   hexOf,
 } from "../../record/entries.js";
+import type { Gap } from "../../record/gaps.js";
 import type { DeviceRange } from "../../record/pages.js";
 import { addBareSerials } from "../compat/bare-serials.js";
 import { type CertificateFacts, CertificateLog, entryOfFacts } from "../record/certificate-log.js";
@@ -67,10 +68,12 @@ export interface IssuedState {
    * term.
    */
   readonly known?: string | null;
-  /** The time of the last complete handover of certificates. */
+  /** The time of the last handover at which certificates were copied. */
   readonly through: number;
-  /** The time since which the record of certificates has no gaps. */
+  /** The time since which the record of certificates has no gaps other than `gaps`. */
   readonly begins: number | null;
+  /** The terms before `through` that too few of their members have reported. */
+  readonly gaps: readonly Gap[];
   /** The time up to which this validator has copied the certificates that other members signed. */
   readonly witnessed: number;
   /** Whether this database replaces a damaged one, and is not rebuilt yet. */
@@ -86,6 +89,7 @@ const STATE = v.looseObject({
   lacksSerials: v.boolean(),
   known: v.exactOptional(v.nullable(v.string())),
   begins: v.nullable(v.number()),
+  gaps: v.array(v.tuple([v.number(), v.number()])),
   isLost: v.exactOptional(v.boolean()),
   ...v.each(["lostPeriod", "lostAt"], v.exactOptional(v.number())),
 });
@@ -98,6 +102,7 @@ const FRESH: IssuedState = {
   lacksSerials: false,
   through: 0,
   begins: null,
+  gaps: [],
   witnessed: 0,
 };
 

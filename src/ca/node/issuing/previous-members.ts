@@ -2,6 +2,7 @@
  * Reads the used serials and certificates that a member of an earlier committee has recorded
  * (docs/protocol/committee.md, section 2.5).
  */
+import { ifSupported } from "../../../base/compat/peer.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import { backoff, retry } from "../../../base/runtime/retry.js";
 import { CA_PATH } from "../../core/paths.js";
@@ -25,6 +26,7 @@ export interface PreviousMemberOptions extends SerialReportOptions {
 export class PreviousMember {
   readonly #options: PreviousMemberOptions;
   readonly #older: SerialReport;
+  #knowsGaps = true;
 
   constructor(options: PreviousMemberOptions) {
     this.#options = options;
@@ -49,13 +51,25 @@ export class PreviousMember {
   }
 
   #read(request: HandoverRequest, wanted: AbortSignal): Promise<RecordPage> {
-    const { peers, seat, signal } = this.#options;
     return this.#older.page(request, wanted, async () => {
-      // The request is not aborted when the page is no longer wanted, because that would close the connection.
-      const limits = { maximumAnswerBytes: MAXIMUM_PAGE_BYTES };
-      const body = await peers.post(seat, CA_PATH.records, encodeHandoverRequest(request), signal, limits);
+      const body = await this.#ask(request);
       wanted.throwIfAborted();
       return decodeRecordPage(body, request.table, request);
     });
+  }
+
+  /** The request is not aborted when the page is no longer wanted, because that would close the connection. */
+  async #ask({ withGaps, ...plain }: HandoverRequest): Promise<Uint8Array> {
+    const { peers, seat, signal } = this.#options;
+    const post = (request: HandoverRequest): Promise<Uint8Array> =>
+      peers.post(seat, CA_PATH.records, encodeHandoverRequest(request), signal, {
+        maximumAnswerBytes: MAXIMUM_PAGE_BYTES,
+      });
+    if (withGaps && this.#knowsGaps) {
+      const body = await ifSupported("record-gaps", post({ ...plain, withGaps }));
+      if (body !== undefined) return body;
+      this.#knowsGaps = false;
+    }
+    return post(plain);
   }
 }

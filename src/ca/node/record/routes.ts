@@ -16,6 +16,7 @@ import { when } from "../../../base/statements/time.js";
 import { type CalledRoute, type SigningStatus, recover } from "../../../committee/node/published.js";
 import { CA_PATH } from "../../core/paths.js";
 import { type Entry, RECORD_KEPT } from "../../record/entries.js";
+import { completeFrom } from "../../record/gaps.js";
 import {
   ACCESS_SECONDS,
   type DeviceRange,
@@ -113,7 +114,7 @@ export function recordRoute(options: RecordRouteOptions): CalledRoute {
         end = page.end;
         break;
       }
-      return { body: encodeRecordPage({ entries, end, known: null, begins: issued.state.begins }) };
+      return { body: encodeRecordPage({ entries, end, known: null, begins: completeFrom(issued.state) }) };
     },
   };
 }

@@ -10,6 +10,7 @@ import { type Places, placeOf, reportedBy } from "../../core/crl-reports.js";
 import { CrlRoom } from "../../core/crl-room.js";
 import { type SerialOf, meshSerials } from "../../core/mesh-serials.js";
 import { END_OF_INDEXES, type Entry, byDevice, deviceOf } from "../../record/entries.js";
+import { type Gap, coveredBy, gapsOf, limited, unionOf } from "../../record/gaps.js";
 import { GRACE_MILLISECONDS, type RecordSource } from "../../record/merging.js";
 import type { PreviousRecords } from "../issuing/handover.js";
 import { type HeadDevice, type ListedDevices, rankOf } from "./listed-devices.js";
@@ -19,14 +20,16 @@ import { undenied } from "./selection.js";
 /** Longest wait of a report, which is shorter than the timeout of its readers. The reading continues afterwards. */
 const WAIT_MILLISECONDS = 20_000;
 
-/** The serials in one previous member's record, and the time since which that record has no gaps. */
+/** The serials in one previous member's record, and the gaps of that record. */
 interface Answer {
   readonly places: Places;
-  readonly begins: number;
+  readonly gaps: readonly Gap[];
 }
 
+const placesOf = (answers: readonly Answer[]): Places[] => answers.map(({ places }) => places);
+
 export class PreviousSerials implements ReadAhead {
-  begins = 0;
+  gaps: readonly Gap[] = [];
   readonly #clock: Clock;
   readonly #serialOf: SerialOf;
   readonly #passes = new KeyedQueues();
@@ -39,8 +42,11 @@ export class PreviousSerials implements ReadAhead {
     [this.#serialOf, this.#clock] = [meshSerials(meshId, nativeSha256), clock];
   }
 
-  positionsOf({ index, listedIn, periods, quota }: HeadDevice): number[] | undefined {
-    if (listedIn > this.#block) return undefined;
+  hasRead({ listedIn }: HeadDevice): boolean {
+    return listedIn <= this.#block;
+  }
+
+  positionsOf({ index, periods, quota }: HeadDevice): number[] {
     return (this.#used.get(index) ?? [])
       .map((serial) => periods.indexOf(Math.floor(serial / quota)) * quota + (serial % quota))
       .filter((position) => position >= 0);
@@ -58,17 +64,25 @@ export class PreviousSerials implements ReadAhead {
     if (signal.aborted || listed.head.blockNumber <= this.#block) return;
     const answers = await this.#askAll(listed, records);
     if (answers.length < quorum.t) return;
-    const all = answers.map(({ places }) => places);
-    for await (const { devices } of listed.selected(undenied(all, quorum))) {
+    await this.#keep(listed, undenied(placesOf(answers), quorum));
+    // Adopt a gap that more than f members have.
+    this.gaps = unionOf(
+      this.gaps,
+      coveredBy(
+        quorum.f + 1,
+        answers.map(({ gaps }) => gaps),
+      ),
+    );
+    this.#block = listed.head.blockNumber;
+  }
+
+  async #keep(listed: ListedDevices, places: Places): Promise<void> {
+    for await (const { devices } of listed.selected(places)) {
       for (const { index, positions = [], periods, quota } of devices) {
         const serials = positions.map((at) => (periods[Math.floor(at / quota)] as number) * quota + (at % quota));
-        this.#used.set(index, serials);
+        this.#used.set(index, [...new Set([...(this.#used.get(index) ?? []), ...serials])]);
       }
     }
-    // Adopt a gap that more than f members have, as the handover does.
-    const gapEnds = answers.map(({ begins }) => begins).sort((a, b) => b - a);
-    this.begins = Math.max(this.begins, gapEnds[quorum.f] ?? 0);
-    this.#block = listed.head.blockNumber;
   }
 
   /** If the first t answers leave a serial in doubt, the other members get as much time again, and a grace. */
@@ -79,8 +93,11 @@ export class PreviousSerials implements ReadAhead {
     const ended = new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
     const asked = sources.map(async (source) => {
       const answer = await this.#ask(source, listed, { ...records, signal });
-      if (answer === undefined || answers.push(answer) < quorum.t) return;
-      const all = answers.map(({ places }) => places);
+      if (answer === undefined) return;
+      answers.push(answer);
+      const all = placesOf(answers);
+      // Fewer than t members cannot deny a serial, but those that more than f report keep their places in a full list.
+      if (all.length < quorum.t) return this.#keep(listed, reportedBy(quorum.f + 1, all));
       const isInDoubt = undenied(all, quorum).length > reportedBy(quorum.f + 1, all).length;
       if (isInDoubt) await pause(clock.now() - started + GRACE_MILLISECONDS, signal, clock);
       over.abort();
@@ -97,7 +114,7 @@ export class PreviousSerials implements ReadAhead {
     { terms, signal }: PreviousRecords,
   ): Promise<Answer | undefined> {
     const room = new CrlRoom();
-    let [entries, end, begins] = [new Map<number, readonly Entry[]>(), 0, 0];
+    let [entries, end, gaps] = [new Map<number, readonly Entry[]>(), 0, [] as readonly Gap[]];
     for await (const { devices } of listed.selected()) {
       for (const device of devices.filter(({ listedIn }) => listedIn > this.#block).sort((a, b) => a.index - b.index)) {
         signal.throwIfAborted();
@@ -106,13 +123,14 @@ export class PreviousSerials implements ReadAhead {
           const page = await source.read({ from: index, to: END_OF_INDEXES }, signal);
           if (page.begins === null || page.known === null || !terms.includes(page.known)) return undefined;
           entries = new Map(byDevice(page.entries).map((own) => [deviceOf(own[0] as Entry), own]));
-          [end, begins] = [page.end, Math.max(begins, page.begins)];
+          const own = gapsOf({ begins: page.begins, gaps: page.coverage?.gaps ?? [] });
+          [end, gaps] = [page.end, limited(unionOf(gaps, own))];
         }
         for (const position of positionsOf(entries.get(index) ?? [], device, listed, this.#serialOf)) {
           room.add(registrar, rankOf(device, "recorded"), placeOf(index, position));
         }
       }
     }
-    return { places: room.fit().places, begins };
+    return { places: room.fit().places, gaps };
   }
 }

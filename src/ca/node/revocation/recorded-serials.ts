@@ -6,54 +6,60 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { periodsOf } from "../../core/crl.js";
 import { type Reported, placeOf, reportedBy } from "../../core/crl-reports.js";
 import { CrlRoom, type FittedEntries } from "../../core/crl-room.js";
+import { firstKeptPeriod } from "../../core/issuance-rules.js";
 import { type SerialOf, meshSerials } from "../../core/mesh-serials.js";
 import { periodAt, slack, spanOf } from "../../core/periods.js";
 import { type Entry, byDevice, certificateOf, deviceOf, isMark } from "../../record/entries.js";
+import { type Gap, overlapOf } from "../../record/gaps.js";
 import type { IssuedStore } from "../issuing/issued-store.js";
 import { type HeadDevice, type ListedDevices, WORD_DEVICES, rankOf } from "./listed-devices.js";
 
 /** The part of the previous committee's record that a member has read ahead of the handover. */
-export interface ReadAhead extends Pick<MemberRecord, "begins"> {
-  /** Returns the positions of a device's certificates; undefined if they have not been read. */
-  positionsOf(device: HeadDevice): readonly number[] | undefined;
+export interface ReadAhead extends Pick<MemberRecord, "gaps"> {
+  /** Returns the positions of a device's certificates that have been read. */
+  positionsOf(device: HeadDevice): readonly number[];
+  /** Returns whether these are all outside `gaps`. */
+  hasRead(device: HeadDevice): boolean;
 }
 
 export interface MemberRecord {
   readonly meshId: Uint8Array;
   readonly issued: Pick<IssuedStore, "store" | "certificates">;
-  /** The time since which the record has no gaps, in seconds since 1970; 0 if it has none at all. */
-  readonly begins: number;
+  /** The times for which the record may lack certificates. */
+  readonly gaps: readonly Gap[];
   readonly ahead?: ReadAhead | undefined;
 }
 
 /** Returns the serials that a member cannot deny: those in its record, and all that a gap in the record could hide. */
 export async function recordedSerials(
   listed: ListedDevices,
-  { meshId, issued, begins, ahead }: MemberRecord,
+  { meshId, issued, gaps, ahead }: MemberRecord,
   room = new CrlRoom(),
 ): Promise<FittedEntries & Reported> {
   // Wait for the claims that were queued before this member learned of a revocation.
   await issued.store.writeUnsynced(() => undefined);
   const [inGap, serialOf] = [gapFinder(listed), meshSerials(meshId, nativeSha256)];
   const recorded: number[] = [];
+  const gapsIfRead = ahead ? overlapOf(gaps, ahead.gaps) : gaps;
   for await (const word of listed.words()) {
     const entries = entriesOfWord(issued, word);
-    if (entries.size === 0 && begins === 0) continue;
+    if (entries.size === 0 && gaps.length === 0) continue;
     for (const device of await listed.inWord(word)) {
       const { index, registrar } = device;
       const [sure, doubtful] = [rankOf(device, "recorded"), rankOf(device, "gap")];
       if (room.isFull(registrar, sure)) continue;
       const used = positionsOf(entries.get(index) ?? [], device, listed, serialOf);
-      const earlier = ahead?.positionsOf(device);
-      for (const position of earlier ?? []) used.add(position);
+      for (const position of ahead?.positionsOf(device) ?? []) used.add(position);
       for (const position of used) {
         room.add(registrar, sure, placeOf(index, position));
         recorded.push(placeOf(index, position));
       }
-      const gapEnd = ahead && earlier ? ahead.begins : begins;
-      if (gapEnd === 0 || room.isFull(registrar, doubtful)) continue;
-      for (const position of await inGap(device, gapEnd)) {
-        if (!used.has(position)) room.add(registrar, doubtful, placeOf(index, position));
+      if (room.isFull(registrar, doubtful)) continue;
+      for (const gap of ahead?.hasRead(device) ? gapsIfRead : gaps) {
+        for (const position of await inGap(device, gap)) {
+          if (!used.has(position)) room.add(registrar, doubtful, placeOf(index, position));
+          used.add(position);
+        }
       }
     }
   }
@@ -100,19 +106,24 @@ export function positionsOf(
   return found;
 }
 
-/** Returns a function that lists the positions that a device can have used between its registration and `begins`. */
-function gapFinder({ ledger, head, times }: ListedDevices): (device: HeadDevice, begins: number) => Promise<number[]> {
+/** Returns a function that lists the positions that a device can have used in a gap, since its registration. */
+function gapFinder({ ledger, head, times }: ListedDevices): (device: HeadDevice, gap: Gap) => Promise<number[]> {
   const registrations = new Map<number, number>();
-  return async (device, begins) => {
-    // A handover rounds `begins` down to a period, and a migrated record has no expiry times for two periods.
-    const end = begins + 2 * times.certificatePeriodSeconds + CLOCK_SKEW_SECONDS;
+  return async (device, [start, until]) => {
+    // A handover rounds a record's beginning down to a period, and a migrated record has no expiry times for two periods.
+    const end = until + (start === 0 ? 2 * times.certificatePeriodSeconds : 0) + CLOCK_SKEW_SECONDS;
     const { periods, quota, registeredIn } = device;
     // The ledger node may have pruned the block.
     const registered = registrations.get(registeredIn) ?? (await ledger.timeOf(registeredIn).catch(() => 0));
     registrations.set(registeredIn, registered);
     if (registered > end) return [];
+    // A committee also completes certificates of the period before its term.
+    const first = Math.max(
+      periodAt(registered - CLOCK_SKEW_SECONDS, times),
+      firstKeptPeriod(start - slack(times), times.certificatePeriodSeconds),
+    );
     return periodsOf({ ...device, since: Math.min(device.since, end) }, head.issued, times)
-      .filter((period) => period >= periodAt(registered - CLOCK_SKEW_SECONDS, times))
+      .filter((period) => period >= first)
       .flatMap((period) => Array.from({ length: quota }, (_, k) => periods.indexOf(period) * quota + k));
   };
 }

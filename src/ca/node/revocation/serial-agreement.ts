@@ -45,7 +45,7 @@ const HANDOVER_WAIT = 1 / 4;
 export interface SerialAgreementOptions extends Pick<FrostSigning, "committee" | "signer" | "peers" | "clock"> {
   readonly context: Pick<MemberRecord, "meshId">;
   readonly issued: MemberRecord["issued"];
-  readonly inheritance: Pick<Inheritance, "recordBegins" | "previousRecords">;
+  readonly inheritance: Pick<Inheritance, "isCopying" | "recordGaps" | "previousRecords">;
   /** Shared by all heads of a term. */
   readonly previous: PreviousSerials;
   readonly checks: SignatureChecks;
@@ -233,11 +233,10 @@ export class SerialAgreement {
 
   async #makeReport(): Promise<Report> {
     const { context, issued, inheritance, previous, signer } = this.#options;
-    if (inheritance.recordBegins === undefined) await this.#readAhead();
-    const begins = inheritance.recordBegins ?? Infinity;
-    if (begins === Infinity && this.#isTermYoung())
-      throw pending("this member is still copying records of certificates");
-    const record = { meshId: context.meshId, issued, begins, ahead: begins === Infinity ? previous : undefined };
+    if (inheritance.isCopying) await this.#readAhead();
+    const { isCopying, recordGaps: gaps } = inheritance;
+    if (isCopying && this.#isTermYoung()) throw pending("this member is still copying records of certificates");
+    const record = { meshId: context.meshId, issued, gaps, ahead: isCopying ? previous : undefined };
     const { crowded, ...reported } = await recordedSerials(await this.#listed(), record);
     this.#crowded = crowded;
     const [{ seat }, packed] = [signer, encodeReported(reported)];

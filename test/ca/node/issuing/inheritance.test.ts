@@ -70,9 +70,8 @@ function released(records: readonly IssuedRecord[], known: string | null = "1/1/
 }
 
 /** Lets the time for which absent members are waited for pass, again and again. */
-async function patiently(mesh: RecordMesh, isDone: () => boolean): Promise<void> {
-  for (await mesh.clock.sleep(1); !isDone(); await mesh.clock.sleep(1)) await mesh.time.advance(1000 * PHASE_SECONDS);
-}
+const patiently = (mesh: RecordMesh, isDone: () => boolean): Promise<void> =>
+  mesh.passUntil(1000 * PHASE_SECONDS, isDone);
 
 describe("counters taken over by a committee", () => {
   afterEach(removeScratchFolders);
@@ -245,10 +244,11 @@ describe("counters taken over by a committee", () => {
     const members = office.map((number) => mesh.at(number));
     await mesh.sign([1, 2, 3], 7);
     mesh.at(3).answer = mesh.at(4).answer = down;
+    await mesh.time.advance(1_000);
     await mesh.rotate(office);
-    await patiently(mesh, () => members.every(({ issued }) => issued.state.begins === NOW));
+    await patiently(mesh, () => members.every(({ inheritance }) => !inheritance.isCopying));
     const { items, begins } = await mesh.record().certificatesOf(7);
-    expect([items.length, begins], "the registrar learns of the gap").to.deep.equal([1, NOW]);
+    expect([items.length, begins], "the registrar learns of the gap").to.deep.equal([1, NOW + 1]);
     const learning = codeOf(mesh.at(5).inheritance.learn({ index: 7, period: PERIOD }));
     await mesh.time.advance(2_000);
     expect(await learning).to.equal("counters-pending");

@@ -49,7 +49,8 @@ export class IssuingMesh extends RecordMesh {
 
   protected override furtherParts(number: number, { issued, replication, connect }: BasicParts): FurtherParts {
     const common = { ...this.world.issuing, issued, account: accountOf(number), clock: this.clock, log: silentLogger };
-    const inheritance = new Inheritance({ ...common, connect, meshId, path: join(this.pathOf(number), "inherited") });
+    const [path, timeOf] = [join(this.pathOf(number), "inherited"), async (block: number) => this.ledger.timeOf(block)];
+    const inheritance = new Inheritance({ ...common, connect, timeOf, meshId, path });
     this.#inheritances.set(number, inheritance);
     const [stores, add] = [[] as RecordStore<unknown>[], replication.add.bind(replication)];
     this.stores.set(number, stores);

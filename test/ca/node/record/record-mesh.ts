@@ -111,7 +111,10 @@ export class RecordMesh {
     uncopiedFleets: () => this.uncopied,
     members: () => [...this.#members.values()],
     office: undefined as Office | undefined,
-    takeoverOf: (one: Office) => ({ before: this.#offices[Number(one.ceremony) - 2]?.office }),
+    takeoverOf: (one: Office) => ({
+      before: this.#offices[Number(one.ceremony) - 2]?.office,
+      blockNumber: Number(one.ceremony),
+    }),
   };
 
   /** Starts validators 1 to `count`, with the first four in office. */
@@ -138,7 +141,8 @@ export class RecordMesh {
           this.#call(accounts.get(seat) as string, path, body, account),
         close: () => undefined,
       }) as unknown as Peers;
-    const inheritance = new Inheritance({ ...common, ...RULES, connect, path: join(folder, "inherited") });
+    const timeOf = async (block: number) => this.#offices[block - 1]?.time as number;
+    const inheritance = new Inheritance({ ...common, ...RULES, connect, timeOf, path: join(folder, "inherited") });
     closedLater({ close: async () => (inheritance.close(), issued.close()) });
     const route = recordRoute({ ...common, inheritance, separator: SEPARATOR, nowSeconds: () => seconds(this.clock) });
     const answer: Answering = async (path, body, reader) => {
@@ -195,6 +199,14 @@ export class RecordMesh {
       holdsSeat && !isIdle,
     );
     Object.assign(status, { committee: { epoch: Number(now.office.epoch) }, signer: holdsSeat ? {} : undefined });
+  }
+
+  /** Lets time pass in steps until `isDone`. Each step wakes a waiting task once, however long it is. */
+  async passUntil(milliseconds: number, isDone: () => boolean): Promise<void> {
+    for (await this.clock.sleep(1); !isDone(); await this.clock.sleep(1)) {
+      this.time.set(this.time.now() + milliseconds);
+      await this.time.advance(0);
+    }
   }
 
   /** Waits until members have taken over everything. @param hurries lets each grace pass, for members that never answer */

@@ -6,6 +6,7 @@ import type { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.j
 import { recordedSerials } from "../../../../src/ca/node/revocation/recorded-serials.js";
 import type { ListKind, RevocationFiles } from "../../../../src/ca/node/revocation/revocation-files.js";
 import { selectSerials } from "../../../../src/ca/node/revocation/selection.js";
+import { gapsOf } from "../../../../src/ca/record/gaps.js";
 import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import type { FinalisedBlock } from "../../../../src/committee/node/published.js";
 import { meshId as usualMeshId } from "../../core/fixtures.js";
@@ -27,7 +28,7 @@ export async function agreedList(members: Members): Promise<Uint8Array> {
   const listed = await lists.devicesOf(head, finalised);
   const reports: Reported[] = [];
   for (const issued of stores) {
-    const record = { meshId, issued, begins: issued.state.begins ?? 0 };
+    const record = { meshId, issued, gaps: gapsOf(issued.state) };
     reports.push(reports[stores.indexOf(issued)] ?? (await recordedSerials(listed, record)));
   }
   const { places } = await selectSerials(listed, reports, quorumOf(n));

@@ -3,8 +3,10 @@ import { expect } from "chai";
 
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
+import { CRL_ROOM, CrlRoom } from "../../../../src/ca/core/crl-room.js";
 import { decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
 import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
+import type { HeadDevice } from "../../../../src/ca/node/revocation/listed-devices.js";
 import { PreviousSerials } from "../../../../src/ca/node/revocation/previous-serials.js";
 import { recordedSerials } from "../../../../src/ca/node/revocation/recorded-serials.js";
 import { type Entry, deviceOf, hexOf, serialOf } from "../../../../src/ca/record/entries.js";
@@ -12,6 +14,7 @@ import type { RecordSource } from "../../../../src/ca/record/merging.js";
 import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { NOW, meshId, signX509 } from "../../core/fixtures.js";
+import { until } from "../record/record-mesh.js";
 import { DAY, LARGE, SMALL, type YearLedger, issuedEntry, yearLedger } from "./year-ledger.js";
 
 const CERTIFICATE = issuedEntry(SMALL + 1, NOW - DAY, { k: 2 });
@@ -27,13 +30,17 @@ function memberWith(all: readonly Entry[], { known = "previous", begins = 0 } = 
 
 describe("the serials that a member reads ahead of a handover", () => {
   const [signer, other] = [memberWith([CERTIFICATE]), memberWith([])];
-  let ledger: YearLedger, issued: IssuedStore, clock: FakeClock, ahead: PreviousSerials;
+  let ledger: YearLedger, issued: IssuedStore, clock: FakeClock, ahead: PreviousSerials, room: number;
 
   async function reported(...sources: RecordSource[]): Promise<string[]> {
     const [{ head, finalised }, lists, { signal }] = [ledger, ledger.newLists(), new AbortController()];
     const listed = await lists.devicesOf(head, finalised);
     await ahead.read(listed, { sources, quorum: quorumOf(4), terms: ["previous"], signal });
-    const { places } = await recordedSerials(listed, { meshId, issued, begins: Infinity, ahead });
+    const { places } = await recordedSerials(
+      listed,
+      { meshId, issued, gaps: [[0, Infinity]], ahead },
+      new CrlRoom(room),
+    );
     const list = await lists.toSign(FROST_KIND.crl, head, finalised, undefined, places);
     return decodeCrl(signX509(list as Uint8Array)).entries.map(({ serial }) => hexOf(serial));
   }
@@ -41,6 +48,7 @@ describe("the serials that a member reads ahead of a handover", () => {
     [ledger, issued] = [await yearLedger(), await IssuedStore.open(await scratchFolder())];
     ahead = new PreviousSerials(meshId, (clock = new FakeClock(1000 * NOW)));
     ledger.flip("revoked", SMALL, 2);
+    room = CRL_ROOM;
   });
   afterEach(() => issued.close().then(removeScratchFolders));
 
@@ -71,5 +79,17 @@ describe("the serials that a member reads ahead of a handover", () => {
   it("are all possible ones if fewer than t members answer within 20 s", async () => {
     const slow: RecordSource = { name: "", read: (...all) => clock.advance(20_000).then(() => SILENT.read(...all)) };
     expect(await reported(other, other, SILENT, slow)).to.include(serialOf(CERTIFICATE));
+  });
+
+  it("keep their places in a full list if more than f members report them, although fewer than t answer", async () => {
+    room = 10;
+    const slow: RecordSource = { name: "", read: (...all) => clock.advance(20_000).then(() => SILENT.read(...all)) };
+    const late: RecordSource = { name: "", read: (...all) => until(isKept).then(() => slow.read(...all)) };
+    const listed = await ledger.newLists().devicesOf(ledger.head, ledger.finalised);
+    const [, device] = await listed.inWord(0);
+    const isKept = (): boolean => ahead.positionsOf(device as HeadDevice).length > 0;
+    expect(await reported(signer, signer, SILENT, late))
+      .to.have.length(room)
+      .and.include(serialOf(CERTIFICATE));
   });
 });

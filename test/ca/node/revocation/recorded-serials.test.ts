@@ -5,13 +5,14 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { decodeReported, encodeReported, indexAt, placeOf } from "../../../../src/ca/core/crl-reports.js";
-import { CRL_ROOM, CrlRoom } from "../../../../src/ca/core/crl-room.js";
+import { CRL_ENTRY_BYTES, CRL_ROOM, CrlRoom } from "../../../../src/ca/core/crl-room.js";
 import { MAXIMUM_CRL_LENGTH, crlEntryPieces, decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
 import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import { prepareClaim } from "../../../../src/ca/node/issuing/pipeline.js";
 import { recordedSerials } from "../../../../src/ca/node/revocation/recorded-serials.js";
 import { selectSerials } from "../../../../src/ca/node/revocation/selection.js";
 import { bytesOf, hexOf, serialOf } from "../../../../src/ca/record/entries.js";
+import type { Gap } from "../../../../src/ca/record/gaps.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { applierTo } from "../../../ledger/support/events.js";
 import { NOW, meshId, signX509 } from "../../core/fixtures.js";
@@ -68,7 +69,7 @@ describe("a member's report for a CRL", () => {
     await issued.certificates.store([issuedEntry(SMALL), ...twoCertificatesEach(300)]);
     ledger.flip("held", LARGE, 256);
     ledger.flip("revoked", LARGE + 256, 1);
-    const { places, crowded } = await recordedSerials(await devices(), { meshId, issued, begins: 0 }, new CrlRoom(5));
+    const { places, crowded } = await recordedSerials(await devices(), { meshId, issued, gaps: [] }, new CrlRoom(5));
     expect([...places].map(indexAt)).to.deep.equal([SMALL, LARGE, LARGE, LARGE + 256, LARGE + 256]);
     expect(crowded).to.deep.equal([ledger.projection.fleets.get(2n)?.registrar]);
     const invented = Float64Array.of(placeOf(LARGE, 0), placeOf(LARGE + 256, 0));
@@ -79,11 +80,11 @@ describe("a member's report for a CRL", () => {
 
   it("displaces no certificate that another member has recorded by the serials of a gap", async () => {
     ledger.flip("revoked", LARGE, 100);
-    const report = async (begins: number) =>
-      recordedSerials(await devices(), { meshId, issued, begins }, new CrlRoom(1_000));
-    const copying = decodeReported(encodeReported(await report(Infinity)));
+    const report = async (gaps: Gap[]) =>
+      recordedSerials(await devices(), { meshId, issued, gaps }, new CrlRoom(1_000));
+    const copying = decodeReported(encodeReported(await report([[0, Infinity]])));
     await issued.certificates.store(twoCertificatesEach(100));
-    const whole = await report(0);
+    const whole = await report([]);
     for (const others of [[whole], [whole, whole]]) {
       const { places } = await selectSerials(await devices(), [copying, copying, ...others], { t: 3, f: 1 }, 1_000);
       expect(whole.places.filter((place) => places.includes(place)).length).to.equal(200);
@@ -112,7 +113,7 @@ describe("a member's report for a CRL", () => {
     await rotate([1, 3, 4, 5]);
     await rotate([3, 4, 5, 6]);
     for (const number of [3, 5, 6]) {
-      const { places } = await recordedSerials(await devices(), { ...mesh.at(number), meshId, begins: 0 });
+      const { places } = await recordedSerials(await devices(), { ...mesh.at(number), meshId, gaps: [] });
       expect([...places].map(indexAt)).to.deep.equal([SMALL]);
     }
     expect((await mesh.record().certificatesOf(SMALL)).items, "a mark is not shown as a certificate").to.deep.equal([]);
@@ -121,6 +122,7 @@ describe("a member's report for a CRL", () => {
   it("cannot make a list longer than devices accept", () => {
     const longest = { serial: new Uint8Array(16).fill(255), revoked: 2 ** 32, reason: "certificateHold" } as const;
     const [entry] = crlEntryPieces([longest]);
+    expect(entry).to.have.length(CRL_ENTRY_BYTES);
     expect((CRL_ROOM + 65_536) * (entry as Uint8Array).length).to.be.below(MAXIMUM_CRL_LENGTH - 65_536);
   });
 });
@@ -129,7 +131,10 @@ describe("the time since which a member can deny serials", () => {
   const FOUR = [1, 2, 3, 4];
   const LATER = FOUNDED + 10 * PERIOD_SECONDS;
   let mesh: RecordMesh;
-  const begins = (number: number): number | undefined => mesh.at(number).inheritance.recordBegins;
+  function begins(number: number): number | undefined {
+    const { isCopying, recordGaps } = mesh.at(number).inheritance;
+    return isCopying ? undefined : (recordGaps.at(-1)?.[1] ?? 0);
+  }
   const restore = (number: number): Promise<void> =>
     mesh.restart(number, () => writeFile(join(mesh.at(number).folder, "restored.json"), `{"restoredAt":${LATER}}`));
   async function rotate(office: number[]): Promise<void> {

@@ -18,6 +18,7 @@ import type { FrostObjectsOptions } from "../../../../src/ca/node/revocation/fro
 import { FrostObjects } from "../../../../src/ca/node/revocation/frost-objects.js";
 import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
 import { type Entry, hexOf, serialOf } from "../../../../src/ca/record/entries.js";
+import type { Gap } from "../../../../src/ca/record/gaps.js";
 import { FROST_KIND, decodeFrostResult } from "../../../../src/committee/core/member-messages.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { sharedKeys } from "../../../custody/core/shared-key-fixture.js";
@@ -47,7 +48,7 @@ describe("the serials of a CRL", function () {
     const issued = await IssuedStore.open(path);
     const files = await X509Files.open({ file: (name: string) => join(path, name) } as DataFolder);
     const { head, projection, finalised } = ledger;
-    const inheritance = { recordBegins: 0 as number | undefined };
+    const inheritance = { isCopying: false, recordGaps: [] as Gap[] };
     const signingStatus = { projection, inOffice: () => ({ projection, finalised }) };
     const frost = new FrostObjects({
       ...world.issuing,
@@ -142,7 +143,7 @@ describe("the serials of a CRL", function () {
   });
 
   it("fill the list only at the expense of the largest registrar, which a warning names", async () => {
-    for (const { inheritance } of members) inheritance.recordBegins = NOW;
+    for (const { inheritance } of members) inheritance.recordGaps = [[0, NOW]];
     ledger.flip("held", LARGE, 12_000);
     expect(await codeOf(propose())).to.equal("list-inflated");
     await reportOf(1);
@@ -208,7 +209,7 @@ describe("the serials of a CRL", function () {
 
   it("wait for the handover of records, but not until the last list expires", async () => {
     ledger.flip("held", LARGE, 100);
-    for (const seat of [1, 2]) at(seat).inheritance.recordBegins = undefined;
+    for (const seat of [1, 2]) Object.assign(at(seat).inheritance, { isCopying: true, recordGaps: [[0, Infinity]] });
     expect(await signed()).to.equal(undefined);
     now += 450;
     expect(await signed()).to.have.length.above(8_000);
@@ -221,7 +222,7 @@ describe("the serials of a CRL", function () {
     mesh.at(4).answer = () => new Promise(() => undefined);
     await mesh.rotate([5, 6, 7, 8]);
     for (const seat of [1, 2, 3, 4]) {
-      for (const name of ["recordBegins", "previousRecords"] as const) {
+      for (const name of ["isCopying", "recordGaps", "previousRecords"] as const) {
         Object.defineProperty(at(seat).inheritance, name, { get: () => mesh.at(4 + seat).inheritance[name] });
       }
     }
@@ -230,7 +231,7 @@ describe("the serials of a CRL", function () {
     const { places } = reports.decodeReported(reports.decodeCrlReport(await reportOf(1)).packed);
     expect(reports.indexAt(places.at(-1) ?? 0)).to.equal(LARGE + 19_999);
     expect(await signed()).to.deep.equal([CERTIFICATE, ...entries].map(serialOf));
-    expect(at(1).inheritance.recordBegins).to.equal(undefined);
+    expect(at(1).inheritance.isCopying).to.equal(true);
   });
 
   it("are not taken from another report than the proposed one", async () => {

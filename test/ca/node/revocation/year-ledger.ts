@@ -55,8 +55,8 @@ export async function yearLedger(keys = facts.keys) {
   registerFleet(projection, { fleetId: 2, base: LARGE, count: 1_000_000, policy: YEAR, registrar: toBeHex(2, 20) });
   const ticks = { parameters: { tickSeconds: 1, headSeconds: 1 }, referenceBlock: async (tick: number) => tick };
   const head: DrlHead = { number: 10, root: meshId, words: 1, blockNumber: 10, issued: NOW, expires: NOW + 1_800 };
-  const times = { registered: NOW - 400 * DAY };
-  const timeOf = async (block: number): Promise<number> => (block <= 1 ? times.registered : NOW);
+  const times = { registered: NOW - 400 * DAY, listed: NOW };
+  const timeOf = async (block: number): Promise<number> => (block <= 1 ? times.registered : times.listed);
   return {
     projection,
     times,
