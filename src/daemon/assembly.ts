@@ -32,7 +32,8 @@ import { ReachWatch } from "../committee/node/network/reach-watch.js";
 import type { ValidatorSettings } from "./settings.js";
 import { openValidatorShards } from "../shards/node/index.js";
 import { type Stores, openStores } from "../ca/node/stores.js";
-import type { IssuingHost } from "../ca/node/issuing/issuing.js";
+import { type IssuingHost, registeredDevice } from "../ca/node/issuing/issuing.js";
+import { expectRecorded } from "../ca/node/record/retired-keys.js";
 
 /** The feature modules that build on the committee and the CA, in the order in which they are opened. */
 const MODULES: readonly ((host: DaemonHost<Core>, settings: ValidatorSettings) => Promise<ValidatorModule>)[] = [
@@ -171,6 +172,9 @@ async function openCore(
     log,
   });
   atEnd(() => inheritance.close());
+  const lifetimeOf = (index: number): number => registeredDevice(projection, index)?.policy.maximumLifetime ?? 0;
+  const record = { certificates: issued.certificates, coverage: inheritance, lifetimeOf };
+  signingStatus.expectIssued = (certificate) => expectRecorded(record, certificate);
   const replication = await Replication.open({
     folder: folder.path,
     account,

@@ -13,7 +13,7 @@ import { serialName } from "../../ca/node/revocation/revoked-store.js";
 import { checkValidity } from "../../ca/core/certificate.js";
 import { subjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
-import { type GenerationTrust, keysOf } from "../../committee/core/succession.js";
+import { type GenerationTrust, keysOfCertificate } from "../../committee/core/succession.js";
 import { checkSignedBySwarm } from "../../ca/core/x509/x509-authority.js";
 import { judgedCertificate } from "../../ca/core/issuer/twin.js";
 import { decodeServerCertificate } from "../../ca/core/x509/server-certificate.js";
@@ -65,8 +65,9 @@ export function expectServerRevocation(
   const encoded = judgedCertificate(new Uint8Array(Buffer.from(certificate, "base64url")));
   const { x509, generation, index, account } = decodeServerCertificate(encoded);
   // Reject expired certificates, whose keys may have been discarded and found by others.
-  checkValidity({ notBefore: x509.notBefore, expires: x509.notAfter + 1 }, trust.now);
-  checkSignedBySwarm(x509, keysOf(generation, trust, trust.now).ed25519, signatures, "certificate");
+  const claims = { generation, index, key: x509.key, notBefore: x509.notBefore, expires: x509.notAfter + 1 };
+  checkValidity(claims, trust.now);
+  checkSignedBySwarm(x509, keysOfCertificate(claims, trust, trust.now).ed25519, signatures, "certificate");
 
   const { kid, jwk } = jws.header;
   const { key, owns } =

@@ -59,11 +59,11 @@ export async function coSignAttestation(
   binding: Uint8Array,
 ): Promise<PartialAnswer> {
   const { context, signingStatus, prover, checks, nowSeconds, pending, quota } = options;
-  const { signer, committee, projection, finalised } = signingStatus.inOffice();
+  const { signer, committee, projection, finalised, expectIssued } = signingStatus.inOffice();
   const { generation, keys } = committee;
   const { anchor: externalAad, revocations } = context.separators;
   const now = nowSeconds();
-  const trust = { ...committeeTrust(context, { committee, projection }, now), revocations };
+  const trust = { ...committeeTrust(context, { committee, projection, expectIssued }, now), revocations };
 
   const request = decodeAttestationRequest(body);
   // Ignore attestation holds: a held device must be able to attest again in order to be released.

@@ -11,7 +11,7 @@ import { type IssuanceLedger, checkRenewal, expectDevice, expectRegistered } fro
 import type { RequestTrust } from "../../ca/core/request-check.js";
 import { certifiedKeyProof } from "../../ca/core/request.js";
 import type { AgentProofs } from "../../ca/node/published.js";
-import { keysOf } from "../../committee/core/succession.js";
+import { keysOfCertificate } from "../../committee/core/succession.js";
 import {
   type AttestationClaim,
   type AttestationRequest,
@@ -32,10 +32,10 @@ interface Known extends AgentProofs {
 /** In a fleet with an appraisal policy, a certificate counts for as long as it can be renewed. */
 function byCertificate(encoded: Uint8Array, { trust, ledger, now, checks, lateRenewalUntil }: Known): AttestedSubject {
   const certificate = decodeCertificate(encoded);
-  const { index, key, generation, notBefore, expires } = certificate;
+  const { index, key, notBefore, expires } = certificate;
   const device = now >= notBefore && now < expires ? undefined : ledger.deviceAt(index);
   if (device?.appraisal === undefined) return signerOf(encoded, trust, now, checks);
-  checkCertificateSignature(certificate, { ...trust, keys: keysOf(generation, trust, now) }, checks);
+  checkCertificateSignature(certificate, { ...trust, keys: keysOfCertificate(certificate, trust, now) }, checks);
   checkRenewal(certificate, { device, now }, lateRenewalUntil?.(index));
   return { index, key, enrolment: undefined };
 }

@@ -14,7 +14,7 @@ import { type DeviceKey, coseKey, readCoseKey } from "../../base/encoding/cose-k
 import { bytes, entry, map, text, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import { type SignatureChecks, verifyByGroup } from "../../base/encoding/signatures.js";
-import { type GenerationTrust, keysOf } from "../../committee/core/succession.js";
+import { type GenerationTrust, keysOfCertificate } from "../../committee/core/succession.js";
 import { when } from "../../base/statements/time.js";
 import { meshSerials } from "./mesh-serials.js";
 
@@ -201,7 +201,7 @@ export function verifyCertificate(
   checks: SignatureChecks,
 ): Certificate {
   const certificate = decodeCertificate(encoded);
-  const keys = keysOf(certificate.generation, trust, now);
+  const keys = keysOfCertificate(certificate, trust, now);
   checkValidity(certificate, now);
   checkCertificateSignature(certificate, { externalAad: trust.externalAad, keys }, checks);
   return certificate;

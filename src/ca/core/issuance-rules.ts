@@ -190,13 +190,16 @@ function attestationNeeded(problem: string, appraisal: Uint8Array): Error {
  * Checks the record in a request. It has to be as new as the revocation head on which it is based, so that a machine
  * cannot keep a good record for later. A fleet without an appraisal policy accepts any request.
  * @param record verified: signed by the committee, and valid now
+ * @param generation of the current group keys; a thief of the previous ones could forge a record
  * @throws SwarmkeepError `attestation-needed`, `not-attested`, `wrong-record` or `lifetime-too-long`
  */
 export function checkAttestation(
   record: AttestationRecord,
   { request, device: { appraisal }, ledger, now }: IssuanceContext,
+  generation: number,
 ): void {
   if (appraisal === undefined) return;
+  if (record.generation !== generation) throw attestationNeeded("has a record by replaced group keys", appraisal);
   const { index, key, policy, reason, detail, issued, expires } = record;
   if (!equalBytes(policy, appraisal)) throw attestationNeeded("has a record under another policy", appraisal);
   if (now >= issued + ledger.headLifetimeSeconds + CLOCK_SKEW_SECONDS) {

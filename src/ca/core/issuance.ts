@@ -104,7 +104,7 @@ export function judgeIssuance(
   if (renewed !== undefined) checkRenewal(renewed, context, trust.lateRenewalUntil?.(request.index));
   const { x509Names, attestation } = request;
   if (attestation !== undefined)
-    checkAttestation(verifyAttestationRecord(attestation, trust, now, checks.bls), context);
+    checkAttestation(verifyAttestationRecord(attestation, trust, now, checks.bls), context, trust.generation);
   const { requested, ownNames } = splitNames(x509Names ?? []);
   const { index, notBefore, expires, commonName } = request;
   if (x509Names !== undefined && (commonName !== undefined || channel.takesCommonName === true)) {

@@ -24,7 +24,7 @@ import {
 } from "./request.js";
 import { isSameKey } from "../../base/encoding/same-key.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
-import { keysOf } from "../../committee/core/succession.js";
+import { keysOfCertificate } from "../../committee/core/succession.js";
 
 export interface RequestTrust extends CertificateTrust {
   readonly meshId: Uint8Array;
@@ -101,7 +101,7 @@ function checkSubject(
     return { signer: enrolment.key, deviceClass: enrolment.deviceClass, renewed: undefined };
   }
   const renewed = decodeCertificate(request.certificate);
-  const keys = keysOf(renewed.generation, trust, undefined);
+  const keys = keysOfCertificate(renewed, trust, undefined);
   if (renewed.index !== request.index) {
     throw new Refusal(
       "not-listed",

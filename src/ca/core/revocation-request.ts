@@ -21,7 +21,7 @@ import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { type RevocationReasonName, revocationReason } from "../../base/statements/revocation-reason.js";
 import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
-import { keysOf } from "../../committee/core/succession.js";
+import { keysOfCertificate } from "../../committee/core/succession.js";
 
 export interface DeviceRevocation {
   /** The device's index in the mesh. */
@@ -147,7 +147,7 @@ function keyOf({ index, subject }: DeviceRevocation, trust: CertificateTrust, ch
   if (certificate.index !== index) {
     throw new Refusal("not-listed", `the certificate of device ${certificate.index} cannot revoke device ${index}`);
   }
-  const keys = keysOf(certificate.generation, trust, undefined);
+  const keys = keysOfCertificate(certificate, trust, undefined);
   checkCertificateSignature(certificate, { ...trust, keys }, checks);
   return certificate.key;
 }

@@ -28,9 +28,9 @@ export async function coSignCandidacy(
   binding: Uint8Array,
 ): Promise<PartialAnswer> {
   const { context, signingStatus, prover, checks, nowSeconds } = options;
-  const { signer, committee, projection, finalised } = signingStatus.governing();
+  const { signer, committee, projection, finalised, expectIssued } = signingStatus.governing();
   const now = nowSeconds();
-  const trust = committeeTrust(context, { committee, projection }, now);
+  const trust = committeeTrust(context, { committee, projection, expectIssued }, now);
   const { account, expiry, channelBinding, device } = verifyCandidacy(body, trust, now, checks);
   expectSameChannel(channelBinding, binding);
   expectExpiry("admission", expiry, now);

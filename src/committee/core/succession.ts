@@ -6,6 +6,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { blsKeyHash } from "../../base/crypto/points.js";
 import { HANDOVER_SECONDS } from "../../base/statements/cose.js";
 import { statementDigest } from "../../base/statements/eip712.js";
+import type { CertifiedKey } from "../../base/encoding/certified-key.js";
 import { bytes, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import type { GroupKeys, SwarmSignatures } from "../../base/encoding/signatures.js";
@@ -50,12 +51,23 @@ export function successionDigest(link: Omit<Succession, "signature">, anchor: Ui
   return statementDigest(anchor, "KeySuccession", values);
 }
 
+/** The fields of a device's certificate by which a member finds it in its record. */
+export interface CertificateClaims {
+  readonly index: number;
+  readonly key: CertifiedKey;
+  /** Seconds since 1970. */
+  readonly notBefore: number;
+  readonly expires: number;
+}
+
 /** Keys that were replaced by a re-key, as long as their signatures are accepted. */
 export interface FormerKeys {
   readonly generation: number;
   readonly keys: GroupKeys;
   /** Seconds since 1970, after which they signed nothing. */
   readonly since: number;
+  /** Throws unless a committee has issued this certificate. Only members have the record that shows it. */
+  readonly expectIssued?: (certificate: CertificateClaims) => void;
 }
 
 /** Group keys known to a verifier. */
@@ -97,6 +109,21 @@ export function keysOf(found: number, trust: GenerationTrust, now: number | unde
   if (former?.generation === found && (now === undefined || isHandover(former, now))) return former.keys;
   checkGeneration(found, trust.generation);
   return trust.keys;
+}
+
+/**
+ * Like `keysOf`, for a certificate with which a device proves its identity. Retired keys may be in a thief's hands, so
+ * a verifier that can tell refuses a certificate under them that was never issued.
+ * @throws as `keysOf` and `FormerKeys.expectIssued`
+ */
+export function keysOfCertificate(
+  certificate: CertificateClaims & { readonly generation: number },
+  trust: GenerationTrust,
+  now: number | undefined,
+): GroupKeys {
+  const keys = keysOf(certificate.generation, trust, now);
+  if (certificate.generation === trust.former?.generation) trust.former.expectIssued?.(certificate);
+  return keys;
 }
 
 /** Whether certificates of generation `found` are permanently invalid. */

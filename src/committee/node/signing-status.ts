@@ -7,6 +7,7 @@ import type { VerifiedHeader } from "../../ledger/state-proof.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type OwnCondition, conditionOf } from "../core/condition.js";
 import { keysDisabled, meshDissolved } from "../core/disabled-keys.js";
+import type { CertificateClaims } from "../core/succession.js";
 import type { Committee } from "./office/committee.js";
 import { notInOffice } from "./office/not-in-office.js";
 import type { Signer } from "./signing/signer.js";
@@ -19,6 +20,7 @@ export interface InOffice {
   readonly signer: Signer;
   readonly projection: Projection;
   readonly finalised: FinalisedBlock;
+  readonly expectIssued: SigningStatus["expectIssued"];
 }
 
 export class SigningStatus {
@@ -46,6 +48,8 @@ export class SigningStatus {
     ...conditionOf("ledger", this.silence ?? "the ledger has not been read yet"),
     isAble: false,
   });
+  /** Checks a certificate of the previous group keys against the record of certificates (`retired-keys.ts`). */
+  expectIssued: (certificate: CertificateClaims) => void = () => undefined;
   #silence: string | undefined = "the ledger has not been read yet";
   #ignoresLoss = false;
 
@@ -85,7 +89,7 @@ export class SigningStatus {
     const finalised = this.expectLedger();
     if (committee === undefined || signer === undefined) throw notInOffice();
     this.assertActiveInstance();
-    return { committee, signer, projection, finalised };
+    return { committee, signer, projection, finalised, expectIssued: this.expectIssued };
   }
 
   /**

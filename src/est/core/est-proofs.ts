@@ -15,7 +15,7 @@ import type { CertificateRequest } from "../../ca/core/x509/pkcs10.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { isSameKey } from "../../base/encoding/same-key.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
-import { keysOf } from "../../committee/core/succession.js";
+import { keysOfCertificate } from "../../committee/core/succession.js";
 import { checkSignedBySwarm } from "../../ca/core/x509/x509-authority.js";
 import { type DeviceCertificate, decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
 import { meshLabel } from "../../base/encoding/x509/x509-names.js";
@@ -145,13 +145,13 @@ export function signedCertificate(
   signatures: DeviceSignatures,
 ): DeviceCertificate {
   const certificate = presentedCertificate(encoded);
-  const { authority, generation, x509 } = certificate;
+  const { authority, x509 } = certificate;
   if (authority.label !== meshLabel(trust.meshId)) {
     throw new Refusal("wrong-mesh", `the certificate belongs to mesh ${authority.label}`, {
       field: "certificate.issuer",
     });
   }
-  checkSignedBySwarm(x509, keysOf(generation, trust, now).ed25519, signatures, "certificate");
+  checkSignedBySwarm(x509, keysOfCertificate(certificate, trust, now).ed25519, signatures, "certificate");
   return certificate;
 }
 

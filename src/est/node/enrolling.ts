@@ -144,11 +144,11 @@ function rulesOf(
   { context, signingStatus, proofs, nodes, codes, factory, naming, nowSeconds }: EnrollingOptions,
   hostNamesOf: EstRules<OpenCode>["hostNamesOf"] = () => REFUSED,
 ): EstRules<OpenCode> {
-  const { committee, signer, projection, finalised } = signingStatus.inOffice();
+  const { committee, signer, projection, finalised, expectIssued } = signingStatus.inOffice();
   const now = nowSeconds();
   return {
     trust: {
-      ...committeeTrust(context, { committee, projection }, now),
+      ...committeeTrust(context, { committee, projection, expectIssued }, now),
       crlUrl: neededAuthority(projection, committee.generation).facts.crlUrl,
       lateRenewalUntil: naming.lateRenewalUntil,
     },

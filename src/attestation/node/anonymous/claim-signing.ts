@@ -6,7 +6,6 @@
 import { measurementsDigest } from "../../evidence/appraisal.js";
 import { countForAddress } from "../../../base/net/request-rate.js";
 import { commitmentsPayload, commitmentsToSign } from "../../core/anonymous/claim-disclosure.js";
-import { Refusal } from "../../../base/encoding/refusal.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { encodePartialAnswer } from "../../../committee/core/api.js";
@@ -22,17 +21,12 @@ const QUOTA = { perSecond: 2, burst: 64 } as const;
 
 /**
  * Checks the request's measurements against its attestation record, and partially signs the commitments to them.
- * @throws SwarmkeepError `other-measurements`, `generation-old`, and those of `positiveRecord`
+ * @throws SwarmkeepError `other-measurements`, and those of `positiveRecord`
  */
 function signCommitments(options: RecordOptions, body: Uint8Array): { index: number; body: Uint8Array } {
-  const { committee, signer } = options.signingStatus.inOffice();
+  const { signer } = options.signingStatus.inOffice();
   const request = decodeClaimRequest(body);
   const record = positiveRecord(options, request.record);
-  // Otherwise a record signed by replaced group keys would stay usable after those keys are no longer accepted.
-  if (record.generation !== committee.generation) {
-    const advice = "Run `swarmkeep attest` again.";
-    throw new Refusal("generation-old", "the record is signed by group keys that were replaced", { advice });
-  }
   const measurements = new Map(request.measurements.map(({ name, value }) => [name, value]));
   if (!equalBytes(measurementsDigest({ measurements }), record.measurements)) {
     throw refused(

@@ -18,7 +18,8 @@ export function positiveRecord(options: RecordOptions, encoded: Uint8Array): Att
   const { context, signingStatus, checks, nowSeconds } = options;
   const { committee, projection } = signingStatus.inOffice();
   const now = nowSeconds();
-  const trust = committeeTrust(context, { committee, projection }, now);
+  // A thief of the previous group keys could forge a record, and keep its credential after these keys have ended.
+  const trust = { ...committeeTrust(context, { committee, projection }, now), former: undefined };
   const record = verifyAttestationRecord(encoded, trust, now, checks.bls);
   const { index, reason } = record;
   if (reason === ATTESTATION_REASON.accepted) return record;

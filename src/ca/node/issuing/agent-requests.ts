@@ -96,10 +96,10 @@ export function judgeAgentRequest(
   checks: SignatureChecks = options.checks,
 ): JudgedAgentRequest {
   const { context, signingStatus, issued, nodes, members } = options;
-  const { committee, projection, finalised } = signingStatus.inOffice();
+  const { committee, projection, finalised, expectIssued } = signingStatus.inOffice();
   const now = options.nowSeconds();
   const trust = {
-    ...committeeTrust(context, { committee, projection }, now),
+    ...committeeTrust(context, { committee, projection, expectIssued }, now),
     crlUrl: knownAuthority(projection, committee.generation)?.facts.crlUrl,
     namingOf: options.namingOf,
     lateRenewalUntil: options.lateRenewalUntil,

@@ -37,14 +37,16 @@ export interface CertificateFacts {
   readonly expires: number;
 }
 
+/** Returns the SHA-256 of a key's SubjectPublicKeyInfo, in hexadecimal digits. */
+export const fingerprintOf = (key: CertifiedKey): string => hexOf(nativeSha256(subjectPublicKeyInfo(key)));
+
 export function entryOfFacts(index: number, { way, serial, key, notBefore, expires }: CertificateFacts): Entry {
-  const fingerprint = hexOf(nativeSha256(subjectPublicKeyInfo(key)));
   return certificateEntry({
     index,
     notBefore,
     expires,
     serial: hexOf(serial).padStart(32, "0").slice(-32),
-    key: fingerprint,
+    key: fingerprintOf(key),
     way,
   });
 }

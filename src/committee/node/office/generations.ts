@@ -37,14 +37,20 @@ export interface CommitteeTrust extends GenerationTrust {
 
 /**
  * Returns the current committee's keys and, during the handover after a re-key, the previous generation's keys.
+ * @param ledger the result of `SigningStatus.inOffice` wherever this member signs for a certificate's holder
  * @param now seconds since 1970
  */
 export function committeeTrust(
   context: { readonly meshId: Uint8Array; readonly separators: { readonly anchor: Uint8Array } },
-  ledger: { readonly committee: Pick<GenerationTrust, "generation" | "keys">; readonly projection: Projection },
+  ledger: Pick<FormerKeys, "expectIssued"> & {
+    readonly committee: Pick<GenerationTrust, "generation" | "keys">;
+    readonly projection: Projection;
+  },
   now: number,
 ): CommitteeTrust {
   const { generation, keys } = ledger.committee;
-  const former = formerKeys(ledger.projection, generation, now);
+  const { projection, expectIssued } = ledger;
+  const retired = formerKeys(projection, generation, now);
+  const former = retired && expectIssued ? { ...retired, expectIssued } : retired;
   return { externalAad: context.separators.anchor, meshId: context.meshId, generation, keys, former };
 }

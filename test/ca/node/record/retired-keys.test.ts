@@ -1,0 +1,141 @@
+/** A member's answers, within a day of a re-key, to a thief of the previous group keys and to an honest device. */
+import { expect } from "chai";
+import { hexlify } from "ethers";
+
+import { positiveRecord } from "../../../../src/attestation/node/anonymous/positive-record.js";
+import { DEVICE_CLASS, REVOCATION_REASON } from "../../../../src/base/statements/cose.js";
+import { attestationToSign, encodeAttestationRecord } from "../../../../src/ca/core/attestation-record.js";
+import { signCandidacy } from "../../../../src/ca/core/candidacy.js";
+import type { CertificateFields } from "../../../../src/ca/core/certificate.js";
+import { judgeIssuance } from "../../../../src/ca/core/issuance.js";
+import { encodeRevokeRequest } from "../../../../src/ca/core/messages.js";
+import { REQUEST_KIND, signRequest } from "../../../../src/ca/core/request.js";
+import { signDeviceRevocation } from "../../../../src/ca/core/revocation-request.js";
+import { makeCertificateRequest } from "../../../../src/ca/core/x509/csr-proofs.js";
+import { deviceCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
+import { coSignCandidacy } from "../../../../src/ca/node/candidacy.js";
+import { judgeAgentRequest } from "../../../../src/ca/node/issuing/agent-requests.js";
+import { entryOfFacts } from "../../../../src/ca/node/record/certificate-log.js";
+import { expectRecorded } from "../../../../src/ca/node/record/retired-keys.js";
+import { coSignRevocation } from "../../../../src/ca/node/revocation/revoking.js";
+import type { Gap } from "../../../../src/ca/record/gaps.js";
+import { committeeTrust } from "../../../../src/committee/node/office/generations.js";
+import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
+import { judgeEst } from "../../../../src/est/core/est-issuance.js";
+import { publicKeyStruct } from "../../../../src/ledger/points.js";
+import { Projection } from "../../../../src/ledger/projection.js";
+import { payloadAt } from "../../../attestation/node/payloads.js";
+import { codeOf } from "../../../errors.js";
+import { ledgerEvent, registerFleet } from "../../../ledger/support/events.js";
+import * as mesh from "../../core/fixtures.js";
+import * as fleet from "../../core/issuance-fixture.js";
+
+const { NOW, checks, externalAad, meshId, trust } = mesh;
+const { INDEX, PERIOD, SCOPE, channel, own } = fleet;
+const LIFETIME = 3_600;
+const thief = mesh.ed25519Holder("thief");
+
+const fieldsOf = ({ key }: mesh.Holder, changes: Partial<CertificateFields> = {}): CertificateFields =>
+  mesh.certificateFields({ index: INDEX, scope: SCOPE, key, deviceClass: DEVICE_CLASS.gateway, ...changes });
+
+/** Returns a member of generation 2 whose record has the device's certificate of generation 1. */
+function memberWith(coverage: { readonly isCopying?: boolean; readonly recordGaps?: readonly Gap[] } = {}) {
+  const projection = new Projection();
+  const parameters = { certificatePeriodSeconds: BigInt(fleet.PERIOD_SECONDS), headLifetimeSeconds: 900n };
+  projection.apply(ledgerEvent("anchor", "GenesisAccepted", { parameters }));
+  const policy = { scopes: [SCOPE], maximumLifetime: LIFETIME, quota: 4 };
+  registerFleet(projection, { fleetId: 1, batch: 0, base: INDEX, count: 1, policy });
+  const former = { blsKey: publicKeyStruct(trust.keys.bls), edKey: hexlify(trust.keys.ed25519) };
+  projection.generation = (generation) => (generation === 1n ? (former as never) : undefined);
+  projection.successions.set(2n, { since: BigInt(NOW - 100) } as never);
+  const record = {
+    certificates: { ofDevice: () => [entryOfFacts(INDEX, { ...fieldsOf(own), way: "own" })] },
+    coverage: { isCopying: false, recordGaps: [], ...coverage },
+    lifetimeOf: () => LIFETIME,
+  };
+  const signingStatus = Object.assign(new SigningStatus(projection), {
+    finalised: { number: 1, timestamp: NOW },
+    committee: { generation: 2, keys: { bls: trust.keys.bls, ed25519: thief.key.bytes } },
+    signer: { partial: () => undefined },
+    silence: undefined,
+    doubts: () => undefined,
+  });
+  signingStatus.expectIssued = (certificate) => expectRecorded(record, certificate);
+  const separators = { anchor: externalAad, revocations: mesh.revocations, registry: externalAad };
+  const issued = { hasSigned: () => false };
+  return { context: { meshId, separators }, signingStatus, checks, issued, nowSeconds: () => NOW };
+}
+type Member = ReturnType<typeof memberWith>;
+
+async function renew(member: Member, holder: mesh.Holder, fields: CertificateFields): Promise<unknown> {
+  const { enrolment: _, joinMethod: __, ...common } = fleet.enrolRequest;
+  const request = { ...common, kind: REQUEST_KIND.renew, key: holder.key, certificate: mesh.issue(fields) };
+  return judgeAgentRequest(member as never, await signRequest(request, holder, externalAad), channel);
+}
+
+async function renewByEst(member: Member, holder: mesh.Holder, fields: CertificateFields): Promise<unknown> {
+  const certificate = mesh.signX509(deviceCertificateToSign(fields, [], fleet.authority));
+  const csr = await makeCertificateRequest({ commonName: "device", key: holder.key }, async (one) => holder.sign(one));
+  const rules = { ...fleet.estRules, trust: committeeTrust(member.context, member.signingStatus.inOffice(), NOW) };
+  return judgeEst({ period: PERIOD, k: 0, notBefore: NOW, csr, certificate }, rules);
+}
+
+async function revoke(member: Member, holder: mesh.Holder, fields: CertificateFields): Promise<unknown> {
+  const terms = { index: INDEX, reason: REVOCATION_REASON.keyCompromise, expiry: NOW + 60 };
+  const revocation = { ...terms, subject: mesh.issue(fields), channelBinding: channel.binding };
+  const request = await signDeviceRevocation(revocation, holder, externalAad);
+  return coSignRevocation(member as never, encodeRevokeRequest({ by: "device", request }), channel.binding);
+}
+
+const attempts = (member: Member, holder: mesh.Holder, fields = fieldsOf(holder)): Promise<string[]> =>
+  Promise.all([renew, renewByEst, revoke].map((ask) => codeOf(ask(member, holder, fields))));
+const all = (code: string): string[] => [code, code, code];
+
+describe("certificates of retired group keys", () => {
+  it("renews and revokes a device with the certificate that those keys have issued to it", async () => {
+    expect(await attempts(memberWith(), own)).to.deep.equal(all("done"));
+  });
+
+  it("lets a thief of retired group keys neither renew as a device, revoke it, nor become a candidate", async () => {
+    expect(await attempts(memberWith(), thief)).to.deep.equal(all("generation-old"));
+    const candidacy = { account: mesh.anchor, expiry: NOW + 60, channelBinding: channel.binding };
+    const body = await signCandidacy({ ...candidacy, certificate: mesh.issue(fieldsOf(thief)) }, thief, externalAad);
+    expect(await codeOf(coSignCandidacy(memberWith() as never, body, channel.binding))).to.equal("generation-old");
+  });
+
+  it("refuses a certificate for a recorded key that lasts longer than the recorded one", async () => {
+    const longer = fieldsOf(own, { expires: fieldsOf(own).expires + 1 });
+    expect(await attempts(memberWith(), own, longer)).to.deep.equal(all("generation-old"));
+  });
+
+  it("has an unknown certificate retried while the record is being copied, and serves a known one", async () => {
+    const member = memberWith({ isCopying: true, recordGaps: [[0, Infinity]] });
+    expect(await attempts(member, thief)).to.deep.equal(all("counters-pending"));
+    expect(await attempts(member, own)).to.deep.equal(all("done"));
+  });
+
+  it("accepts an unknown certificate from a gap in the record only within its fleet's lifetime", async () => {
+    const recent = memberWith({ recordGaps: [[NOW - 1_000, NOW - 500]] });
+    expect(await attempts(recent, thief)).to.deep.equal(all("done"));
+    const old = memberWith({ recordGaps: [[0, NOW - 10 * LIFETIME]] });
+    expect(await attempts(old, thief)).to.deep.equal(all("generation-old"));
+    const backdated = fieldsOf(thief, { notBefore: NOW - 11 * LIFETIME });
+    expect(await attempts(old, thief, backdated)).to.deep.equal(all("generation-old"));
+  });
+
+  it("gives no certificate or anonymous credential for an attestation record of retired group keys", async () => {
+    const [member, policy] = [memberWith(), mesh.seed("policy")];
+    const payload = payloadAt(NOW, { index: INDEX, key: own.key, policy });
+    const signature = mesh.groupSign(fleet.enrolRequest.algorithm, attestationToSign(externalAad, payload));
+    const attestation = encodeAttestationRecord(payload, signature);
+    expect(await codeOf(() => positiveRecord(member as never, attestation))).to.equal("generation-old");
+
+    const request = await signRequest({ ...fleet.enrolRequest, attestation }, own, externalAad);
+    const judge = (known: Parameters<typeof judgeIssuance>[1]): Promise<string> =>
+      codeOf(() => judgeIssuance(request, known, fleet.ledgerWith({}, NOW, policy), channel, NOW, checks));
+    expect(await judge({ ...trust, meshId }), "before the re-key").to.equal("done");
+    expect(await judge(committeeTrust(member.context, member.signingStatus.inOffice(), NOW))).to.equal(
+      "attestation-needed",
+    );
+  });
+});
