@@ -77,8 +77,7 @@ export async function ensureRegistered(options: MembershipOptions): Promise<void
   const { contact } = member;
   const isCurrent = contact?.endpoint === endpoint && contact.scope === scope && contact.tlsPin === tlsPin;
   if (!isCurrent && (await mayUpdate(options, member.state))) {
-    const data = INTERFACES.registry.encodeFunctionData("update", [tlsKey(options), endpoint, scope]);
-    await sender.send({ to: options.context.addresses.registry, data, action: "change the validator's entry" });
+    await updateEntry(options, options.context.addresses.registry);
     log.info({ endpoint, scope }, "registry entry changed");
   }
 }
@@ -93,6 +92,13 @@ export async function register(options: RegistrationOptions, registry: string, m
   const value = chosen > minimum ? chosen : minimum;
   const data = INTERFACES.registry.encodeFunctionData("register", [registration(options)]);
   await sender.send({ to: registry, data, value, action: "register the validator" });
+}
+
+/** Writes this validator's TLS key, endpoint and scope to its entry in a registry. */
+export async function updateEntry(options: RegistrationOptions, registry: string): Promise<void> {
+  const { endpoint, scope } = options.settings;
+  const data = INTERFACES.registry.encodeFunctionData("update", [tlsKey(options), endpoint, scope]);
+  await options.sender.send({ to: registry, data, action: "change the validator's entry" });
 }
 
 /** Detects changes of this validator's entry by another process. */

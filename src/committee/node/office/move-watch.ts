@@ -4,13 +4,14 @@
  * proofs of possession stay the same. It also copies late records (changes at the former contracts since their data was
  * copied), and repeats any exit that it announced at the former contracts.
  */
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { INTERFACES, type MeshAddresses, contractsAt } from "../../../ledger/contracts.js";
 import { LedgerError } from "../../../ledger/errors.js";
 import type { Move } from "../../../ledger/places.js";
 import { RELEASES, releaseOf } from "../../../ledger/compat/release.js";
 import type { BlockPosition } from "../chain/repeated-sender.js";
 import { LateCopying, type LateCopyingOptions } from "./late-copying.js";
-import { type MembershipOptions, register } from "./membership.js";
+import { type MembershipOptions, register, updateEntry } from "./membership.js";
 
 /** Enum values of validator states in the registry contract. */
 const [ADMITTED, ACTIVE] = [1n, 2n];
@@ -114,18 +115,23 @@ export class MoveWatch {
   }
 
   async #register(next: MeshAddresses, progress: Progress): Promise<void> {
-    const { projection, sender, provider, log } = this.#options;
+    if (progress.isRegistered) return;
+    const { projection, sender, keys, provider, log } = this.#options;
     const own = sender.address;
-    const isLeaving = ["exiting", "exited"].includes(projection.member(own)?.state ?? "");
-    // An exiting validator still registers with the successor while it has a seat, because the move needs it.
-    if (progress.isRegistered || (isLeaving && projection.office?.committee.includes(own) !== true)) return;
     const { registry, anchor } = contractsAt(next, provider);
-    const { state } = await registry.validator(own);
+    const { state, tlsPin } = await registry.validator(own);
     if (state < ADMITTED) return;
     if (state === ADMITTED) {
+      const isLeaving = ["exiting", "exited"].includes(projection.member(own)?.state ?? "");
+      // An exiting validator still registers with the successor while it has a seat, because the move needs it.
+      if (isLeaving && projection.office?.committee.includes(own) !== true) return;
       if (await this.#hasNamingEnded()) return;
       await register(this.#options, next.registry, await anchor.minimumStake());
       log.info({ registry: next.registry }, "registered at the contracts to which the mesh moves");
+    } else if (state === ACTIVE && tlsPin !== toHex0x(keys.tls.pin)) {
+      // The move would otherwise bring back the replaced key, whose thief could ask for a repair of this seat's share.
+      await updateEntry(this.#options, next.registry);
+      log.info({ registry: next.registry }, "TLS key replaced at the contracts to which the mesh moves");
     }
     progress.isRegistered = true;
   }

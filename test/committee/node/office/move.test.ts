@@ -1,6 +1,6 @@
 /** A validator's part in a move to other contracts, with the contracts in this process. */
 import { expect } from "chai";
-import { type Filter, getBytes, parseEther } from "ethers";
+import { type Filter, getBytes, hexlify, parseEther } from "ethers";
 
 import type { CeremonyKind } from "../../../../src/base/crypto/transcript.js";
 import type { Endpoint } from "../../../../src/ledger/endpoint.js";
@@ -210,6 +210,32 @@ describe("a validator of a mesh that moves to contracts that ignore their predec
     expect(await barred(4)).to.deep.equal([false]);
     await last?.step({ ...block, timestamp: block.timestamp + COPY_TURN_SECONDS });
     expect(await barred(4)).to.deep.equal([true]);
+  });
+
+  it("does not get back a TLS key that it has replaced during the move, with or without a seat", async () => {
+    const [seated, leaving] = [0, 5];
+    for (const i of [seated, leaving]) await step(i);
+    await (
+      await optionsOf(leaving)
+    ).sender.send({
+      to: context.addresses.registry,
+      data: from.registry.interface.encodeFunctionData("exit"),
+      action: "exit",
+    });
+    const pins: string[] = [];
+    for (const i of [seated, leaving]) {
+      const [block, restarted] = [await follow(), await optionsOf(i)];
+      await ensureRegistered({ ...restarted, registry: from.registry });
+      await new MoveWatch(restarted).step(block);
+      pins.push(hexlify(restarted.keys.tls.pin));
+    }
+    const accepted = async () => {
+      await follow();
+      return [seated, leaving].map((i) => projection.member(walletOf(i).address)?.contact?.tlsPin);
+    };
+    expect(await accepted()).to.deep.equal(pins);
+    await takeOver();
+    expect(await accepted(), "after the move").to.deep.equal(pins);
   });
 
   it("repeats a revocation that reached the old list after the move", async () => {
