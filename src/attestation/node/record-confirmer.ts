@@ -92,12 +92,17 @@ export class RecordConfirmer {
     return new Set(unproven.keys());
   }
 
-  /** Other data than records would stop every proposal, and no later record could correct one that is dated ahead. */
+  /**
+   * Other data than records would stop every proposal, and no later record could correct one that is dated ahead. A
+   * failure gets no tolerance: its time becomes the deadline, and the contract releases a device whose deadline is ahead.
+   */
   #isPastRecord(payload: Uint8Array): boolean {
     const { signingStatus, clock } = this.#options;
-    const now = Math.max(clock.now() / 1_000, signingStatus.finalised?.timestamp ?? 0);
+    const chainTime = signingStatus.finalised?.timestamp ?? 0;
+    const tolerated = Math.max(clock.now() / 1_000, chainTime) + CLOCK_SKEW_SECONDS;
     try {
-      return summaryOf(payload).issued <= now + CLOCK_SKEW_SECONDS && !isNotice(payload);
+      const { issued, reason } = summaryOf(payload);
+      return issued <= (reason === ATTESTATION_REASON.accepted ? tolerated : chainTime) && !isNotice(payload);
     } catch (error) {
       if (error instanceof Refusal) return false;
       throw error;

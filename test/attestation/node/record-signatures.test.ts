@@ -11,11 +11,13 @@ import {
 import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import { attestationLogRoutes } from "../../../src/attestation/node/log-routes.js";
 import { leafOf } from "../../../src/attestation/node/record-summary.js";
+import { CLOCK_SKEW_SECONDS } from "../../../src/base/statements/cose.js";
 import { ATTESTATION_REASON, decodeAttestationRecord } from "../../../src/ca/core/attestation-record.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { PARAMETERS } from "../../contracts/mesh.js";
 import { codeOf } from "../../errors.js";
 import { type LogMember, LogWorld, signedRecord } from "./log-world.js";
+import { payloadAt } from "./payloads.js";
 
 const POLICY = "0x821901";
 const OF_DEVICE = { index: 1, policy: getBytes(sha256(POLICY)) };
@@ -59,6 +61,16 @@ describe("passing attestation records", () => {
       const proposal = encodeBatchProposal({ number: 2, previousHead, policyBlock, payloads: [invented] });
       expect(decodeBatchAnswer(await keeper.sign(proposal))).to.deep.equal({ unknown: [0] });
     }
+  });
+
+  it("releases no device by an invented failure that is dated ahead, and whose deadline has not come yet", async () => {
+    const failure = { ...OF_DEVICE, reason: ATTESTATION_REASON.measurement, detail: "pcr4" };
+    const invented = payloadAt(world.now + CLOCK_SKEW_SECONDS, failure);
+    await world.attestAll([1, 2], [invented]);
+    const previousHead = getBytes((await world.log.head()).digest);
+    const { keeper, readBlock: policyBlock } = world.member(3);
+    const proposal = encodeBatchProposal({ number: 2, previousHead, policyBlock, payloads: [invented] });
+    expect(decodeBatchAnswer(await keeper.sign(proposal))).to.deep.equal({ unknown: [0] });
   });
 
   it("releases a device whose signature one honest member has, after restarts and beside a silent signer", async () => {
