@@ -109,9 +109,15 @@ export class PendingRecords {
   /** Stores the committee's verified signature of a record, if that is pending. Resolves once it is on disk. */
   async addSignature(leaf: string, signature: Uint8Array): Promise<void> {
     const record = this.#records.get(leaf);
-    if (record === undefined) return;
+    // A logged record's removal may be in the journal already, and a later entry would restore the record.
+    if (record === undefined || this.recent.has(leaf)) return;
     record.signature = Uint8Array.from(signature);
-    await this.#store(record);
+    try {
+      await this.#store(record);
+    } catch (error) {
+      delete record.signature;
+      throw error;
+    }
   }
 
   /**

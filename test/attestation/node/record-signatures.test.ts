@@ -127,6 +127,22 @@ describe("passing attestation records", () => {
     expect(await world.log.isHeld(1)).to.equal(false);
   });
 
+  it("does not restore a logged record whose signature arrived during its removal", async () => {
+    const member = world.member(1);
+    const payload = await world.attest([1], OF_DEVICE);
+    const { signature } = decodeAttestationRecord(signedRecord(payload));
+    await Promise.all([member.pending.remove(2, [payload]), member.pending.addSignature(leafOf(payload), signature)]);
+    await member.restart();
+    expect(member.pending.size).to.equal(0);
+  });
+
+  it("does not acknowledge a signature that it could not store, also if the device repeats it", async () => {
+    const { journal, signatures } = world.member(1);
+    const record = signedRecord(await world.attest([1], OF_DEVICE));
+    await journal.close();
+    for (let i = 0; i < 2; i++) expect(await codeOf(signatures.take(record))).to.equal("journal-closed");
+  });
+
   it("takes only valid signatures of pending records, and limits the forgeries from one address", async () => {
     const member = world.member(1);
     const route = attestationLogRoutes(member, member.status).find(({ path }) => path === ATTESTATION_PATH.record);
