@@ -26,8 +26,12 @@ export function overlapFor(projection: Projection, cross: X509Certificate | unde
   if (planned === undefined || cross === undefined) return undefined;
   const { generation } = readMeshFacts(cross, "crossCertificate");
   const former = crossCertificatesBy(projection, planned.root).get(generation);
-  const isEquivalent = former !== undefined && former.notAfter >= planned.until && namesOf(former) === namesOf(cross);
-  return isEquivalent ? { ...planned, certificates: [former] } : undefined;
+  return former && upholds(former, cross, planned.until) ? { ...planned, certificates: [former] } : undefined;
+}
+
+/** Whether the replaced root's certificate `former` can stand for `cross` until the overlap's planned end. */
+export function upholds(former: X509Certificate, cross: X509Certificate, until: number): boolean {
+  return former.notAfter >= until && namesOf(former) === namesOf(cross);
 }
 
 /** Returns the overlap if software with only the replaced root still accepts the mesh at `now`. */

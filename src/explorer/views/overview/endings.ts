@@ -16,7 +16,7 @@ import type { Finding } from "./view.js";
 /**
  * Returns the deadlines of the root certificate and of grants that are near their expiry.
  * @param rootEnds the root certificate's expiry, in seconds since 1970
- * @param overlapUntil the planned end of the last replacement's overlap
+ * @param overlapUntil the end of the last replacement's overlap
  */
 export function endingsOf(
   { database, views }: Pick<ViewContext, "database" | "views">,

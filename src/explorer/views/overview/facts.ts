@@ -44,6 +44,7 @@ import { type ValidatorRow, isEligible, minimumStake, validatorNow } from "../va
 import { endingsOf } from "./endings.js";
 import { type LowFunds, lowFundsOf } from "./funds.js";
 import { type Outage, type Outages, outagesOf } from "./outages.js";
+import { overlapEnd } from "./overlap.js";
 import type { Overview, Seat, SilentCandidate } from "./view.js";
 
 /** A seat of the current committee, with what its member has done and missed. */
@@ -171,7 +172,12 @@ export function factsOf(context: ViewContext): Facts {
     postedEvery,
     headLifetimeSeconds: parameter("headLifetimeSeconds"),
     certified: certification !== undefined,
-    endings: endingsOf(context, certification && certificateEnd(argsOf(certification)), now, overlapEnd(database)),
+    endings: endingsOf(
+      context,
+      certification && certificateEnd(argsOf(certification)),
+      now,
+      overlapEnd(database, office?.generation, now),
+    ),
     successor: isWithdrawn ? undefined : textOf(successor.args, "anchor"),
     areKeysDisabled: disabled !== undefined && textOf(disabled.args, "generation") === String(office?.generation),
     isDissolved: newest(database, "Dissolved") !== undefined,
@@ -410,9 +416,4 @@ function eligibleOf(database: Database): number {
     COUNTED,
   );
   return rows.filter((row) => isEligible(database, row, minimum)).length;
-}
-
-function overlapEnd(database: Database): number {
-  const replaced = newest(database, "RootReplaced");
-  return replaced === undefined ? 0 : Number(textOf(replaced.args, "overlapUntil"));
 }
