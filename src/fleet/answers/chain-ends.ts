@@ -1,7 +1,10 @@
 /** Finds when a certificate stops working: at the earliest end in its chain. */
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import type { IssuerChain } from "../../ca/core/issuer/chain.js";
 import { ISSUER_LIFETIME } from "../../ca/core/issuer/issuer-certificate.js";
 import type { IssuedCertificate } from "../record-merging.js";
+
+type Issuers = Pick<IssuerChain, "issuers" | "rootCrl">;
 
 export interface ChainEnds {
   /** Seconds since 1970. */
@@ -9,19 +12,23 @@ export interface ChainEnds {
   /** The notAfter of the first root, with which the group keys' certificate ends. */
   readonly root: number;
   /** Fetches the issuer chain. It is called only for a fleet with twins. */
-  issuerChain(): Promise<Pick<IssuerChain, "issuers"> | undefined>;
+  issuerChain(): Promise<Issuers | undefined>;
 }
 
-/**
- * Returns whether the end of a twin's issuer has to be looked up, since the record lacks it. That is impossible for an
- * agent, which may have a twin from any later issuer.
- */
-export const needsIssuerChain = ({ hasTwin, twinEnd, way }: IssuedCertificate): boolean =>
-  hasTwin && twinEnd === undefined && way !== "own";
-
-/** Returns the first second after the validity of the P-256 issuer that signed twins at `issued`. */
-export function issuerEndAt({ issuers }: Pick<IssuerChain, "issuers">, issued: number, now: number): number {
-  const issuer = issuers.findLast(({ leavesFrom, number }) => leavesFrom <= issued || number === 1);
-  // An issuer leaves the chain when it has expired or is revoked.
-  return issuer === undefined ? Math.min(now, issued + ISSUER_LIFETIME) : issuer.certificate.notAfter + 1;
+/** Returns the first second in which a certificate's twin fails for its issuer; Infinity if the chain shows no such time. */
+export function endByIssuer(
+  { issuers, rootCrl }: Issuers,
+  { twinEnd, way, notBefore }: IssuedCertificate,
+  now: number,
+): number {
+  const issuer = issuers.findLast(({ leavesFrom, number, certificate }) =>
+    twinEnd === undefined ? leavesFrom <= notBefore || number === 1 : certificate.notAfter + 1 === twinEnd,
+  );
+  // An issuer leaves the chain when it has expired or is revoked. The root's CRL has only its serials, which the record
+  // lacks, so take the last revocation since the certificate began.
+  const revoked = Math.max(...rootCrl.entries.map((entry) => entry.revoked));
+  if (issuer === undefined && revoked >= notBefore - CLOCK_SKEW_SECONDS) return Math.max(revoked, notBefore);
+  // An agent may have a twin from any later issuer, of which earlier versions record nothing.
+  if (twinEnd !== undefined || way === "own") return Infinity;
+  return issuer === undefined ? Math.min(now, notBefore + ISSUER_LIFETIME) : issuer.certificate.notAfter + 1;
 }

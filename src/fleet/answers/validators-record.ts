@@ -2,6 +2,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { Account } from "../../ledger/account.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
 import { type DeviceRefusal, FleetRecord, type IssuedCertificate, type RecordAnswer } from "../fleet-record.js";
@@ -10,7 +11,7 @@ import type { CertificateEntry, RefusalEntry } from "./answers.js";
 import { type DeviceRecord, NO_RECORD } from "./device-state.js";
 import { type FleetLedger, readFleetLedger } from "./fleet-ledger.js";
 import type { RecordSource } from "./registrar-answers.js";
-import { type ChainEnds, needsIssuerChain, issuerEndAt } from "./chain-ends.js";
+import { type ChainEnds, endByIssuer } from "./chain-ends.js";
 
 export type OpenRecord = Pick<
   FleetRecord,
@@ -62,6 +63,7 @@ export class ValidatorsRecord implements RecordSource {
     for await (const part of record.refusals(range)) {
       for (const one of this.#items(part)) {
         const { certificates, lastRefusal } = devices.get(one.index) ?? NO_RECORD;
+        if (isMetDemand(one, certificates[0])) continue;
         // A refusal of an unauthenticated request must not hide why the device itself is still being refused.
         const isKept = lastRefusal?.isProven && !one.isProven && lastRefusal.time >= (certificates[0]?.notBefore ?? 0);
         if (!isKept) devices.set(one.index, { certificates, lastRefusal: refusalOf(one) });
@@ -91,9 +93,8 @@ export class ValidatorsRecord implements RecordSource {
   async #chainEnds(certificates: readonly IssuedCertificate[]): Promise<(one: IssuedCertificate) => number> {
     const ends = this.#ends;
     if (ends === undefined) return () => Infinity;
-    const chain = certificates.some(needsIssuerChain) ? await (this.#chain ??= ends.issuerChain()) : undefined;
-    return (one) =>
-      Math.min(ends.root + 1, chain && needsIssuerChain(one) ? issuerEndAt(chain, one.notBefore, ends.now) : Infinity);
+    const chain = certificates.some(({ hasTwin }) => hasTwin) ? await (this.#chain ??= ends.issuerChain()) : undefined;
+    return (one) => Math.min(ends.root + 1, chain && one.hasTwin ? endByIssuer(chain, one, ends.now) : Infinity);
   }
 
   #items<Item>({ items, missing, begins }: RecordAnswer<Item>): readonly Item[] {
@@ -106,6 +107,15 @@ export class ValidatorsRecord implements RecordSource {
     }
     return items;
   }
+}
+
+/**
+ * Whether a refusal is only the first step of an attested request: an agent learns of the policy from it, and asks
+ * again. The refusal has a member's time, and the certificate the device's.
+ */
+function isMetDemand({ code, way, time }: DeviceRefusal, newest: CertificateEntry | undefined): boolean {
+  const isFollowed = newest !== undefined && time <= newest.notBefore + CLOCK_SKEW_SECONDS;
+  return code === "attestation-needed" && way === "own" && isFollowed;
 }
 
 function notCounted(devices: readonly number[]): string {

@@ -15,9 +15,17 @@ const pagesOf = <Item>(...items: Item[]) =>
   };
 
 describe("the reported end of a year-long certificate", () => {
-  async function reported(changes: Partial<IssuedCertificate>, { day = 0, rootDays = 1_000, isRevoked = false } = {}) {
+  async function reported(
+    changes: Partial<IssuedCertificate>,
+    { day = 0, rootDays = 1_000, isRevoked = false, revokedOn = NaN } = {},
+  ) {
     const now = NOW + day * DAY;
-    const { chain } = await madeChain({ meshId, now: NOW, ...(isRevoked && { keys: [] }) });
+    const made = await madeChain({ meshId, now: NOW, ...(isRevoked && { keys: [] }) });
+    const entry = { serial: new Uint8Array(16), revoked: NOW + revokedOn * DAY, reason: "compromised" } as const;
+    const chain = {
+      ...made.chain,
+      rootCrl: { ...made.chain.rootCrl, entries: Number.isNaN(revokedOn) ? [] : [entry] },
+    };
     const one = { index: 0, serial: "01", way: "est", notBefore: NOW, expires: NOW + 365 * DAY, ...changes };
     const record = new ValidatorsRecord(
       { fleets: [{ fleetId: 1n }], longestFromPeriod: () => 0 } as never,
@@ -35,6 +43,19 @@ describe("the reported end of a year-long certificate", () => {
     expect(await reported({ hasTwin: true })).to.deep.equal([90, "active", true]);
     expect(await reported({ hasTwin: true }, { day: 70 })).to.deep.equal([90, "overdue", true]);
     expect(await reported({ hasTwin: true }, { day: 5, isRevoked: true })).to.deep.equal([5, "expired", false]);
+  });
+
+  it("is the revocation of its twin's issuer, for an agent and for a short twin too", async () => {
+    const { chain } = await madeChain({ meshId, now: NOW });
+    const twinEnd = (chain.issuers[0]?.certificate.notAfter as number) + 1;
+    const endOf = async (changes: Partial<IssuedCertificate>, revokedOn: number, isRevoked = true) =>
+      (await reported({ hasTwin: true, ...changes }, { day: 5, revokedOn, isRevoked })).slice(0, 2);
+    for (const changes of [{ way: "own" }, { way: "own", twinEnd }, { twinEnd }, {}] as const)
+      expect(await endOf(changes, 3), JSON.stringify(changes)).to.deep.equal([3, "expired"]);
+    // The revoked issuer is another one.
+    expect(await endOf({ way: "own", twinEnd }, 3, false)).to.deep.equal([90, "active"]);
+    expect(await endOf({ way: "own" }, 3, false)).to.deep.equal([365, "active"]);
+    expect(await endOf({ way: "own" }, -3)).to.deep.equal([365, "active"]);
   });
 
   it("follows an agent's newest twin, if more than f members have recorded its issuer's end", async () => {
