@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "@noble/hashes/utils.js";
 
-import type { MeshTrust } from "../ca/core/bundle.js";
+import { type MeshTrust, newestFactsIn } from "../ca/core/bundle.js";
 import { enrolmentProof } from "../ca/client/provisioning/code-proof.js";
 import { MeshClock } from "./mesh/mesh-clock.js";
 import { keyToEnrol, newKeyFor } from "./certified-key.js";
@@ -288,6 +288,16 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   const usesX509 = async (): Promise<boolean> =>
     hasReadTlsFiles || ((await store.pemFile("certificate")) ?? (await store.pemFile("chain"))) !== undefined;
 
+  /**
+   * A re-key ends the P-256 issuer without a handover period, and the next one signs only twins of the new keys'
+   * certificates. A renewal gives such a certificate once the root has certified those keys.
+   */
+  const hasLostTwin = async ({ generation }: Certificate): Promise<boolean> =>
+    mesh.hasTrust &&
+    generation < mesh.trust.generation &&
+    (await readIfPresent(store.folder.file("twin.pem"))) !== undefined &&
+    newestFactsIn((await store.bundle()) as Uint8Array).generation === mesh.trust.generation;
+
   let shards: SealingShards | undefined;
   let twins: DeviceTwins | undefined;
   let anonymous: AnonymousCredentials | undefined;
@@ -334,7 +344,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const current = await certificate();
       if (current === undefined) return seconds(clock);
       const isOutdated = agent.trust?.committee !== undefined && announcedPolicy.outdates(current, mesh.quorum.f);
-      return isOutdated ? current.notBefore : dueTime(current, agent.trust, jitter);
+      return isOutdated || (await hasLostTwin(current)) ? current.notBefore : dueTime(current, agent.trust, jitter);
     },
 
     now: () => seconds(clock),

@@ -1,13 +1,18 @@
 /** One pass of `swarmkeep device run`, for a timer or a boot script, which learns the result from the exit code. */
 import { X509Certificate } from "node:crypto";
 
+import { equalBytes } from "../base/crypto/bytes.js";
 import { parsePem } from "../base/encoding/pem.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
 import { when } from "../base/statements/time.js";
 import type { Certificate } from "../ca/core/certificate.js";
 import { splitList } from "../ca/core/x509/list-changes.js";
+import { type MeshAuthority, meshAuthority } from "../ca/core/x509/x509-authority.js";
+import { readCrlFrame } from "../ca/core/x509/x509-crl.js";
+import { decodeDeviceCertificate } from "../ca/core/x509/x509-leaf.js";
 import { isHandover } from "../committee/core/succession.js";
+import { derOfPem, isAuthorityOf } from "./certificates/x509-files.js";
 import {
   type TlsFolderOptions,
   listedWarning,
@@ -19,6 +24,8 @@ import {
   writeMaterial,
 } from "./tls/tls-folder.js";
 import type { PartialTlsMaterial } from "./tls/tls-material.js";
+
+const NO_AUTHORITY = "ca.crt has no CA certificate of the new group keys";
 
 export interface RunOptions extends TlsFolderOptions {
   readonly onCertified?: (certificate: Certificate) => void;
@@ -52,7 +59,10 @@ export async function runOnce(options: RunOptions, signal: AbortSignal): Promise
   if (hook !== undefined) await runHook(hook, folder, files, signal);
   if (material.isListed) throw listedWarning(options);
   if (dissolution !== undefined) throw dissolution;
-  const problem = (await problemOfKeys(options)) ?? problemOf(material, agent.now(), options.crl !== false);
+  const problem =
+    (await problemOfKeys(options)) ??
+    problemOf(material, agent.now(), options.crl !== false) ??
+    problemOfAnchor(options, material);
   if (problem === undefined) return;
   throw new SwarmkeepError(`the files in ${folder} are not valid: ${problem}`, {
     kind: "network",
@@ -69,6 +79,21 @@ async function problemOfKeys({ agent }: RunOptions): Promise<string | undefined>
   return isAccepted ? undefined : "the mesh has replaced the keys that signed tls.crt";
 }
 
+/** After a re-key, a device gets its certificate, the mesh certificate and the list of the new keys one by one. */
+function problemOfAnchor(
+  { agent: { trust } }: RunOptions,
+  { chain, ca, crl, root }: PartialTlsMaterial,
+): string | undefined {
+  if (trust?.former === undefined || root !== undefined) return undefined;
+  const isNew = ({ authority }: { authority: MeshAuthority }): boolean =>
+    equalBytes(authority.keyId, meshAuthority(trust).keyId);
+  const lists = parsePem(crl).map(({ der }) => readCrlFrame(der));
+  if (isAuthorityOf(Buffer.from(ca), trust.keys))
+    return lists.every(isNew) ? undefined : "crl.pem has no list of the new group keys";
+  const own = decodeDeviceCertificate(derOfPem(Buffer.from(chain)) as Uint8Array);
+  return [own, ...lists].some(isNew) ? NO_AUTHORITY : undefined;
+}
+
 function problemOf(
   { chain, ca, crl, crlEnds }: PartialTlsMaterial,
   now: number,
@@ -78,7 +103,7 @@ function problemOf(
   const [start, end] = [Date.parse(validFrom) / 1000, Date.parse(validTo) / 1000];
   if (now > end) return `tls.crt expired at ${when(end)}`;
   if (now < start) return `tls.crt begins at ${when(start)}, but the clock shows ${when(now)}`;
-  if (!new X509Certificate(ca).ca) return "ca.crt has no CA certificate of the new group keys";
+  if (!new X509Certificate(ca).ca) return NO_AUTHORITY;
   if (!needsCrl) return undefined;
   if (crlEnds.length === 0) return "this device has stored no revocation list yet";
   const { issued } = splitList(parsePem(crl)[0]?.der as Uint8Array);

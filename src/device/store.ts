@@ -9,6 +9,7 @@
  * certificate.pem     the same for TLS software (X.509), if the fleet is eligible
  * chain.pem           that certificate and the root's cross-certificate, for TLS servers and clients
  * ca.pem              the mesh's own certificate, for software that trusts only this mesh
+ * link.pem            the certificate of the previous group key by the next one, from the last re-key
  * root.pem            the root certificate, for software that trusts everything certified by the root
  * proof.cbor          the newest revocation proof for this device, to be stapled
  * listed.txt          the last sign that this device is revoked or held (own-listing.ts)
@@ -81,7 +82,7 @@ export interface DatedData {
 }
 
 /** PEM files for TLS software. */
-export const PEM_FILES = ["certificate", "chain", "ca", "root"] as const;
+export const PEM_FILES = ["certificate", "chain", "ca", "link", "root"] as const;
 export type PemFile = (typeof PEM_FILES)[number];
 
 export interface DeviceStore {

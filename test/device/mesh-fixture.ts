@@ -24,7 +24,8 @@ import { readSubjectPublicKeyInfo } from "../../src/base/encoding/public-key-inf
 import { Refusal } from "../../src/base/encoding/refusal.js";
 import { expectWithinGrace, verifyDeviceRevocation } from "../../src/ca/core/revocation-request.js";
 import { REQUEST_KIND, decodeRequest } from "../../src/ca/core/request.js";
-import { successionDigest } from "../../src/committee/core/succession.js";
+import { linkToSign } from "../../src/ca/core/x509/x509-link.js";
+import { type FormerKeys, successionDigest } from "../../src/committee/core/succession.js";
 import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
 import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
 import { memberCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
@@ -231,6 +232,7 @@ export class Validator {
       return { body: encodeDrlProof({ ...decoded, signature: new Uint8Array(decoded.signature.length).fill(7) }) };
     }
     if (call.path === CA_PATH.authority) return { body: this.#mesh.ownCertificate() };
+    if (call.path === CA_PATH.link && !this.isOfFirstRelease) return { body: this.#mesh.linkCertificate() };
     if (call.path === CA_PATH.crl)
       return { body: this.misbehaviour === "delta-crl" ? this.#mesh.deltaCrl() : this.#mesh.crl() };
     if (call.path.startsWith(ATTESTATION_PATH.appraisalPolicy)) {
@@ -439,6 +441,8 @@ export class TestMesh {
   /** Devices of the second word that the attestation log holds, as bits. */
   unattested = 0n;
   headNumber = 100;
+  #former: FormerKeys | undefined;
+  #link: Uint8Array | undefined;
   /** Seconds since 1970 of the last head while the chain is away; otherwise each head is of the present. */
   lastHeadTime: number | undefined;
   /** Seats of all requests in order, with or without a response. */
@@ -607,6 +611,8 @@ export class TestMesh {
   async rekey(): Promise<void> {
     this.bundles.push(await this.rekeyedBundle(this.#tick++));
     const { bls, ed25519 } = this.trust.keys;
+    const since = decodeBundle(this.bundle).successions?.[0]?.since as number;
+    this.#former = { generation: 1, keys: { bls, ed25519 }, since };
     this.#succession = [
       ledgerEvent("groupKeys", "OfficeTaken", {
         generation: 1n,
@@ -731,6 +737,13 @@ export class TestMesh {
     const certificate = signedBySwarm(tbs, this.signByEd25519(tbs));
     this.#ownCertificate = { bundle, certificate };
     return certificate;
+  }
+
+  /** Returns the link certificate of the last re-key. */
+  linkCertificate(): Uint8Array {
+    if (this.#former === undefined) throw refused("no-head", "there is no link certificate");
+    const tbs = linkToSign(this.ownCertificate(), this.#former);
+    return (this.#link ??= signedBySwarm(tbs, this.signByEd25519(tbs)));
   }
 
   /** Returns a validator's X.509 certificate. */

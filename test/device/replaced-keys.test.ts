@@ -9,7 +9,6 @@ import { expect } from "chai";
 import { HANDOVER_SECONDS } from "../../src/base/statements/cose.js";
 import { rootsPem } from "../../src/ca/client/roots/device-roots.js";
 import { decodeBundle, encodeBundle } from "../../src/ca/core/bundle.js";
-import { CA_PATH } from "../../src/ca/core/paths.js";
 import { runOnce } from "../../src/device/run-once.js";
 import { COMBINED_PEM, keepTlsFolder, writeTlsFolder } from "../../src/device/tls/tls-folder.js";
 import { pkcs12Form } from "../../src/device/tls/tls-pkcs12.js";
@@ -113,14 +112,55 @@ describe("a device after a change of the group keys", () => {
 
   for (const crl of [true, false])
     it(`exports the new authority without a renewal, with the check of its ${crl ? "list" : "standing"}`, async () => {
-      const requests = () => mesh.validators.flatMap(({ calls }) => calls.filter((one) => one === CA_PATH.authority));
+      const requests = () => mesh.validators.flatMap(({ calls }) => calls.filter((one) => one.startsWith("/x509")));
       await exported(crl);
       await mesh.rekey();
-      expect(await exported(crl)).to.equal(rootsPem([mesh.ownCertificate()]));
+      expect(await exported(crl)).to.equal(rootsPem([mesh.ownCertificate(), mesh.linkCertificate()]));
       const before = requests();
       await exported(crl);
       expect(requests()).to.deep.equal(before);
     });
+
+  it("exports the link to the previous keys only during the handover, even if no validator answers", async () => {
+    await mesh.rekey();
+    await exported();
+    for (const validator of mesh.validators) validator.misbehaviour = "dead";
+    expect(await filesWith(rootsPem([mesh.linkCertificate()]))).to.deep.equal(["ca.crt", "tls.p12"]);
+    pass(HANDOVER_SECONDS);
+    expect(await exported()).to.equal(rootsPem([mesh.ownCertificate()]));
+    expect(await filesWith(rootsPem([mesh.linkCertificate()]))).to.deep.equal([]);
+  });
+
+  it("withdraws the link after the handover from a folder that gets no other material", async () => {
+    await mesh.rekey();
+    await exported();
+    await device.agent.enrol({ x509: false });
+    pass(HANDOVER_SECONDS);
+    expect(await codeOf(exported())).to.equal("no-x509");
+    expect(await filesWith(rootsPem([mesh.linkCertificate()]))).to.deep.equal([]);
+  });
+
+  it("exports no link that the new keys have not signed, and asks again only after ten minutes", async () => {
+    await mesh.rekey();
+    const link = mesh.linkCertificate();
+    mesh.linkCertificate = () => link.map((byte, i) => (i === link.length - 40 ? byte ^ 1 : byte));
+    expect(await exported()).to.equal(rootsPem([mesh.ownCertificate()]));
+    mesh.linkCertificate = () => link;
+    expect(await exported()).to.equal(rootsPem([mesh.ownCertificate()]));
+    pass(600);
+    expect(await exported()).to.equal(rootsPem([mesh.ownCertificate(), link]));
+  });
+
+  it("fails a single pass while it has the list of the new keys, but not their authority", async () => {
+    const once = () => codeOf(runOnce({ ...device, folder, intervalSeconds: 30 }, new AbortController().signal));
+    const previous = mesh.ownCertificate();
+    await mesh.rekey();
+    const present = mesh.ownCertificate();
+    mesh.ownCertificate = () => previous;
+    expect(await once()).to.equal("tls-files-invalid");
+    mesh.ownCertificate = () => present;
+    expect(await once()).to.equal("done");
+  });
 
   it("exports no retired authority after the handover, and the new one once the root has certified it", async () => {
     const retired = await exported();

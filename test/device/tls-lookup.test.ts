@@ -134,6 +134,37 @@ describe("mutual TLS with a lookup in the revocation list", () => {
     });
   }
 
+  for (const judge of ["the library", "OpenSSL"])
+    it(`accepts peers of the previous keys after a re-key until they are revoked, judged by ${judge}`, async () => {
+      await mesh.rekey();
+      await serving?.agent.refreshBundle();
+      await serving?.agent.enrol();
+      const [renewed, waiting] = [await open(serving), await open(calling)];
+      const serverOf = (tls: DeviceTls): Server =>
+        judge === "OpenSSL" ? createServer(tls.serverOptions(), greet) : tls.protect(createServer(greet));
+      const call = async (tls: DeviceTls, server: Server): Promise<TLSSocket> => {
+        const address = await listen(server);
+        return judge === "OpenSSL" ? connect({ ...address, ...tls.clientOptions() }) : tls.connect(address);
+      };
+      expect(await outcome(await call(waiting, serverOf(renewed)))).to.equal(String(CLIENT));
+      expect(await outcome(await call(renewed, serverOf(waiting)))).to.equal(String(SERVER));
+      await revoke(CLIENT, renewed);
+      const server = serverOf(renewed);
+      expect(await refusal(server, await call(waiting, server))).to.equal("CERT_REVOKED");
+      expect(await outcome(await call(renewed, serverOf(waiting)))).to.equal("CERT_REVOKED");
+    });
+
+  it("refuses a peer of the previous keys from the end of the handover, also before a refresh", async () => {
+    await mesh.rekey();
+    const { agent, keystore } = calling as TestDevice;
+    const { chain, ca, crl } = await tlsMaterial(agent, keystore);
+    const end = (agent.trust?.former?.since as number) + HANDOVER_SECONDS;
+    expect(decodeX509Certificate(mesh.linkCertificate(), "link").notAfter).to.equal(end - 1);
+    const list = new TlsList(derOf(crl), ca);
+    const codes = [end - 1, end].map((now) => list.refusalOf(derOf(chain), now)?.code);
+    expect(codes).to.deep.equal(["CRL_HAS_EXPIRED", "UNABLE_TO_GET_CRL"]);
+  });
+
   it("refuses a second handshake of TLS 1.2, in which a client could show a revoked certificate", async () => {
     const minVersion = "TLSv1.2";
     const tls = await open(serving, { minVersion });

@@ -48,6 +48,7 @@ function routesOf(validator: Validator): Route[] {
   return [
     route("GET", CA_PATH.bundle),
     route("GET", CA_PATH.authority),
+    route("GET", CA_PATH.link),
     route("GET", CA_PATH.crl),
     route("GET", CA_PATH.drlHead),
     route("GET", `${ATTESTATION_PATH.appraisalPolicy}/:digest`),

@@ -10,6 +10,7 @@ import { expect } from "chai";
 
 import { parsePem, pem } from "../../src/base/encoding/pem.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { decodeBundle, encodeBundle } from "../../src/ca/core/bundle.js";
 import { generateDeviceKey } from "../../src/ca/client/provisioning/identity.js";
 import {
   CHAIN_PATH,
@@ -92,6 +93,21 @@ describe("a device with the P-256 issuer", () => {
     await device.agent.close();
     device = await openTestDevice(mesh, device.path, twins.transport);
   }
+
+  it("renews as soon as the root has certified the keys of a re-key, unlike a device without a twin", async () => {
+    const other = await enrolled(512);
+    cleanUp.push(() => other.agent.close());
+    await write();
+    await mesh.rekey();
+    const certified = decodeBundle(mesh.bundle);
+    const uncertified = encodeBundle({ ...certified, crossCertificates: certified.crossCertificates.slice(0, 1) });
+    await device.agent.adoptBundle(uncertified);
+    expect(await device.agent.renewalTime()).to.be.above(device.agent.now());
+    for (const { agent } of [device, other]) await agent.adoptBundle(mesh.bundle);
+    expect(await other.agent.renewIfDue()).to.equal(undefined);
+    expect((await device.agent.renewIfDue())?.generation).to.equal(2);
+    expect(await device.agent.renewIfDue()).to.equal(undefined);
+  });
 
   it("restores the same files after a start in 1970 without a network", async () => {
     const names = await write();

@@ -99,8 +99,8 @@ export class Campaign {
   async #useEarly(device: Device, event: Case["event"]): Promise<void> {
     const { part, issuer } = device.setup;
     if (!IS_LONG_RUN && part !== "TLS") return;
-    // The twin that would identify the device is revoked, as the known fault of TLS shows.
-    if (event === "re-key" && issuer === "p256" && part === "custody") return;
+    // The manual has such clients renew with `mesh issuer renew`, which revokes their twins.
+    if (event === "re-key" && issuer === "p256" && !hasAgent(device.setup)) return;
     await device.look();
     await PARTS[part].use(device, this.#verifier);
   }

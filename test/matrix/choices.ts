@@ -84,17 +84,3 @@ export const REFUSALS: readonly Refusal[] = [
     reason: /tls\.key/,
   },
 ];
-
-export interface KnownFault extends Pairs {
-  readonly failure: RegExp;
-}
-
-/** Pairs that should work and do not. Their tests fail once they work. */
-export const KNOWN_FAULTS: readonly KnownFault[] = [
-  // No member can sign a CRL with the former keys, and their P-256 issuer is revoked. All later steps have to work.
-  {
-    these: ["TLS"],
-    those: ["re-key"],
-    failure: /^before the renewal: .*(unable.to.get|issuer is unknown|revoked)/is,
-  },
-];

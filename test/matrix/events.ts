@@ -139,18 +139,22 @@ export const EVENTS: Readonly<Record<Case["event"], MeshEvent>> = {
   },
 
   "re-key": {
-    async happen({ mesh, verifier }) {
+    async happen(stage) {
+      const { mesh, verifier, devices, each } = stage;
       await afterProbation(mesh);
       await mesh.decide("mesh rekey");
       await mesh.certify(2n);
       await mesh.as("founder", "mesh issuer renew");
       await mesh.untilServing();
       await verifier.renew();
-      // An agent keeps the previous ca.crt until the committee has signed its own certificate with the new keys.
-      await mesh.until("the verifier's ca.crt has the new keys", async () => {
-        await verifier.look();
-        return verifier.trustsOwnIssuer();
-      });
+      // Only the new keys can list a certificate of the previous ones.
+      const isHeld = ({ setup }: Device): boolean => setup.part === "TLS" && setup.issuer === "ed25519";
+      const held = { ...stage, devices: devices.filter(isHeld) };
+      if (held.devices.length === 0) return;
+      await each(async (device) => isHeld(device) && device.look());
+      await changeHold(held, "hold");
+      await each(async (device) => isHeld(device) && expectHeld("TLS", PARTS.TLS.use(device, verifier)));
+      await changeHold(held, "release");
     },
     confirm: hasPresentIssuer,
   },

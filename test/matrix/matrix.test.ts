@@ -7,7 +7,7 @@ import { expect } from "chai";
 
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { TYPESCRIPT, run, withTool } from "../tools.js";
-import { type Case, KNOWN_FAULTS, REFUSALS, appliesTo } from "./choices.js";
+import { type Case, REFUSALS, appliesTo } from "./choices.js";
 import { casesOf, planOf, titleOf } from "./plan.js";
 
 const SEED = process.env["SWARMKEEP_MATRIX_SEED"] ?? "0";
@@ -37,9 +37,8 @@ function defineCases(): void {
   }
 
   for (const one of lives.flatMap(casesOf)) {
-    const fault = KNOWN_FAULTS.find((pairs) => appliesTo(pairs, Object.values(one)));
-    it(`${fault ? "KNOWN FAULT, still fails" : "works"}: ${titleOf(one)}`, () => {
-      if (!(fault?.failure ?? /^works$/).test(outcomeOf(one))) expect.fail(outcomeOf(one));
+    it(`works: ${titleOf(one)}`, () => {
+      if (outcomeOf(one) !== "works") expect.fail(outcomeOf(one));
     });
   }
 

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 
 import { expect } from "chai";
 
-import { CHOICES, type Case, type Choice, KNOWN_FAULTS, REFUSALS, appliesTo } from "./choices.js";
+import { CHOICES, type Case, type Choice, REFUSALS, appliesTo } from "./choices.js";
 import { casesOf, planOf } from "./plan.js";
 
 const ROWS: readonly (readonly Choice[])[] = Object.values(CHOICES);
@@ -27,7 +27,7 @@ describe("the plan of the matrix", () => {
       const has = (one: Case, pair: Choice[]): boolean => pair.every((choice) => Object.values(one).includes(choice));
       expect(PAIRS.filter((pair) => !casesFor(pair).some((one) => has(one, pair)))).to.deep.equal([]);
       expect(events).to.have.members([...CHOICES.event]);
-      for (const listed of [...REFUSALS, ...KNOWN_FAULTS])
+      for (const listed of REFUSALS)
         expect([...refused, ...lives.flatMap(casesOf)].some((one) => appliesTo(listed, Object.values(one)))).to.equal(
           true,
         );

@@ -35,12 +35,6 @@ export class Verifier extends AgentDevice {
     return lists.some(({ der }) => Buffer.from(der).includes(serial));
   }
 
-  /** Whether `ca.crt` has the key that signed this device's own certificate. */
-  async trustsOwnIssuer(): Promise<boolean> {
-    const [own] = await certificatesIn(this.path("ed25519", "tls.crt"));
-    return (await certificatesIn(this.path("ed25519", "ca.crt"))).some(({ publicKey }) => own?.verify(publicKey));
-  }
-
   async permits(domain: string): Promise<boolean> {
     const files = await Promise.all(CHOICES.issuer.map((issuer) => certificatesIn(this.path(issuer, "ca.crt"))));
     return files.every((authorities) => authorities.some(({ raw }) => raw.includes(domain)));

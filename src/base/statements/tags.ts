@@ -25,6 +25,7 @@ export const TAG = {
   serial: "swarmkeep/serial/v1",
   memberSerial: "swarmkeep/member-serial/v1",
   authoritySerial: "swarmkeep/authority-serial/v1",
+  linkSerial: "swarmkeep/link-serial/v1",
   rootHistory: "swarmkeep/root-history/v1",
   issuerChain: "swarmkeep/issuer-chain/v1",
   issuerOverlap: "swarmkeep/issuer-overlap/v1",

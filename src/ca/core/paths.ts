@@ -58,6 +58,7 @@ export const CA_PATH = {
   acmePlace: "/v1/acme/place",
   /** For TLS software: files in DER. */
   authority: "/x509/mesh.crt",
+  link: "/x509/link.crt",
   crl: "/crl/mesh.crl",
   deltaCrl: "/crl/mesh-delta.crl",
 } as const;

@@ -109,6 +109,7 @@ export const FROST_KIND = {
   rootHistory: 9,
   firstAuthority: 10,
   renewal: 11,
+  link: 12,
 } as const;
 export type FrostKind = (typeof FROST_KIND)[keyof typeof FROST_KIND];
 
@@ -176,6 +177,7 @@ export const SHARED_RESULTS = [
   FROST_KIND.authority,
   FROST_KIND.rootHistory,
   FROST_KIND.firstAuthority,
+  FROST_KIND.link,
 ] as const;
 
 /** A complete Ed25519 signature, sent between members. */

@@ -4,6 +4,7 @@ import type { TlsFiles } from "../agent-interface.js";
 import { timeSince } from "../mesh/mesh-clock.js";
 import type { PemFile } from "../store.js";
 import type { IssuanceContext } from "./issuance.js";
+import { linkFollower, storedLink } from "./link.js";
 import { isAuthorityOf, isTrustedAuthority, keepAuthority, keepChain } from "./x509-files.js";
 
 type Context = Pick<IssuanceContext, "store" | "mesh" | "checks" | "clock">;
@@ -22,6 +23,7 @@ export async function dropRetiredAuthority({ store, mesh, clock }: Context): Pro
 /** Returns the regular check of the stored chain and authority. It makes requests only if one of them is outdated. */
 export function authorityFollower(context: Context): (signal: AbortSignal | undefined) => Promise<void> {
   const { store, mesh, checks, clock } = context;
+  const followLink = linkFollower(context);
   let asked = -Infinity;
   async function awaitCertification(now: number, signal: AbortSignal | undefined): Promise<void> {
     const bundle = await store.bundle();
@@ -41,18 +43,20 @@ export function authorityFollower(context: Context): (signal: AbortSignal | unde
     if (isOutdated) await awaitCertification(now, signal);
     if (isUnderRoot || isOutdated || mesh.rootNews.isRecertified)
       await keepAuthority(store, mesh, checks.device, now, signal);
+    await followLink(now, signal);
   };
 }
 
 /**
  * Returns the stored files. `ca` never has a root, whose key alone could certify a peer: the mesh's own certificate
- * verifies chains under every root.
+ * verifies chains under every root. During the handover period of a re-key, the link certificate follows it.
  *
  * After a change of the group keys, a device without a trusted authority gets its own
  * certificate as `ca`, which can certify no peer. An empty or missing file would not fail closed: servers keep their
  * old anchors if a reload fails, and Node uses the public roots instead.
  */
-export async function readTlsFiles({ store, mesh, clock }: Context): Promise<TlsFiles | undefined> {
+export async function readTlsFiles(context: Context): Promise<TlsFiles | undefined> {
+  const { store, mesh, clock } = context;
   const read = async (name: PemFile): Promise<string | undefined> => {
     const content = await store.pemFile(name);
     return content === undefined ? undefined : Buffer.from(content).toString("utf8");
@@ -61,6 +65,7 @@ export async function readTlsFiles({ store, mesh, clock }: Context): Promise<Tls
   if (certificate === undefined || chain === undefined) return undefined;
   if (!mesh.hasTrust) return ca === undefined ? undefined : { certificate, chain, ca };
   const [{ trust }, now] = [mesh, timeSince(mesh.trust, clock)];
-  if (ca !== undefined && isTrustedAuthority(Buffer.from(ca), trust, now)) return { certificate, chain, ca };
+  if (ca !== undefined && isTrustedAuthority(Buffer.from(ca), trust, now))
+    return { certificate, chain, ca: ca + (await storedLink(context, Buffer.from(ca), now)) };
   return trust.generation > 1 ? { certificate, chain, ca: certificate } : undefined;
 }

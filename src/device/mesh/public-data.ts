@@ -84,7 +84,7 @@ export async function fromMirrors<T>(
   return undefined;
 }
 
-const MIRRORED: ReadonlySet<string> = new Set([CA_PATH.drlHead, CA_PATH.authority]);
+const MIRRORED: ReadonlySet<string> = new Set([CA_PATH.drlHead, CA_PATH.authority, CA_PATH.link]);
 
 /** Asks members, servers nearby if members fail or are slow, and mirrors last. @throws as `fromMembers` */
 export async function fetchPublic<T>(

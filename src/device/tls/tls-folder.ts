@@ -5,7 +5,7 @@
  * ```
  * tls.key      private key of the certificate, PKCS#8 PEM, readable by the owner only; none for a key in a TPM or a token
  * tls.crt      the device's certificate with its chain
- * ca.crt       trust anchors: the mesh's own certificate; with p256 its issuers and their root
+ * ca.crt       trust anchors: the mesh's own certificate, and after a re-key its link; with p256 its issuers and their root
  * crl.pem      the newest revocation list; with p256 that of each issuer, and the root's
  * root.pem     with p256: the root alone; removed at a return to ed25519
  * tls.pem      on request: tls.crt and tls.key in one file
@@ -136,8 +136,12 @@ export async function withdrawRetiredAnchor(options: TlsFolderOptions): Promise<
   if (anchors === undefined || chain === undefined) return [];
   const ca = pem("CERTIFICATE", new X509Certificate(chain).raw);
   const now = Math.max(agent.now(), trust.committee?.issued ?? 0);
+  const blocks = Buffer.from(anchors)
+    .toString()
+    .split(/(?=-----BEGIN )/);
+  const hasRetired = blocks.some((block) => isRetiredAuthority(Buffer.from(block), trust, now));
   // A run that was killed, or had no forms, may have replaced only ca.crt.
-  if (Buffer.from(anchors).toString() !== ca && !isRetiredAuthority(anchors, trust, now)) return [];
+  if (Buffer.from(anchors).toString() !== ca && !hasRetired) return [];
   const pair = await storedPair(folder, Buffer.from(chain).toString());
   const changes = await changesOf(folder, { "ca.crt": ca }, forms, pair && { ...pair, ca, crl: "" });
   const isStuck = !pair && forms.some(({ name }) => name === "tls.p12") && existsSync(join(folder, "tls.p12"));

@@ -8,7 +8,8 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
+import { parsePem } from "../../base/encoding/pem.js";
+import { decodeX509Certificate, keyIdentifier } from "../../base/encoding/x509/x509.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { type CrlFrame, decodeCrl, readCrlFrame } from "../../ca/core/x509/x509-crl.js";
 import { surroundings } from "../../ca/core/x509/x509-leaf.js";
@@ -45,7 +46,14 @@ interface Leaf {
 interface VerifiedList {
   readonly frame: CrlFrame;
   readonly isSigned: boolean;
-  readonly groupKey: KeyObject;
+  /** The list's own signer, and the key of a link certificate. */
+  readonly issuers: readonly Issuer[];
+}
+
+interface Issuer {
+  readonly keyId: Uint8Array;
+  readonly key: KeyObject;
+  readonly notAfter: number;
 }
 
 /** Caches decoded certificates, since devices reconnect to the same peers. */
@@ -68,7 +76,7 @@ export class TlsList {
   #serials: ReadonlySet<string> | undefined;
   #verified: VerifiedList | undefined;
 
-  /** @param encoded an Ed25519 list that the agent has verified, DER. @param ca trust anchor of handshakes, PEM */
+  /** @param encoded an Ed25519 list that the agent has verified, DER. @param ca trust anchors of handshakes, PEM */
   constructor(encoded: Uint8Array, ca: string) {
     this.encoded = encoded;
     this.#ca = ca;
@@ -107,9 +115,10 @@ export class TlsList {
 
   #judge(leaf: Leaf, now: number): keyof typeof REFUSALS | undefined {
     const { serial, notAfter, issuerKeyId } = leaf;
-    const { frame, isSigned, groupKey } = (this.#verified ??= this.#verify());
-    // A handshake may have begun under the previous group keys, whose certificates this list omits.
-    if (frame.base !== undefined || !equalBytes(issuerKeyId, frame.authority.keyId)) return "UNABLE_TO_GET_CRL";
+    const { frame, isSigned, issuers } = (this.#verified ??= this.#verify());
+    // A handshake may have begun under group keys that are no longer accepted.
+    const groupKey = issuers.find((one) => equalBytes(one.keyId, issuerKeyId) && now <= one.notAfter)?.key;
+    if (frame.base !== undefined || groupKey === undefined) return "UNABLE_TO_GET_CRL";
     if (!isSigned) return "CRL_SIGNATURE_FAILURE";
     // A program may add other trust anchors, such as a root, whose key can certify an issuer with any key identifier.
     if (leaf.signer !== groupKey && !verify(null, leaf.tbs, groupKey, leaf.signature)) return "CERT_SIGNATURE_FAILURE";
@@ -125,6 +134,13 @@ export class TlsList {
   #verify(): VerifiedList {
     const frame = readCrlFrame(this.encoded);
     const groupKey = new X509Certificate(this.#ca).publicKey;
-    return { frame, groupKey, isSigned: verify(null, frame.tbs, groupKey, frame.signature) };
+    const links = parsePem(this.#ca)
+      .slice(1)
+      .map(({ der }): Issuer => {
+        const { key, notAfter } = decodeX509Certificate(der, "link");
+        return { keyId: keyIdentifier(key), key: new X509Certificate(der).publicKey, notAfter };
+      });
+    const issuers = [{ keyId: frame.authority.keyId, key: groupKey, notAfter: Infinity }, ...links];
+    return { frame, issuers, isSigned: verify(null, frame.tbs, groupKey, frame.signature) };
   }
 }

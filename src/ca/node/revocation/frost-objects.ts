@@ -1,14 +1,15 @@
 /**
  * Objects that a committee signs with the Ed25519 group key at each head: the head itself, the certificate revocation
- * lists, and the mesh certificate and the root history if they have changed. The member whose turn it is collects the
+ * lists, and the CA certificates and the root history if they have changed. The member whose turn it is collects the
  * signature and sends it to the others; if it does not, the next one does.
  */
 import { type DrlHead, type HeadTrust, drlHeadToSign } from "../../core/drl.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { checkSignedBySwarm, signedBySwarm } from "../../core/x509/x509-authority.js";
 import { MAXIMUM_CRL_LENGTH, readCrlFrame } from "../../core/x509/x509-crl.js";
+import { linkToSign } from "../../core/x509/x509-link.js";
 import { overloaded } from "../../../base/net/server-errors.js";
-import { pause } from "../../../base/runtime/clock.js";
+import { pause, seconds } from "../../../base/runtime/clock.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { decodeCrlProposal, decodeReportRequest, encodeCrlProposal } from "../../core/crl-reports.js";
@@ -27,6 +28,7 @@ import {
   type FrostSigning,
   type FrostTopics,
   type SigningStatus,
+  formerKeys,
   signByCommittee,
   topicOf,
 } from "../../../committee/node/published.js";
@@ -48,6 +50,7 @@ const FILE: Readonly<Partial<Record<ResultKind, FileName>>> = {
   [FROST_KIND.deltaCrl]: "deltaCrl",
   [FROST_KIND.authority]: "authority",
   [FROST_KIND.firstAuthority]: "firstAuthority",
+  [FROST_KIND.link]: "link",
 };
 
 /** Minimum time between two attempts to complete a head. */
@@ -111,6 +114,11 @@ export class FrostObjects {
       ...list(FROST_KIND.crl),
       ...list(FROST_KIND.deltaCrl),
       [FROST_KIND.authority]: ({ number }) => ({ message: this.#authority(number) }),
+      [FROST_KIND.link]: () => {
+        const message = this.#link();
+        if (message !== undefined) return { message };
+        throw unknown("this member is not in the handover period of a re-key");
+      },
       [FROST_KIND.rootHistory]: () => ofRoot(options.roots?.toSign(options.committee.generation)),
       [FROST_KIND.firstAuthority]: () =>
         ofRoot(options.roots && firstAuthorityOf(options.roots, options.committee.generation)),
@@ -175,11 +183,15 @@ export class FrostObjects {
     await this.#inTurn(FROST_KIND.head, number, number, signal, () => isNewer() || heads.newest?.ed25519 !== null);
     const { projection } = this.#options.signingStatus;
     if (knownAuthority(projection, committee.generation) === undefined) return;
+    const isAfterRekey = this.#link() !== undefined && !this.#hasAuthority();
+    const certificates = this.#signLink(number, signal).then(() => this.#signAuthority(number, signal));
+    // Devices take the first list of new keys at once, and can verify no peer until they have both certificates.
+    if (isAfterRekey) await Promise.allSettled([certificates]);
     await Promise.all([
       this.#signList(FROST_KIND.crl, head, signal, isNewer),
       this.#signList(FROST_KIND.deltaCrl, head, signal, isNewer),
       // Sign the mesh certificate first, since a device that learns of a new root requests it.
-      this.#signAuthority(number, signal).then(() => this.#signRoots(number, signal)),
+      certificates.then(() => this.#signRoots(number, signal)),
     ]).catch((error: unknown) => {
       if (!signal.aborted) log.warn({ head: number, error }, "a revocation list was not signed");
     });
@@ -269,22 +281,35 @@ export class FrostObjects {
     await this.#inTurn(kind, head.number, head.number, signal, () => isNewer() || this.#numberOf(name) === head.number);
   }
 
-  /** Obtains the mesh certificate. It is signed once per generation, so first try to fetch it from other members. */
-  async #signAuthority(turn: number, signal: AbortSignal): Promise<void> {
+  #signAuthority(turn: number, signal: AbortSignal): Promise<void> {
+    return this.#obtain("authority", turn, signal, () => this.#hasAuthority());
+  }
+
+  /** Never rejects, since members with earlier programs sign no link, and the mesh works without one. */
+  async #signLink(turn: number, signal: AbortSignal): Promise<void> {
+    const wanted = this.#link();
+    if (wanted === undefined) return;
+    await this.#obtain("link", turn, signal, () => this.#has("link", wanted)).catch((error: unknown) => {
+      if (!signal.aborted) this.#options.log.warn({ error }, "the link certificate was not signed");
+    });
+  }
+
+  /** Obtains a certificate. It is signed once per generation, so first try to fetch it from other members. */
+  async #obtain(name: "authority" | "link", turn: number, signal: AbortSignal, done: () => boolean): Promise<void> {
     const { peers, committee, log } = this.#options;
     const { generation } = committee;
-    const kind = FROST_KIND.authority;
+    const kind = FROST_KIND[name];
     for (const seat of peers.seats) {
-      if (this.#hasAuthority()) return;
+      if (done()) return;
       try {
-        const content = await peers.get(seat, CA_PATH.authority, { signal });
-        await this.take({ kind, number: generation, signature: decodeX509Certificate(content, "authority").signature });
+        const content = await peers.get(seat, CA_PATH[name], { signal });
+        await this.take({ kind, number: generation, signature: decodeX509Certificate(content, name).signature });
       } catch (error) {
         signal.throwIfAborted();
-        log.debug({ seat, error }, "has no mesh certificate");
+        log.debug({ seat, name, error }, "has no such certificate");
       }
     }
-    await this.#inTurn(kind, generation, turn, signal, () => this.#hasAuthority());
+    await this.#inTurn(kind, generation, turn, signal, done);
   }
 
   async #signRoots(turn: number, signal: AbortSignal): Promise<void> {
@@ -374,6 +399,14 @@ export class FrostObjects {
     if (generation !== committee.generation)
       throw unknown(`generation ${generation} is not the one in office at this member`);
     return neededAuthority(signingStatus.projection, generation).toSign;
+  }
+
+  /** Returns the link's TBSCertificate during the handover period of a re-key. */
+  #link(): Uint8Array | undefined {
+    const { committee, signingStatus, clock } = this.#options;
+    const { projection } = signingStatus;
+    const former = committee.generation > 1 ? formerKeys(projection, committee.generation, seconds(clock)) : undefined;
+    return former && linkToSign(neededAuthority(projection, committee.generation).crossCertificate, former);
   }
 
   #hasAuthority(): boolean {

@@ -12,7 +12,7 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { KeyedQueues } from "../../../base/runtime/work-queue.js";
 import { type ListHistory, historyOf } from "./list-history.js";
 
-export type FileName = "authority" | "firstAuthority" | "crl" | "deltaCrl";
+export type FileName = "authority" | "firstAuthority" | "link" | "crl" | "deltaCrl";
 
 /** Limits for the download of a CRL from another member. */
 export const CRL_DOWNLOAD = { maximumAnswerBytes: MAXIMUM_CRL_LENGTH, timeoutMilliseconds: 60_000 } as const;
@@ -36,11 +36,12 @@ export interface PublishedFile {
 const NAMES: Readonly<Record<FileName, string>> = {
   authority: "authority.der",
   firstAuthority: "first-authority.der",
+  link: "link.der",
   crl: "crl.der",
   deltaCrl: "crl-delta.der",
 };
 
-const isAuthority = (name: FileName): boolean => name === "authority" || name === "firstAuthority";
+const isAuthority = (name: FileName): boolean => name !== "crl" && name !== "deltaCrl";
 
 /** Returns the `etag` of a file. */
 export function entityTag(content: Uint8Array): string {

@@ -9,6 +9,7 @@ import { type FileName, type PublishedFile, type X509Files, entityTag } from "./
 
 const PLACES: readonly { readonly path: string; readonly name: FileName; readonly type: string }[] = [
   { path: CA_PATH.authority, name: "authority", type: "application/pkix-cert" },
+  { path: CA_PATH.link, name: "link", type: "application/pkix-cert" },
   { path: CA_PATH.crl, name: "crl", type: "application/pkix-crl" },
   { path: CA_PATH.deltaCrl, name: "deltaCrl", type: "application/pkix-crl" },
 ];

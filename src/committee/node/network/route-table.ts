@@ -90,6 +90,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/counters": VALIDATOR,
   "POST /v1/records": { access: "validator", authority: "seat" },
   "GET /x509/mesh.crt": openOn("main", "plain"),
+  "GET /x509/link.crt": openOn("main", "plain"),
 
   // Revocations.
   "GET /v1/drl/head": openOn("main", "plain"),

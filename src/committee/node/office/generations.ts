@@ -20,7 +20,7 @@ export function successionsOf({ successions }: Projection): Succession[] {
 }
 
 /** Returns the keys of the generation before `generation`, while their signatures are valid. */
-function formerKeys(projection: Projection, generation: number, now: number): FormerKeys | undefined {
+export function formerKeys(projection: Projection, generation: number, now: number): FormerKeys | undefined {
   const link = projection.successions.get(BigInt(generation));
   const before = projection.generation(BigInt(generation) - 1n);
   if (link === undefined || before === undefined) return undefined;
