@@ -100,8 +100,15 @@ export function action<Options>(
     const { options, unread } = watchedOptions(command);
     const run = (): Promise<void> => work(context, options as Options, ...operands);
     await (outer === undefined && context.globals.json !== true ? withStatusLine(command, run) : run());
-    if (outer === undefined) unread().forEach(warningsOf(context));
+    if (outer === undefined) [...(postponed.get(context) ?? []), ...unread()].forEach(warningsOf(context));
   };
+}
+
+const postponed = new WeakMap<CommandContext, readonly SwarmkeepError[]>();
+
+/** Prints a warning only if the command succeeds. Scripts read the first line of a failed one as its error. */
+export function warnAfterSuccess(context: CommandContext, warning: SwarmkeepError): void {
+  postponed.set(context, [...(postponed.get(context) ?? []), warning]);
 }
 
 /** Long-running commands that still show a status line, because people watch them. Other daemons only write logs. */

@@ -150,7 +150,8 @@ interface VerifyOptions extends TrustOptions {
 async function verify(context: CommandContext, options: VerifyOptions, file?: string): Promise<void> {
   const index = options.device === undefined ? undefined : parseCount(options.device, "--device");
   const encoded = await readObject(file as string);
-  const { trust, checks, endpoints } = await commandTrust(context, options);
+  const setting = await commandTrust(context, options);
+  const { trust, checks } = setting;
   const record = verifyAttestationRecord(encoded, trust, nowSeconds(), checks.bls);
   if (index !== undefined && index !== record.index) {
     throw refused(
@@ -177,7 +178,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file?: st
       ? undefined
       : await withAttestationLog(await readMeshFile(options.log), (log) =>
           batchWith(log, record, payload, (number, read) =>
-            fetchFromAny(endpoints, `${ATTESTATION_PATH.leaves}/${number}`, read, LEAVES_BYTES),
+            fetchFromAny(setting.endpoints, `${ATTESTATION_PATH.leaves}/${number}`, read, LEAVES_BYTES),
           ),
         );
   expectSatisfied(record);

@@ -27,7 +27,7 @@ interface ProofOptions extends TrustOptions, GraceOption {
 /** Adds options for the trust bundle and validators, for commands that need no device. */
 export function withTrustOptions(command: Command): Command {
   return command
-    .option("--bundle <file>", "trust bundle; by default that of the device, or of a validator")
+    .option("--bundle <file>", "trust bundle; by default that of --validator, or else of the device")
     .option("--root <fingerprint>", "SHA-256 of the root certificate; by default that of the device")
     .option("--validator <host:port>", "validator to ask; can be repeated", collectValidator)
     .option(
@@ -43,7 +43,8 @@ export function register(group: Command): void {
     .addOption(graceOption())
     .action(
       action<TrustOptions & GraceOption>(async (context, options, file) => {
-        const { trust, checks, memory, endpoints } = await commandTrust(context, options);
+        const setting = await commandTrust(context, options);
+        const { trust, checks, memory } = setting;
         const graceSeconds = graceOf(options);
         const read = (body: Uint8Array) => {
           const signed = decodeSignedDrlHead(body);
@@ -53,7 +54,9 @@ export function register(group: Command): void {
           return { head: signed.head, grace };
         };
         const { head, grace } =
-          file === undefined ? await fetchFromAny(endpoints, CA_PATH.drlHead, read) : read(await readObject(file));
+          file === undefined
+            ? await fetchFromAny(setting.endpoints, CA_PATH.drlHead, read)
+            : read(await readObject(file));
         context.print({ ...describeHead(head), ...describeGrace(grace) });
       }),
     );

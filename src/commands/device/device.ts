@@ -282,6 +282,8 @@ async function enroll(context: CommandContext, options: EnrollOptions): Promise<
     if (bundle !== undefined) await agent.adoptBundle(bundle);
     if (key !== undefined) await keystore.add(key);
     const validators = options.validator ?? [];
+    // An enrolment asks for a bundle only if the device has none.
+    if (validators.length > 0 && agent.trust?.committee !== undefined) await agent.refreshBundle(validators, signal);
     const certificate = await agent.enrol({ ...wanted, ...(csr && { csr }), validators, signal });
     // If the fleet is not eligible for X.509, the certificate is issued without it; report that here.
     const isWithout = options.x509 !== false && (await agent.tlsFiles()) === undefined;

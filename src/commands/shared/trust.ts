@@ -16,7 +16,7 @@ import { WHOLE_BUNDLE } from "../../ca/core/paths.js";
 import { hasDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { decodeText } from "../../base/statements/text.js";
-import { type CommandContext, parseHex, readInput } from "../../terminal/command.js";
+import { type CommandContext, parseHex, readInput, warnAfterSuccess } from "../../terminal/command.js";
 import { takeBundle } from "./last-bundle.js";
 import { commandMemory, memoryPath } from "./verifier-memory.js";
 
@@ -69,7 +69,7 @@ export async function commandTrust(
         "Give the SHA-256 fingerprint of the mesh's root certificate with --root, or a device's folder with --data.",
     });
   }
-  const offered = await bundleFrom(options, device?.bundle);
+  const offered = await bundleFrom(context, options, device?.bundle);
   const { meshId } = newestFactsIn(offered);
   const own = device && isOfMesh(device, rootFingerprint, meshId) ? device : undefined;
   // A later root in --root may also be later than the delivery's.
@@ -91,7 +91,10 @@ export async function commandTrust(
     checks,
     memory: await commandMemory(context, options, trust),
     index: device?.provisioning.index,
-    endpoints: options.validator ?? listed,
+    // Read on demand, so that a command which asks no validator warns of the option.
+    get endpoints() {
+      return options.validator ?? listed;
+    },
   };
 }
 
@@ -101,10 +104,27 @@ function isOfMesh({ provisioning, bundle }: DeviceFiles, root: Uint8Array, meshI
   return isPinned || equalBytes(provisioning.meshId, meshId) || (bundle !== undefined && hasRoot(bundle, root));
 }
 
-async function bundleFrom({ bundle, validator }: TrustOptions, stored: Uint8Array | undefined): Promise<Uint8Array> {
-  if (bundle !== undefined) return readObject(bundle);
+/** @param stored the device's bundle */
+async function bundleFrom(
+  context: CommandContext,
+  options: TrustOptions,
+  stored: Uint8Array | undefined,
+): Promise<Uint8Array> {
+  if (options.bundle !== undefined) return readObject(options.bundle);
+  if (options.validator !== undefined) {
+    try {
+      return await fetchFromAny(options.validator, WHOLE_BUNDLE, (body) => (newestFactsIn(body), body));
+    } catch (cause) {
+      if (stored === undefined || !(cause instanceof SwarmkeepError)) throw cause;
+      const message = `${cause.message}; the device's own trust bundle is used`;
+      const advice = "Check the address in --validator, or leave that option out.";
+      warnAfterSuccess(
+        context,
+        new SwarmkeepError(message, { kind: "network", code: "no-bundle-found", advice, cause }),
+      );
+    }
+  }
   if (stored !== undefined) return stored;
-  if (validator !== undefined) return fetchFromAny(validator, WHOLE_BUNDLE, (body) => body);
   throw new SwarmkeepError("no trust bundle is available", {
     kind: "usage",
     code: "no-bundle",
