@@ -44,19 +44,21 @@ export async function findSuccessor(
   const laterThan = async (before: KeyRecord, version?: number): Promise<CompleteRecord[]> =>
     (await answersFor(before, version)).filter(({ record }) => supersedes(record.plan, before.plan));
   /**
-   * Handles the case that two repairs followed the same version, this client knows `repair`, and the custodians
-   * continued from the other. Too few custodians of `repair` may have signed the later record, so it is verified
-   * against the version before both repairs.
+   * Handles the case that this client knows `own`, a repair or a refresh, and the custodians continued from another
+   * repair of the same version. Too few custodians of `own` may have signed the later record, so it is verified
+   * against the version before both, or against that repair.
    */
-  const afterRival = async (repair: KeyRecord, later: CompleteRecord[]): Promise<CompleteRecord | undefined> => {
-    const { version, previous } = repair.plan;
-    if (previous === null || hasCustomerNonce(repair.plan)) return undefined;
-    const steps = await answersFor(repair, version - 2);
+  const afterRival = async (own: KeyRecord, later: CompleteRecord[]): Promise<CompleteRecord | undefined> => {
+    const { version, previous } = own.plan;
+    if (previous === null) return undefined;
+    const steps = await answersFor(own, version - 2);
     const common = steps.find(({ record }) => equalBytes(recordDigest(record), previous))?.record;
-    if (common === undefined) return undefined;
-    return bestOf(
-      later.filter((one) => isWithinMandate(one.record.plan, common.plan) && isValidSuccessor(one, common)),
-    );
+    if (common === undefined || (hasCustomerNonce(own.plan) && needsApproval(own.plan, common.plan))) return undefined;
+    const follows = (one: CompleteRecord, before: KeyRecord): boolean =>
+      isWithinMandate(one.record.plan, common.plan) && isValidSuccessor(one, before);
+    const rivals = (await answersFor(own, version - 1)).filter((one) => follows(one, common));
+    const verified = [common, ...rivals.map(({ record }) => record)];
+    return bestOf(later.filter((one) => verified.some((before) => follows(one, before))));
   };
   const path: CompleteRecord[] = [];
   for (let i = 0; i < MAXIMUM_STEPS; i++) {

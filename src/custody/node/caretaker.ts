@@ -15,7 +15,7 @@ import type { Target } from "../core/mandate.js";
 import { type KeyPlan, checkPlan, custodianNonce, encodePlan, positionOf } from "../core/plan.js";
 import { encodeFinishRequest, encodeRunRequest } from "../core/requests.js";
 import { type KeyRecord, encodeRecord, recordDigest } from "../core/record.js";
-import { type CompleteRecord, isSuccessor, mandatedPlan } from "../core/succession.js";
+import { type CompleteRecord, isSuccessor, mandatedPlan, supersedes } from "../core/succession.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { CustodianClient } from "../client/custodian-client.js";
 import type { ReputationStore } from "../client/reputation-store.js";
@@ -26,10 +26,11 @@ import { inParallel } from "../../base/runtime/in-parallel.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { addressOf } from "./contacts.js";
 import type { Custodian } from "./custodian.js";
+import { isUndoable } from "./final-repairs.js";
 import { versionOf } from "./kept-key.js";
 import { Leftovers } from "./leftovers.js";
 import type { Mandates } from "./mandates.js";
-import type { HeldVersion, ShareVault } from "./share-vault.js";
+import { ALL_VERSIONS, type HeldVersion, type MandatedKey, type ShareVault } from "./share-vault.js";
 
 export interface CaretakerOptions extends ErasingOptions {
   readonly custodian: Pick<Custodian, "run" | "finish" | "moves">;
@@ -175,7 +176,8 @@ export class Caretaker {
     const others = new Map<string, { readonly target: Target; readonly keys: HeldVersion[] }>();
     for (const held of vault.mandated.values()) {
       if (bytesToHex(held.record.plan.customer) !== customer) continue;
-      for (const target of held.record.plan.custodians) {
+      // A replaced custodian's silence goes on counting for as long as a stored version could bring it back.
+      for (const target of [held.record.plan, ...held.contenders].flatMap(({ custodians }) => custodians)) {
         if (equalBytes(target.pin, identity.pin)) continue;
         const known = others.get(addressOf(target)) ?? { target, keys: [] };
         known.keys.push(held);
@@ -231,13 +233,14 @@ export class Caretaker {
     return custodian.finish(encodeFinishRequest({ record: encodeRecord(record), receipts }), identity.pin);
   }
 
-  async #careFor(id: string, held: HeldVersion): Promise<void> {
+  async #careFor(id: string, held: MandatedKey): Promise<void> {
     const { mandates, identity, clock, log } = this.#options;
     const { custodians, mandate } = held.record.plan;
     const reasons = await mandates.reasons(held);
     const position = positionOf(held.record.plan, identity.pin);
     if (mandate === undefined || position === undefined || reasons.has(position)) return;
-    if (reasons.size === 0 && !mandates.isRefreshDue(held)) return void this.#due.delete(id);
+    if (reasons.size === 0 && !mandates.isRefreshDue(held) && !(await this.#isUndoable(held)))
+      return void this.#due.delete(id);
 
     const change = `${bytesToHex(recordDigest(held.record))} ${[...reasons.keys()].join()}`;
     const known = this.#due.get(id);
@@ -256,10 +259,8 @@ export class Caretaker {
       return;
     }
 
-    // Resend a new key's receipts: a custodian that missed them does not know that the key is complete, and would
-    // refuse to reshare it. For later versions, custodians catch up by themselves.
-    if (held.record.plan.previous === null)
-      await Promise.allSettled(custodians.filter((_, i) => !reasons.has(i)).map((one) => this.#finish(one, held)));
+    // Resend the receipts: a custodian that missed them would refuse the run, and catches up on only one key at a time.
+    await Promise.allSettled(custodians.filter((_, i) => !reasons.has(i)).map((one) => this.#finish(one, held)));
     const standby = reasons.size === 0 ? [] : await this.#prepare(id, held, [...reasons.keys()]);
     if (standby.length < reasons.size) {
       log.error(
@@ -279,6 +280,16 @@ export class Caretaker {
       },
       "a custody key was reshared",
     );
+    // Refresh at once, since the repair can be undone until then.
+    for (let i = 0; i < ALL_VERSIONS; i++) {
+      const current = this.#options.vault.mandated.get(id);
+      if (current === undefined || !(await this.#isUndoable(current))) return;
+      await this.#deal(current, new Map());
+    }
+  }
+
+  #isUndoable({ record, contenders }: MandatedKey): Promise<boolean> {
+    return isUndoable(this.#options.mandates, record.plan, contenders);
   }
 
   /**
@@ -319,13 +330,18 @@ export class Caretaker {
           // A dishonest coordinator can finish a version only on standby, which then refuses repairs of the one before.
           const newest = await this.#client.newest(target, plan.keyId);
           if (newest !== undefined) await this.#catchUp(held, newest);
-          return [target];
+          const isCurrent =
+            newest !== undefined &&
+            (equalBytes(recordDigest(newest.record), recordDigest(record)) || supersedes(plan, newest.record.plan));
+          return [{ target, isCurrent }];
         } catch {
           return [];
         }
       }),
     );
-    return ready.flat().slice(0, replaced.length);
+    // A standby with a forged record would refuse the run, so it must not precede the others.
+    const ordered = ready.flat().toSorted((a, b) => Number(b.isCurrent) - Number(a.isCurrent));
+    return ordered.slice(0, replaced.length).map(({ target }) => target);
   }
 
   async #deal(held: HeldVersion, replaced: ReadonlyMap<number, Target>): Promise<KeyRecord> {

@@ -27,6 +27,7 @@ import {
   expectStaying,
   isBeside,
   isSameKey,
+  keepsThreshold,
   keyExists,
   parentOf,
   versionUnknown,
@@ -36,7 +37,7 @@ import { expectNotOvertaken, isDispensable } from "./overtaking.js";
 import { type Contest, type Roll, callRoll, endangers, isSafe } from "./roll-call.js";
 import type { ShareOperations } from "./share-operations.js";
 import type { ShareVault } from "./share-vault.js";
-import { expectRecordOfKey, keepsThreshold } from "./standby-guard.js";
+import { expectRecordOfKey } from "./standby-guard.js";
 
 export interface CompletionOptions {
   readonly vault: ShareVault;
@@ -72,7 +73,8 @@ export async function complete(options: CompletionOptions, next: CompleteRecord,
       next,
       pin,
       isVouchedFor && customers.includes(bytesToHex(plan.customer)),
-      options.assertBelowKeyLimit,
+      // A key with shares here is counted already.
+      vault.has(id) ? () => undefined : options.assertBelowKeyLimit,
     );
   const isCustomersOwn = isOfCustomer && hasCustomerNonce(plan);
   /** Returns a contest, and changes nothing, if the answers in `roll` do not show that finishing is safe. */
@@ -93,13 +95,16 @@ export async function complete(options: CompletionOptions, next: CompleteRecord,
       return;
     }
     const isHandedOver = !isOwn && isOfCustomer && endsFormerCustomer(kept, record);
-    // The customer's version may undo the repair by which this custodian joined. It has to return to standby even if the
+    // Another version may undo the repair by which this custodian joined. It has to return to standby even if the
     // customer does not tell it, or a thief of the client could use up one standby after another.
     const isUndone = ({ record: repair }: HeldKey): boolean =>
-      !hasCustomerNonce(repair.plan) &&
       isWithinMandate(byShares(repair.plan), byShares(plan)) &&
+      isDealtFromKey(plan, repair) &&
       isSuccessor(next, repair, signatures);
-    const isReturning = !isOwn && !isListed && hasCustomerNonce(plan) && kept.versions.every(isUndone);
+    // Its former standby record must name all custodians, or dishonest ones with a threshold could invent the others.
+    const wasStandby = ({ record: step }: CompleteRecord): boolean =>
+      positionOf(step.plan, pin) === undefined && isWithinMandate(byShares(plan), byShares(step.plan));
+    const isReturning = !isOwn && kept.versions.some(isUndone) && (await mandates.steps(id)).some(wasStandby);
     const isKnown = isOwn
       ? own !== undefined
       : isHandedOver ||

@@ -25,7 +25,7 @@ import type { Caller } from "../core/caller.js";
 import { type OperationRequest, decodeApproveRequest, withoutAliases } from "../core/operation-approval.js";
 import { checkReceipts } from "../core/ceremony.js";
 import type { MessageSigner } from "../core/message.js";
-import { type KeyPlan, decodePlan, needsApproval, positionOf } from "../core/plan.js";
+import { type KeyPlan, decodePlan, hasCustomerNonce, needsApproval, positionOf } from "../core/plan.js";
 import { expectUser } from "../core/policy.js";
 import { decodeRecord, recordDigest } from "../core/record.js";
 import {
@@ -254,8 +254,12 @@ export class Custodian {
     if (known.some((change) => !changes.includes(change))) await vault.keep(id, { ...kept, changes });
     if (changes.length < known.length) await this.#record("cancel-changes", caller.user, plan);
     // A newcomer has no requests, so it leaves the cancellation of its runs to the custodians that stay.
-    const isCancelled = (run: KnownRun): boolean =>
-      run.isOpen && parentOf(run.plan, kept) !== undefined && requestedChange(changes, run.plan) === undefined;
+    // Custodians' own runs rest on the mandate, which no client can cancel.
+    const isCancelled = ({ isOpen, plan: next }: KnownRun): boolean =>
+      isOpen &&
+      hasCustomerNonce(next) &&
+      parentOf(next, kept) !== undefined &&
+      requestedChange(changes, next) === undefined;
     await vault.runs.erase(id, isCancelled);
     if (changes.length > 0) throw ownRemoval();
     return 0;

@@ -6,7 +6,7 @@
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { KeptChange } from "../core/approval.js";
-import { type KeyPlan, hasCustomerNonce } from "../core/plan.js";
+import { type KeyPlan, hasCustomerNonce, needsApproval } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
 import { supersedes } from "../core/succession.js";
@@ -73,6 +73,12 @@ export function currentOf(kept: Versions): HeldKey {
 export function livePlans(kept: Versions): readonly KeyPlan[] {
   const { plan: current } = currentOf(kept).record;
   return kept.versions.map(({ record }) => record.plan).filter((plan) => !supersedes(current, plan));
+}
+
+/** Returns the plans of the customer's versions that have other terms than the current one, and would outlast it. */
+export function contendersOf(kept: Versions): readonly KeyPlan[] {
+  const { plan: current } = currentOf(kept).record;
+  return livePlans(kept).filter((plan) => hasCustomerNonce(plan) && needsApproval(plan, current));
 }
 
 /**

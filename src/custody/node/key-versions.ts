@@ -21,6 +21,7 @@ import {
   needsApproval,
   planId,
   positionOf,
+  shareCount,
 } from "../core/plan.js";
 import { type KeyRecord, haveSameKeys, recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
@@ -57,6 +58,12 @@ export function isParty({ plan }: KeyRecord, user: Uint8Array): boolean {
 /** Whether two records are of one key. The same id does not prove that, since ids are not secret. */
 export function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
   return haveSameKeys(one, other);
+}
+
+/** Whether a plan includes custodians with a threshold of the shares of `known`, so that an honest one has to agree. */
+export function keepsThreshold(plan: Pick<KeyPlan, "custodians">, known: KeyPlan): boolean {
+  const custodians = known.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
+  return shareCount({ custodians }) >= known.threshold;
 }
 
 /**
@@ -168,9 +175,10 @@ export function canFollowListed(plan: KeyPlan, { plan: before }: KeyRecord, kept
   const oldest = Math.min(...plans.map(({ version }) => version));
   if (before.version === oldest) return true;
   const isRefresh = plan.custodians.every(({ pin }) => positionOf(before, pin) !== undefined);
-  // Do not supersede a version by the customer: the ledger may list it even though it is not complete here.
-  const isOvertaking = plans.some((one) => one.version > oldest && hasCustomerNonce(one));
-  return !isRefresh && !isOvertaking;
+  // Do not supersede a change: the ledger may list it even though it is not complete here. A customer can go on from a
+  // listed refresh to the repair, and a thief of the client could withhold one.
+  const isChange = (one: KeyPlan): boolean => hasCustomerNonce(one) && needsApproval(one, parentOf(one, kept) ?? one);
+  return !isRefresh && !plans.some((one) => one.version > oldest && isChange(one));
 }
 
 /**
@@ -240,10 +248,11 @@ export function isWithoutShares({ previous }: KeyPlan, kept: KeptKey | undefined
 /**
  * Whether a newly dealt version may be stored beside those of `kept`. Equal public keys are not enough: a dealing proves
  * no knowledge of its share, so anybody can deal a newcomer a share of any public key, from an invented record.
+ * @param mayJoin whether this custodian may take part as a newcomer
  */
-export function mayFollow(record: KeyRecord, kept: KeptKey): boolean {
+export function mayFollow(record: KeyRecord, kept: KeptKey, mayJoin: boolean): boolean {
   const { plan } = record;
-  const isLinked = plan.previous === null || parentOf(plan, kept) !== undefined || isWithoutShares(plan, kept);
+  const isLinked = plan.previous === null || parentOf(plan, kept) !== undefined || mayJoin;
   return isLinked && kept.versions.some((one) => isSameKey(one.record, record));
 }
 
@@ -262,11 +271,16 @@ export function withoutShares(plan: KeyPlan, record: KeyRecord, pin: Uint8Array)
  * Returns the key's stored state with a newly dealt version added. A handover ends the requests of other customers.
  * @throws SwarmkeepError `custody-versions`, `custody-key-exists`
  */
-export function withVersion(kept: KeptKey | undefined, held: HeldKey, isOfCustomer: boolean): KeptKey {
+export function withVersion(
+  kept: KeptKey | undefined,
+  held: HeldKey,
+  isOfCustomer: boolean,
+  endsRepair: boolean,
+): KeptKey {
   const digest = recordDigest(held.record);
   const others = (kept?.versions ?? []).filter(({ record }) => !equalBytes(recordDigest(record), digest));
   if (held.record.plan.previous === null && others.length > 0) throw keyExists();
-  expectRoom(others, held.record.plan, isOfCustomer, kept?.changes);
+  expectRoom(others, held.record.plan, isOfCustomer, kept?.changes, endsRepair);
   const { plan } = held.record;
   const changes = (kept?.changes ?? []).filter((one) => equalBytes(decodePlan(one.plan).customer, plan.customer));
   return { deletion: 0, ...kept, versions: [...others, held], ...(changesCustomer(plan, kept) && { changes }) };
@@ -275,6 +289,7 @@ export function withVersion(kept: KeptKey | undefined, held: HeldKey, isOfCustom
 /**
  * Checks that the limit on stored versions allows one more. This is also checked before shares are dealt, so that a
  * refused run does not replace the customer's last pending version. Completing that version erases the others.
+ * @param endsRepair whether the plan is a refresh that makes a repair final, and so has the room of a repair
  * @throws SwarmkeepError `custody-versions`
  */
 export function expectRoom(
@@ -282,6 +297,7 @@ export function expectRoom(
   plan: KeyPlan,
   isOfCustomer: boolean,
   changes: readonly KeptChange[] = [],
+  endsRepair = false,
 ): void {
   const { version, customer, previous } = plan;
   const plans = others.map(({ record }) => record.plan);
@@ -299,7 +315,7 @@ export function expectRoom(
   } else {
     // The customer's later versions do not count against a repair, since a thief of the client can withhold them.
     const isLater = (one: KeyPlan): boolean => one !== plans[0] && hasCustomerNonce(one);
-    const counted = isRefresh(plan) ? plans : plans.filter((one) => !isLater(one));
+    const counted = isRefresh(plan) && !endsRepair ? plans : plans.filter((one) => !isLater(one));
     const beside = counted.filter((one) => one.version >= version && (isRefresh(plan) || !isRefresh(one)));
     // Custodians' versions alone leave a slot for the customer.
     if (counted.length < room - 1 && beside.length < MAXIMUM_MANDATED && hasReserve) return;

@@ -22,7 +22,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { eraseStaleMandates } from "./compat/unerased.js";
 import { Contacts } from "./contacts.js";
 import type { KeptKey } from "./kept-key.js";
-import { isBeside, isSameKey } from "./key-versions.js";
+import { isBeside, isSameKey, keepsThreshold } from "./key-versions.js";
 import type { RepairFiles } from "./repair-files.js";
 import type { HeldVersion, KnownKey } from "./share-vault.js";
 import { targetsOf } from "../core/address.js";
@@ -129,8 +129,9 @@ export class Mandates {
   /**
    * Whether the mandate in `held`, this custodian's version of the key, permits `plan` at this time.
    * @param stored all versions of the key that this custodian has
+   * @param endsRepair whether a refresh is needed to make a repair final
    */
-  async permits(plan: KeyPlan, held: HeldVersion, stored: KeptKey["versions"]): Promise<boolean> {
+  async permits(plan: KeyPlan, held: HeldVersion, stored: KeptKey["versions"], endsRepair: boolean): Promise<boolean> {
     const replaced = replacedByMandate(plan, held.record);
     if (replaced === undefined) return false;
     const reasons = await this.reasons(held);
@@ -141,8 +142,26 @@ export class Mandates {
       !replaced.includes(position) &&
       later.some(({ record }) => positionOf(record.plan, pin) === undefined);
     if (held.record.plan.custodians.some(isReturning)) return false;
-    if (replaced.length === 0) return this.isRefreshDue(held, TOLERANCE_SECONDS);
+    if (replaced.length === 0) return endsRepair || this.isRefreshDue(held, TOLERANCE_SECONDS);
     return replaced.every((position) => reasons.has(position));
+  }
+
+  /**
+   * Refuses the customer's refresh of a version that custodians can repair, and have a reason other than silence to.
+   * A thief of the client could otherwise supersede each repair with the help of the custodian that it replaces.
+   * @throws SwarmkeepError `custody-mandate`
+   */
+  async expectNoRepairDue(record: KeyRecord): Promise<void> {
+    const { custodians, mandate } = record.plan;
+    const reasons = await this.reasons({ record, receipts: [], stored: 0 });
+    const faulty = custodians.filter((_, i) => (reasons.get(i) ?? "silent") !== "silent");
+    if (faulty.length === 0 || faulty.length > (mandate?.standby.length ?? 0)) return;
+    const endpoints = faulty.map(({ endpoint }) => endpoint).join(", ");
+    throw new SwarmkeepError(`the key cannot be refreshed until ${endpoints} is replaced`, {
+      kind: "refused",
+      code: "custody-mandate",
+      advice: "Wait for the custodians' repair, or replace that custodian with `swarmkeep keys rotate --without`.",
+    });
   }
 
   /**
@@ -164,10 +183,17 @@ export class Mandates {
     return this.#options.files.proofs(id);
   }
 
-  /** Whether this custodian is on standby for the key with exactly the version that a plan follows. */
-  async isStandbyFor(plan: KeyPlan): Promise<boolean> {
+  /**
+   * Whether this custodian is on standby for the key with exactly the version that a plan follows.
+   * @param stored versions that the plan could supersede. The custodians that stay must have a threshold of each, so
+   *   that an honest one vouches for the standby record.
+   */
+  async isStandbyFor(plan: KeyPlan, stored: KeptKey["versions"] = []): Promise<boolean> {
     const known = await this.#options.files.standby(bytesToHex(plan.keyId));
-    return known !== undefined && replacedByMandate(plan, known.record) !== undefined;
+    const replaced = known && replacedByMandate(plan, known.record);
+    if (replaced === undefined) return false;
+    const custodians = plan.custodians.filter((_, i) => !replaced.includes(i));
+    return stored.every(({ record }) => keepsThreshold({ custodians }, record.plan));
   }
 
   standby(id: string): Promise<CompleteRecord | undefined> {
@@ -243,6 +269,14 @@ export class Mandates {
     const others = steps.filter(({ record }) => record.plan.version < before.record.plan.version);
     await this.#options.files.keepSteps(id, [...others, before, ...(isLeft ? [next] : [])]);
     await this.#note(id);
+  }
+
+  /** Keeps the standby record of a custodian that joins a repair, by which it recognises versions from before. */
+  async keepStandbyAsStep(id: string): Promise<void> {
+    const known = await this.standby(id);
+    if (known === undefined) return;
+    const others = (await this.steps(id)).filter(({ record }) => record.plan.version < known.record.plan.version);
+    await this.#options.files.keepSteps(id, [...others, known]);
   }
 
   /** Erases a key's proofs of misbehaviour once no stored version could bring an accused custodian back. */

@@ -19,8 +19,9 @@ import { decodeRunRequest } from "../core/requests.js";
 import { type HeldKey, type RunState, joinRun, takeStep } from "../core/run.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
+import { hasJustJoined, isUndoable } from "./final-repairs.js";
 import type { HeldSubkeys } from "./held-subkeys.js";
-import { type KeptKey, isSuperseded } from "./kept-key.js";
+import { type KeptKey, contendersOf, isSuperseded } from "./kept-key.js";
 import {
   canFollowListed,
   changesCustomer,
@@ -33,6 +34,7 @@ import {
   isWithoutShares,
   mayFollow,
   keyExists,
+  parentOf,
   withVersion,
   withoutShares,
 } from "./key-versions.js";
@@ -85,7 +87,12 @@ export class RunSteps {
       const run = await vault.runs.read(plan);
       // Repeating a completed step does not need the previous version's shares, which may have been erased by now.
       const needsShares = run?.transcripts[step] === undefined && step !== STEP.store;
-      const isNewcomer = previous !== undefined && isWithoutShares(plan, kept);
+      // Shares that remain of an undone repair must not keep a standby out of the next one.
+      const isCalled = async ({ deletion, versions }: KeptKey): Promise<boolean> =>
+        !isOfCustomer && deletion === 0 && parentOf(plan, kept) === undefined && mandates.isStandbyFor(plan, versions);
+      const mayJoin = isWithoutShares(plan, kept) || (await isCalled(kept as KeptKey));
+      const endsRepair = !isOfCustomer && (await this.#endsRepair(plan, kept));
+      const isNewcomer = previous !== undefined && mayJoin;
       const held = !needsShares
         ? undefined
         : isNewcomer
@@ -96,8 +103,8 @@ export class RunSteps {
       const ecdsa = isEcdsa(plan.kind) ? new Secrets(await loadEcdsaEngine(), plan.kind, random) : undefined;
       const tools = { position, signer, signatures, random, held, ecdsa, ...(imported && { imported }) };
       if (step === STEP.join && run === undefined) {
-        await this.#expectPermitted(plan, kept, held, isOfCustomer);
-        expectRoom(kept?.versions ?? [], plan, isOfCustomer, kept?.changes);
+        await this.#expectPermitted(plan, kept, held, isOfCustomer, endsRepair);
+        expectRoom(kept?.versions ?? [], plan, isOfCustomer, kept?.changes, endsRepair);
         if (kept === undefined && !mandates.followed.has(id)) this.#options.assertBelowKeyLimit(plan.customer);
       }
       // The nonce must show who proposed the plan, because the customer's versions take precedence over custodians'
@@ -112,10 +119,13 @@ export class RunSteps {
             : takeStep(run, step as Step, messages, tools);
       if (keep !== undefined) {
         // Another run may have stored a key under this id since this one was admitted.
-        if (kept !== undefined && !mayFollow(keep.record, kept)) throw keyExists();
+        if (kept !== undefined && !mayFollow(keep.record, kept, mayJoin)) throw keyExists();
         if (changesCustomer(plan, kept) || !equalBytes((run?.before ?? plan).customer, plan.customer))
           await vault.runs.erase(id, (one) => one.isOpen && !equalBytes(one.plan.customer, plan.customer));
-        await vault.keep(id, withVersion(kept, { ...keep, stored: this.#options.nowSeconds() }, isOfCustomer));
+        await vault.keep(
+          id,
+          withVersion(kept, { ...keep, stored: this.#options.nowSeconds() }, isOfCustomer, endsRepair),
+        );
         await this.#options.recordStored(user, keep.record);
       }
       if (run === undefined) await vault.runs.begin(state, user);
@@ -131,6 +141,14 @@ export class RunSteps {
     });
   }
 
+  /** Whether a custodian's plan is a refresh that may be needed to make a repair final. */
+  async #endsRepair(plan: KeyPlan, kept: KeptKey | undefined): Promise<boolean> {
+    const { mandates, identity } = this.#options;
+    const before = parentOf(plan, kept);
+    if (kept === undefined || before === undefined || needsApproval(plan, before)) return false;
+    return (await isUndoable(mandates, before, contendersOf(kept))) || hasJustJoined(mandates, before, identity.pin);
+  }
+
   /**
    * Checks that a run may proceed: a customer's change needs its approvals, and a custodian's resharing needs the
    * mandate.
@@ -141,6 +159,7 @@ export class RunSteps {
     kept: KeptKey | undefined,
     held: HeldKey | undefined,
     isOfCustomer: boolean,
+    endsRepair: boolean,
   ): Promise<void> {
     const { mandates } = this.#options;
     const isNewcomer = held === undefined || held.shares.size === 0;
@@ -152,21 +171,24 @@ export class RunSteps {
     const isHandover = awaited !== undefined && held !== undefined && isSameKey(held.record, awaited);
     if (awaited !== undefined && !isHandover && !equalBytes(awaited.plan.customer, plan.customer)) throw keyExists();
     expectSpareApprover(plan, held?.record.plan);
-    if (isOfCustomer && (isNewcomer || !needsApproval(plan, held.record.plan))) return;
     if (isNewcomer) {
-      if (await mandates.isStandbyFor(plan)) return;
-      throw notPermitted();
+      if (isOfCustomer) return;
+      if (!(await mandates.isStandbyFor(plan))) throw notPermitted();
+      return mandates.keepStandbyAsStep(bytesToHex(plan.keyId));
     }
     const { record, stored = 0, receipts = [] } = held;
+    // The mandate is for custodians only: a thief of the client could leave its own repairs unfinished at the standby.
+    if (isOfCustomer) {
+      if (!needsApproval(plan, record.plan)) return mandates.expectNoRepairDue(record);
+      return expectApproved(kept?.changes ?? [], plan, record.plan, this.#options.nowSeconds());
+    }
     // A custodian could otherwise undo its own removal. A repair may overtake a change: it cannot wait for the customer.
     const isUndoing = !needsApproval(plan, record.plan) && overtakesChange(plan, kept);
     const canFollow =
       !isUndoing && (plan.mandate?.isListed ? canFollowListed(plan, record, kept) : !isSuperseded(record.plan, kept));
     const versions = kept?.versions ?? [];
-    if (receipts.length > 0 && canFollow && (await mandates.permits(plan, { record, stored, receipts }, versions)))
-      return;
-    if (!isOfCustomer) throw notPermitted();
-    expectApproved(kept?.changes ?? [], plan, record.plan, this.#options.nowSeconds());
+    const isPermitted = await mandates.permits(plan, { record, stored, receipts }, versions, endsRepair);
+    if (receipts.length === 0 || !canFollow || !isPermitted) throw notPermitted();
   }
 }
 

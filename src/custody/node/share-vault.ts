@@ -25,6 +25,7 @@ import { type Reader, bytes, extendedTuple, list, tuple, uint } from "../../base
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { KeyedQueues } from "../../base/runtime/work-queue.js";
 import type { KeptChange } from "../core/approval.js";
+import type { KeyPlan } from "../core/plan.js";
 import { type KeyRecord, decodeRecord, encodeRecord } from "../core/record.js";
 import { type HeldKey, decodeHeld, encodeHeld } from "../core/run.js";
 import type { CompleteRecord } from "../core/succession.js";
@@ -37,7 +38,7 @@ import { AuditLogs } from "./audit-logs.js";
 import { withoutUnerased } from "./compat/withheld-versions.js";
 import { EarlyOrders } from "./early-orders.js";
 import { keptChangesValue, readKeptChanges } from "./kept-changes.js";
-import { type KeptKey, newestComplete, rivalsOf, versionOf } from "./kept-key.js";
+import { type KeptKey, contendersOf, newestComplete, rivalsOf, versionOf } from "./kept-key.js";
 import { OperationApprovals } from "./operation-approvals.js";
 import { type KnownRun, RunFiles } from "./run-files.js";
 import { CUSTODY_FOLDER } from "./settings.js";
@@ -53,9 +54,18 @@ export interface HeldVersion extends CompleteRecord {
   readonly stored: number;
 }
 
+/** The newest complete version of a key with a mandate. */
+export interface MandatedKey extends HeldVersion {
+  /** From `contendersOf`. */
+  readonly contenders: readonly KeyPlan[];
+}
+
 /** Maximum stored versions per key: the current version plus unfinished later ones. */
 export const MAXIMUM_VERSIONS = 8;
-/** Extra capacity for custodians' repairs, and as much again for approved changes. Refreshes cannot use it. */
+/**
+ * Extra capacity for custodians' repairs, and as much again for approved changes. A refresh can use it only to make a
+ * repair final.
+ */
 export const RESERVED_VERSIONS = 2;
 /**
  * Extra capacity for versions with a new customer, so that a stolen client cannot block a handover by filling all
@@ -115,7 +125,7 @@ export class ShareVault {
   readonly #use: string;
   readonly #sealer: Sealer;
   /** The newest complete version of each key with a mandate, by id. */
-  readonly #mandated = new Map<string, HeldVersion>();
+  readonly #mandated = new Map<string, MandatedKey>();
   readonly #known = new Map<string, KnownKey>();
   readonly runs: RunFiles;
   readonly audit: AuditLogs;
@@ -199,7 +209,7 @@ export class ShareVault {
   }
 
   /** The keys that this custodian refreshes and repairs automatically, without their shares. */
-  get mandated(): ReadonlyMap<string, HeldVersion> {
+  get mandated(): ReadonlyMap<string, MandatedKey> {
     return this.#mandated;
   }
 
@@ -209,7 +219,7 @@ export class ShareVault {
     const { record, stored = 0, receipts = [] } = complete ?? (versions[0] as HeldKey);
     const held = { record, stored, receipts };
     if (complete === undefined || record.plan.mandate === undefined || deletion !== 0) this.#mandated.delete(id);
-    else this.#mandated.set(id, held);
+    else this.#mandated.set(id, { ...held, contenders: contendersOf(kept) });
     const isCreation = complete === undefined && versions.length === 1 && record.plan.previous === null;
     const creation = isCreation ? held : undefined;
     this.#known.set(id, {

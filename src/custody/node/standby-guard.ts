@@ -14,7 +14,7 @@ import { type KeyPlan, hasCustomerNonce, positionOf, shareCount } from "../core/
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { supersedes } from "../core/succession.js";
 import { newestComplete } from "./kept-key.js";
-import { isSameKey, keyExists, versionUnknown } from "./key-versions.js";
+import { isSameKey, keepsThreshold, keyExists, versionUnknown } from "./key-versions.js";
 import type { Mandates } from "./mandates.js";
 import { type Roll, askVersions } from "./roll-call.js";
 import { type ShareVault, readKey } from "./share-vault.js";
@@ -23,12 +23,6 @@ export interface StandbyGuardOptions {
   readonly vault: Pick<ShareVault, "key" | "inTurn" | "addresses">;
   readonly mandates: Pick<Mandates, "standby">;
   readonly identity: TlsIdentity;
-}
-
-/** Whether a plan includes custodians with a threshold of the shares of `known`, so that an honest one has to agree. */
-export function keepsThreshold(plan: KeyPlan, known: KeyPlan): boolean {
-  const custodians = known.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
-  return shareCount({ custodians }) >= known.threshold;
 }
 
 /**

@@ -328,7 +328,7 @@ describe("a client that approvers replace as the customer of a key", () => {
     await withhold(world.as(0), plan, first).finally(() => revokedPins.clear());
     expect(await world.foldersWith(3, first)).to.include("keys");
     await rotateKey(other, "repair", await world.approveHandover("repair"));
-    expect(await world.foldersWith(3, first)).to.deep.equal(["standby"]);
+    expect(await world.foldersWith(3, first)).to.deep.equal(["standby", "steps"]);
   });
 
   it("does not stay an approver if the policy has named it as one", async () => {

@@ -2,6 +2,7 @@
 import { expect } from "chai";
 
 import { type KeyPlan, custodianNonce, customerNonce } from "../../../src/custody/core/plan.js";
+import { recordDigest } from "../../../src/custody/core/record.js";
 import type { HeldKey } from "../../../src/custody/core/run.js";
 import { canFollowListed, expectRoom } from "../../../src/custody/node/key-versions.js";
 import { inventedRecord } from "../core/directory-fixture.js";
@@ -20,9 +21,10 @@ describe("versions of a listed key that custodians deal by themselves", () => {
     custodians: plan.custodians.with(0, { pin: zeros(32), endpoint: "127.0.0.1:9", shares: 1 }),
   });
 
-  it("does not let a custodians' repair overtake a pending key version of the customer", () => {
+  it("does not let a custodians' repair overtake a pending change of the customer", () => {
     const [listed, second] = [complete(1), complete(2)];
-    const record = { keys, plan: { ...plan, version: 2, nonce: customerNonce(1, zeros) } };
+    const change = { ...repair(2), nonce: customerNonce(1, zeros), previous: recordDigest(listed.record) };
+    const record = { keys, plan: change };
     const versions = [listed, second];
     expect(canFollowListed(repair(3), second.record, { versions, deletion: 0 })).to.equal(true);
     const beside = [...versions, { record, shares: new Map() }];

@@ -45,7 +45,7 @@ describe("what a custodian keeps of a key", () => {
 
   it("stays while the key exists or its custodians are away, and is gone everywhere after its deletion", async () => {
     const first = await repaired("deleted");
-    const living = [["keys", "steps"], ["keys", "steps"], ["steps"], ["keys"], ["standby"]];
+    const living = [["keys", "steps"], ["keys", "steps"], ["steps"], ["keys", "steps"], ["standby"]];
     await nextDay();
     expect(await everywhere(first)).to.deep.equal(living);
     for (const i of [0, 1, 3]) await world.server(i).stop();

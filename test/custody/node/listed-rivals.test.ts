@@ -53,7 +53,7 @@ describe("rival repairs of a listed key", () => {
 
     await world.look(4, 0, 1);
     for (const i of [0, 1, 3]) expect(await stored(i)).to.deep.equal([recordDigest(listed.record)]);
-    expect(await world.foldersWith(4, listed.record)).to.deep.equal(["standby"]);
+    expect(await world.foldersWith(4, listed.record)).to.deep.equal(["standby", "steps"]);
     await clock.advance(DAY);
     await world.look(0);
     const next = await owner.custodians.successor(listed.record);

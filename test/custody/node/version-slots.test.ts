@@ -49,11 +49,6 @@ describe("unfinished versions of a key", () => {
     expect(await codeOf(world.owner.custodians.sign(current, MESSAGE))).to.equal("it worked");
   });
 
-  it("leave room for a repair that a thief has begun again and again", async () => {
-    expect(await fill(copiesOf(repairOf(first, 2)))).to.equal(7);
-    expect(await codeOf(withhold(world.as(0), repairOf(first, 2), first))).to.equal("it worked");
-  });
-
   it("leave room for the change that removes a custodian", async () => {
     const { owner, servers, clock } = world;
     expect(await fill(() => refreshOf(first))).to.equal(7);

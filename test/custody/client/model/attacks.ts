@@ -62,6 +62,7 @@ export async function deal(world: World, { by, values }: Step<"deal">): Promise<
     const agreed = await dealKey({ plan, previous }, coordination).catch(ignore);
     // Also a run that some custodians have refused takes up a place at the others.
     world.isCrowded ||= by === "thief" || by === "liar";
+    world.isObstructed ||= by === "liar";
     if (agreed === undefined) continue;
     const { record } = agreed;
     world.note(record);
@@ -88,6 +89,14 @@ export async function copyNonce(world: World, { plan: change }: KeyRecord): Prom
   if (world.stolen === undefined || before === undefined) return;
   const twin = await withhold(world.as(world.stolen.identity), refreshOf(before, change.nonce), before).catch(ignore);
   if (twin !== undefined) world.note(twin.record);
+}
+
+/** A thief begins the repair that is due, refreshes the result, and withholds both. */
+export async function occupyStandby(world: World): Promise<void> {
+  if (world.stolen === undefined || world.record.plan.mandate?.standby[0] === undefined) return;
+  const [by, nonce] = [world.as(world.stolen.identity), customerNonce(2 ** 47, randomBytes)];
+  const repair = await withhold(by, repairOf(world, world.record, nonce, 0), world.record).catch(ignore);
+  if (repair !== undefined) await withhold(by, refreshOf(repair.record, nonce), repair.record).catch(ignore);
 }
 
 /** A dishonest custodian begins a refresh as soon as it is due, and gives the receipts only to itself. */

@@ -3,9 +3,9 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { equalBytes } from "../../../../src/base/crypto/bytes.js";
-import { positionOf } from "../../../../src/custody/core/plan.js";
+import { needsApproval, positionOf } from "../../../../src/custody/core/plan.js";
 import { revokedPins } from "../custodian-servers.js";
-import { send, withholdRefresh } from "./attacks.js";
+import { occupyStandby, send, withholdRefresh } from "./attacks.js";
 import type { Client } from "./client.js";
 import { agent, approve, complete, createAgain, newestOf, replacing } from "./commands.js";
 import type { Machine } from "./machine.js";
@@ -60,7 +60,7 @@ export async function fail(world: World, { values: { cause, place, withholds }, 
 }
 
 /**
- * Custodians have to replace a revoked or silent one by themselves, if one is on standby and the places for versions are free. A liar
+ * Custodians have to replace a revoked or silent one by themselves, if one is on standby, whatever a thief has dealt. A liar
  * is proven only if the client has asked it, and one that has lost its shares still answers: these can take the approvers.
  */
 export async function repair(world: World, { values }: Step<"repair">): Promise<void> {
@@ -72,10 +72,12 @@ export async function repair(world: World, { values }: Step<"repair">): Promise<
   // Repairs of a listed key resume once the agent has run.
   await agent(world);
   const hasStandby = (world.record.plan.mandate?.standby.length ?? 0) > 0;
+  if (values.thief === "occupy") await occupyStandby(world);
   const looks = hasStandby ? REPAIR_LOOKS : 0;
   for (let look = 0; look < looks && (await isThere()); look++) await world.pass(SILENCE / 2);
-  if (await isThere()) {
-    const isOwed = hasStandby && !world.isCrowded && (cause === "revoked" || cause === "silent");
+  const isAutomatic = !(await isThere());
+  if (!isAutomatic) {
+    const isOwed = hasStandby && !world.isObstructed && (cause === "revoked" || cause === "silent");
     expect(isOwed, "custodians have not replaced the failed one").to.equal(false);
     await approve(world, await replacing(world, machine.target, "custodian"));
     await complete(world, "never");
@@ -88,6 +90,19 @@ export async function repair(world: World, { values }: Step<"repair">): Promise<
   // One look lists the repair, and the next one has older shares erased.
   for (let look = 0; look < 2; look++) await agent(world);
   if (values.next === "outage") await finishDuringOutage(world, machine, values.place);
+  else if (isAutomatic && !world.hasMesh && !world.isObstructed) await expectFinal(world, machine);
+}
+
+/** No refresh that a thief has withheld brings the replaced custodian back. */
+async function expectFinal(world: World, replaced: Machine): Promise<void> {
+  const { stolen } = world;
+  for (const version of world.withheld) {
+    const before = world.versions.get(bytesToHex(version.record.plan.previous as Uint8Array));
+    if (before === undefined || needsApproval(version.record.plan, before.plan)) return;
+    if (stolen && equalBytes(version.by.pin, stolen.identity.pin)) await send(world, version, world.machines);
+  }
+  const { plan } = await newestOf(world.owner);
+  expect(positionOf(plan, replaced.target.pin), "the place of the replaced custodian").to.equal(undefined);
 }
 
 /** A repaired key tolerates another failure, whichever version a thief finishes then. */

@@ -69,6 +69,7 @@ const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: s
     "owner approve-handover of=custodian",
     "owner complete killed=5",
   ],
+  [1178, "a thief's own repair keeps the standby out", "owner fail cause=revoked", "owner repair .* thief=occupy"],
 ];
 /** The last two add the remaining events. */
 const FIXED_SEEDS = [...REGRESSIONS.map(([seed]) => seed), 346, 84];

@@ -43,8 +43,13 @@ export const PARAMETERS = {
     /** What a dishonest custodian of an unlisted key withholds from its peers before it fails. */
     withholds: ["nothing", "refresh"],
   },
-  /** `outage`: afterwards, a thief finishes its withheld version while the replaced custodian and another are away. */
-  repair: { next: ["nothing", "outage"], place: INDEXES },
+  repair: {
+    /** `outage`: afterwards, a thief finishes its withheld version while the replaced custodian and another are away. */
+    next: ["nothing", "outage"],
+    place: INDEXES,
+    /** `occupy`: beforehand, a thief tries to have a chain of its own repairs stored at the standby. */
+    thief: ["nothing", "occupy"],
+  },
   month: {},
   agent: {},
   crash: { place: INDEXES },

@@ -71,6 +71,8 @@ export class World {
   withheld: Withheld[] = [];
   /** Whether unfinished versions may take up the places that custodians have for the key. */
   isCrowded = false;
+  /** Whether dishonest custodians may have taken up the places for repairs. */
+  isObstructed = false;
 
   private constructor(setting: Setting, ledger: Ledger, folder: string, neighbour: Client, clients: Client[]) {
     this.setting = setting;
