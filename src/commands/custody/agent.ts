@@ -7,6 +7,7 @@ import type { KeyAccess } from "../../custody/client/custody-keys.js";
 import { keepUp } from "../../custody/client/keeping-up.js";
 import { anchorLogs } from "../../custody/client/anchoring.js";
 import { presentKeys } from "../../custody/client/deleted-keys.js";
+import { failedCustodians } from "../../custody/client/failed-custodians.js";
 import { prepareBackups } from "../../custody/client/key-folder.js";
 import { pendingRequests } from "../../custody/client/pending-requests.js";
 import { offeredKeys } from "../../custody/ssh/offered-keys.js";
@@ -89,13 +90,19 @@ export function registerAgent(group: Command): void {
 }
 
 /**
- * Logs other users' pending requests to change or delete a key, which take effect unless a user cancels them. Also
- * finishes pending rotations (`keys rotate`) of this client's keys.
+ * Logs other users' pending requests to change or delete a key, which take effect unless a user cancels them, and
+ * failed custodians. Also finishes pending rotations (`keys rotate`) of this client's keys.
  */
 async function watchUntilStopped(access: KeyAccess, log: Logger, learn: () => Promise<void>): Promise<void> {
   const warn = async (): Promise<void> => {
     for (const { from, ...request } of await pendingRequests(access)) {
       log.warn({ ...request, from: when(from) }, "a request concerning this key takes effect unless a user cancels it");
+    }
+    for (const failure of await failedCustodians(access)) {
+      log.warn(
+        failure,
+        "custodians of this key have failed and are not replaced yet; if that lasts, run `swarmkeep keys rotate --without`, and add `--customer` if the client may be stolen",
+      );
     }
   };
   let audited: number | undefined;

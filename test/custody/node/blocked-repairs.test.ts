@@ -5,6 +5,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { approveRotation, createKey, firstPlan } from "../../../src/custody/client/custody-keys.js";
+import { failedCustodians } from "../../../src/custody/client/failed-custodians.js";
 import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
 import { STEP } from "../../../src/custody/core/message.js";
 import { type KeyPlan, custodianNonce, customerNonce } from "../../../src/custody/core/plan.js";
@@ -163,6 +164,15 @@ describe("a thief of the client, during repairs,", () => {
     await create(false, [0, 1, 2, 4]);
     await send(await invented(first.plan, [world.target(3)], first.keys), 3);
     expect(await afterRevoking(2)).to.deep.equal([0, 1, 4]);
+  });
+
+  it("cannot hide a failed custodian that is not replaced from the owner", async () => {
+    await createInFolder();
+    await world.server(2).stop();
+    const failure = { key: "key", custodians: [world.target(2).endpoint], spareShares: 0 };
+    expect(await failedCustodians(world.owner)).to.deep.equal([failure]);
+    await afterRevoking(2);
+    expect(await failedCustodians(world.owner)).to.deep.equal([]);
   });
 
   it("blocks no repair of a listed key by a withheld refresh", async () => {
