@@ -182,7 +182,8 @@ export const EVENTS: Readonly<Record<Case["event"], MeshEvent>> = {
         );
       const before = await roots();
       await rename(mesh.path("founder", "p256"), mesh.path("founder", "p256-previous"));
-      expect(await failureOf(mesh.decide("mesh root replace", "", "--yes"))).to.include("p256-root-differs");
+      const replaced = mesh.withNewRoot(() => mesh.decide("mesh root replace", "", "--yes"));
+      expect(await failureOf(replaced)).to.include("p256-root-differs");
       await mesh.untilServing();
       const replace = () => mesh.as("founder", "mesh issuer add --replace-root --yes");
       const request = await failureOf(replace());

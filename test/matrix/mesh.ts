@@ -9,12 +9,14 @@ import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { createLogger } from "../../src/base/runtime/log.js";
 import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
 import type { IssuerStatus } from "../../src/ca/node/issuer/signing.js";
+import { hexOf } from "../../src/ca/record/entries.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { type MeshLedger, blockTime, withLedger } from "../../src/committee/client/ledger.js";
 import { startValidator } from "../../src/daemon/daemon.js";
 import { openKeys, readSettings } from "../../src/daemon/settings.js";
 import { Endpoint } from "../../src/ledger/endpoint.js";
 import { LOCAL_CHAIN_ID, startLocalNode } from "../../src/ledger/local-node.js";
+import { readRoots } from "../../src/operator/mesh/root-state.js";
 import { ON_DEMAND } from "../e2e/epochs.js";
 import { type NameServer, startNameServer } from "../e2e/name-server.js";
 import { finalisePromptly } from "../e2e/prompt-finality.js";
@@ -54,6 +56,7 @@ interface Health {
 export class Mesh {
   readonly #folder: string;
   readonly #reserves: Validator[] = [];
+  #spares = 0;
   readonly validators: Validator[] = [];
   chain!: Endpoint;
   names!: NameServer;
@@ -161,11 +164,13 @@ export class Mesh {
     await eventually(what, async () => (await isSo()) || undefined, 300);
   }
 
+  async #healthOf({ ports }: Validator): Promise<Health> {
+    return (await (await fetch(`http://127.0.0.1:${ports.side}/health`)).json()) as Health;
+  }
+
   async #untilAll(what: string, isSo: (health: Health) => boolean): Promise<void> {
-    for (const { name, ports } of this.validators) {
-      const health = async () => (await (await fetch(`http://127.0.0.1:${ports.side}/health`)).json()) as Health;
-      await this.until(`${name} ${what}`, async () => isSo(await health()));
-    }
+    for (const one of this.validators)
+      await this.until(`${one.name} ${what}`, async () => isSo(await this.#healthOf(one)));
   }
 
   /** Waits until all validators have read all transactions. */
@@ -185,12 +190,24 @@ export class Mesh {
     await this.#untilAll(`has head ${due}`, ({ head, headSignedByBoth }) => head >= due && headSignedByBoth);
   }
 
+  /** Registers a further device, so that an urgent head saves the wait for the next scheduled one. */
   async untilNextHead(): Promise<void> {
-    let last: number | undefined;
-    await this.#untilAll(
-      "has another head",
-      ({ head, headSignedByBoth }) => head > (last ??= head) && headSignedByBoth,
-    );
+    const batch = `spare-${++this.#spares}`;
+    await this.as("registrar", `fleet provision ${batch} --scope ${SCOPE} --pre-shared-keys=1`);
+    const { head: before } = await this.#healthOf(this.contact);
+    await this.as("registrar", `fleet register ${batch}`);
+    await this.#untilAll("has another head", ({ head, headSignedByBoth }) => head > before && headSignedByBoth);
+  }
+
+  /** Awaits a change of the root, whose command waits for a head. */
+  async withNewRoot<T>(change: () => Promise<T>): Promise<T> {
+    const root = () => this.onLedger(async (ledger) => hexOf((await readRoots(ledger)).current.encoded));
+    const [before, changed] = [await root(), change()];
+    let isOver = false;
+    void Promise.allSettled([changed]).then(() => (isOver = true));
+    await this.until("the ledger has the new root", async () => isOver || (await root()) !== before);
+    await this.untilNextHead();
+    return changed;
   }
 
   /** Waits until this clock and the chain's have both passed the present time of either. */

@@ -6,11 +6,13 @@ import { Campaign } from "./campaign.js";
 import { prepareMachine } from "./machine.js";
 import { Mesh } from "./mesh.js";
 import { planOf } from "./plan.js";
+import { saveTime } from "./savings.js";
 
 const [folder = "", seed] = process.argv.slice(2);
 const { events, lives, refused } = planOf(Number(seed));
 
 prepareMachine(folder);
+await saveTime();
 const mesh = new Mesh(folder);
 await mesh.found();
 const campaign = new Campaign(mesh, lives, (...outcome) => console.log(JSON.stringify(outcome)));
