@@ -7,7 +7,7 @@ import { AgentDevice } from "./agent-device.js";
 import { checkCertificate } from "./certificate-check.js";
 import { type Case, type Setup, hasAgent } from "./choices.js";
 import type { Device } from "./device.js";
-import { EVENTS } from "./events.js";
+import { EVENTS, failureOf } from "./events.js";
 import type { Mesh } from "./mesh.js";
 import { PARTS, setPolicy } from "./parts.js";
 import { type Life, kindOf, titleOf } from "./plan.js";
@@ -99,10 +99,13 @@ export class Campaign {
   async #useEarly(device: Device, event: Case["event"]): Promise<void> {
     const { part, issuer } = device.setup;
     if (!IS_LONG_RUN && part !== "TLS") return;
-    // The manual has such clients renew with `mesh issuer renew`, which revokes their twins.
-    if (event === "re-key" && issuer === "p256" && !hasAgent(device.setup)) return;
     await device.look();
-    await PARTS[part].use(device, this.#verifier);
+    if (event !== "re-key" || issuer !== "p256" || hasAgent(device.setup))
+      return PARTS[part].use(device, this.#verifier);
+    // A known gap (docs/devices/combinations.md): `mesh issuer renew` revokes the twins of clients without an agent.
+    if (part !== "TLS") return;
+    const outcome = await failureOf(PARTS.TLS.use(device, this.#verifier));
+    expect(outcome, "the known gap").to.match(/unable.to.get|issuer is unknown|revoked/is);
   }
 
   async undergo(event: Case["event"]): Promise<void> {

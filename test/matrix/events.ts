@@ -44,7 +44,7 @@ async function changeHold({ mesh, verifier, devices }: Stage, change: "hold" | "
   });
 }
 
-const failureOf = (attempt: Promise<unknown>): Promise<string> => attempt.then(() => "it worked", String);
+export const failureOf = (attempt: Promise<unknown>): Promise<string> => attempt.then(() => "it worked", String);
 
 async function expectHeld(what: string, attempt: Promise<unknown>): Promise<void> {
   const outcome = await failureOf(attempt);
