@@ -101,7 +101,7 @@ export class Campaign {
     if (!IS_LONG_RUN && part !== "TLS") return;
     await device.look();
     if (event !== "re-key" || issuer !== "p256" || hasAgent(device.setup))
-      return PARTS[part].use(device, this.#verifier);
+      return void (await PARTS[part].use(device, this.#verifier));
     // A known gap (docs/devices/combinations.md): `mesh issuer renew` revokes the twins of clients without an agent.
     if (part !== "TLS") return;
     const outcome = await failureOf(PARTS.TLS.use(device, this.#verifier));
