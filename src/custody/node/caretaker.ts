@@ -289,7 +289,7 @@ export class Caretaker {
   }
 
   #isUndoable({ record, contenders }: MandatedKey): Promise<boolean> {
-    return isUndoable(this.#options.mandates, record.plan, contenders);
+    return isUndoable(this.#options.mandates, record, contenders);
   }
 
   /**

@@ -21,7 +21,7 @@ import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { hasJustJoined, isUndoable } from "./final-repairs.js";
 import type { HeldSubkeys } from "./held-subkeys.js";
-import { type KeptKey, contendersOf, isSuperseded } from "./kept-key.js";
+import { type KeptKey, contendersOf, isSuperseded, versionOf } from "./kept-key.js";
 import {
   canFollowListed,
   changesCustomer,
@@ -144,9 +144,12 @@ export class RunSteps {
   /** Whether a custodian's plan is a refresh that may be needed to make a repair final. */
   async #endsRepair(plan: KeyPlan, kept: KeptKey | undefined): Promise<boolean> {
     const { mandates, identity } = this.#options;
-    const before = parentOf(plan, kept);
-    if (kept === undefined || before === undefined || needsApproval(plan, before)) return false;
-    return (await isUndoable(mandates, before, contendersOf(kept))) || hasJustJoined(mandates, before, identity.pin);
+    if (kept === undefined || plan.previous === null) return false;
+    const before = versionOf(kept, plan.previous)?.record;
+    if (before === undefined || needsApproval(plan, before.plan)) return false;
+    return (
+      (await isUndoable(mandates, before, contendersOf(kept))) || hasJustJoined(mandates, before.plan, identity.pin)
+    );
   }
 
   /**

@@ -133,6 +133,26 @@ describe("a thief of the client, during repairs,", () => {
     expect(await afterRevoking(2)).to.deep.equal([0, 1, 3]);
   });
 
+  it("does not make custodians supersede an approved change that restores former custodians", async () => {
+    await createInFolder();
+    const { owner, clock, target } = world;
+    await afterRevoking(2);
+    revokedPins.clear();
+    const { record: before } = (await world.as(0).newest(target(0), first.plan.keyId)) as CompleteRecord;
+    const change = {
+      without: [target(3).pin],
+      custodians: [{ ...target(2), shares: 1 }],
+      mandate: { standby: [3, 4].map(target) },
+    };
+    await permit(owner, "key", change, clock);
+    const late = await withhold(owner.custodians, await approveRotation(owner, before, change), before);
+    await world.look(0);
+    await world.server(1).stop();
+    await afterRevoking(1);
+    await send(late, 0, 2, 3, 4);
+    expect(await codeOf(owner.custodians.sign(late.record, MESSAGE))).to.equal("it worked");
+  });
+
   it("gains no second period of silence by undoing a repair at once", async () => {
     await create();
     const withheld = await withheldAfter(first);
