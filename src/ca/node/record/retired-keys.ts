@@ -9,7 +9,11 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { CertificateClaims } from "../../../committee/core/succession.js";
 import { certificateOf } from "../../record/entries.js";
 import type { Gap } from "../../record/gaps.js";
+import { isBare } from "../compat/bare-serials.js";
 import { type CertificateLog, fingerprintOf } from "./certificate-log.js";
+
+/** Tolerance for the block time, from which a certificate's period follows, beyond that for clocks. */
+const LAG_SECONDS = 2 * CLOCK_SKEW_SECONDS;
 
 export interface OwnRecord {
   readonly certificates: Pick<CertificateLog, "ofDevice">;
@@ -38,7 +42,9 @@ export function expectRecorded({ certificates, coverage, lifetimeOf }: OwnRecord
   // The lifetime is checked so that a forgery dated into a gap of long ago has expired.
   const isInGap = ([start, end]: Gap): boolean =>
     notBefore >= start - CLOCK_SKEW_SECONDS && notBefore < end + CLOCK_SKEW_SECONDS && end > start;
-  if (coverage.recordGaps.some(isInGap) && expires - notBefore <= lifetimeOf(index)) return;
+  // A bare serial shows only that the device got some certificate in a period. It may have begun just before or after.
+  const bare = recorded.filter(isBare).map((one): Gap => [one.notBefore - LAG_SECONDS, one.expires + LAG_SECONDS]);
+  if ([...coverage.recordGaps, ...bare].some(isInGap) && expires - notBefore <= lifetimeOf(index)) return;
   throw new Refusal(
     "generation-old",
     `the certificate of device ${index} is signed by replaced group keys, and is not in the record of certificates`,

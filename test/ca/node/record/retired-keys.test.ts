@@ -14,10 +14,12 @@ import { signDeviceRevocation } from "../../../../src/ca/core/revocation-request
 import { makeCertificateRequest } from "../../../../src/ca/core/x509/csr-proofs.js";
 import { deviceCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
 import { coSignCandidacy } from "../../../../src/ca/node/candidacy.js";
+import { addBareSerials } from "../../../../src/ca/node/compat/bare-serials.js";
 import { judgeAgentRequest } from "../../../../src/ca/node/issuing/agent-requests.js";
 import { entryOfFacts } from "../../../../src/ca/node/record/certificate-log.js";
 import { expectRecorded } from "../../../../src/ca/node/record/retired-keys.js";
 import { coSignRevocation } from "../../../../src/ca/node/revocation/revoking.js";
+import { type Entry, hearsayOf } from "../../../../src/ca/record/entries.js";
 import type { Gap } from "../../../../src/ca/record/gaps.js";
 import { committeeTrust } from "../../../../src/committee/node/office/generations.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
@@ -39,7 +41,10 @@ const fieldsOf = ({ key }: mesh.Holder, changes: Partial<CertificateFields> = {}
   mesh.certificateFields({ index: INDEX, scope: SCOPE, key, deviceClass: DEVICE_CLASS.gateway, ...changes });
 
 /** Returns a member of generation 2 whose record has the device's certificate of generation 1. */
-function memberWith(coverage: { readonly isCopying?: boolean; readonly recordGaps?: readonly Gap[] } = {}) {
+function memberWith(
+  coverage: { readonly isCopying?: boolean; readonly recordGaps?: readonly Gap[] } = {},
+  entries: readonly Entry[] = [entryOfFacts(INDEX, { ...fieldsOf(own), way: "own" })],
+) {
   const projection = new Projection();
   const parameters = { certificatePeriodSeconds: BigInt(fleet.PERIOD_SECONDS), headLifetimeSeconds: 900n };
   projection.apply(ledgerEvent("anchor", "GenesisAccepted", { parameters }));
@@ -49,7 +54,7 @@ function memberWith(coverage: { readonly isCopying?: boolean; readonly recordGap
   projection.generation = (generation) => (generation === 1n ? (former as never) : undefined);
   projection.successions.set(2n, { since: BigInt(NOW - 100) } as never);
   const record = {
-    certificates: { ofDevice: () => [entryOfFacts(INDEX, { ...fieldsOf(own), way: "own" })] },
+    certificates: { ofDevice: () => entries },
     coverage: { isCopying: false, recordGaps: [], ...coverage },
     lifetimeOf: () => LIFETIME,
   };
@@ -121,6 +126,20 @@ describe("certificates of retired group keys", () => {
     expect(await attempts(old, thief)).to.deep.equal(all("generation-old"));
     const backdated = fieldsOf(thief, { notBefore: NOW - 11 * LIFETIME });
     expect(await attempts(old, thief, backdated)).to.deep.equal(all("generation-old"));
+  });
+
+  it("serves a device of whose certificate a version before 0.3.0 has recorded only the serial", async () => {
+    const inPeriod = (period: number): Member => {
+      const entries: Entry[] = [];
+      const log = { ofDevice: () => [], add: (added: Entry[]) => entries.push(...added) };
+      addBareSerials(log as never, [{ index: INDEX, period, k: 0 }], meshId, fleet.PERIOD_SECONDS);
+      return memberWith({}, entries);
+    };
+    const period = Math.floor(fieldsOf(own).notBefore / fleet.PERIOD_SECONDS);
+    expect(await attempts(inPeriod(period), own)).to.deep.equal(all("done"));
+    expect(await attempts(inPeriod(period - 3), thief)).to.deep.equal(all("generation-old"));
+    const marked = memberWith({}, [hearsayOf(entryOfFacts(INDEX, { ...fieldsOf(own), way: "own" }))]);
+    expect(await attempts(marked, thief)).to.deep.equal(all("generation-old"));
   });
 
   it("gives no certificate or anonymous credential for an attestation record of retired group keys", async () => {
