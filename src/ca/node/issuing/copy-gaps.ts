@@ -1,6 +1,6 @@
 /** Tracks the times for which a copy of earlier committees' certificates is incomplete (docs/protocol/committee.md, section 2.7). */
 import { type Entry, expiryOf, hearsayOf, isHearsay, isMark, timeOf } from "../../record/entries.js";
-import { type Gap, coveredBy, gapsUntil, isInGap, overlapOf, unionOf } from "../../record/gaps.js";
+import { type Gap, coveredBy, gapsOf, gapsUntil, isInGap, overlapOf, unionOf } from "../../record/gaps.js";
 import { countsOf } from "../../record/merging.js";
 import type { RecordPage } from "../../record/pages.js";
 
@@ -17,7 +17,10 @@ export class CopyGaps {
    */
   noteQuorum(reports: readonly RecordPage[], f: number, start: number): void {
     const all = reports.map(({ coverage }) => coverage?.gaps ?? []);
-    this.#add(overlapOf(coveredBy(Math.max(1, all.length - 2 * f), all), [[0, start]]));
+    const enough = Math.max(1, all.length - 2 * f);
+    // A rebuilt database or an earlier program shows the same gap as the beginning of its record.
+    const inAnyForm = reports.map(({ begins }, i) => gapsOf({ begins, gaps: all[i] ?? [] }));
+    this.#add(overlapOf(unionOf(...all), coveredBy(enough, inAnyForm), [[0, start]]));
   }
 
   /**

@@ -128,6 +128,18 @@ describe("a gap in the record of certificates", () => {
     expectGaps([5], GAP);
   });
 
+  it("stays open if one member reports it as a gap, and another as the beginning of its record", async () => {
+    await rotate(NEXT);
+    // Member 1 has filled the gap, member 6 has rebuilt its database, and member 2 lies.
+    await record([1], [LATE]);
+    await mesh.at(1).issued.remember({ gaps: [] });
+    await mesh.at(6).issued.remember({ begins: GAP[1], gaps: [] });
+    lie(2, () => ({ entries: [], coverage: { through: GAP[1], gaps: [] } }));
+    await rotate([5, 6, 7, 8]);
+    expect(await listed([5, 7, 8])).to.include(serialOf(LATE));
+    expectGaps([7, 8], GAP);
+  });
+
   it("keeps an earlier certificate on the list that one of the two answering members hides", async () => {
     lie(2, () => ({ entries: [], coverage: { through: GAP[1], gaps: [] } }));
     await rotate([5, 6, 7, 8]);
