@@ -116,8 +116,9 @@ export class FrostObjects {
       [FROST_KIND.authority]: ({ number }) => ({ message: this.#authority(number) }),
       [FROST_KIND.link]: () => {
         const message = this.#link();
-        if (message !== undefined) return { message };
-        throw unknown("this member is not in the handover period of a re-key");
+        if (message === undefined) throw unknown("this member is not in the handover period of a re-key");
+        if (this.#isLinkUnsafe()) throw unknown("a revoked certificate of the previous group keys has not expired");
+        return { message };
       },
       [FROST_KIND.rootHistory]: () => ofRoot(options.roots?.toSign(options.committee.generation)),
       [FROST_KIND.firstAuthority]: () =>
@@ -288,7 +289,7 @@ export class FrostObjects {
   /** Never rejects, since members with earlier programs sign no link, and the mesh works without one. */
   async #signLink(turn: number, signal: AbortSignal): Promise<void> {
     const wanted = this.#link();
-    if (wanted === undefined) return;
+    if (wanted === undefined || this.#isLinkUnsafe()) return;
     await this.#obtain("link", turn, signal, () => this.#has("link", wanted)).catch((error: unknown) => {
       if (!signal.aborted) this.#options.log.warn({ error }, "the link certificate was not signed");
     });
@@ -407,6 +408,12 @@ export class FrostObjects {
     const { projection } = signingStatus;
     const former = committee.generation > 1 ? formerKeys(projection, committee.generation, seconds(clock)) : undefined;
     return former && linkToSign(neededAuthority(projection, committee.generation).crossCertificate, former);
+  }
+
+  /** The new CRL omits single revocations by the previous keys, so a link would make those certificates valid again. */
+  #isLinkUnsafe(): boolean {
+    const { committee, revoked, clock } = this.#options;
+    return revoked.hasAnyOf(committee.generation - 1, seconds(clock));
   }
 
   #hasAuthority(): boolean {

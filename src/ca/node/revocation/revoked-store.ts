@@ -94,6 +94,11 @@ export class RevokedStore {
     return this.#sorted().filter((one) => one.generation === generation && time < one.until);
   }
 
+  /** Returns whether a record of this key generation is unexpired at `time`, even if its keys were replaced. */
+  hasAnyOf(generation: number, time: number): boolean {
+    return this.#sorted().some((one) => one.generation === generation && time < one.until);
+  }
+
   /**
    * Verifies the revocation record of one certificate.
    * @throws Refusal `bad-signature` unless the group key in office has signed the record
