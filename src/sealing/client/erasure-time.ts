@@ -18,18 +18,22 @@ export interface Sightings {
   readonly believed: number;
   /** The time that was first seen after a longer step, until it is believed. */
   readonly doubted?: number;
+  /** The latest time that was seen since `doubted`, if there is one. */
+  readonly seen?: number;
 }
 
-const SIGHTINGS = v.object({ believed: v.count, doubted: v.exactOptional(v.count) });
+const SIGHTINGS = v.object({ believed: v.count, ...v.each(["doubted", "seen"], v.exactOptional(v.count)) });
+
+const latestOf = ({ believed, doubted, seen }: Sightings): number => seen ?? doubted ?? believed;
 
 /** Returns what a device believes after it has read the agent's clock and the machine's. */
-export function nextSightings({ believed, doubted }: Sightings, agent: number, machine: number): Sightings {
+export function nextSightings({ believed, doubted, seen }: Sightings, agent: number, machine: number): Sightings {
   // A machine's clock that has fallen back, as at each boot without a battery, would otherwise keep all keys for ever.
   const time = believed > 0 && machine >= believed - DAY ? Math.min(agent, machine) : agent;
   if (time <= believed + WEEK) return { believed: time };
   if (doubted === undefined || time < doubted) return { believed, doubted: time };
-  if (time < doubted + WEEK) return { believed, doubted };
-  return time <= doubted + 2 * WEEK ? { believed: time } : { believed: doubted, doubted: time };
+  if (time < doubted + WEEK) return { believed, doubted, seen: time };
+  return time <= (seen ?? doubted) + WEEK ? { believed: time } : { believed: doubted, doubted: time };
 }
 
 /**
@@ -45,7 +49,7 @@ export function erasureTime(path: string, agent: Clock, machine: Clock): (isFirs
       : nextSightings(stored ?? { believed: 0 }, now, seconds(machine));
     // At most one write a day, to spare flash memory. A failed write only delays an erasure.
     const isStored =
-      stored && stored.doubted === sightings.doubted && Math.abs(stored.believed - sightings.believed) < DAY;
+      stored && stored.doubted === sightings.doubted && Math.abs(latestOf(stored) - latestOf(sightings)) < DAY;
     if (!isStored) await writeAtomically(path, `${JSON.stringify(sightings)}\n`).catch(() => undefined);
     return sightings.believed;
   };

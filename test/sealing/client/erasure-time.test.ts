@@ -40,6 +40,11 @@ describe("the time by which a device erases keys", () => {
     expect(await series([365, 371, 6, 375, 381, 382])).to.deep.equal([0, 0, 6, 6, 6, 382]);
   });
 
+  it("doubts a jump of more than a week that follows a long pause", async () => {
+    expect(await series([10, 21, 22, 27, 28])).to.deep.equal([0, 10, 10, 10, 28]);
+    expect(await series([40, 44, 52])).to.deep.equal([28, 28, 40]);
+  });
+
   it("lags by one use on a device that is used monthly", async () => {
     expect(await series([30, 60, 90])).to.deep.equal([0, 30, 60]);
   });
