@@ -39,6 +39,8 @@ export function wrapKeys(openingKey: Uint8Array, keys: MessageKeys): Uint8Array 
 
 /** Decrypts an envelope. Returns undefined if it was modified, or made with another key. */
 export function unwrapKeys(openingKey: Uint8Array, envelope: Uint8Array): MessageKeys | undefined {
+  // Node unwraps an empty input without an error, which would give keys that everybody knows.
+  if (envelope.length !== ENVELOPE_LENGTH) return undefined;
   const decipher = createDecipheriv(WRAP, openingKey, WRAP_IV);
   let both: Uint8Array | undefined;
   try {
