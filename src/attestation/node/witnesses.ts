@@ -34,6 +34,7 @@ export interface Witnesses {
   readonly peers: Peers;
   /** Members of the committee that may be faulty. */
   readonly f: number;
+  /** Members whose reports are as good as a signature. No number is once a re-key has retired their shares. */
   readonly t: number;
   /**
    * Whether a recovery replaced this committee. All its members may be dishonest, so only ledger-confirmed data is
@@ -48,12 +49,12 @@ export function witnessesOf(projection: Projection, office: Office, account: str
   // Compare the ceremony numbers too: a committee that returns to office keeps its original, lower number, and its
   // return is not a recovery.
   const isRecovery = projection.recoveries.has(office.ceremony) && office.ceremony > (before?.ceremony ?? 0n);
-  return [office, ...(before === undefined ? [] : [before])].map(({ committee }, position): Witnesses => {
+  return [office, ...(before === undefined ? [] : [before])].map(({ committee, generation }, position): Witnesses => {
     const seats = committee.flatMap((one, i) => (one === ZeroAddress ? [] : [[i + 1, one] as const]));
     const accounts = new Map(seats);
     const peers = registeredPeers(projection, accounts, seatOf(accounts, account), channel);
     const { f, t } = quorumOf(committee.length);
-    return { peers, f, t, isOusted: position > 0 && isRecovery };
+    return { peers, f, t: generation === office.generation ? t : Infinity, isOusted: position > 0 && isRecovery };
   });
 }
 
