@@ -270,7 +270,8 @@ export class Caretaker {
       return;
     }
     const replaced = new Map([...reasons.keys()].map((at, i) => [at, standby[i] as Target]));
-    const record = await this.#deal(held, replaced);
+    const left = custodians.filter((_, i) => replaced.has(i));
+    const record = await this.#deal(held, replaced, left);
     this.#due.delete(id);
     log.info(
       {
@@ -284,7 +285,7 @@ export class Caretaker {
     for (let i = 0; i < ALL_VERSIONS; i++) {
       const current = this.#options.vault.mandated.get(id);
       if (current === undefined || !(await this.#isUndoable(current))) return;
-      await this.#deal(current, new Map());
+      await this.#deal(current, new Map(), left);
     }
   }
 
@@ -344,14 +345,14 @@ export class Caretaker {
     return ordered.slice(0, replaced.length).map(({ target }) => target);
   }
 
-  async #deal(held: HeldVersion, replaced: ReadonlyMap<number, Target>): Promise<KeyRecord> {
+  /** @param left replaced custodians, which erase the versions that the new one supersedes */
+  async #deal(held: HeldVersion, replaced: ReadonlyMap<number, Target>, left: readonly Target[]): Promise<KeyRecord> {
     const before = held.record;
     const plan = mandatedPlan(before, replaced, custodianNonce(randomBytes));
     checkPlan(plan);
     const coordination = this.#coordination(plan, before);
     const agreed = await dealKey({ plan, previous: before }, coordination);
     const receipts = await storeKey(agreed, coordination);
-    const left = before.plan.custodians.filter((_, i) => replaced.has(i));
     // Ignore failures: unreachable custodians learn of the new version from their peers.
     await Promise.allSettled(
       [...plan.custodians, ...plan.mandate.standby, ...left].map((target) =>
