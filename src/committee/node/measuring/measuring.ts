@@ -201,7 +201,9 @@ export class MeasuringRunner {
     const { signingStatus, calls } = this.#options;
     const { projection } = signingStatus;
     const { rounds } = projection.measurement;
-    for (const epoch of [office.epoch - 1n, office.epoch]) {
+    // A move keeps the committee's ceremony. The new contracts refuse every step of the round before the move.
+    const hasMoved = projection.takeoverOf(office)?.before?.ceremony === office.ceremony;
+    for (const epoch of hasMoved ? [office.epoch] : [office.epoch - 1n, office.epoch]) {
       const round = rounds.get(epoch);
       if (round === undefined || epoch <= this.#over) continue;
       // A round that was not settled ends when the next one begins.

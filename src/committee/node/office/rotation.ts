@@ -109,14 +109,18 @@ export class RotationRunner {
     switch (phase) {
       case "serving": {
         const end = this.#options.isEpochHeld() ? Infinity : since + Number(epochSeconds);
-        const isTime = now > since + Number(epochSeconds) / 2 && (now >= end || !isMeasuring(projection));
+        const isTime = now > since + Number(epochSeconds) / 2;
         const weighted = projection.members().filter((_, rank) => rotation.weightOf(rank) > 0).length;
         const canFreeze = weighted >= (rotation.seats ?? Number(committeeSize));
         // Stop refreshing one phase after the epoch's end, so that a candidate cannot delay rotation by changing its
         // weight.
         const stale = isTime && (!canFreeze || now < end + Number(phaseSeconds)) ? staleRanks(projection) : [];
-        if (stale.length > 0) {
-          const values = [stale.slice(0, REFRESHED_AT_ONCE)];
+        // Updates wait for the result of a measurement round, except for candidates without a weight. Any account can
+        // freeze at the epoch's end, and could otherwise have weighted only its own candidates.
+        const ranks =
+          now < end && isMeasuring(projection) ? stale.filter((rank) => rotation.weightOf(rank) === 0) : stale;
+        if (ranks.length > 0) {
+          const values = [ranks.slice(0, REFRESHED_AT_ONCE)];
           return { name: "refresh", contract: "rotation", action: "update weights", values };
         }
         if (now < end || !canFreeze) return undefined;

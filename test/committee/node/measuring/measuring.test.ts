@@ -277,6 +277,18 @@ describe("a member's part in a round of measurements", () => {
     expect(sent.map(({ name, values }) => [name, values[0]])).to.deep.equal([["settle", 3n]]);
   });
 
+  it("settles the first round after a move, although the last round at the old contracts was not credited", async () => {
+    const running = runner();
+    open();
+    settle(true);
+    // A move begins an epoch without a ceremony.
+    takeOffice(2, 1);
+    Object.assign(signingStatus, { signer: undefined });
+    open(2);
+    for (const later of [50, 60]) await running.advance(at(HALF + later));
+    expect(sent.map(({ name, values }) => [name, values[0]])).to.deep.equal([["settle", 2n]]);
+  });
+
   it("counts a handover's dealings and acknowledgements towards participation", () => {
     const ceremony = (name: string, args: object): void =>
       apply("ceremony", name, { ceremony: 2n, attempt: 1n, ...args });

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { zeroPadValue } from "ethers";
+import { type TransactionDescription, zeroPadValue } from "ethers";
 
 import { INTERFACES } from "../../../../src/ledger/contracts.js";
 import type { LedgerEvent } from "../../../../src/ledger/events.js";
@@ -144,26 +144,32 @@ describe("outdated weights", () => {
 
   /** Returns the calls of a member with one stale weight, up to a phase after the end of the epoch. */
   async function callsWith(committeeSize: bigint, isHeld = false): Promise<readonly string[]> {
-    const since = 1_000;
     const parameters = { epochSeconds: 40n, phaseSeconds: 8n, committeeSize };
     const projection = weighedIn(parameters, event("registry", "StakeAdded", { account, stake: 3n * ETHER }));
+    return (await callsAt([10, 30, 47, 48], projection, isHeld)).map(({ name }) => name);
+  }
+
+  /** Returns the calls of a member at these seconds of the first epoch. */
+  async function callsAt(times: readonly number[], projection: Projection, isHeld = false) {
+    const since = 1_000;
     const taken = { generation: 1n, epoch: 1n, ceremony: 1n, committee: [account] };
     projection.apply(event("groupKeys", "OfficeTaken", taken));
-    const sent: string[] = [];
+    const sent: TransactionDescription[] = [];
     const runner = new RotationRunner({
       context,
       signingStatus: new SigningStatus(projection),
       source: { block: async () => ({ timestamp: since }) } as unknown as LedgerSource,
       calls: {
         address: account,
-        send: ({ data }: RepeatedCall) => sent.push(INTERFACES.rotation.parseTransaction({ data })?.name ?? ""),
+        send: ({ data }: RepeatedCall) =>
+          sent.push(INTERFACES.rotation.parseTransaction({ data }) as TransactionDescription),
       } as unknown as RepeatedSender,
       voting: () => undefined,
       turnSeconds: 3,
       isEpochHeld: () => isHeld,
       log: silentLogger,
     });
-    for (const after of [10, 30, 47, 48]) {
+    for (const after of times) {
       await runner.advance({ number: 1, timestamp: since + after } as unknown as FinalisedBlock);
     }
     return sent;
@@ -179,6 +185,19 @@ describe("outdated weights", () => {
 
   it("keeps updating weights instead of ending the epoch while there are too few candidates", async () => {
     expect(await callsWith(4n)).to.deep.equal(["refresh", "refresh", "refresh"]);
+  });
+
+  it("gives every candidate a weight before the epoch ends, even if a member keeps the measurement round open", async () => {
+    const opening = { epoch: 1n, commitDeadline: 1n, revealDeadline: 2n, first: 0n, sampled: 2n };
+    const projection = weighedIn(
+      { epochSeconds: 40n, phaseSeconds: 8n, committeeSize: 1n },
+      event("measurement", "RoundOpened", opening),
+      // Only the attacker's candidate has a weight, so a freeze at the end of the epoch would give it the committee.
+      event("rotation", "WeightChanged", { rank: 0n, account, weight: 0n }),
+      event("registry", "StakeAdded", { account: other, stake: 3n * ETHER }),
+    );
+    const calls = await callsAt([39], projection);
+    expect(calls.map(({ name, args }) => [name, [...args[0]]])).to.deep.equal([["refresh", [0n]]]);
   });
 
   it("marks a candidate's weight as outdated after a change of quality or reputation", () => {
