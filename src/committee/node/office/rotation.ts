@@ -210,13 +210,19 @@ export function isMeasuring({ office, measurement }: Projection): boolean {
   return round.result === undefined || measurement.lastCredited < round.epoch;
 }
 
-/** Returns candidates whose weight `refresh` would change. Candidates beyond the draw's capacity have none. */
+/**
+ * Returns candidates whose weight `refresh` would change, largest change first, so that repeated small changes cannot
+ * fill every transaction. Candidates beyond the draw's capacity have no weight.
+ */
 export function staleRanks(projection: Projection): number[] {
   return projection
     .members()
     .slice(0, SORTITION.capacity)
     .flatMap((member, rank) => {
       const { weight } = candidateWeight(projection.weightInputsOf(rank, member));
-      return projection.rotation.weightOf(rank) === weight ? [] : [rank];
-    });
+      const change = Math.abs(weight - projection.rotation.weightOf(rank));
+      return change === 0 ? [] : [{ rank, change }];
+    })
+    .sort((one, other) => other.change - one.change)
+    .map(({ rank }) => rank);
 }

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { type TransactionDescription, zeroPadValue } from "ethers";
+import { type TransactionDescription, toBeHex, zeroPadValue } from "ethers";
 
 import { INTERFACES } from "../../../../src/ledger/contracts.js";
 import type { LedgerEvent } from "../../../../src/ledger/events.js";
@@ -198,6 +198,24 @@ describe("outdated weights", () => {
     );
     const calls = await callsAt([39], projection);
     expect(calls.map(({ name, args }) => [name, [...args[0]]])).to.deep.equal([["refresh", [0n]]]);
+  });
+
+  it("weights later candidates although a full transaction of earlier ones keeps changing its stakes", async () => {
+    const projection = weighedIn({ epochSeconds: 40n, phaseSeconds: 8n, committeeSize: 1n });
+    const [weight, last] = [BigInt(projection.rotation.weightOf(0)), 66];
+    for (let rank = 2; rank <= last; rank++) {
+      const each = toBeHex(rank + 1, 20);
+      projection.apply(event("registry", "ValidatorAdmitted", { account: each, operator: "0x" }));
+      projection.apply(event("registry", "ValidatorRegistered", { account: each, stake: 2n * ETHER }));
+      if (rank === last) break;
+      projection.apply(event("rotation", "WeightChanged", { rank: BigInt(rank), account: each, weight }));
+      projection.apply(event("registry", "StakeAdded", { account: each, stake: 2n * ETHER + ETHER / 100n }));
+    }
+    expect(staleRanks(projection)).to.have.length(65);
+    const [call] = await callsAt([39], projection);
+    expect([...(call?.args[0] ?? [])])
+      .to.have.length(64)
+      .and.include(BigInt(last));
   });
 
   it("marks a candidate's weight as outdated after a change of quality or reputation", () => {
