@@ -298,6 +298,13 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     (await readIfPresent(store.folder.file("twin.pem"))) !== undefined &&
     newestFactsIn((await store.bundle()) as Uint8Array).generation === mesh.trust.generation;
 
+  async function needsAttestation(current: Certificate): Promise<boolean> {
+    if (!announcedPolicy.isAnnounced(mesh.quorum.f)) return false;
+    if (announcedPolicy.outdates(current, mesh.quorum.f)) return true;
+    const { hasFailedLast } = await import("./attestation/attested-issuance.js");
+    return hasFailedLast(context);
+  }
+
   let shards: SealingShards | undefined;
   let twins: DeviceTwins | undefined;
   let anonymous: AnonymousCredentials | undefined;
@@ -343,7 +350,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     async renewalTime() {
       const current = await certificate();
       if (current === undefined) return seconds(clock);
-      const isOutdated = agent.trust?.committee !== undefined && announcedPolicy.outdates(current, mesh.quorum.f);
+      const isOutdated = agent.trust?.committee !== undefined && (await needsAttestation(current));
       return isOutdated || (await hasLostTwin(current)) ? current.notBefore : dueTime(current, agent.trust, jitter);
     },
 

@@ -24,6 +24,11 @@ export class AnnouncedPolicy {
     return [...this.#heard.values()].filter(isLater).length > f;
   }
 
+  /** Returns whether more than f members have announced any policy. */
+  isAnnounced(f: number): boolean {
+    return [...this.#heard.values()].filter((news) => news !== undefined).length > f;
+  }
+
   forget(): void {
     this.#heard.clear();
   }

@@ -85,15 +85,23 @@ function awaitsRelease(index: number): SwarmkeepError {
   );
 }
 
-/**
- * Returns the stored attestation record if it was issued under this policy. A damaged record is ignored, since the next
- * attestation replaces it.
- */
-async function lastRecord({ store }: IssuanceContext, digest: string): Promise<AttestationRecord | undefined> {
+/** Returns whether the machine's last attestation has failed. Its hold then lasts until it attests again. */
+export async function hasFailedLast(context: IssuanceContext): Promise<boolean> {
+  const last = await storedRecord(context);
+  return last !== undefined && last.reason !== ATTESTATION_REASON.accepted;
+}
+
+/** Returns the stored attestation record if it was issued under this policy. */
+async function lastRecord(context: IssuanceContext, digest: string): Promise<AttestationRecord | undefined> {
+  const record = await storedRecord(context);
+  return record && bytesToHex(record.policy) === digest ? record : undefined;
+}
+
+/** A damaged record is ignored, since the next attestation replaces it. */
+async function storedRecord({ store }: IssuanceContext): Promise<AttestationRecord | undefined> {
   try {
     const stored = await store.attestation();
-    const record = stored && decodeAttestationRecord(stored);
-    return record && bytesToHex(record.policy) === digest ? record : undefined;
+    return stored && decodeAttestationRecord(stored);
   } catch (error) {
     if (error instanceof SwarmkeepError) return undefined;
     throw error;

@@ -205,7 +205,8 @@ export function listedWarning({ agent }: TlsFolderOptions): SwarmkeepError {
   return new SwarmkeepError(`the revocation list names this device, ${index}, so peers refuse its certificate`, {
     kind: "refused",
     code: "revoked",
-    advice: "Ask the fleet's registrar: a hold can be released, a revocation is permanent.",
+    advice:
+      "If the machine has failed its attestation, repair it. Otherwise ask the fleet's registrar: a hold can be released, a revocation is permanent.",
     details: { index },
   });
 }

@@ -12,6 +12,7 @@ import { encodePolicy } from "../../../src/attestation/evidence/policy.js";
 import type { Certificate } from "../../../src/ca/core/certificate.js";
 import { CLOCK_SECONDS } from "../../../src/device/schedule.js";
 import { letMembersAttest } from "../../attestation/evidence/attesting-members.js";
+import { decodeAttestationRecord } from "../../../src/ca/core/attestation-record.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { NOW } from "../../ca/core/fixtures.js";
 import { type TestDevice, expectFailure, makeDevice, openTestDevice } from "../device-fixture.js";
@@ -81,6 +82,29 @@ describe("a new appraisal policy", () => {
     expect(await device.store.attestation()).not.to.equal(undefined);
     mesh.unattested = 0n;
     expect(await renewalAfter(60)).to.equal(HOUR - 60);
+  });
+
+  it("attests a repaired machine again although its certificate is not due", async () => {
+    await setPolicy(30 * DAY);
+    await renewalAfter();
+    await writeFile(file, "kernel 2");
+    await expectFailure(device.agent.renew({ x509: false }), "not-attested");
+    await device.agent.close();
+    mesh.unattested = 0b10n;
+    await writeFile(file, "kernel 1");
+
+    device = await openTestDevice(mesh, device.path);
+    await expectFailure(renewalAfter(60), "on-hold");
+    expect(decodeAttestationRecord((await device.store.attestation()) as Uint8Array).reason).to.equal(0);
+    expect(await renewalAfter(60), "its certificate is good again after the release").to.equal(undefined);
+  });
+
+  it("renews for no failed record in a fleet without a policy", async () => {
+    await setPolicy(30 * DAY);
+    await writeFile(file, "kernel 2");
+    await expectFailure(device.agent.renew({ x509: false }), "not-attested");
+    mesh.appraisal = undefined;
+    expect(await renewalAfter()).to.equal(undefined);
   });
 
   it("shortens certificates only while it lasts", async () => {
