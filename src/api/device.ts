@@ -200,7 +200,13 @@ export type { AnnouncingEvent } from "../base/net/mdns/announcing.js";
 export type { FetchLimits } from "../device/nearby/nearby.js";
 export type { CommitmentAnswer } from "../committee/core/api.js";
 export type { Gathered, GatherOptions, MemberFailure, MemberPart } from "../committee/core/gather.js";
-export type { FormerKeys, GenerationTrust, KnownGeneration, Succession } from "../committee/core/succession.js";
+export type {
+  CertificateClaims,
+  FormerKeys,
+  GenerationTrust,
+  KnownGeneration,
+  Succession,
+} from "../committee/core/succession.js";
 export type { SealingShards } from "../device/sealing.js";
 export type { WriteSealed } from "../sealing/client/sealing.js";
 export type { DataContext, OpenedData, Origin } from "../sealing/keys/sealed-data.js";

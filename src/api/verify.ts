@@ -372,6 +372,12 @@ export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
 export type { ScopeRequirement } from "../ca/core/required-scope.js";
 export type { RequestSignature } from "../ca/core/x509/csr-signature.js";
 export type { LeafFields } from "../ca/core/x509/x509-leaf.js";
-export type { FormerKeys, GenerationTrust, KnownGeneration, Succession } from "../committee/core/succession.js";
+export type {
+  CertificateClaims,
+  FormerKeys,
+  GenerationTrust,
+  KnownGeneration,
+  Succession,
+} from "../committee/core/succession.js";
 export type { KnownRoots, RootHistory, RootHistoryFields, RootMark } from "../ca/core/roots/root-history.js";
 export type { RootStep } from "../ca/core/roots/root-steps.js";
