@@ -9,6 +9,7 @@ import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { createLogger } from "../../src/base/runtime/log.js";
 import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
 import type { IssuerStatus } from "../../src/ca/node/issuer/signing.js";
+import { quorumOf } from "../../src/base/statements/quorum.js";
 import { hexOf } from "../../src/ca/record/entries.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { type MeshLedger, blockTime, withLedger } from "../../src/committee/client/ledger.js";
@@ -235,8 +236,9 @@ export class Mesh {
     await this.untilServing();
   }
 
+  /** Has only a quorum approve, since `mesh migrate` goes on after that, and a further review would race with it. */
   async approve(statement: string): Promise<void> {
-    for (const { name } of this.validators)
+    for (const { name } of this.validators.slice(0, quorumOf(this.validators.length).t))
       await this.as(name, "validator approve --yes --statement", statement, "--mesh", this.file);
   }
 
