@@ -34,7 +34,7 @@ export interface Witnesses {
   readonly peers: Peers;
   /** Members of the committee that may be faulty. */
   readonly f: number;
-  /** Members whose reports are as good as a signature. No number is once a re-key has retired their shares. */
+  /** Number of reports that replace a signature; Infinity once a re-key has retired this committee's shares. */
   readonly t: number;
   /**
    * Whether a recovery replaced this committee. All its members may be dishonest, so only ledger-confirmed data is

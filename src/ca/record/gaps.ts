@@ -6,7 +6,7 @@ export type Gap = readonly [start: number, end: number];
 /** Limit for the gaps in a member's state and in a page. */
 export const MAXIMUM_GAPS = 16;
 
-/** What a member's record is known to have. */
+/** The times for which a member's record is known to be complete. */
 export interface Coverage {
   /** Certificates before this time may be missing; null if the member has no record. */
   readonly begins: number | null;
