@@ -354,10 +354,13 @@ describe("mesh migrate", () => {
     const common = { meshId: word(1), chainId: from.chainId, ...ledger.addresses };
     const { sender } = adoption;
     const validators = undefined as never;
+    // This mesh has no contract for recoveries.
+    const recovery = { standing: async () => ({ number: 1n }) } as never;
+    const requested = { ...ledger, contracts: { ...ledger.contracts, recovery } };
     // Proposals for another mesh are refused by the next check, before any validator is asked.
     for (const submit of [
       () => REKEY.submit(ledger, validators, sender, { ...common, generation: 2n, ceremony: 0n, expiry: FAR }),
-      () => CANCELLATION.submit(ledger, validators, sender, { ...common, number: 1n }),
+      () => CANCELLATION.submit(requested, validators, sender, { ...common, number: 1n }),
     ]) {
       expect(await submit().catch((error: unknown) => error)).to.have.property("code", "wrong-mesh");
     }

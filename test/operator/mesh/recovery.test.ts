@@ -147,6 +147,14 @@ describe("a recovery by the founder's commands", () => {
     expect(String(await proceed().catch((error: unknown) => error))).to.contain("cancelled request 1");
   });
 
+  it("refuses the cancellation of a request that the root CA has not made yet", async () => {
+    await request(false);
+    const proposal = await CANCELLATION.propose(world.ledger, {}, async () => "");
+    expect(await codeOf(CANCELLATION.expectPossible(world.ledger, { ...proposal, number: 2n }))).to.equal(
+      "proposal-outdated",
+    );
+  });
+
   it("reports a request that has expired", async () => {
     await request(false);
     await pass(PARAMETERS.recoverySeconds + REQUEST_LIFETIME - 60);

@@ -4,7 +4,7 @@ import { when } from "../../../base/statements/time.js";
 import { type MeshLedger, blockTime } from "../../../committee/client/ledger.js";
 import { RELEASES } from "../../../ledger/compat/release.js";
 import { RECOVERY_STAGE } from "../../mesh/recovery.js";
-import { type Proposal, ProposalKind } from "../proposal-kind.js";
+import { type Proposal, ProposalKind, outdated } from "../proposal-kind.js";
 
 interface CancellationFields {
   /** Number of the request. */
@@ -34,6 +34,11 @@ export const CANCELLATION = new ProposalKind<"RecoveryCancellation", Cancellatio
     `  of        chain ${chainId}, recovery at ${recovery}`,
     `  cancels   the root CA's request ${number} for new group keys: the current ones are neither lost nor compromised`,
   ],
+  // The statement has no expiry, so a signature for a later number could be kept until the keys are really lost.
+  async expectCurrent({ contracts }, { number }) {
+    const { number: newest } = await contracts.recovery.standing();
+    if (number > newest) throw outdated(`it cancels request ${number}, which the root CA has not made`);
+  },
   call: ({ number }) => ({ method: "cancelRecovery", values: [number], action: "cancel the recovery" }),
 });
 
