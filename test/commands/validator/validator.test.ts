@@ -1,6 +1,6 @@
 /** Errors in the setup of a validator. */
 import { existsSync } from "node:fs";
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -43,6 +43,23 @@ describe("a validator's commands", () => {
       expectSentence(await swarmkeepInProcess(["validator", "init", "--data", data, ...words]), "usage", code);
     }
     expect(existsSync(data)).to.equal(false);
+  });
+
+  it("replace a deleted TLS key, and keep the account", async () => {
+    const path = join(folder, "exposed");
+    const init = async (...words: string[]): Promise<{ account: string; pin: string }> => {
+      const command = ["validator", "init", "--data", path, "--fast-keystore", "--json", ...words];
+      const made = await swarmkeepInProcess(command);
+      expect(made.code, made.stderr).to.equal(0);
+      return JSON.parse(made.stdout) as { account: string; pin: string };
+    };
+    // The command prints the pin only for a custodian.
+    const first = await init("--listen", "127.0.0.1:7000", "--scope", "geo:u33", "--customer", "ab".repeat(32));
+    expect(await init()).to.deep.equal(first);
+    await rm(join(path, "tls.sealed"));
+    const second = await init();
+    expect(second.account).to.equal(first.account);
+    expect(second.pin).not.to.equal(first.pin);
   });
 
   it("keep the settings that a second init does not change", async () => {
