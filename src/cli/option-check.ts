@@ -13,7 +13,7 @@ export function rulesOf(command: Command, words: string): readonly OptionRule[] 
   if (!words.startsWith("mesh ") || !all.includes("--statement")) return own;
   // An approved proposal decides everything. Ignoring --stolen, for example, would leave a stolen root in devices' files.
   return [
-    { options: all.filter((flag) => flag !== "--statement" && flag !== "--yes"), beside: ["--statement"] },
+    { options: all.filter((flag) => !["--statement", "--mesh", "--yes"].includes(flag)), beside: ["--statement"] },
     ...own,
   ];
 }

@@ -5,18 +5,22 @@
 import type { Command } from "commander";
 
 import { withSigners } from "../../ca/client/signers.js";
-import { withLedger, withSender } from "../../committee/client/ledger.js";
+import { type MeshLedger, withLedger, withSender } from "../../committee/client/ledger.js";
+import type { TransactionSender } from "../../ledger/sender.js";
 import { OPERATOR_ROLE } from "../../operator/mesh/operator-folder.js";
+import type { RootAuthority } from "../../operator/mesh/root-ca.js";
 import { PROPOSAL_KINDS } from "../../operator/proposals/kinds.js";
 import type { ProposalDomain } from "../../operator/proposals/proposal-fields.js";
-import { type AnyProposalKind, proposedDigest } from "../../operator/proposals/proposal-kind.js";
+import { type AnyProposalKind, type Submitted, proposedDigest } from "../../operator/proposals/proposal-kind.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { readReplaced, writeOutput } from "../../base/runtime/output.js";
 import { shellWord } from "../../base/statements/shell.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { text, withOperator } from "../shared/sessions.js";
 import { YES, confirmPermanent } from "../shared/terminal.js";
 import { approvalHint } from "./approval-hint.js";
+import { meshPathOf, withPayer } from "./proposer.js";
 
 export function registerGovernance(group: Command): void {
   for (const kind of PROPOSAL_KINDS.filter(({ command }) => command.isCustom !== true)) {
@@ -26,6 +30,7 @@ export function registerGovernance(group: Command): void {
     for (const option of options) command.option(...option);
     if (kind.isPermanent) command.option("--yes", YES);
     command
+      .option("--mesh <file>", "mesh.json; by default that of the founder's or the registrar's folder")
       .option("--out <file>", "file for the proposal", kind.fileName)
       .option("--statement <file>", "a proposal that enough operators have approved")
       .action(action<GovernOptions>((context, given) => govern(context, given, kind)));
@@ -33,6 +38,7 @@ export function registerGovernance(group: Command): void {
 }
 
 interface GovernOptions {
+  readonly mesh?: string;
   readonly out: string;
   readonly statement?: string;
   readonly yes?: boolean;
@@ -41,45 +47,57 @@ interface GovernOptions {
 async function govern(context: CommandContext, options: GovernOptions, kind: AnyProposalKind): Promise<void> {
   const read = async (path: string): Promise<string> => text(await readInput(path, 65_536));
   const statement = options.statement === undefined ? undefined : kind.parse(await read(options.statement));
-  await withOperator(context, async (operator) =>
-    withLedger(await operator.meshFile(), async (ledger) => {
-      if (statement === undefined) {
-        const proposal = await kind.propose(ledger, options, read);
-        return propose(context, kind, proposal, await kind.notes(ledger, proposal), options.out);
-      }
-      const { description } = kind.proposed(statement);
-      if (kind.isPermanent) {
-        await confirmPermanent(options.yes === true, async () => {
-          await kind.expectPossible(ledger, statement);
-          return [description, ...(await kind.notes(ledger, statement))];
-        });
-      }
-      const signed = await kind.signedByRoot(ledger, operator.root, statement);
-      const { receipt, outcome } = await withSigners(ledger, (validators) =>
-        withSender(ledger.endpoint, operator.wallet, (sender) => kind.submit(ledger, validators, sender, signed)),
-      );
-      const transaction = receipt.transactionHash;
-      const { grantId } = outcome;
-      const done = grantId === undefined ? `transaction ${transaction}` : `grant ${grantId}`;
-      const notes = await kind.notes(ledger, statement);
-      context.print({ ...outcome, transaction, ...listed(notes) }, [description, ...notes, done].join("\n"));
-    }),
-  );
+  await withLedger(await readMeshFile(await meshPathOf(context, options.mesh)), async (ledger) => {
+    if (statement !== undefined) return submit(context, ledger, kind, statement, options.yes === true);
+    const proposal = await kind.propose(ledger, options, read);
+    const mesh = options.mesh === context.globals.named?.mesh ? undefined : options.mesh;
+    return propose(context, kind, proposal, await kind.notes(ledger, proposal), options.out, mesh);
+  });
+}
+
+async function submit(
+  context: CommandContext,
+  ledger: MeshLedger,
+  kind: AnyProposalKind,
+  statement: ProposalDomain,
+  isAgreed: boolean,
+): Promise<void> {
+  const { description } = kind.proposed(statement);
+  const send = async (sender: TransactionSender, root?: RootAuthority): Promise<Submitted> => {
+    if (kind.isPermanent) {
+      await confirmPermanent(isAgreed, async () => {
+        await kind.expectPossible(ledger, statement);
+        return [description, ...(await kind.notes(ledger, statement))];
+      });
+    }
+    const signed = root === undefined ? statement : await kind.signedByRoot(ledger, root, statement);
+    return withSigners(ledger, (validators) => kind.submit(ledger, validators, sender, signed));
+  };
+  const { receipt, outcome } = await (kind.needsRoot
+    ? withOperator(context, ({ wallet, root }) => withSender(ledger.endpoint, wallet, (sender) => send(sender, root)))
+    : withPayer(context, ledger, send));
+  const transaction = receipt.transactionHash;
+  const { grantId } = outcome;
+  const done = grantId === undefined ? `transaction ${transaction}` : `grant ${grantId}`;
+  const notes = await kind.notes(ledger, statement);
+  context.print({ ...outcome, transaction, ...listed(notes) }, [description, ...notes, done].join("\n"));
 }
 
 const listed = (notes: readonly string[]) => (notes.length === 0 ? {} : { notes });
 
-/** Writes a proposal, and prints the next steps. */
+/** Writes a proposal, and prints the next steps. @param mesh the value of `--mesh`, which the submission needs too */
 export async function propose(
   context: CommandContext,
   kind: AnyProposalKind,
   proposal: ProposalDomain,
   notes: readonly string[],
   out: string,
+  mesh?: string,
 ): Promise<void> {
   const isReplaced = (await readReplaced(out)) !== undefined;
   await writeOutput(out, kind.format(proposal), PUBLIC_FILE);
   const proposed = kind.proposed(proposal);
+  const withMesh = mesh === undefined ? "" : ` --mesh ${shellWord(mesh)}`;
   context.print(
     { statement: out, digest: proposedDigest(proposed), ...listed(notes) },
     [
@@ -87,7 +105,7 @@ export async function propose(
       ...notes,
       "This is a proposal: nothing has changed yet.",
       ...approvalHint(context.dataFolder(OPERATOR_ROLE), out, kind.needsLedger(proposal)),
-      `then: ${context.next(`mesh ${kind.command.name} --statement ${shellWord(out)}`)}`,
+      `then: ${context.next(`mesh ${kind.command.name} --statement ${shellWord(out)}${withMesh}`)}`,
       ...(isReplaced
         ? ["it replaces an earlier proposal: operators who approved that one have to approve this one too"]
         : []),

@@ -178,7 +178,7 @@ function noOperator(path: string): SwarmkeepError {
     kind: "usage",
     code: "no-operator",
     advice:
-      "Select the founder's folder with --data, or the mesh of `swarmkeep up` with --context local. To found a new mesh, run `swarmkeep mesh init`.",
+      "Only the holder of the root key can run this command. Select the founder's folder with --data, or the mesh of `swarmkeep up` with --context local. If no mesh exists yet, `swarmkeep mesh next` shows how to begin.",
     details: { path },
   });
 }

@@ -144,6 +144,8 @@ export interface AnyProposalKind {
   readonly fileName: string;
   readonly command: ProposalCommand;
   readonly isPermanent: boolean;
+  /** Whether the submission needs the root CA's signature, and so the founder's folder. */
+  readonly needsRoot: boolean;
   isOf(file: ProposalFields): boolean;
   propose(ledger: MeshLedger, options: object, read: (path: string) => Promise<string>): Promise<ProposalDomain>;
   format(proposal: ProposalDomain): string;
@@ -194,6 +196,10 @@ export class ProposalKind<
 
   get isPermanent(): boolean {
     return this.#definition.isPermanent === true;
+  }
+
+  get needsRoot(): boolean {
+    return this.#definition.signByRoot !== undefined;
   }
 
   /** Creates a proposal for a mesh, if the ledger would accept it. @param read returns the text of a file named by an option */
@@ -378,7 +384,7 @@ export class ProposalKind<
       {
         kind: "usage",
         code: "wrong-mesh",
-        advice: "Use the founder's folder of the proposal's mesh.",
+        advice: "Give --mesh the mesh file of the proposal's mesh.",
         details: { meshId, chainId, contract },
       },
     );

@@ -249,16 +249,21 @@ describe("mesh deploy, certify and grant", () => {
 
   it("names the missing step before certifying, granting, admitting and naming a successor", async () => {
     expectSentence(await swarmkeepInProcess(["mesh", "certify", "--data", operator]), "usage", "no-mesh-file");
-    for (const command of ["grant", "admit", "succeed", "rekey", "resize", "object", "recover"]) {
-      expectSentence(await swarmkeepInProcess(["mesh", command, "--data", folder]), "usage", "no-operator");
+    for (const command of ["grant", "admit", "succeed", "rekey", "resize", "object"]) {
+      const outcome = await swarmkeepInProcess(["mesh", command, "--data", folder]);
+      expectSentence(outcome, "usage", "no-mesh-file");
+      expect(outcome.stderr)
+        .to.include("Add --mesh")
+        .and.not.to.match(/mesh (init|found)/);
     }
+    expectSentence(await swarmkeepInProcess(["mesh", "recover", "--data", folder]), "usage", "no-operator");
   });
 
   it("advises selecting an existing mesh, without asking for a passphrase", async () => {
     const outcome = await swarmkeepInProcess(["mesh", "migrate", "--data", folder], {});
     expectSentence(outcome, "usage", "no-operator");
     expect(outcome.stderr).to.match(
-      /--data.*`swarmkeep up` with --context local.*new mesh, run `swarmkeep mesh init`/s,
+      /holder of the root key.*--data.*`swarmkeep up` with --context local.*no mesh exists yet/s,
     );
   });
 

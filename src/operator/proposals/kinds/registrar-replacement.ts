@@ -248,6 +248,7 @@ async function whenFinal(transfer: () => Promise<Submitted>): Promise<Submitted>
 export const REGISTRAR_REPLACEMENT: AnyProposalKind = {
   fileName: "registrar-replacement.json",
   isPermanent: true,
+  needsRoot: false,
   signedByRoot: async (_ledger, _root, proposal) => proposal,
   command: {
     name: "replace-registrar",

@@ -66,7 +66,7 @@ export const SUCCESSOR = new ProposalKind<"Successor", SuccessorFields, SucceedO
       throw new SwarmkeepError("a mesh cannot be its own successor", {
         kind: "usage",
         code: "same-mesh",
-        advice: "Use --successor for the file of the new mesh, and --data for the founder's folder of the old one.",
+        advice: "Use --successor for the file of the new mesh, and --mesh for that of the old one.",
       });
     }
     return {
