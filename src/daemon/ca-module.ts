@@ -34,6 +34,7 @@ import { acmeRevocationJudge } from "../acme/node/server-revocation.js";
 import { renewalTopic } from "../ca/node/issuing/renewing.js";
 import type { FileRoute } from "../base/net/plain-server.js";
 import { plainBundleRoute, revocationRoutes } from "../ca/node/public-routes.js";
+import { readOperatorName } from "./settings.js";
 
 export interface CaParts {
   readonly stores: Stores;
@@ -142,6 +143,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     routes: [
       ...deviceRoutes(member, {
         ...forDevices,
+        operatorName: await readOperatorName(folder.path),
         newsFor: (index) => policyHeaders(policyNewsFor(projection, index, nowSeconds())),
       }),
       ...estRegistrarRoutes(est, member.limited),

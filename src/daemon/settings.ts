@@ -152,6 +152,12 @@ export async function writeMemberFile(
   return member;
 }
 
+/** Returns the operator's name in the folder's member file; undefined if that is missing or damaged, or has none. */
+export async function readOperatorName(path: string): Promise<string | undefined> {
+  const named = v.object({ name: v.text("a name", /^\P{Cs}*$/u) });
+  return v.tryJson(named, await readIfPresent(join(path, MEMBER_FILE)))?.name;
+}
+
 /**
  * Returns the account without the folder's lock, which a running validator holds. @throws SwarmkeepError of the
  * keystore

@@ -56,7 +56,11 @@ describe("governance of a swarm of processes", () => {
     const { t } = quorumOf(mesh.size);
     const { account, folder } = newcomer.place;
     const statement = mine("admission.json");
-    await succeed(["mesh", "admit", operator(), `--member=${join(folder, "member.json")}`, `--out=${statement}`]);
+    // A validator's operator proposes and submits, without the founder's folder.
+    const admit = ["mesh", "admit", `--data=${mesh.validator(2).place.folder}`, `--mesh=${mesh.meshFile}`];
+    const { name } = JSON.parse(await readFile(join(folder, "member.json"), "utf8")) as { name: string };
+    const proposed = await succeed([...admit, `--member=${join(folder, "member.json")}`, `--out=${statement}`]);
+    expect(proposed).to.include(`operator "${name}"`).and.include(`--statement ${statement} --mesh ${mesh.meshFile}`);
     await approveAt(mesh.validators.slice(0, t - 1), statement);
     expect(await refused("admit", statement)).to.include("not-approved");
 
@@ -71,12 +75,15 @@ describe("governance of a swarm of processes", () => {
     const look = ["validator", "approve", `--statement=${statement}`, "--data"];
     expect(await succeed([...look, mesh.validator(t).place.folder])).to.match(/^Approved\.$/m);
     expect(await succeed([...look, mesh.validator(t + 1).place.folder])).to.match(/^Not approved yet/m);
-    await succeed(["mesh", "admit", operator(), `--statement=${statement}`]);
+    await succeed([...admit, `--statement=${statement}`]);
     await newcomer.start();
     await eventually("the newcomer is a candidate", async () =>
       (await registry.eligibleAmong([account])) === 1n ? true : undefined,
     );
     expect((await registry.candidates()).map((one) => one.toLowerCase())).to.include(account.toLowerCase());
+    // No file of this reader has the name: the validator reports it.
+    const status = await succeed(["mesh", "status", `--data=${mine("nothing")}`, `--mesh=${mesh.meshFile}`]);
+    expect(status).to.match(new RegExp(`^validator +${account} .* operator "${name}"`, "im"));
   });
 
   /** Returns whether the newest ceremony is active or abandoned. */

@@ -8,6 +8,7 @@ import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { AHEAD } from "../core/ahead.js";
 import { PATH, encodePartialAnswer, encodeStatus } from "../../committee/core/api.js";
 import { encodeStatusReport } from "../../committee/core/condition.js";
+import { operatorHeaders } from "../../committee/core/operator-name.js";
 import { versionHeaders } from "../../committee/core/compat/member-version.js";
 import { packageVersion } from "../../base/runtime/version.js";
 import { CA_PATH } from "../core/paths.js";
@@ -37,6 +38,8 @@ export interface DeviceRouteOptions extends Pick<Stores, "heads" | "files" | "li
   readonly firstBootCodes: NonNullable<IssueOptions["codes"]>;
   readonly fleetIssuers: Pick<FleetIssuers, "headersFor" | "ofDevice">;
   readonly identity: TlsIdentity;
+  /** The name of this validator's operator, if it has one. */
+  readonly operatorName?: string | undefined;
   /** Returns the headers that other parts add when a device names itself in a request for the time. */
   readonly newsFor?: (index: number) => Record<string, string>;
 }
@@ -74,6 +77,7 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
   const forAgents = agentIssuing(host, options);
   // Read once: an update replaces the package's files while this process still runs the previous version.
   const statusHeaders = versionHeaders(packageVersion());
+  const reportHeaders = { ...statusHeaders, ...operatorHeaders(options.operatorName) };
   return [
     {
       method: "GET",
@@ -89,10 +93,9 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
           seat: signingStatus.signer?.seat ?? 0,
           headNumber: heads.newest?.head.number ?? 0,
         };
-        const body = announces("condition", query)
-          ? encodeStatusReport(status, signingStatus.condition())
-          : encodeStatus(status);
-        return { headers: statusHeaders, body };
+        return announces("condition", query)
+          ? { headers: reportHeaders, body: encodeStatusReport(status, signingStatus.condition()) }
+          : { headers: statusHeaders, body: encodeStatus(status) };
       },
     },
     bundleRoute(issuing, options),

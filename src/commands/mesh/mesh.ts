@@ -5,13 +5,13 @@ import { type Command, Option } from "commander";
 
 import { deadlineStatus } from "./deadlines.js";
 import { leftOutStatus } from "./left-out.js";
+import { localNames } from "./operator-names.js";
 import { registerNames } from "./names.js";
 import { CHAIN_PARAMETERS, DEFAULT_CHAIN } from "../../committee/client/chains.js";
 import { addCompanion } from "../../operator/mesh/companions.js";
 import type { Custody } from "../../committee/client/custody-link.js";
 import { uplink } from "../../base/net/link-speed.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
-import { foundingMembers } from "../../operator/mesh/founders.js";
 import { describeStatus, expectSigning, meshStatus } from "../../operator/mesh/mesh-status.js";
 import { createOperatorFolder, parametersPath } from "../../operator/mesh/operator-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -65,9 +65,7 @@ export function register(group: Command): void {
   registerNext(group);
   group
     .command("status")
-    .description(
-      "show the state of a mesh, and which of its validators answer; with the founder's folder also their operators' names",
-    )
+    .description("show the state of a mesh, its validators with their operators' names, and which of them answer")
     .option("--mesh <file>", "mesh.json; by default that of the data folder")
     .option("--check", "exit with a failure if too few validators are ready to sign")
     .action(action(status));
@@ -150,7 +148,7 @@ async function status(
   options: { readonly mesh?: string; readonly check?: boolean },
 ): Promise<void> {
   const show = async (ledger: MeshLedger): Promise<void> => {
-    const known = await foundingMembers(context.dataFolder(ROLE));
+    const known = await localNames(context);
     const [found, { report, lines, deadlines }] = await Promise.all([meshStatus(ledger, known), issuerStatus(ledger)]);
     const [ending, leftOut] = await Promise.all([deadlineStatus(ledger, deadlines), leftOutStatus(ledger)]);
     context.print(

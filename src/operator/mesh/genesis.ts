@@ -24,6 +24,11 @@ export interface GenesisMember {
   readonly name?: string;
 }
 
+/** Returns the id of the operator with this name; undefined for a text that has no encoding in UTF-8. */
+export function operatorOf(name: string): string | undefined {
+  return /^\P{Cs}*$/u.test(name) ? id(name) : undefined;
+}
+
 /** A tenant and its first grant. */
 export interface GenesisRegistrar {
   readonly account: string;
@@ -89,10 +94,9 @@ const OPERATOR = v.pipe(
 const OPERATOR_NAME = "the name that `validator init --operator` was given, whose hash is `operator`";
 
 export const GENESIS_MEMBER: v.Schema<GenesisMember> = v.pipe(
-  // A lone surrogate has no encoding in UTF-8.
-  v.object({ account: ACCOUNT, operator: OPERATOR, name: v.exactOptional(v.text(OPERATOR_NAME, /^\P{Cs}*$/u)) }),
+  v.object({ account: ACCOUNT, operator: OPERATOR, name: v.exactOptional(v.string(OPERATOR_NAME)) }),
   v.forward(
-    v.check(({ name, operator }) => name === undefined || id(name) === operator, OPERATOR_NAME),
+    v.check(({ name, operator }) => name === undefined || operatorOf(name) === operator, OPERATOR_NAME),
     ["name"],
   ),
 );

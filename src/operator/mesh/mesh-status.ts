@@ -13,7 +13,7 @@ import { describeCondition } from "../../committee/core/condition.js";
 import { meshDissolved } from "../../committee/core/disabled-keys.js";
 import { keyStanding } from "../../committee/client/key-standing.js";
 import { type MeshLedger, VALIDATOR_STATES, blockTime, rootNumber } from "../../committee/client/ledger.js";
-import type { GenesisMember } from "./genesis.js";
+import { operatorOf } from "./genesis.js";
 import { type MeshParameters, PUBLIC_PARAMETERS } from "../../committee/client/parameters.js";
 import { balanceOf, fundsOf, gasPriceOf, memberGas } from "../../committee/client/running-costs.js";
 import { type Presence, type Signing, askUntilReady, conditionBy, presenceOf, signingOf } from "./signing-check.js";
@@ -26,9 +26,9 @@ const SKIPPED_BY_MOVE = 10_000;
 
 /**
  * Collects the data that `mesh status` shows.
- * @param known members whose operators are named: the ledger has only the hash of a name
+ * @param names unverified names of operators, besides those that validators report
  */
-export async function meshStatus(ledger: MeshLedger, known: readonly GenesisMember[] = []) {
+export async function meshStatus(ledger: MeshLedger, names: readonly string[] = []) {
   const { contracts, mesh, endpoint, addresses, places } = ledger;
   const { anchor, groupKeys, ceremony, registry, revocations, fleets, rotation, measurement, reputation } = contracts;
   const [time, start, parameters, office, running, candidates, head, checkpoint, counts, pool] = await Promise.all([
@@ -49,10 +49,9 @@ export async function meshStatus(ledger: MeshLedger, known: readonly GenesisMemb
   const entries = await Promise.all(
     candidates.map(async (account) => {
       const { state, stake, endpoint: address, scope, tlsPin, operator } = await registry.validator(account);
-      const name = known.find((member) => member.operator === operator)?.name;
       return {
         account,
-        name,
+        operator,
         state: VALIDATOR_STATES[Number(state)] ?? "unknown",
         stake,
         endpoint: address,
@@ -71,6 +70,9 @@ export async function meshStatus(ledger: MeshLedger, known: readonly GenesisMemb
   };
   const expected = entries.filter(({ account, state }) => state === "active" || term.committee.includes(account));
   const replies = await askUntilReady(expected, term);
+  const reported = [...replies.values()].flatMap((reply) => ("failure" in reply ? [] : (reply.operatorName ?? [])));
+  // The ledger has the hash of each name, so a false name is never looked up.
+  const known = new Map([...names, ...reported].map((name) => [operatorOf(name), name]));
   const { areStolen, beneficiary } = await keyStanding(ledger);
   const gasPrice = await gasPriceOf(endpoint);
   // Infer how often validators post heads (`postEvery`), which is not on the ledger. Only with a fixed interval do they
@@ -120,7 +122,7 @@ export async function meshStatus(ledger: MeshLedger, known: readonly GenesisMemb
             deadline: Number(running.status.deadline),
           },
     members: await Promise.all(
-      entries.map(async ({ account, name, state, stake, endpoint: address, scope }, rank) => {
+      entries.map(async ({ account, operator, state, stake, endpoint: address, scope }, rank) => {
         const reply = replies.get(account);
         const presence: Partial<Presence> = reply === undefined ? {} : presenceOf(account, reply, term);
         const [quality, score, weight, balance] = await Promise.all([
@@ -132,7 +134,7 @@ export async function meshStatus(ledger: MeshLedger, known: readonly GenesisMemb
         const { daysLeft, warning } = fundsOf(balance, gasPrice, gas);
         return {
           account,
-          operatorName: name,
+          operatorName: known.get(operator),
           /** Seat number, starting at 1; undefined for a candidate that is not in office. */
           seat: seatOf(office.committee, account),
           /** The registration state on the ledger. It does not show whether the validator is running. */

@@ -17,6 +17,7 @@ import {
   isWell,
 } from "../../committee/core/condition.js";
 import { reportedVersion } from "../../committee/core/compat/member-version.js";
+import { reportedOperator } from "../../committee/core/operator-name.js";
 import { inferredCondition } from "../compat/inferred-condition.js";
 import type { Term } from "./term.js";
 
@@ -33,8 +34,9 @@ export interface Registration {
   readonly tlsPin: string;
 }
 
-/** The status and version of a validator, or why it gave none. */
-export type Reply = (StatusReport & { readonly version: string }) | { readonly failure: string };
+/** The status, version and unverified operator of a validator, or why it gave none. */
+export type Reply =
+  (StatusReport & { readonly version: string; readonly operatorName?: string }) | { readonly failure: string };
 
 /**
  * Requests the status of up to `MOST_ASKED` validators.
@@ -71,7 +73,8 @@ async function replyOf({ endpoint, tlsPin }: Registration): Promise<Reply> {
     const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin: fromHex0x(tlsPin) } });
     const request = { method: "GET", path: REPORT_PATH, timeoutMilliseconds: TIMEOUT_MILLISECONDS } as const;
     const { body, headers } = await client.request(request).finally(() => client.close());
-    return { ...decodeStatusReport(body), version: reportedVersion(headers) };
+    const operatorName = reportedOperator(headers);
+    return { ...decodeStatusReport(body), version: reportedVersion(headers), ...(operatorName && { operatorName }) };
   } catch (error) {
     return { failure: error instanceof Error ? error.message : String(error) };
   }

@@ -3,6 +3,7 @@ import { getAddress } from "ethers";
 
 import * as v from "../../base/encoding/schema.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { visibleText } from "../../base/statements/text.js";
 
 /** Fields of every proposal that determine where it is valid. */
 export interface ProposalDomain {
@@ -56,6 +57,11 @@ export class ProposalFields {
     }
   }
 
+  /** Reads a field that may be absent. */
+  optional<T>(name: string, schema: v.Schema<T>): T | undefined {
+    return this.value(name) === undefined ? undefined : this.#read(name, schema);
+  }
+
   count(name: string, maximum: number, minimum = 1): bigint {
     return this.#read(name, v.bigint("a whole number", maximum, minimum));
   }
@@ -76,7 +82,7 @@ export class ProposalFields {
 }
 
 export function badStatement(field: string, found: unknown): SwarmkeepError {
-  const shown = JSON.stringify(found)?.slice(0, 100) ?? "missing";
+  const shown = visibleText(JSON.stringify(found)?.slice(0, 100) ?? "missing");
   return refused(`the statement has an invalid ${field}: ${shown}`, field);
 }
 

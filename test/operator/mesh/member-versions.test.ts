@@ -1,4 +1,4 @@
-/** The versions that `mesh status` reads from the answers of validators. */
+/** The versions and names that `mesh status` reads from the answers of validators. */
 import { expect } from "chai";
 
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
@@ -11,6 +11,7 @@ import { packageVersion } from "../../../src/base/runtime/version.js";
 import { type Reply, askValidators } from "../../../src/operator/mesh/signing-check.js";
 import { PATH, encodeStatus } from "../../../src/committee/core/api.js";
 import { versionHeaders } from "../../../src/committee/core/compat/member-version.js";
+import { operatorHeaders } from "../../../src/committee/core/operator-name.js";
 
 const LEDGER = { time: 9_000, finalisedBlock: 7, blockTime: 8_990, certificatePeriodSeconds: 60, headNumber: 3 };
 const STATUS = { ...LEDGER, generation: 1, epoch: 5, seat: 2 };
@@ -44,6 +45,21 @@ describe("the version of a validator", () => {
         ...STATUS,
         version: "invalid",
       });
+    }
+  });
+});
+
+describe("the operator that a validator reports", () => {
+  it("may have any name of up to 1,024 encoded characters", async () => {
+    for (const operatorName of ["Køge Vand\r\nx: 100%", "a".repeat(1_024)]) {
+      expect(await replyWith(operatorHeaders(operatorName))).to.include({ operatorName });
+    }
+    expect(operatorHeaders("ø".repeat(171))).to.deep.equal({});
+  });
+
+  it("is ignored if it is malformed or too long, and the status still counts", async () => {
+    for (const text of ["%", "%ED%A0%80", "a".repeat(1_025)]) {
+      expect(await replyWith({ "swarmkeep-operator": text })).to.deep.equal({ ...STATUS, version: "<=0.3.0" });
     }
   });
 });

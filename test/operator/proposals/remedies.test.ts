@@ -1,6 +1,6 @@
 /** Proposals and a registrar's transactions after a loss of keys, at the contracts of each release. */
 import { expect } from "chai";
-import { ZeroAddress, hexlify } from "ethers";
+import { ZeroAddress, hexlify, id } from "ethers";
 import { network } from "hardhat";
 
 import { LateRecords } from "../../../src/ledger/late-records.js";
@@ -11,6 +11,8 @@ import { withSender } from "../../../src/committee/client/ledger.js";
 import { validNameGrants } from "../../../src/operator/mesh/certification.js";
 import { readMeshState } from "../../../src/committee/client/mesh-state.js";
 import { expectEnoughMembers } from "../../../src/operator/mesh/migration.js";
+import { parseProposal } from "../../../src/operator/proposals/kinds.js";
+import type { AnyProposalKind } from "../../../src/operator/proposals/proposal-kind.js";
 import { ADMISSION } from "../../../src/operator/proposals/kinds/admission.js";
 import { GRANT_CANCELLATION } from "../../../src/operator/proposals/kinds/grant-cancellation.js";
 import { GRANT } from "../../../src/operator/proposals/kinds/grant.js";
@@ -217,6 +219,24 @@ describe("remedies at the current contracts", () => {
     await world.decide(REMOVAL, {}, member);
     expect(await world.mesh.registry.candidateOf(word(1))).to.equal(FRESH);
     expect(await codeOf(world.propose(REMOVAL, { account: walletOf(0).address }))).to.equal("not-a-candidate");
+  });
+
+  it("show an operator's name only if it matches the hash in the statement or on the ledger", async () => {
+    const name = "North\n\u001b[2K";
+    const [shown, member] = [String.raw`"North\n\u001b[2K"`, { account: FRESH, operator: id(name), name }];
+    const admission = await world.propose(ADMISSION, {}, member);
+    const renamed = ADMISSION.format(admission as never).replace("North", "South");
+    expect(parseProposal(ADMISSION.format(admission as never)).description).to.include(`operator ${shown}\n`);
+    expect(() => parseProposal(renamed)).to.throw("invalid name");
+    await world.submit(ADMISSION, admission);
+
+    const kind: AnyProposalKind = REMOVAL;
+    const removal = await world.propose(kind, {}, { ...member, account: REGISTRAR.address });
+    expect(kind.proposed(removal).description).not.to.include("North");
+    expect(await kind.notes(world.ledger, removal)).to.deep.equal([`Its operator is ${shown}.`]);
+    const other = kind.parse(kind.format(removal).replace("North", "South"));
+    expect(await kind.notes(world.ledger, other)).to.deep.equal([]);
+    expect(await codeOf(kind.expectPossible(world.ledger, other))).to.equal("bad-statement");
   });
 
   it("name no successor while removed members have seats that the move needs", async () => {

@@ -1,6 +1,8 @@
 /** Admissions: an account may register as a validator. */
+import * as v from "../../../base/encoding/schema.js";
+import { quotedText } from "../../../base/statements/text.js";
 import { when } from "../../../base/statements/time.js";
-import { parseMember } from "../../mesh/genesis.js";
+import { operatorOf, parseMember } from "../../mesh/genesis.js";
 import { expectAdmissible } from "../../validators/seats.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 
@@ -9,6 +11,8 @@ interface AdmissionFields {
   readonly account: string;
   /** The id of the validator's operator: `0x` and 64 hex digits. */
   readonly operator: string;
+  /** The name whose hash is `operator`; missing in files of older versions. */
+  readonly name?: string;
   /** Seconds since 1970; the ledger accepts the admission until then. */
   readonly expiry: bigint;
 }
@@ -30,17 +34,19 @@ export const ADMISSION = new ProposalKind<"Admission", AdmissionFields, AdmitOpt
   },
   async propose(_, options, read) {
     if (options.member === undefined) throw optionMissing("admit", "--member");
-    const { account, operator } = parseMember(await read(options.member), options.member);
-    return { account, operator, expiry: expiryOf(options) };
+    return { ...parseMember(await read(options.member), options.member), expiry: expiryOf(options) };
   },
-  read: (file) => ({
-    account: file.address("account"),
-    operator: file.word("operator"),
-    expiry: file.time("expiry"),
-  }),
-  describe: ({ meshId, chainId, registry, account, operator, expiry }) => [
+  read(file) {
+    const [account, operator] = [file.address("account"), file.word("operator")];
+    const name = file.optional(
+      "name",
+      v.text("the operator's name", (text) => operatorOf(text) === operator),
+    );
+    return { account, operator, ...(name !== undefined && { name }), expiry: file.time("expiry") };
+  },
+  describe: ({ meshId, chainId, registry, account, operator, name, expiry }) => [
     `The account ${account} may register as a validator`,
-    `  of        operator ${operator}`,
+    `  of        operator ${name === undefined ? operator : quotedText(name)}`,
     `  submitted until ${when(Number(expiry))}`,
     `  in mesh   ${meshId}, chain ${chainId}, validator registry ${registry}`,
     "With a stake it can get a seat in the committee, and so a share of the group keys.",

@@ -1,19 +1,24 @@
 /** Removals: a validator that lost its keys is no longer drawn, and another one takes its operator's name. */
 import { ZeroAddress } from "ethers";
 
+import * as v from "../../../base/encoding/schema.js";
+import { quotedText } from "../../../base/statements/text.js";
 import { expectRemedies } from "../../../committee/client/compat/older-contracts.js";
 import { parseAddress } from "../../../ledger/address.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { when } from "../../../base/statements/time.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
-import { parseMember } from "../../mesh/genesis.js";
+import { operatorOf, parseMember } from "../../mesh/genesis.js";
 import { expectAdmissible, hasPermanentSeat, seatNotes } from "../../validators/seats.js";
+import { badStatement } from "../proposal-fields.js";
 import { LIFETIME, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 
 interface RemovalFields {
   readonly account: string;
   /** The account to admit for the same operator; the zero address for none. */
   readonly replacement: string;
+  /** The name of its operator. The statement does not contain it, so it is shown only after a check on the ledger. */
+  readonly name?: string;
   /** Seconds since 1970; the ledger accepts the statement until then. */
   readonly expiry: bigint;
 }
@@ -50,7 +55,7 @@ export const REMOVAL = new ProposalKind<"Removal", RemovalFields, RemoveOptions>
     const member = parseMember(await read(options.member), options.member);
     const account = await ledger.contracts.registry.candidateOf(member.operator);
     if (account !== ZeroAddress && account === (named ?? account))
-      return { account, replacement: member.account, expiry };
+      return { account, replacement: member.account, ...(member.name !== undefined && { name: member.name }), expiry };
     const found = account === ZeroAddress ? "no validator" : `the validator ${account}, not ${named}`;
     throw new SwarmkeepError(`the operator in ${options.member} has ${found}`, {
       kind: "usage",
@@ -59,11 +64,11 @@ export const REMOVAL = new ProposalKind<"Removal", RemovalFields, RemoveOptions>
       details: { operator: member.operator },
     });
   },
-  read: (file) => ({
-    account: file.address("account"),
-    replacement: file.address("replacement"),
-    expiry: file.time("expiry"),
-  }),
+  read(file) {
+    const [account, replacement] = [file.address("account"), file.address("replacement")];
+    const name = file.optional("name", v.string());
+    return { account, replacement, ...(name !== undefined && { name }), expiry: file.time("expiry") };
+  },
   describe: ({ meshId, chainId, registry, account, replacement, expiry }) => [
     `The validator ${account} is removed permanently`,
     ...(replacement === ZeroAddress ? [] : [`  and       ${replacement} may register for the same operator`]),
@@ -71,8 +76,12 @@ export const REMOVAL = new ProposalKind<"Removal", RemovalFields, RemoveOptions>
     `  in mesh   ${meshId}, chain ${chainId}, validator registry ${registry}`,
     "It is never drawn again. Only its own account can withdraw its stake.",
   ],
-  notes: (ledger, { account }) => seatNotes(ledger, account),
-  async expectCurrent(ledger, { account, replacement }) {
+  async notes(ledger, { account, name }) {
+    const { operator } = await ledger.contracts.registry.validator(account);
+    const named = name !== undefined && operatorOf(name) === operator ? [`Its operator is ${quotedText(name)}.`] : [];
+    return [...named, ...(await seatNotes(ledger, account))];
+  },
+  async expectCurrent(ledger, { account, replacement, name }) {
     await expectRemovals(ledger);
     const { registry } = ledger.contracts;
     const { operator } = await registry.validator(account);
@@ -84,6 +93,7 @@ export const REMOVAL = new ProposalKind<"Removal", RemovalFields, RemoveOptions>
         details: { account },
       });
     }
+    if (name !== undefined && operatorOf(name) !== operator) throw badStatement("name", name);
     if (await hasPermanentSeat(ledger, account)) {
       throw new SwarmkeepError(`the validator ${account} would keep its seat: the mesh was founded without epochs`, {
         kind: "refused",
