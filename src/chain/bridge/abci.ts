@@ -1,84 +1,128 @@
 /**
- * The socket protocol of ABCI 2.0: Protocol Buffers, each with its length before it. Messages are addressed by the
- * field numbers of CometBFT's proto/tendermint/abci/types.proto. Only the local CometBFT can reach the socket.
+ * The socket protocol of ABCI 2.0: Protocol Buffers, each with its length before it. Names and numbers of fields are
+ * those of CometBFT's proto/tendermint/abci/types.proto. Only the local CometBFT can reach the socket.
  */
 import { once } from "node:events";
 import { type Socket, createServer } from "node:net";
 
-/** Each method's field number in the message `Request`. Its answer's field number in `Response` is one higher. */
-const METHODS = {
-  echo: 1,
-  info: 3,
-  initChain: 5,
-  query: 6,
-  commit: 11,
-  listSnapshots: 12,
-  offerSnapshot: 13,
-  loadSnapshotChunk: 14,
-  applySnapshotChunk: 15,
-  prepareProposal: 16,
-  processProposal: 17,
-  finalizeBlock: 20,
-} as const;
-const NAMES = new Map(Object.entries(METHODS).map(([name, number]) => [Number(number), name as keyof typeof METHODS]));
-const [VARINT, SIZED] = [0, 2];
+import { type Fields, Message, encode, sized, varintAt } from "./protobuf.js";
+
 /**
  * The message size limit. It exceeds the largest block, and the largest state sync chunk that CometBFT takes from a
  * peer.
  */
 const MAXIMUM_BYTES = 32 << 20;
 
-export interface Fields {
-  readonly [field: number]: number | Uint8Array | Fields | readonly (Fields | Uint8Array)[];
+export interface BlockRequest {
+  readonly txs: readonly Buffer[];
+  readonly height: number;
+  /** The median of the voters' clocks, in seconds since 1970. */
+  readonly time: number;
 }
+
+export interface ValidatorUpdate {
+  readonly ed25519: Uint8Array;
+  /** 0 removes the validator. */
+  readonly power: number;
+}
+
+interface Snapshot {
+  readonly height: number;
+  readonly format: number;
+  readonly chunks: number;
+  readonly hash: Uint8Array;
+}
+
+/** The request and the response of each method, with the fields that the bridge uses. */
+interface Messages {
+  echo: [{ message: Buffer }, { message: Buffer }];
+  info: [void, { lastBlockHeight: number; lastBlockAppHash: Uint8Array }];
+  initChain: [void, { appHash: Uint8Array }];
+  query: [{ path: string }, { code: number }];
+  commit: [void, { retainHeight: number }];
+  listSnapshots: [void, { snapshots: readonly Snapshot[] }];
+  offerSnapshot: [{ snapshot: Snapshot; appHash: Buffer }, { result: "accept" | "reject" }];
+  loadSnapshotChunk: [void, { chunk: Uint8Array }];
+  applySnapshotChunk: [void, { result: "accept" }];
+  prepareProposal: [BlockRequest, { txs: readonly Uint8Array[] }];
+  processProposal: [BlockRequest, { status: keyof typeof PROPOSAL_STATUS }];
+  finalizeBlock: [
+    BlockRequest,
+    { txResults: readonly { code: number }[]; validatorUpdates: readonly ValidatorUpdate[]; appHash: Uint8Array },
+  ];
+}
+type Method = keyof Messages;
 
 /** Other requests, such as Flush, get an empty answer. */
-export type Application = Readonly<Record<keyof typeof METHODS, (request: Message) => Fields | Promise<Fields>>>;
+export type Application = {
+  readonly [Name in Method]: (request: Messages[Name][0]) => Messages[Name][1] | Promise<Messages[Name][1]>;
+};
 
-export class Message {
-  readonly fields: [number, number | Buffer][] = [];
-
-  constructor(bytes: Buffer) {
-    for (let at = 0; at < bytes.length;) {
-      const [tag, middle] = varintAt(bytes, at);
-      const [value, end] = varintAt(bytes, middle);
-      const type = tag % 8;
-      at = type === SIZED ? end + value : end;
-      if (value === Infinity || at > bytes.length || (type !== VARINT && type !== SIZED)) {
-        throw new RangeError("an ABCI message is malformed");
-      }
-      this.fields.push([tag >> 3, type === SIZED ? bytes.subarray(end, at) : value]);
-    }
-  }
-
-  integer(field: number): number {
-    return Number(this.fields.find(([number]) => number === field)?.[1] ?? 0);
-  }
-
-  list(field: number): Buffer[] {
-    return this.fields.flatMap(([number, value]) => (number === field && typeof value !== "number" ? [value] : []));
-  }
-
-  bytes(field: number): Buffer {
-    return this.list(field)[0] ?? Buffer.alloc(0);
-  }
-
-  message(field: number): Message {
-    return new Message(this.bytes(field));
-  }
+interface Codec<Request, Response> {
+  /** The method's field in the message `Request`. Its field in `Response` is one higher. */
+  readonly field: number;
+  read(request: Message): Request;
+  write(response: Response): Fields;
 }
 
-export function encode(fields: Fields): Buffer {
-  const one = (field: number, value: number | Uint8Array | Fields): Uint8Array[] =>
-    typeof value === "number"
-      ? [varint(field * 8 + VARINT), varint(value)]
-      : [varint(field * 8 + SIZED), sized(value instanceof Uint8Array ? value : encode(value))];
-  return Buffer.concat(
-    Object.entries(fields).flatMap(([field, value]) => [value].flat().flatMap((item) => one(Number(field), item))),
-  );
-}
+const PROPOSAL_STATUS = { unknown: 0, accept: 1, reject: 2 };
+const SNAPSHOT_RESULT = { accept: 1, reject: 3 };
 
-/** Serves an application at a Unix socket, and returns the function that stops it. */
+const nothing = (): void => undefined;
+const readBlock = (request: Message): BlockRequest => ({
+  txs: request.list(1),
+  height: request.integer(5),
+  time: request.message(6).integer(1),
+});
+const readSnapshot = (snapshot: Message): Snapshot => ({
+  height: snapshot.integer(1),
+  format: snapshot.integer(2),
+  chunks: snapshot.integer(3),
+  hash: snapshot.bytes(4),
+});
+
+const CODECS: { readonly [Name in Method]: Codec<Messages[Name][0], Messages[Name][1]> } = {
+  echo: { field: 1, read: (request) => ({ message: request.bytes(1) }), write: ({ message }) => ({ 1: message }) },
+  info: {
+    field: 3,
+    read: nothing,
+    write: ({ lastBlockHeight, lastBlockAppHash }) => ({ 4: lastBlockHeight, 5: lastBlockAppHash }),
+  },
+  initChain: { field: 5, read: nothing, write: ({ appHash }) => ({ 3: appHash }) },
+  query: { field: 6, read: (request) => ({ path: request.bytes(2).toString() }), write: ({ code }) => ({ 1: code }) },
+  commit: { field: 11, read: nothing, write: ({ retainHeight }) => ({ 3: retainHeight }) },
+  listSnapshots: {
+    field: 12,
+    read: nothing,
+    write: ({ snapshots }) => ({
+      1: snapshots.map(({ height, format, chunks, hash }) => ({ 1: height, 2: format, 3: chunks, 4: hash })),
+    }),
+  },
+  offerSnapshot: {
+    field: 13,
+    read: (request) => ({ snapshot: readSnapshot(request.message(1)), appHash: request.bytes(2) }),
+    write: ({ result }) => ({ 1: SNAPSHOT_RESULT[result] }),
+  },
+  loadSnapshotChunk: { field: 14, read: nothing, write: ({ chunk }) => ({ 1: chunk }) },
+  applySnapshotChunk: { field: 15, read: nothing, write: ({ result }) => ({ 1: SNAPSHOT_RESULT[result] }) },
+  prepareProposal: { field: 16, read: readBlock, write: ({ txs }) => ({ 1: txs }) },
+  processProposal: { field: 17, read: readBlock, write: ({ status }) => ({ 1: PROPOSAL_STATUS[status] }) },
+  finalizeBlock: {
+    field: 20,
+    read: readBlock,
+    write: ({ txResults, validatorUpdates, appHash }) => ({
+      2: txResults.map(({ code }) => ({ 1: code })),
+      3: validatorUpdates.map(({ ed25519, power }) => ({ 1: { 1: ed25519 }, 2: power })),
+      5: appHash,
+    }),
+  },
+};
+const NAMES = new Map(Object.entries(CODECS).map(([name, { field }]) => [field, name as Method]));
+
+/**
+ * Serves an application at a Unix socket, and returns the function that stops it. If a method throws, its connection
+ * closes without an answer.
+ */
 export async function serveAbci(
   path: string,
   application: Application,
@@ -106,28 +150,15 @@ async function answerAll(socket: Socket, application: Application): Promise<void
       if (at + length > input.length) break;
       const request = new Message(input.subarray(at, at + length));
       input = input.subarray(at + length);
-      const method = request.fields[0]?.[0] ?? 0;
-      const name = NAMES.get(method);
-      const answer = name === undefined ? {} : await application[name](request.message(method));
-      socket.write(sized(encode({ [method + 1]: answer })));
+      const field = request.fields[0]?.[0] ?? 0;
+      const name = NAMES.get(field);
+      const response = name === undefined ? {} : await answer(application, name, request.message(field));
+      socket.write(sized(encode({ [field + 1]: response })));
     }
   }
 }
 
-/** Returns the value and its end; the value is infinite if the bytes end before it does. */
-function varintAt(bytes: Buffer, start: number): [number, number] {
-  for (let at = start, value = 0, unit = 1; at < bytes.length; at++, unit *= 128) {
-    const byte = bytes.readUInt8(at);
-    value += (byte & 127) * unit;
-    if (byte < 128) return [value, at + 1];
-  }
-  return [Infinity, bytes.length];
-}
-
-function varint(value: number): Uint8Array {
-  return value < 128 ? Uint8Array.of(value) : Uint8Array.of((value % 128) | 128, ...varint(Math.floor(value / 128)));
-}
-
-function sized(body: Uint8Array): Buffer {
-  return Buffer.concat([varint(body.length), body]);
+async function answer<Name extends Method>(application: Application, name: Name, request: Message): Promise<Fields> {
+  const codec = CODECS[name];
+  return codec.write(await application[name](codec.read(request)));
 }

@@ -7,9 +7,9 @@ import { hexToBytes } from "@noble/hashes/utils.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { type Change, type Roster, isApproved, replaced, rosterDigest } from "../roster.js";
-import type { Application, Fields, Message } from "./abci.js";
-import type { Block, Engine } from "./engine.js";
-import { decodeProposal, encodeProposal } from "./proposal.js";
+import type { Application, BlockRequest, ValidatorUpdate } from "./abci.js";
+import { type Block, type Engine, InvalidBlock } from "./engine.js";
+import { type Proposal, decodeProposal, encodeProposal } from "./proposal.js";
 
 /**
  * Each node's voting power. A block's time is the median of the voters' clocks, weighted by power. With a power of 1,
@@ -26,9 +26,7 @@ export const SNAPSHOT_DEPTH = 3;
  * many blocks, and CometBFT has to replay them.
  */
 export const RETAINED_BLOCKS = 100_000;
-const ACCEPT = { 1: 1 };
-const REJECT_PROPOSAL = { 1: 2 };
-const REJECT_SNAPSHOT = { 1: 3 };
+const [OK, REFUSED] = [0, 1];
 const FILTER_BY_ID = "/p2p/filter/id/";
 /** A snapshot has no content: geth fetches the blocks up to the hash that CometBFT's light client has verified. */
 const PLACEHOLDER = Uint8Array.of(0);
@@ -54,49 +52,59 @@ export async function createBridge(options: BridgeOptions): Promise<Application>
   let decided = head;
   let offered = "";
 
-  // The requests about a block have its transactions in field 1, its height in 5, and the median of the voters' clocks in 6.
-  const timeOf = (request: Message): number => Math.max(head.time + 1, request.message(6).integer(1));
-  const slotOf = (request: Message, change: Change | undefined): Omit<Block, "hash"> => ({
-    number: request.integer(5),
+  const timeOf = (request: BlockRequest): number => Math.max(head.time + 1, request.time);
+  const slotOf = (request: BlockRequest, change: Change | undefined): Omit<Block, "hash"> => ({
+    number: request.height,
     time: timeOf(request),
     roster: change === undefined ? head.roster : rosterDigest(replaced(change.from, change)),
   });
 
-  async function execute(request: Message): Promise<{ block: Block; change: Change | undefined }> {
-    const proposal = decodeProposal(request.list(1));
-    const { change } = proposal;
-    if (change !== undefined && !isApproved(change, head.roster, timeOf(request))) {
-      throw new RangeError("no quorum of the roster has approved its replacement");
+  /** Depends only on the request and the head, so every error in it is a verdict. @throws InvalidBlock */
+  function check(request: BlockRequest): { proposal: Proposal; slot: Omit<Block, "hash"> } {
+    try {
+      const proposal = decodeProposal(request.txs);
+      const { change } = proposal;
+      if (change !== undefined && !isApproved(change, head.roster, timeOf(request))) {
+        throw new RangeError("no quorum of the roster has approved its replacement");
+      }
+      return { proposal, slot: slotOf(request, change) };
+    } catch (cause) {
+      throw new InvalidBlock(String(cause), { cause });
     }
-    const slot = slotOf(request, change);
+  }
+
+  async function execute(request: BlockRequest): Promise<{ block: Block; change: Change | undefined }> {
+    const { proposal, slot } = check(request);
     await engine.execute(head, slot, proposal);
-    return { block: { ...slot, hash: proposal.blockHash }, change };
+    return { block: { ...slot, hash: proposal.blockHash }, change: proposal.change };
   }
 
   return {
-    echo: (request) => ({ 1: request.bytes(1) }),
-    info: () => ({ 4: head.number, 5: fromHex0x(head.hash) }),
-    initChain: () => ({ 3: fromHex0x(head.hash) }),
+    echo: ({ message }) => ({ message }),
+    info: () => ({ lastBlockHeight: head.number, lastBlockAppHash: fromHex0x(head.hash) }),
+    initChain: () => ({ appHash: fromHex0x(head.hash) }),
 
-    query(request) {
-      const path = request.bytes(2).toString();
+    query({ path }) {
       const isStranger = path.startsWith(FILTER_BY_ID) && !options.admits(path.slice(FILTER_BY_ID.length));
-      return { 1: isStranger ? 1 : 0 };
+      return { code: isStranger ? REFUSED : OK };
     },
 
     async prepareProposal(request) {
       const wanted = options.wantedChange();
       const change = wanted && isApproved(wanted, head.roster, timeOf(request)) ? wanted : undefined;
-      return { 1: encodeProposal({ ...(await engine.build(head, slotOf(request, change))), change }) };
+      return { txs: [encodeProposal({ ...(await engine.build(head, slotOf(request, change))), change })] };
     },
 
     async processProposal(request) {
       try {
         await execute(request);
-        return ACCEPT;
+        return { status: "accept" };
       } catch (error) {
-        log.warn({ height: request.integer(5), reason: String(error).slice(0, 300) }, "refused a proposed block");
-        return REJECT_PROPOSAL;
+        // CometBFT records its vote on any answer. A node that rejected a block for trouble of its own would accept it
+        // after a restart, and could then not vote in that round at all. So such an error leaves without an answer.
+        if (!(error instanceof InvalidBlock)) throw error;
+        log.warn({ height: request.height, reason: error.message.slice(0, 300) }, "refused a proposed block");
+        return { status: "reject" };
       }
     },
 
@@ -105,38 +113,40 @@ export async function createBridge(options: BridgeOptions): Promise<Application>
       decided = block;
       if (head.hash === offered) await options.onRestored(offered);
       if (change !== undefined) await options.onRoster(replaced(change.from, change));
-      return { 2: [{}], 3: change === undefined ? [] : validatorUpdates(change), 5: fromHex0x(block.hash) };
+      return {
+        txResults: [{ code: OK }],
+        validatorUpdates: change === undefined ? [] : validatorUpdates(change),
+        appHash: fromHex0x(block.hash),
+      };
     },
 
     async commit() {
       if (!(await engine.makeFinal(decided.hash))) throw new Error(`geth has lost block ${decided.number}`);
       head = decided;
-      return { 3: Math.max(0, head.number - retainedBlocks) };
+      return { retainHeight: Math.max(0, head.number - retainedBlocks) };
     },
 
     listSnapshots() {
       const height = head.number - SNAPSHOT_DEPTH;
-      // The fields are height, format, number of chunks, and hash.
-      return { 1: height > 0 ? [{ 1: height, 2: 1, 3: 1, 4: PLACEHOLDER }] : [] };
+      return { snapshots: height > 0 ? [{ height, format: 1, chunks: 1, hash: PLACEHOLDER }] : [] };
     },
-    loadSnapshotChunk: () => ({ 1: PLACEHOLDER }),
+    loadSnapshotChunk: () => ({ chunk: PLACEHOLDER }),
 
-    offerSnapshot(request) {
-      const snapshot = request.message(1);
-      if (snapshot.integer(1) < head.number || snapshot.integer(3) !== 1) return REJECT_SNAPSHOT;
-      offered = toHex0x(request.bytes(2));
-      return ACCEPT;
+    offerSnapshot({ snapshot, appHash }) {
+      if (snapshot.height < head.number || snapshot.chunks !== 1) return { result: "reject" };
+      offered = toHex0x(appHash);
+      return { result: "accept" };
     },
 
     async applySnapshotChunk() {
       head = await engine.reach(offered);
-      return ACCEPT;
+      return { result: "accept" };
     },
   };
 }
 
-function validatorUpdates({ from, seat, node }: Change): Fields[] {
-  const update = (key: string, power: number): Fields => ({ 1: { 1: hexToBytes(key) }, 2: power });
+function validatorUpdates({ from, seat, node }: Change): ValidatorUpdate[] {
+  const update = (key: string, power: number): ValidatorUpdate => ({ ed25519: hexToBytes(key), power });
   const previous = from.nodes[seat]?.voteKey ?? node.voteKey;
   return previous === node.voteKey ? [] : [update(previous, 0), update(node.voteKey, VOTING_POWER)];
 }

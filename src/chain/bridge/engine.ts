@@ -5,6 +5,7 @@ import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import * as v from "../../base/encoding/schema.js";
 import { pause } from "../../base/runtime/clock.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
+import { LedgerError } from "../../ledger/errors.js";
 import { type GethSocket, BLOBS_BUNDLE, FORK_CHOICE, PAYLOAD_STATUS, askGeth } from "../geth/geth-socket.js";
 import { GAS_LIMIT, type Proposal, PAYLOAD_FIELDS } from "./proposal.js";
 
@@ -25,6 +26,17 @@ const BUILT = v.object({ executionPayload: v.looseObject(PAYLOAD_FIELDS), blobsB
 const NOBODY = `0x${"00".repeat(20)}`;
 /** geth returns an empty block until it has executed all transactions, and the Engine API cannot wait for that. */
 const BUILD_MILLISECONDS = { short: 100, long: 1_200 };
+
+/**
+ * The JSON-RPC errors that a proposer can cause: parameters that geth cannot decode, and a panic from which geth has
+ * recovered. CometBFT presents a proposal again after a restart, so ending the session for these would halt the chain.
+ */
+const PAYLOAD_ERRORS: ReadonlySet<unknown> = new Set([-32602, -32603]);
+/** geth also answers INVALID if it is shutting down or cannot read its state. None of its errors quotes a payload. */
+const OWN_TROUBLE = /blockchain is stopped|insertion is interrupted|missing trie node/;
+
+/** A verdict on a proposal, which every honest node reaches at any time. */
+export class InvalidBlock extends Error {}
 
 const quantity = (number: number): string => `0x${number.toString(16)}`;
 
@@ -77,7 +89,8 @@ export class Engine {
 
   /**
    * Executes a proposal without making it the head. The fields that a proposer may not choose are filled in here, so
-   * geth's check of the block's hash enforces them. @throws Error if the block is not valid
+   * geth's check of the block's hash enforces them.
+   * @throws InvalidBlock; any other error says nothing about the block
    */
   async execute(parent: Block, slot: Slot, proposal: Proposal): Promise<void> {
     const { blobs, change: _, ...chosen } = proposal;
@@ -97,8 +110,13 @@ export class Engine {
       blobs,
       slot.roster,
       [],
-    );
-    if (status !== "VALID") throw new Error(`geth answers ${status} for block ${slot.number}: ${validationError}`);
+    ).catch((cause: unknown) => {
+      const isVerdict = cause instanceof LedgerError && PAYLOAD_ERRORS.has(cause.details["rpcCode"]);
+      throw isVerdict ? new InvalidBlock(cause.message, { cause }) : cause;
+    });
+    if (status === "VALID") return;
+    const message = `geth answers ${status} for block ${slot.number}: ${validationError}`;
+    throw status === "INVALID" && !OWN_TROUBLE.test(message) ? new InvalidBlock(message) : new Error(message);
   }
 
   async #build(parent: Block, slot: Slot, milliseconds: number): Promise<Proposal> {

@@ -9,13 +9,16 @@ import { LedgerError } from "../../ledger/errors.js";
 export interface GethSocket {
   /**
    * One request at a time. There is no time limit: the chain stands still while geth does.
-   * @throws LedgerError `node-ended`
+   * @throws LedgerError `node-ended`, with the detail `rpcCode` if geth has answered with an error
    */
   send(method: string, ...params: readonly unknown[]): Promise<unknown>;
   close(): void;
 }
 
-const ANSWER = v.object({ result: v.optional(v.unknown()), error: v.optional(v.object({ message: v.string() })) });
+const ANSWER = v.object({
+  result: v.optional(v.unknown()),
+  error: v.optional(v.object({ code: v.number(), message: v.string() })),
+});
 
 /** Results of the Engine API. */
 export const PAYLOAD_STATUS = v.object({ status: v.string(), validationError: v.nullish(v.string(), null) });
@@ -49,7 +52,10 @@ export async function openGethSocket(path: string): Promise<GethSocket> {
       if (line?.done !== false) throw new LedgerError("node-ended", `the local geth node did not answer ${method}`);
       const { result, error } = v.readJson(ANSWER, line.value, v.unexpected(`geth's answer to ${method}`));
       if (error === undefined) return result;
-      throw new LedgerError("node-ended", `the local geth node refused ${method}: ${error.message}`, { method });
+      throw new LedgerError("node-ended", `the local geth node refused ${method}: ${error.message}`, {
+        method,
+        rpcCode: error.code,
+      });
     },
     close: () => void socket.destroy(),
   };

@@ -6,7 +6,7 @@ import { expect } from "chai";
 import type { NodeProcess } from "../../../src/ledger/node-process.js";
 import { makeFolder } from "../../../src/base/runtime/atomic-file.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
-import { type Application, Message, encode } from "../../../src/chain/bridge/abci.js";
+import type { Application } from "../../../src/chain/bridge/abci.js";
 import { createBridge } from "../../../src/chain/bridge/bridge.js";
 import { Engine } from "../../../src/chain/bridge/engine.js";
 import { MAXIMUM_PROPOSAL_BYTES, decodeProposal, encodeProposal } from "../../../src/chain/bridge/proposal.js";
@@ -26,8 +26,12 @@ describe("the bridge between CometBFT and geth", function () {
     geth = await startGeth(world.sites[0].folder, world.chain, sockets, new AbortController().signal);
     socket = await openGethSocket(join(sockets, "geth"));
     engine = new Engine(socket);
-    bridge = await createBridge({
-      engine,
+    bridge = await bridgeOn(engine);
+  }
+
+  function bridgeOn(used: Engine): Promise<Application> {
+    return createBridge({
+      engine: used,
       retainedBlocks: 10,
       log: silentLogger,
       admits: (id) => id === "known",
@@ -51,14 +55,13 @@ describe("the bridge between CometBFT and geth", function () {
     await removeScratchFolders();
   });
 
-  const request = async (...proposals: Buffer[]) =>
-    new Message(encode({ 1: proposals, 5: (await engine.head()).number + 1, 6: { 1: time } }));
+  const request = async (...txs: Buffer[]) => ({ txs, height: (await engine.head()).number + 1, time });
   const accepts = async (...proposals: Buffer[]) =>
-    (await bridge.processProposal(await request(...proposals)))[1] === 1;
+    (await bridge.processProposal(await request(...proposals))).status === "accept";
 
   async function decide(proposal: Buffer): Promise<void> {
     await bridge.finalizeBlock(await request(proposal));
-    await bridge.commit(await request());
+    await bridge.commit();
   }
 
   /** Builds a block that is valid for geth, with other attributes than an honest proposer's. */
@@ -102,6 +105,42 @@ describe("the bridge between CometBFT and geth", function () {
     expect(() => decodeProposal([large])).to.throw("exceeds");
   });
 
+  it("refuses a payload that geth cannot decode", async () => {
+    const good = decodeProposal([await built({})]);
+    for (const fields of [
+      { transactions: ["\u2028\n\ud800"] },
+      { transactions: [""] },
+      { transactions: ["0x02c0"] },
+      { blobs: ["0x00"] },
+      { blobs: [good.blockHash] },
+      { extraData: "0x0" },
+      { gasUsed: "0x00" },
+      { blobGasUsed: `0x${"f".repeat(17)}` },
+      { baseFeePerGas: `0x${"f".repeat(64)}` },
+    ]) {
+      expect(await accepts(encodeProposal({ ...good, ...fields })), JSON.stringify(fields)).to.equal(false);
+    }
+    expect(await accepts(encodeProposal(good))).to.equal(true);
+  });
+
+  it("gives no answer about a block when the trouble is its own", async () => {
+    const good = await request(await built({}));
+    const troubles: Record<string, () => Promise<unknown>> = {
+      "the roster has changed": () => Promise.reject(new Error("the roster has changed")),
+      "does not exist": () => socket.send("engine_newPayloadV0"),
+      SYNCING: async () => ({ status: "SYNCING" }),
+      ACCEPTED: async () => ({ status: "ACCEPTED" }),
+      "is stopped": async () => ({ status: "INVALID", validationError: "blockchain is stopped" }),
+    };
+    for (const [message, trouble] of Object.entries(troubles)) {
+      const send: GethSocket["send"] = (method, ...params) =>
+        method.includes("newPayload") ? trouble() : socket.send(method, ...params);
+      const troubled = await bridgeOn(new Engine({ ...socket, send }));
+      const outcome = await Promise.resolve(troubled.processProposal(good)).then(({ status }) => status, String);
+      expect(outcome).to.contain(message);
+    }
+  });
+
   it("replaces a node once, and only with current approvals of three others for that replacement", async () => {
     const good = changeBy(world, [0, 1, 2], time + 9);
     const wrong = {
@@ -121,8 +160,7 @@ describe("the bridge between CometBFT and geth", function () {
   });
 
   it("admits only known peers to CometBFT", async () => {
-    const code = async (id: string) =>
-      (await bridge.query(new Message(encode({ 2: Buffer.from(`/p2p/filter/id/${id}`) }))))[1];
+    const code = async (id: string) => (await bridge.query({ path: `/p2p/filter/id/${id}` })).code;
     expect([await code("known"), await code("other")]).to.deep.equal([0, 1]);
   });
 

@@ -1,4 +1,4 @@
-import { writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -23,8 +23,8 @@ describe("the process of CometBFT", function () {
     }
   });
 
-  it("is ended when its consensus fails", async function () {
-    skipWithout(this, "cometbft");
+  /** Runs the only voter of a chain until it ends. Returns the reason, and its record of what it has signed. */
+  async function runAlone(processProposal: Application["processProposal"]): Promise<[string, unknown]> {
     const { sites, chain } = await consortium();
     const { folder, node } = sites[0];
     const roster = { ...chain.roster, nodes: [node] };
@@ -32,12 +32,32 @@ describe("the process of CometBFT", function () {
     await makeFolder(folder.file("data"));
     await writeFile(signedFile(folder), JSON.stringify({ height: "0", round: 0, step: 0 }));
     const sockets = await scratchFolder();
-    // An empty verdict on a proposal makes the consensus panic.
-    const empty = new Proxy({} as Application, { get: () => () => ({}) });
-    const close = await serveAbci(join(sockets, "abci"), empty, () => undefined);
+    const appHash = new Uint8Array(32);
+    const application: Partial<Application> = {
+      echo: ({ message }) => ({ message }),
+      info: () => ({ lastBlockHeight: 0, lastBlockAppHash: appHash }),
+      initChain: () => ({ appHash }),
+      prepareProposal: () => ({ txs: [] }),
+      processProposal,
+    };
+    const close = await serveAbci(join(sockets, "abci"), application as Application, () => undefined);
     const reason = await startComet(folder, alone, sockets, undefined, new AbortController().signal)
       .then(({ ended }) => ended, String)
       .finally(close);
-    expect(String(reason)).to.match(/has failed: .*CONSENSUS FAILURE/);
+    return [String(reason), JSON.parse(await readFile(signedFile(folder), "utf8"))];
+  }
+
+  it("is ended when its consensus fails", async function () {
+    skipWithout(this, "cometbft");
+    // An answer without a status makes the consensus panic.
+    const [reason] = await runAlone(() => ({ status: "unknown" }));
+    expect(reason).to.match(/has failed: .*CONSENSUS FAILURE/);
+  });
+
+  it("casts no vote if the bridge does not answer about a proposal", async function () {
+    skipWithout(this, "cometbft");
+    const [, signed] = await runAlone(() => Promise.reject(new Error("geth has ended")));
+    // Step 1 is its own proposal, and step 2 would be its prevote.
+    expect(signed).to.include({ height: "1", step: 1 });
   });
 });
