@@ -66,6 +66,8 @@ export interface RegistrarFolder {
   readonly wallet: Account;
   /** Folder of the lock that serialises the account's transactions across processes. */
   readonly turns: string;
+  /** The folder of the payments that no command has reported yet. */
+  readonly payments: string;
   readonly sealer: Sealer;
   close(): Promise<void>;
 }
@@ -244,7 +246,7 @@ export async function openSharedRegistrar(
 }
 
 function isUnderFolderLock([first, second = ""]: readonly string[]): boolean {
-  if (first !== "shards") return first !== "locks" && first !== "spending";
+  if (first !== "shards") return first !== "locks" && first !== "spending" && first !== "payments";
   return second !== "locks" && fleetOfFile(second) === undefined;
 }
 
@@ -331,6 +333,7 @@ async function opened(
     address: wallet.address,
     wallet,
     turns: folder.file("locks"),
+    payments: folder.file("payments"),
     sealer,
     async close() {
       close();

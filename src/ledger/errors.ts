@@ -67,6 +67,11 @@ const CODES = {
   reverted: ["refused", "See the documentation of the error in the contract's interface (contracts/interfaces)."],
   /** a transaction exceeds the limit for fee or gas, or the account lacks funds */
   unsendable: ["environment", "Fund the account, or raise the limit."],
+  /** a transaction was sent, and may have been mined or may still be; `details.hashes` has its versions */
+  "outcome-unknown": [
+    "network",
+    "Look these hashes up at a node of the chain before you repeat the command: the transaction may have taken effect.",
+  ],
   /** a daemon's transaction exceeds what its operator has allowed */
   "spending-limit": [
     "environment",
@@ -110,6 +115,7 @@ const TRANSIENT_ERRORS: ReadonlySet<LedgerErrorCode> = new Set([
   "behind",
   "logs-incomplete",
   "endpoints-disagree",
+  "outcome-unknown",
 ]);
 
 /** Whether waiting and trying again can help. */

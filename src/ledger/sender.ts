@@ -1,34 +1,52 @@
 /**
  * Sends transactions of one account: with consecutive nonces, limited gas and fees, and replacement with a higher fee
- * if they are not mined. Callers decide whether a transaction is still needed, also after a crash.
+ * if they are not mined. Any answer may be lost or repeated, so a call keeps its nonce until a block shows which
+ * transaction has used it (docs/operate/chains.md, "Payments"). After a crash, callers decide whether a call is still
+ * needed; a payment continues from its journal.
  */
+import { randomInt } from "node:crypto";
+
 import { Transaction, getAddress, type TransactionRequest } from "ethers";
 
 import * as v from "../base/encoding/schema.js";
 import type { Account } from "./account.js";
-import { during } from "../base/runtime/activity.js";
+import { type Report, during } from "../base/runtime/activity.js";
+import { backoff } from "../base/runtime/retry.js";
 import { WorkQueue } from "../base/runtime/work-queue.js";
 import { QUANTITY, readAnswer } from "./answers.js";
 import type { Endpoint } from "./endpoint.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 import { LedgerError, isTransientLedgerError } from "./errors.js";
 import { HeadSignal } from "./heads.js";
+import { finalNumber, nonceUse } from "./nonce-use.js";
+import type { JournalEntry, PaymentJournal, StoredPayment } from "./payment-journal.js";
 import { revertError } from "./reverts.js";
 import { hexNumber } from "./source.js";
 import type { Allowance, Ration } from "./spending/allowance.js";
-import { ALREADY_KNOWN, MINED_AND_FAILED, NO_FUNDS, WRONG_NONCE } from "./refusal-words.js";
+import { ALREADY_KNOWN, MINED_AND_FAILED, NONCE_AHEAD, NO_FUNDS, WRONG_NONCE } from "./refusal-words.js";
 
 /** The gas limit of one transaction (EIP-7825). Chains with the Amsterdam fork allow more: see `#mostGas`. */
 const MAXIMUM_GAS = 1n << 24n;
 const TRANSFER_GAS = 21_000n;
 /** Nodes require a fee that is 10% higher to replace a transaction; 12.5% satisfies that after rounding. */
 const bumped = (fee: bigint): bigint => fee + fee / 8n + 1n;
+/** Checks that learn nothing about a transaction, before its outcome is reported as unknown: about two minutes. */
+const MAXIMUM_DOUBTS = 10;
+/** Nonces that one call may lose to other transactions of the account. */
+const MAXIMUM_NONCES = 8;
+/**
+ * A payment's maximum fee has a random part below this, in wei. Otherwise two equal payments could have one hash, and
+ * one receipt would confirm both.
+ */
+const FEE_SALT = 1 << 24;
 
 export interface SenderOptions {
   readonly endpoint: Endpoint;
   readonly wallet: Account;
   /** A daemon's spending limits. CLI commands have none, because the user requests each transaction. */
   readonly allowance?: Allowance | undefined;
+  /** Lets a repeated command continue its payment. The caller closes it. */
+  readonly journal?: PaymentJournal | undefined;
   /** Maximum fee per gas in wei, default 500 gwei. */
   readonly maximumFeePerGas?: bigint | undefined;
   /** Milliseconds after which a transaction that is not mined is replaced with a higher fee, default 30 000. */
@@ -55,6 +73,8 @@ export interface Receipt {
   readonly gasUsed: bigint;
   /** Address of the created contract. */
   readonly created?: string;
+  /** Present if an earlier command began this payment. */
+  readonly isContinued?: true;
 }
 
 interface Fees {
@@ -62,12 +82,24 @@ interface Fees {
   readonly maxPriorityFeePerGas: bigint;
 }
 
+/** All versions of a transaction with one nonce. */
 interface Sent {
   readonly request: TransactionRequest;
-  readonly fees: Fees;
+  fees: Fees;
+  /** The hash of every version that may have left this process. */
   readonly hashes: string[];
   readonly ration?: Ration | undefined;
+  readonly entry?: JournalEntry | undefined;
+  /** Whether a node has accepted a version. */
+  isAccepted?: boolean;
+  /** The last error of the endpoint. */
+  problem?: unknown;
+  /** The block in which another transaction has used the nonce. */
+  lostIn?: number | undefined;
 }
+
+/** The result of a check: another transaction has the nonce for good, waiting will decide, or nothing is known. */
+type Standing = "lost" | "waiting" | "doubtful";
 
 const RECEIPT = v.object({
   status: v.optional(v.unknown()),
@@ -81,6 +113,7 @@ export class TransactionSender {
   readonly #endpoint: Endpoint;
   readonly #wallet: Account;
   readonly #allowance: Allowance | undefined;
+  readonly #journal: PaymentJournal | undefined;
   readonly #maximumFee: bigint;
   readonly #replaceAfterMs: number;
   readonly #heads: HeadSignal;
@@ -99,6 +132,7 @@ export class TransactionSender {
     this.#endpoint = options.endpoint;
     this.#wallet = options.wallet;
     this.#allowance = options.allowance;
+    this.#journal = options.journal;
     this.address = options.wallet.address;
     this.#maximumFee = options.maximumFeePerGas ?? 500_000_000_000n;
     this.#replaceAfterMs = options.replaceAfterMs ?? 30_000;
@@ -107,22 +141,36 @@ export class TransactionSender {
   }
 
   /**
-   * Sends a call and resolves once it is mined.
-   * @throws LedgerError `reverted` if the contract refuses it (before sending, or in the block), `unsendable`,
-   * `spending-limit`, or errors of the endpoint, after which it may or may not be pending
+   * Sends a call and resolves once it is mined. Its block need not be final yet.
+   * @throws LedgerError `outcome-unknown` if it may have been mined or may still be. After any other error a payment is
+   * not made: `reverted` if the contract refuses it (before sending, or in the block), `unsendable`, `spending-limit`,
+   * or errors of the endpoint
    */
   async send(call: Call): Promise<Receipt> {
-    const first = await this.#broadcasts
-      .run(() => this.#broadcastFirst(call))
-      .catch((error: unknown) => {
-        this.#allowance?.report(call.data, error);
-        throw error;
-      });
-    try {
-      return await during(`waiting for the transaction to ${call.action}`, () => this.#waitUntilMined(call, first));
-    } finally {
-      this.#underWay.delete(Number(first.request.nonce));
+    const terms = [this.#endpoint.chainId, this.address, call.to, call.value, call.data];
+    const entry = isPayment(call) ? await this.#journal?.open(terms) : undefined;
+    for (let attempt = 0; attempt < MAXIMUM_NONCES; attempt++) {
+      const earlier = attempt === 0 ? entry?.earlier : undefined;
+      const sent = await this.#broadcasts
+        .run(() => (earlier === undefined ? this.#broadcastFirst(call, entry) : this.#continue(call, earlier, entry)))
+        .catch((error: unknown) => {
+          this.#allowance?.report(call.data, error);
+          throw error;
+        });
+      const receipt = await during(`waiting for the transaction to ${call.action}`, (report) =>
+        this.#waitUntilDecided(call, sent, report),
+      )
+        .catch(async (error: unknown) => {
+          if (!(error instanceof LedgerError) || error.code !== "reverted") throw unknownOutcome(call, sent, error);
+          await entry?.remove();
+          throw error;
+        })
+        .finally(() => this.#underWay.delete(Number(sent.request.nonce)));
+      if (receipt !== undefined) return earlier === undefined ? receipt : { ...receipt, isContinued: true };
+      await entry?.remove();
     }
+    const message = `other transactions of the account replaced the one to ${call.action} ${MAXIMUM_NONCES} times`;
+    throw new LedgerError("timeout", message, {}, undefined, "Stop the other programs that use this account.");
   }
 
   /** Number of the newest block, final or not. */
@@ -136,13 +184,14 @@ export class TransactionSender {
     for (const wake of this.#waiting) wake();
   }
 
-  async #broadcastFirst(call: Call): Promise<Sent> {
-    const { to = null, data, value = 0n } = call;
+  /** @throws only if the transaction has not left this process, or a node has refused a call that pays nothing */
+  async #broadcastFirst(call: Call, entry: JournalEntry | undefined): Promise<Sent> {
+    const { value = 0n } = call;
     await this.#allowance?.expectAllowed(call, this.#endpoint);
     const gasLimit = await this.#estimate(call);
-    const fees = await this.#fees();
-    // Check the balance first, because a failed attempt would still count against the limit on stake payments.
-    if (this.#allowance !== undefined && value > 0n) {
+    const fees = await this.#fees(call);
+    // Check the balance first, because a node's refusal does not decide a payment that has been sent.
+    if (value > 0n) {
       const balance = BigInt(String(await this.#endpoint.send("eth_getBalance", [this.address, "latest"])));
       if (balance < value + gasLimit * fees.maxFeePerGas) throw this.#noFunds(call.action, undefined);
     }
@@ -152,71 +201,117 @@ export class TransactionSender {
       // transaction, which would block all later transactions.
       let nonce = Math.max(pending, this.#minedNonces);
       while (this.#underWay.has(nonce)) nonce++;
-      const request = { to, data, value, gasLimit, nonce, chainId: this.#endpoint.chainId, type: 2 };
-      const sent: Sent = { request, fees, hashes: [], ration: call.ration };
-      try {
-        await this.#broadcast(sent, call.action);
-      } catch (error) {
-        // Another program used the account, or a restarted node lost its pending transactions: use the nonce that the
-        // node reports.
-        if (!isNonceError(error)) throw error;
-        this.#minedNonces = 0;
-        this.#underWay.clear();
-        const now = Number(await this.#endpoint.send("eth_getTransactionCount", [this.address, "pending"]));
-        if (now === nonce) throw error;
-        continue;
+      const sent: Sent = {
+        request: this.#request(call, nonce, gasLimit),
+        fees,
+        hashes: [],
+        ration: call.ration,
+        entry,
+      };
+      const refusal = await this.#broadcast(sent, fees, call.action);
+      const { said } = rpcError(refusal);
+      if (said !== undefined && value === 0n) {
+        if (NO_FUNDS.test(said)) throw this.#noFunds(call.action, refusal);
+        // "Too low" is also the answer to a request that a gateway has repeated after the block.
+        if (!WRONG_NONCE.test(said)) throw refusal;
+        // A development chain was set back.
+        if (NONCE_AHEAD.test(said) && this.#minedNonces > pending) {
+          this.#minedNonces = 0;
+          continue;
+        }
       }
       this.#underWay.add(nonce);
       return sent;
     }
   }
 
-  /** Waits until one of the transaction's versions is mined, and replaces it with a higher fee from time to time. */
-  async #waitUntilMined(call: Call, first: Sent): Promise<Receipt> {
-    let sent = first;
+  #continue(call: Call, { nonce, gasLimit, hashes, ...fees }: StoredPayment, entry: JournalEntry | undefined): Sent {
+    process.emitWarning(
+      `an earlier command to ${call.action} has not reported its transaction ${hashes.at(-1)}: ` +
+        "this command continues that payment, and makes no second one",
+    );
+    this.#underWay.add(nonce);
+    return { request: this.#request(call, nonce, gasLimit), fees, hashes: [...hashes], entry };
+  }
+
+  #request({ to, data, value = 0n }: Call, nonce: number, gasLimit: bigint): TransactionRequest {
+    return { to: to ?? null, data, value, gasLimit, nonce, chainId: this.#endpoint.chainId, type: 2 };
+  }
+
+  /**
+   * Waits until one of the transaction's versions is mined, and replaces it with a higher fee from time to time.
+   * @returns undefined if another transaction has used the nonce
+   */
+  async #waitUntilDecided(call: Call, sent: Sent, report: Report): Promise<Receipt | undefined> {
+    const noted = (error: unknown): undefined => {
+      if (!isTransientLedgerError(error)) throw error;
+      sent.problem = error;
+    };
     let replaceAt = performance.now() + this.#replaceAfterMs;
-    let isTaken = false;
+    let checkAt = sent.isAccepted === true ? replaceAt : 0;
+    let [checks, doubts] = [0, 0];
     for (;;) {
-      const receipt = await this.#receiptOf(sent, call.action).catch((error: unknown) => {
-        if (isTransientLedgerError(error)) return undefined;
-        throw error;
-      });
+      const receipt = await this.#receiptOf(sent, call.action).catch(noted);
       if (receipt !== undefined) return receipt;
-      if (this.#closed || call.signal?.aborted === true) {
-        throw new LedgerError(
-          "timeout",
-          `the transaction to ${call.action} was not mined before the waiting time ended`,
-          {
-            hashes: sent.hashes,
-          },
-        );
+      if (this.#closed || call.signal?.aborted === true) throw new Error("the waiting time ended before it was mined");
+      if (doubts >= MAXIMUM_DOUBTS) throw sent.problem ?? new Error("the node shows no receipt for its nonce");
+      if (performance.now() >= checkAt) {
+        const isLate = performance.now() >= replaceAt;
+        const standing = await this.#check(call, sent, isLate, noted);
+        if (standing === "lost") return undefined;
+        if (sent.lostIn !== undefined) report(`another one has its nonce, in block ${sent.lostIn}, which is not final`);
+        doubts = standing === "doubtful" ? doubts + 1 : 0;
+        if (isLate) replaceAt = performance.now() + this.#replaceAfterMs;
+        const soon = backoff(checks++, { firstMilliseconds: 250, longestMilliseconds: this.#replaceAfterMs });
+        checkAt = standing === "waiting" && sent.lostIn === undefined ? replaceAt : performance.now() + soon;
       }
-      if (performance.now() >= replaceAt) {
-        const position = await this.#broadcasts.run(() => this.#queuePosition(Number(sent.request.nonce)));
-        if (position === "next") sent = await this.#broadcasts.run(() => this.#replace(sent, call.action));
-        // Conclude that another transaction has used this nonce only after seeing it twice in a row without a receipt.
-        // Behind a load balancer, one node may have our transaction's block before another has its receipt.
-        if (position === "taken" && isTaken) throw superseded(sent, call.action);
-        isTaken = position === "taken";
-        replaceAt = performance.now() + this.#replaceAfterMs;
-      }
-      await this.#nextLook(replaceAt - performance.now(), call.signal);
+      await this.#nextLook(checkAt - performance.now(), call.signal);
     }
   }
 
   /**
-   * Returns a pending transaction's position in the account's queue. A higher fee helps only if it is `next`. Also
-   * cancels stuck transactions from an earlier process, which would block the queue. Callers send those again if they
-   * are still needed.
+   * Looks at the nonce of a transaction without a receipt, and sends it again if that can help.
+   * @param isLate whether to raise its fee, and to cancel stuck transactions of an earlier process, which block it.
+   *   Callers send those again if they are still needed
    */
-  async #queuePosition(nonce: number): Promise<"next" | "later" | "taken"> {
-    const next = await this.#endpoint
-      .send("eth_getTransactionCount", [this.address, "latest"])
-      .then(Number, () => nonce);
-    for (let stuck = next; stuck < nonce; stuck++) {
-      if (!this.#underWay.has(stuck)) await this.#cancel(stuck);
+  async #check(call: Call, sent: Sent, isLate: boolean, noted: (error: unknown) => undefined): Promise<Standing> {
+    const nonce = Number(sent.request.nonce);
+    const count = await this.#endpoint.send("eth_getTransactionCount", [this.address, "latest"]).catch(noted);
+    const next = count === undefined ? nonce : Number(count);
+    if (next > nonce) {
+      const standing = await this.#checkUsedNonce(call, sent).catch(noted);
+      if (standing === "lost") this.#minedNonces = Math.max(this.#minedNonces, next);
+      return standing ?? "doubtful";
     }
-    return next === nonce ? "next" : next < nonce ? "later" : "taken";
+    sent.lostIn = undefined;
+    const hasGap = NONCE_AHEAD.test(rpcError(sent.problem).said ?? "") && sent.isAccepted !== true;
+    await this.#broadcasts.run(async () => {
+      for (let stuck = isLate || hasGap ? next : nonce; stuck < nonce; stuck++) {
+        if (!this.#underWay.has(stuck)) await this.#cancel(stuck);
+      }
+      // A higher fee helps only the next transaction of the account.
+      if (isLate && next === nonce) await this.#replace(call, sent);
+      else if (sent.isAccepted !== true) await this.#broadcast(sent, sent.fees, call.action, true);
+    });
+    return sent.isAccepted === true ? "waiting" : "doubtful";
+  }
+
+  /**
+   * Finds out whether another transaction has used the nonce. A payment gives the nonce up only if that transaction is
+   * final, since a reorganisation could otherwise include the payment with both nonces.
+   */
+  async #checkUsedNonce(call: Call, sent: Sent): Promise<Standing> {
+    const nonce = Number(sent.request.nonce);
+    const isOtherUpTo = async (last: number): Promise<boolean> => {
+      const use = await nonceUse(this.#endpoint, this.address, nonce, last);
+      sent.lostIn = use === undefined || sent.hashes.includes(use.hash) ? undefined : use.block;
+      return sent.lostIn !== undefined;
+    };
+    if (sent.lostIn === undefined && !(await isOtherUpTo(await this.#endpoint.newestBlock()))) return "doubtful";
+    if (!isPayment(call)) return "lost";
+    const final = await finalNumber(this.#endpoint);
+    if (final < (sent.lostIn ?? 0)) return "waiting";
+    return (await isOtherUpTo(final)) ? "lost" : "doubtful";
   }
 
   /**
@@ -238,12 +333,8 @@ export class TransactionSender {
         fees = { maxFeePerGas: bumped(fees.maxFeePerGas), maxPriorityFeePerGas: bumped(fees.maxPriorityFeePerGas) };
         if (fees.maxFeePerGas > this.#maximumFee) return;
         this.#cancelled.set(nonce, fees);
-        try {
-          await this.#broadcast({ request, fees, hashes: [] }, "replace a stuck transaction");
-          return;
-        } catch (error) {
-          if (!/underpriced|fee too low|replacement/i.test(rpcError(error).said ?? "")) throw error;
-        }
+        const refusal = await this.#broadcast({ request, fees, hashes: [] }, fees, "replace a stuck transaction");
+        if (!/underpriced|fee too low|replacement/i.test(rpcError(refusal).said ?? "")) return;
       }
     } catch (error) {
       // Mined in the meantime, or the node is unreachable: the next attempt will show.
@@ -253,43 +344,52 @@ export class TransactionSender {
   }
 
   /** Repeats the transaction with the same nonce and a higher fee; unchanged once the fee reaches a limit. */
-  async #replace(sent: Sent, action: string): Promise<Sent> {
-    const current = await this.#fees().catch(() => sent.fees);
+  async #replace(call: Call, sent: Sent): Promise<void> {
+    const current = await this.#fees(call).catch(() => sent.fees);
     const maxFeePerGas = larger(bumped(sent.fees.maxFeePerGas), current.maxFeePerGas);
     const maxPriorityFeePerGas = larger(bumped(sent.fees.maxPriorityFeePerGas), current.maxPriorityFeePerGas);
-    const next: Sent =
-      maxFeePerGas > this.#maximumFee ? sent : { ...sent, fees: { maxFeePerGas, maxPriorityFeePerGas } };
-    for (const version of new Set([next, sent])) {
+    const raised = maxFeePerGas > this.#maximumFee ? [] : [{ maxFeePerGas, maxPriorityFeePerGas }];
+    for (const fees of [...raised, sent.fees]) {
       try {
-        await this.#broadcast(version, action, true);
+        await this.#broadcast(sent, fees, call.action, true);
+        return;
       } catch (error) {
-        this.#allowance?.report(sent.request.data ?? "0x", error);
-        // Mined in the meantime, already known, or the node is unreachable: the next attempt will show.
+        // The higher fee is above a spending limit, or could not be recorded.
         if (!(error instanceof SwarmkeepError)) throw error;
-        // The higher fee was refused, or could not be recorded.
-        if (error.code === "spending-limit" || !(error instanceof LedgerError)) continue;
+        this.#allowance?.report(call.data, error);
       }
-      return version;
     }
-    return sent;
   }
 
-  /** Signs a transaction, charges it to the spending limits and sends it. All transactions go through this method. */
-  async #broadcast(sent: Sent, action: string, isReplacement = false): Promise<void> {
-    const raw = await this.#wallet.signTransaction({ ...sent.request, ...sent.fees });
+  /**
+   * Signs a version of a transaction, charges it to the spending limits, records its hash and sends it. All transactions
+   * go through this method.
+   * @returns the endpoint's error, despite which the version may be mined; undefined if it was accepted
+   * @throws only before the version has left this process
+   */
+  async #broadcast(sent: Sent, fees: Fees, action: string, isReplacement = false): Promise<unknown> {
+    const raw = await this.#wallet.signTransaction({ ...sent.request, ...fees });
     const transaction = Transaction.from(raw);
     await this.#allowance?.charge(transaction, action, isReplacement, sent.ration);
-    const hash = transaction.hash ?? "";
+    const { nonce, gasLimit, hash } = transaction;
+    if (!sent.hashes.includes(String(hash))) {
+      await sent.entry?.store({ nonce, gasLimit, ...fees, hashes: [...sent.hashes, String(hash)] });
+      sent.hashes.push(String(hash));
+    }
+    sent.fees = fees;
     try {
       await this.#endpoint.send("eth_sendRawTransaction", [raw]);
     } catch (error) {
-      const { said, data } = rpcError(error);
-      if (said === undefined) throw error;
-      if (NO_FUNDS.test(said)) throw this.#noFunds(action, error);
+      const { said = "", data } = rpcError(error);
+      if (NO_FUNDS.test(said)) this.#allowance?.report(transaction.data, this.#noFunds(action, error));
       // Development nodes execute at once and answer with the revert, although the transaction is mined.
-      if (data === undefined && !ALREADY_KNOWN.test(said) && !MINED_AND_FAILED.test(said)) throw error;
+      if (data === undefined && !ALREADY_KNOWN.test(said) && !MINED_AND_FAILED.test(said)) {
+        sent.problem = error;
+        return error;
+      }
     }
-    if (!sent.hashes.includes(hash)) sent.hashes.push(hash);
+    sent.isAccepted = true;
+    return undefined;
   }
 
   async #receiptOf(sent: Sent, action: string): Promise<Receipt | undefined> {
@@ -297,6 +397,8 @@ export class TransactionSender {
       const answer = await this.#endpoint.send("eth_getTransactionReceipt", [hash]);
       if (typeof answer !== "object" || answer === null) continue;
       const { status, blockNumber, gasUsed, contractAddress } = readAnswer(RECEIPT, answer, this.#endpoint.label);
+      // Some nodes return a receipt for a pending transaction. One without a known status decides nothing either.
+      if (blockNumber === undefined || blockNumber === null || (status !== "0x0" && status !== "0x1")) continue;
       const receipt = {
         transactionHash: hash,
         blockNumber: Number(blockNumber),
@@ -359,7 +461,7 @@ export class TransactionSender {
   }
 
   /** EIP-1559: the tip suggested by the node, plus twice the base fee. */
-  async #fees(): Promise<Fees> {
+  async #fees(call?: Call): Promise<Fees> {
     const [block, suggested] = await Promise.all([
       this.#endpoint.send("eth_getBlockByNumber", ["latest", false]),
       this.#endpoint.send("eth_maxPriorityFeePerGas").catch(() => "0x3b9aca00"),
@@ -375,7 +477,8 @@ export class TransactionSender {
       throw new LedgerError("unsendable", message, { baseFee, limit: this.#maximumFee }, undefined, advice);
     }
     const tip = BigInt(String(suggested));
-    const maxFeePerGas = smaller(2n * baseFee + tip, this.#maximumFee);
+    const salt = call !== undefined && isPayment(call) ? BigInt(randomInt(FEE_SALT)) : 0n;
+    const maxFeePerGas = smaller(2n * baseFee + tip + salt, this.#maximumFee);
     return { maxFeePerGas, maxPriorityFeePerGas: smaller(tip, maxFeePerGas) };
   }
 
@@ -407,19 +510,23 @@ export class TransactionSender {
   }
 }
 
-function superseded(sent: Sent, action: string): LedgerError {
-  const message = `another transaction of the account replaced the one to ${action}`;
-  return new LedgerError("timeout", message, { hashes: sent.hashes });
+function isPayment({ value = 0n }: Call): boolean {
+  return value > 0n;
+}
+
+function unknownOutcome({ action }: Call, { hashes, request, entry }: Sent, cause: unknown): LedgerError {
+  const reason = cause instanceof Error ? cause.message : String(cause);
+  const message = `the outcome of the transaction to ${action} is unknown (${hashes.join(" or ")}): ${reason}`;
+  const advice =
+    entry &&
+    `Repeat the same command: it continues this payment, and makes no second one. To pay anew instead, first check at another node that the payment was not made, and remove ${entry.path}.`;
+  return new LedgerError("outcome-unknown", message, { hashes, nonce: request.nonce }, cause, advice);
 }
 
 function rpcError(error: unknown): { said: string | undefined; data: string | undefined } {
   if (!(error instanceof LedgerError) || error.code !== "rpc") return { said: undefined, data: undefined };
   const { message, data } = error.details;
   return { said: String(message), data: typeof data === "string" && data !== "0x" ? data : undefined };
-}
-
-function isNonceError(error: unknown): boolean {
-  return WRONG_NONCE.test(rpcError(error).said ?? "");
 }
 
 function hexBig(value: bigint): string {

@@ -384,7 +384,7 @@ describe("ledger layer on a mesh", () => {
       const [secondIsOut, behind] = [broadcast(), sender.send(pay)];
       await secondIsOut;
       giveUp.abort();
-      expect((await forgotten).code).to.equal("timeout");
+      expect((await forgotten).code).to.equal("outcome-unknown");
       const pending = await provider.request({ method: "eth_pendingTransactions", params: [] });
       const lowest = (pending as { hash: string; nonce: string; from: string }[])
         .filter(({ from }) => from.toLowerCase() === wallet.address.toLowerCase())

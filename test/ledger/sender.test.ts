@@ -76,7 +76,7 @@ describe("the sender of transactions", () => {
     const lost = failure(earlier.send({ ...call, action: "do something first" }));
     while (sent().length === 0) await endpoint.send("eth_blockNumber");
     earlier.close();
-    expect((await lost).code).to.equal("timeout");
+    expect((await lost).code).to.equal("outcome-unknown");
 
     const later = new TransactionSender({ endpoint, wallet, pollMs: 20, replaceAfterMs: 50 });
     const done = later.send({ ...call, action: "do something else" });

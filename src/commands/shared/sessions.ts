@@ -2,6 +2,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
+import { Wallet } from "ethers";
+
 import { parseAddress } from "../../ledger/address.js";
 import type { TransactionSender } from "../../ledger/sender.js";
 import {
@@ -109,7 +111,8 @@ export async function asValidator<T>(
   return withLedger(mesh, async (ledger) => {
     let place = former ? formerLedger(ledger) : ledger;
     if (abandoned !== undefined) place = await abandonedLedger(ledger, parseAddress(abandoned, "--abandoned"));
-    return withSender(ledger.endpoint, privateKey, (sender) => work(place, sender));
+    const account = { wallet: new Wallet(privateKey), payments: join(folder, "payments") };
+    return withSender(ledger.endpoint, account, (sender) => work(place, sender));
   });
 }
 

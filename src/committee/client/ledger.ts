@@ -19,6 +19,7 @@ import { checkSuccessor } from "../../ledger/moves/successor-check.js";
 import { type Places, placesOf } from "../../ledger/places.js";
 import { RELEASES, type Release, releaseOf } from "../../ledger/compat/release.js";
 import { TransactionSender } from "../../ledger/sender.js";
+import { PaymentJournal } from "../../ledger/payment-journal.js";
 import { SharedSender } from "../../ledger/shared-sender.js";
 import type { Allowance } from "../../ledger/spending/allowance.js";
 import { hexNumber } from "../../ledger/source.js";
@@ -195,13 +196,19 @@ export function assertNotMoving({ places }: Pick<MeshLedger, "places">): void {
   });
 }
 
-/** An account that several processes use. `turns` is the folder of the lock that serialises their transactions. */
+/** An account with the folders that belong to it. */
 export interface SharedAccount {
   readonly wallet: Account;
-  readonly turns: string;
+  /** The folder of the lock that serialises the transactions of several processes. */
+  readonly turns?: string;
+  /** The folder of the payments that no command has reported yet. */
+  readonly payments?: string;
 }
 
-/** Runs `work` with a transaction sender, and closes the sender afterwards. A string `account` is a private key. */
+/**
+ * Runs `work` with a transaction sender, and closes the sender afterwards. A string `account` is a private key. A
+ * payment counts as reported once `work` has succeeded.
+ */
 export async function withSender<T>(
   endpoint: Endpoint,
   account: string | Account | SharedAccount,
@@ -209,14 +216,18 @@ export async function withSender<T>(
   allowance?: Allowance,
 ): Promise<T> {
   const given = typeof account === "string" ? new Wallet(account) : account;
-  const sender =
-    "turns" in given
-      ? new SharedSender({ endpoint, wallet: given.wallet, turns: given.turns, pollMs: 250, allowance })
-      : new TransactionSender({ endpoint, wallet: given, pollMs: 250, allowance });
+  const { wallet, turns, payments }: SharedAccount = "wallet" in given ? given : { wallet: given };
+  const journal = payments === undefined ? undefined : new PaymentJournal(payments);
+  const options = { endpoint, wallet, pollMs: 250, allowance, journal };
+  const sender = turns === undefined ? new TransactionSender(options) : new SharedSender({ ...options, turns });
+  let isReported = false;
   try {
-    return await work(sender);
+    const result = await work(sender);
+    isReported = true;
+    return result;
   } finally {
     sender.close();
+    await journal?.close(isReported);
   }
 }
 

@@ -45,7 +45,8 @@ export async function addStake(
   const { contracts, addresses } = ledger;
   const data = contracts.registry.interface.encodeFunctionData("addStake");
   const receipt = await sender.send({ to: addresses.registry, data, value: amount, action: "add stake" });
-  return { stake: stake + amount, receipt };
+  // The stake that was read may already include a continued payment.
+  return { stake: receipt.isContinued ? (await ownEntry(ledger, sender, "active")).stake : stake + amount, receipt };
 }
 
 /** Describes what `startExit` will do. @throws SwarmkeepError `wrong-state` */
