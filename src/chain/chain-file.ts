@@ -2,11 +2,11 @@
 import * as v from "../base/encoding/schema.js";
 import { PUBLIC_FILE, readLimited, writeAtomically } from "../base/runtime/atomic-file.js";
 import { type Roster, ROSTER, readChainData } from "./roster.js";
+import { LATEST_TIME } from "./rules.js";
 
 export const CHAIN_FILE = "chain.json";
 const FORMAT = 1;
 const MAXIMUM_ACCOUNTS = 4_096;
-const LATEST_TIME = 2 ** 33;
 
 export interface ChainGenesis {
   /** Seconds since 1970. */

@@ -12,7 +12,7 @@ import { formatEndpoint, parseEndpoint } from "../base/net/endpoint.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../base/net/tls-identity.js";
 import { makeFolder, readLimited, writeAtomically, writeIfAbsent } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { type ChainNode, type Change, type Roster, CHANGE, NODE_ADDRESS, readChainData } from "./roster.js";
+import { type ChainNode, type Change, type Roster, CHANGE, NODE_ADDRESS, allNodes, readChainData } from "./roster.js";
 
 export const DEFAULT_RPC_PORT = 8545;
 const KEYS_FILE = "keys.json";
@@ -120,15 +120,18 @@ export async function openNodeFolder(data: string): Promise<NodeFolder> {
   };
 }
 
-/** Returns the place of the folder's node in a roster, or -1. */
-export function seatOf({ identity }: NodeFolder, { nodes }: Roster): number {
-  return nodes.findIndex(
-    ({ voteKey, certificate }) => voteKey === identity.voteKey && certificate === identity.certificate,
-  );
+export function isOwn({ identity }: NodeFolder, { voteKey, certificate }: ChainNode): boolean {
+  return voteKey === identity.voteKey && certificate === identity.certificate;
 }
 
+/** Returns the place of the folder's node among the voting nodes of a roster, or -1. */
+export function seatOf(folder: NodeFolder, { nodes }: Roster): number {
+  return nodes.findIndex((node) => isOwn(folder, node));
+}
+
+/** Returns the other nodes of a roster, including its readers. */
 export function peersOf(folder: NodeFolder, roster: Roster): ChainNode[] {
-  return roster.nodes.filter(({ certificate }) => certificate !== folder.identity.certificate);
+  return allNodes(roster).filter(({ certificate }) => certificate !== folder.identity.certificate);
 }
 
 /** Returns the change that this node's operator has approved last, with that one approval. */

@@ -1,24 +1,48 @@
-/** An operator's work on a running ledger: the state of its nodes, and the approval of a replacement. */
+/** An operator's work on a running ledger: the state of its nodes, and the approval of a change. */
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { quotedText } from "../base/statements/text.js";
-import { type NodeFolder, seatOf, writeOwnApproval } from "./node-folder.js";
+import { when } from "../base/statements/time.js";
+import { type ChangeRequest, badChange, describeChange, requestedRoster } from "./change-request.js";
+import { type NodeFolder, isOwn, seatOf, writeOwnApproval } from "./node-folder.js";
 import { LinkClient, type PeerReport } from "./node/link.js";
 import { withApprovals } from "./node/membership.js";
+import { obstacleTo, outdatedNodes } from "./node/readiness.js";
 import { chainOf } from "./node/supervisor.js";
-import { type ChainNode, type Roster, quorumSize, rosterDigest, signApproval, validApprovals } from "./roster.js";
+import {
+  type ChainNode,
+  type Roster,
+  type Step,
+  allNodes,
+  checkStep,
+  isSameNode,
+  quorumSize,
+  rosterDigest,
+  signApproval,
+  stayingNodes,
+  stepBetween,
+  validApprovals,
+} from "./roster.js";
+import { FORK_NOTICE_SECONDS, lateFork, scheduled } from "./rules.js";
 
 const APPROVAL_SECONDS = 7 * 86_400;
 
 /**
- * Asks all nodes of the roster for their state. The local node is asked at its listening address, since a machine
+ * Asks nodes for their state, by default the voting ones. The local node is asked at its listening address, since a machine
  * cannot always reach its own public address.
  */
-async function reportsOf(folder: NodeFolder, roster: Roster): Promise<(PeerReport | undefined)[]> {
+async function reportsOf(
+  folder: NodeFolder,
+  roster: Roster,
+  nodes = roster.nodes,
+): Promise<(PeerReport | undefined)[]> {
   const endpoint = folder.settings.listen.replace(/^0\.0\.0\.0:/, "127.0.0.1:").replace("[::]", "[::1]");
-  const nodes = roster.nodes.map((node, seat) => (seat === seatOf(folder, roster) ? { ...node, endpoint } : node));
+  const asked = nodes.map((node) => (isOwn(folder, node) ? { ...node, endpoint } : node));
   const link = new LinkClient(folder);
-  const reports = await link.reports(nodes).finally(() => link.close());
-  return nodes.map((node) => reports.find((report) => report.node === node));
+  const reports = await link.reports(asked).finally(() => link.close());
+  return nodes.map((node, i) => {
+    const report = reports.find((one) => one.node === asked[i]);
+    return report && { ...report, node };
+  });
 }
 
 function stateOf(report: PeerReport | undefined): "unreachable" | "joining" | "following" | "voting" {
@@ -30,50 +54,147 @@ function stateOf(report: PeerReport | undefined): "unreachable" | "joining" | "f
 /** Returns the state of each node, as that node reports it. */
 export async function chainStatus(folder: NodeFolder) {
   const { roster } = await chainOf(folder);
-  const reports = await reportsOf(folder, roster);
+  const [reports, readers] = await Promise.all([reportsOf(folder, roster), readersOf(folder, roster)]);
   const nodes = roster.nodes.map(({ name, endpoint }, seat) => {
     const report = reports[seat];
-    return { name, endpoint, state: stateOf(report), height: report?.height, oldest: report?.base };
+    return {
+      name,
+      endpoint,
+      state: stateOf(report),
+      height: report?.height,
+      oldest: report?.base,
+      versions: report?.versions,
+    };
   });
-  return { chainId: roster.chainId, roster: rosterDigest(roster), quorum: quorumSize(roster), nodes };
+  return {
+    chainId: roster.chainId,
+    roster: rosterDigest(roster),
+    quorum: quorumSize(roster),
+    nodes,
+    readers,
+    ...rulesOf(roster),
+  };
+}
+
+async function readersOf(folder: NodeFolder, roster: Roster) {
+  const { readers = [] } = roster;
+  const reports = await reportsOf(folder, roster, readers);
+  return readers.map(({ name, endpoint }, i) => {
+    const report = reports[i];
+    const state = report === undefined ? "unreachable" : report.isCatchingUp ? "joining" : "reading";
+    return { name, endpoint, state, height: report?.height, versions: report?.versions };
+  });
+}
+
+function rulesOf({ serial, forks, coin = [] }: Roster) {
+  const created = coin.map(({ account, gwei }) => ({ account, gwei }));
+  return { serial, forks: Object.fromEntries(scheduled(forks)), created };
+}
+
+/** The state of a change after an operator's approval. */
+export type Progress = {
+  readonly approvals: number;
+  readonly needed: number;
+  /** The expiry of this operator's approval, in seconds since 1970. */
+  readonly until: number;
+  /** The number of the roster that the change creates. */
+  readonly serial: number;
+  /** Its digest, which all approvers must see alike. */
+  readonly roster: string;
+  /** One line for each difference. */
+  readonly change: readonly string[];
+  /** The reason for which the nodes now hold the change back, even if it has enough approvals. */
+  readonly obstacle?: string | undefined;
+};
+
+/** Gets the lines of `Progress.change` before anything is signed, and throws to refuse. */
+export type Confirm = (change: readonly string[]) => Promise<void>;
+
+/**
+ * Approves a change of the ledger's nodes and rules. The running node passes the approval on.
+ * @returns undefined if the request is in force already
+ * @throws SwarmkeepError `bad-change`, also at a node that leaves; `outdated-nodes`, `bad-chain-data`, and those of `chainOf`
+ */
+export async function approveChange(
+  folder: NodeFolder,
+  request: ChangeRequest,
+  confirm?: Confirm,
+): Promise<Progress | undefined> {
+  const { roster: from } = await chainOf(folder);
+  const next = requestedRoster(from, request);
+  return next && approve(folder, from, stepBetween(from, next), badChange, confirm);
 }
 
 /**
- * Approves that `node` replaces the node of the operator `name`. The running node passes the approval on.
- * @throws SwarmkeepError `bad-replacement`, `bad-chain-data`
+ * Approves that `node` replaces the voting node of the operator `name`.
+ * @throws SwarmkeepError `bad-replacement`, `outdated-nodes`, `bad-chain-data`
  */
-export async function approveReplacement(folder: NodeFolder, name: string, node: ChainNode) {
+export async function approveReplacement(folder: NodeFolder, name: string, node: ChainNode): Promise<Progress> {
   const { roster: from } = await chainOf(folder);
-  const [seat, by] = [from.nodes.findIndex((one) => one.name === name), seatOf(folder, from)];
+  const seat = from.nodes.findIndex((one) => one.name === name);
   if (seat < 0) {
     const names = from.nodes.map((one) => quotedText(one.name)).join(", ");
-    throw refused(`no node belongs to ${quotedText(name)}`, `Name one of ${names}.`);
+    throw badReplacement(`no node belongs to ${quotedText(name)}`, `Name one of ${names}.`);
   }
-  if (by < 0 || by === seat) {
+  const isReader = from.readers?.some((reader) => isSameNode(reader, node)) === true;
+  const next = isReader ? requestedRoster(from, { remove: [name], add: [node] }) : undefined;
+  return approve(folder, from, next === undefined ? { seat, node } : { next }, badReplacement);
+}
+
+async function approve(
+  folder: NodeFolder,
+  from: Roster,
+  step: Step,
+  refused: typeof badChange,
+  confirm?: Confirm,
+): Promise<Progress> {
+  const [by, next] = [seatOf(folder, from), checkStep(from, step)];
+  if (!stayingNodes(from, step).some((node) => node === from.nodes[by])) {
     throw refused(
-      "only the nodes that stay in the roster approve a replacement",
+      "only the nodes that vote before and after a change approve it",
       "Ask the other operators to run this command.",
     );
   }
-  const reports = await reportsOf(folder, from);
-  const own = reports[by];
+  const reports = (await reportsOf(folder, from, allNodes(from))).filter((report) => report !== undefined);
+  const own = reports.find(({ node }) => node === from.nodes[by]);
   if (own === undefined || own.isCatchingUp) {
     throw refused(
       "your node does not run, or has not caught up",
       "Start it with `swarmkeep chain run`, and repeat the command.",
     );
   }
+  const outdated = outdatedNodes(from, step, reports);
+  if (outdated !== undefined) {
+    throw new SwarmkeepError(`the change was not approved: ${outdated}`, {
+      kind: "refused",
+      code: "outdated-nodes",
+      advice: "Have their operators upgrade Swarmkeep and restart `chain run`, one at a time. Then repeat the command.",
+    });
+  }
+  const late = lateFork(from.forks, next.forks, own.time);
+  if (late !== undefined) {
+    throw refused(
+      `the old and the new time of the fork ${late} must both be after ${when(own.time + FORK_NOTICE_SECONDS)}`,
+      "Leave an hour between the last approval and the fork. A fork that is nearer cannot be moved.",
+    );
+  }
+  const lines = describeChange(from, next);
+  await confirm?.(lines);
   const until = own.time + APPROVAL_SECONDS;
-  const signature = signApproval(folder.tls.key, from, { seat, node }, until);
-  const change = { from, seat, node, approvals: [{ by, until, signature }] };
+  const signature = signApproval(folder.tls.key, from, step, until);
+  const change = { from, ...step, approvals: [{ by, until, signature }] };
   await writeOwnApproval(folder, change);
-  const all = withApprovals(
-    change,
-    reports.filter((report) => report !== undefined),
-  );
-  return { approvals: validApprovals(all, own.time).length, needed: quorumSize(from), until };
+  return {
+    approvals: validApprovals(withApprovals(change, reports), own.time).length,
+    needed: quorumSize(from),
+    until,
+    serial: next.serial,
+    roster: rosterDigest(next),
+    change: lines,
+    obstacle: obstacleTo(from, step, reports),
+  };
 }
 
-function refused(message: string, advice: string): SwarmkeepError {
+function badReplacement(message: string, advice: string): SwarmkeepError {
   return new SwarmkeepError(message, { kind: "refused", code: "bad-replacement", advice });
 }

@@ -1,4 +1,4 @@
-/** The roster lists the nodes that vote on a consortium's ledger. A quorum of their operators can replace one of them. */
+/** The roster lists the nodes and rules of a consortium's ledger. A quorum of their operators can approve the next one. */
 import { type KeyObject, X509Certificate, createHash, sign, verify } from "node:crypto";
 
 import { secp256k1 } from "@noble/curves/secp256k1.js";
@@ -10,6 +10,7 @@ import { type Endpoint, parseEndpoint } from "../base/net/endpoint.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../base/statements/quorum.js";
 import { visibleText } from "../base/statements/text.js";
+import { type Credit, type ForkTimes, CREDIT, FORK_TIMES, MAXIMUM_CREDITS, lateFork, scheduled } from "./rules.js";
 
 /** The public description of a node, which is the field `node` of a member file. */
 export interface ChainNode {
@@ -29,9 +30,15 @@ export interface ChainNode {
 
 export interface Roster {
   readonly chainId: number;
-  /** The number of replacements so far. It keeps an approval from being used twice. */
+  /** The number of changes so far. It keeps an approval from being used twice. */
   readonly serial: number;
+  /** The nodes that vote. */
   readonly nodes: readonly ChainNode[];
+  /** The nodes that only get blocks. They neither vote nor approve, and no other node relies on their reports. */
+  readonly readers?: readonly ChainNode[] | undefined;
+  readonly forks?: ForkTimes | undefined;
+  /** The coin that was created together with this roster. The next roster does not inherit it. */
+  readonly coin?: readonly Credit[] | undefined;
 }
 
 /** Puts `node` in the place `seat` of a roster. */
@@ -39,6 +46,9 @@ export interface Replacement {
   readonly seat: number;
   readonly node: ChainNode;
 }
+
+/** Describes the next roster. A replacement is the short form, and the only valid one for the rosters that it can express. */
+export type Step = Replacement | { readonly next: Roster };
 
 export interface Approval {
   /** The approver's place in the roster. */
@@ -48,12 +58,11 @@ export interface Approval {
   readonly signature: string;
 }
 
-/** A replacement with everything that is needed to check it against the digest in a block header. */
-export interface Change extends Replacement {
-  readonly from: Roster;
-  readonly approvals: readonly Approval[];
-}
+/** A step with everything that is needed to check it against the digest in a block header. */
+export type Change = Step & { readonly from: Roster; readonly approvals: readonly Approval[] };
 
+/** With the voting nodes, they stay below the 50 peers that geth dials. */
+const MAXIMUM_READERS = 16;
 const PORTS = { comet: 0, geth: 1, link: 2 } as const;
 const UNIQUE = ["name", "endpoint", "voteKey", "cometId", "gethId", "certificate"] as const;
 
@@ -77,54 +86,120 @@ export function witnessCount(roster: Roster): number {
   return roster.nodes.length - quorumSize(roster) + 1;
 }
 
-export function rosterDigest({ chainId, serial, nodes }: Roster): string {
-  const text = JSON.stringify([chainId, serial, nodes.map((node) => UNIQUE.map((name) => node[name]))]);
+/** Returns the nodes that may connect: those that vote, and the readers. */
+export function allNodes({ nodes, readers = [] }: Roster): ChainNode[] {
+  return [...nodes, ...readers];
+}
+
+export function isSameNode(one: ChainNode, other: ChainNode): boolean {
+  return UNIQUE.every((field) => one[field] === other[field]);
+}
+
+/** Returns whether a roster has nothing but voting nodes. */
+export function isPlain({ readers = [], forks, coin = [] }: Roster): boolean {
+  return readers.length + scheduled(forks).length + coin.length === 0;
+}
+
+export function rosterDigest(roster: Roster): string {
+  const { chainId, serial, nodes, readers = [], forks, coin = [] } = roster;
+  const rows = (list: readonly ChainNode[]): string[][] => list.map((node) => UNIQUE.map((name) => node[name]));
+  const rest = isPlain(roster) ? [] : [rows(readers), scheduled(forks), coin.map((one) => [one.account, one.gwei])];
+  const text = JSON.stringify([chainId, serial, rows(nodes), ...rest]);
   return toHex0x(createHash("sha256").update(text).digest());
 }
 
-/** @throws SwarmkeepError `bad-chain-data` if the result would list a name, an address or a key twice */
-export function replaced(roster: Roster, { seat, node }: Replacement): Roster {
-  return checkedRoster({ chainId: roster.chainId, serial: roster.serial + 1, nodes: roster.nodes.with(seat, node) });
+export function nextRoster(from: Roster, step: Step): Roster {
+  if ("next" in step) return step.next;
+  const { coin: _, ...kept } = from;
+  return { ...kept, serial: from.serial + 1, nodes: from.nodes.with(step.seat, step.node) };
 }
 
-function approvalMessage(from: Roster, replacement: Replacement, until: number): Buffer {
-  const digests = [from, replaced(from, replacement)].map(rosterDigest);
-  return Buffer.from(`swarmkeep chain replacement ${digests.join(" ")} ${until}`);
+/** Returns the valid form of the step between two rosters. */
+export function stepBetween(from: Roster, next: Roster): Step {
+  const seat = Math.max(
+    0,
+    from.nodes.findIndex((node, i) => !isSameNode(node, next.nodes[i] ?? node)),
+  );
+  const short = { seat, node: next.nodes[seat] as ChainNode };
+  return rosterDigest(nextRoster(from, short)) === rosterDigest(next) ? short : { next };
 }
 
-export function signApproval(key: KeyObject, from: Roster, replacement: Replacement, until: number): string {
-  return sign("sha256", approvalMessage(from, replacement, until), key).toString("base64");
+/** Returns the nodes that vote both before and after a step, with the same keys and address. */
+export function stayingNodes(from: Roster, step: Step): ChainNode[] {
+  return from.nodes.filter((node, seat) =>
+    "next" in step ? step.next.nodes.some((other) => isSameNode(node, other)) : seat !== step.seat,
+  );
 }
 
 /**
- * Returns the approvals that count at `time`, one for each node. The approval of the node that leaves does not count,
- * since the others must be able to go on without it while its successor joins.
+ * Checks the rules for a step that depend neither on the time nor on approvals, and returns the next roster.
+ * @throws SwarmkeepError `bad-chain-data`
+ */
+export function checkStep(from: Roster, step: Step): Roster {
+  if ("seat" in step && step.seat >= from.nodes.length) throw badData(`the roster has no seat ${step.seat}`);
+  const next = checkedRoster(nextRoster(from, step));
+  if (next.chainId !== from.chainId || next.serial !== from.serial + 1) {
+    throw badData(`the next roster must be number ${from.serial + 1} of the chain ${from.chainId}`);
+  }
+  // With a second form, a proposer could make an approved replacement unreadable for nodes that know only the first.
+  if ("next" in step && "seat" in stepBetween(from, next)) throw badData("a replacement must have its short form");
+  // CometBFT takes one more block from the former voters, without those that leave. Then the new ones may still be joining.
+  const [staying, needed] = [stayingNodes(from, step).length, Math.max(quorumSize(from), quorumSize(next))];
+  if (staying < needed) {
+    throw badData(`only ${staying} nodes would vote both before and after the change, and ${needed} must`);
+  }
+  return next;
+}
+
+function approvalMessage(from: Roster, step: Step, until: number): Buffer {
+  const digests = [from, nextRoster(from, step)].map(rosterDigest);
+  return Buffer.from(`swarmkeep chain replacement ${digests.join(" ")} ${until}`);
+}
+
+export function signApproval(key: KeyObject, from: Roster, step: Step, until: number): string {
+  return sign("sha256", approvalMessage(from, step, until), key).toString("base64");
+}
+
+/**
+ * Returns the approvals that count at `time`, one for each node. The approval of a node that leaves does not count,
+ * since the others must be able to go on without it.
  */
 export function validApprovals(change: Change, time: number): Approval[] {
+  const staying = stayingNodes(change.from, change);
   return change.from.nodes.flatMap((node, seat) => {
     const approval = change.approvals.find(({ by }) => by === seat);
-    if (approval === undefined || seat === change.seat || approval.until < time) return [];
+    if (approval === undefined || !staying.includes(node) || approval.until < time) return [];
     const message = approvalMessage(change.from, change, approval.until);
     const signature = Buffer.from(approval.signature, "base64");
     return verify("sha256", message, publicKeyOf(node.certificate), signature) ? [approval] : [];
   });
 }
 
-/** @param digest of the roster in force */
+/** Returns whether a block of this time may carry a change that `CHANGE` has read. @param digest of the roster in force */
 export function isApproved(change: Change, digest: string, time: number): boolean {
-  return rosterDigest(change.from) === digest && validApprovals(change, time).length >= quorumSize(change.from);
+  const { from } = change;
+  return (
+    rosterDigest(from) === digest &&
+    lateFork(from.forks, nextRoster(from, change).forks, time) === undefined &&
+    validApprovals(change, time).length >= quorumSize(from)
+  );
 }
 
 /** @throws SwarmkeepError `bad-chain-data` */
 export function checkedRoster(roster: Roster): Roster {
-  const { nodes } = roster;
-  if (nodes.length < MINIMUM_COMMITTEE || nodes.length > MAXIMUM_COMMITTEE) {
-    throw badData(`a consortium needs ${MINIMUM_COMMITTEE} to ${MAXIMUM_COMMITTEE} nodes, not ${nodes.length}`);
+  const { length } = roster.nodes;
+  if (length < MINIMUM_COMMITTEE || length > MAXIMUM_COMMITTEE) {
+    throw badData(`a consortium needs ${MINIMUM_COMMITTEE} to ${MAXIMUM_COMMITTEE} nodes, not ${length}`);
   }
+  const nodes = allNodes(roster);
   for (const field of UNIQUE) {
     const twice = nodes.find((node, i) => nodes.findIndex((other) => other[field] === node[field]) !== i);
     if (twice !== undefined) throw badData(`the node of ${visibleText(twice.name)} has the ${field} of another node`);
   }
+  // geth does not start with forks in another order.
+  const forks = scheduled(roster.forks);
+  const early = forks.find(([, time], i) => time < (forks[i - 1]?.[1] ?? 0));
+  if (early !== undefined) throw badData(`the fork ${early[0]} must not begin before the fork that precedes it`);
   return roster;
 }
 
@@ -150,6 +225,9 @@ export const ROSTER: v.Schema<Roster> = v.pipe(
     chainId: v.integer(Number.MAX_SAFE_INTEGER, 1),
     serial: v.integer(),
     nodes: v.list(NODE, MAXIMUM_COMMITTEE),
+    readers: v.optional(v.list(NODE, MAXIMUM_READERS)),
+    forks: v.optional(FORK_TIMES),
+    coin: v.optional(v.list(CREDIT, MAXIMUM_CREDITS)),
   }),
   v.transform((roster) => checkedRoster(roster)),
 );
@@ -160,12 +238,20 @@ export const APPROVAL: v.Schema<Approval> = v.object({
   signature: v.text("a signature in base64", /^[\w+/=]{1,100}$/),
 });
 
+const APPROVALS = v.list(APPROVAL, MAXIMUM_COMMITTEE);
+
 export const CHANGE: v.Schema<Change> = v.pipe(
-  v.object({ from: ROSTER, seat: v.integer(), node: NODE, approvals: v.list(APPROVAL, MAXIMUM_COMMITTEE) }),
-  v.forward(
-    v.check(({ from, seat }) => seat < from.nodes.length, "a seat of the roster"),
-    ["seat"],
+  v.union(
+    [
+      v.object({ from: ROSTER, seat: v.integer(), node: NODE, approvals: APPROVALS }),
+      v.object({ from: ROSTER, next: ROSTER, approvals: APPROVALS }),
+    ],
+    "a roster with its approved successor",
   ),
+  v.transform((change) => {
+    checkStep(change.from, change);
+    return change;
+  }),
 );
 
 /** Parses and validates JSON. @throws SwarmkeepError `bad-chain-data` */

@@ -1,20 +1,21 @@
 /** `swarmkeep chain ...`: commands for an organisation's node of a consortium's ledger. */
 import type { Command } from "commander";
 
-import * as v from "../base/encoding/schema.js";
 import { parseAddress } from "../ledger/address.js";
 import { createLogger } from "../base/runtime/log.js";
 import { limitYoungGeneration } from "../base/runtime/memory.js";
 import { parseCount } from "../base/runtime/option-values.js";
 import { stopOnSignal } from "../base/runtime/signals.js";
 import { formatEther } from "../base/statements/ether.js";
-import { quotedText } from "../base/statements/text.js";
+import { quotedText, visibleText } from "../base/statements/text.js";
 import { when } from "../base/statements/time.js";
-import { NODE, readChainData } from "../chain/roster.js";
-import { type CommandContext, action, parseAmount, readInput } from "../terminal/command.js";
+import { describeCredit } from "../chain/change-request.js";
+import type { Versions } from "../chain/node/link.js";
+import { type CommandContext, action, parseAmount } from "../terminal/command.js";
 import { type NodeFolder, openNodeFolder } from "../chain/node-folder.js";
 import { runNode } from "../chain/node/supervisor.js";
-import { approveReplacement, chainStatus } from "../chain/operation.js";
+import { chainStatus } from "../chain/operation.js";
+import { registerChanges } from "./chain-changes.js";
 
 /** Shutdown timeout, long enough for both geth and CometBFT to exit. */
 const STOP_MILLISECONDS = 25_000;
@@ -32,12 +33,7 @@ export function register(group: Command): void {
     )
     .action(action(run));
   group.command("status").description("show the nodes of the ledger, and which of them vote").action(action(status));
-  group
-    .command("replace")
-    .description("approve the replacement of another operator's node; it takes effect when a quorum has approved it")
-    .argument("<operator>", "name of the operator whose node leaves")
-    .requiredOption("--member <file>", "member.json with the node that takes its place")
-    .action(action(replace));
+  registerChanges(group);
   group
     .command("pay")
     .description("send funds from this validator's account, for example to a new registrar or validator")
@@ -85,18 +81,28 @@ async function status(context: CommandContext): Promise<void> {
       ({ name, endpoint, state, height }) =>
         `${state.padEnd(12)} ${endpoint}  block ${height ?? "unknown"}  operator ${quotedText(name)}`,
     ),
+    ...linesOfRoster(found),
   ];
   context.print(found, lines.join("\n"));
 }
 
-async function replace(context: CommandContext, { member }: { readonly member: string }, name: string): Promise<void> {
-  const { node } = readChainData(v.object({ node: NODE }), await readInput(member, 65_536), member);
-  const result = await approveReplacement(await folderOf(context), name, node);
-  const lines = [
-    `approved     ${node.endpoint} of ${quotedText(node.name)} replaces the node of ${quotedText(name)}`,
-    `approvals    ${result.approvals} of the ${result.needed} that are needed; yours counts until ${when(result.until)}`,
+/** Describes the readers, the rules, and the programs of each node that answers. */
+function linesOfRoster({ nodes, readers, forks, created }: Awaited<ReturnType<typeof chainStatus>>): string[] {
+  const programs = (versions: Versions | undefined): string =>
+    Object.entries(versions ?? {})
+      .map(([program, version]) => `${program} ${visibleText(version)}`)
+      .join(", ") || "unknown: an older Swarmkeep";
+  return [
+    ...readers.map(
+      ({ name, endpoint, state, height }) =>
+        `${state.padEnd(12)} ${endpoint}  block ${height ?? "unknown"}  operator ${quotedText(name)}  reader`,
+    ),
+    ...Object.entries(forks).map(([name, time]) => `fork         ${name} from ${when(time)}`),
+    ...created.map((credit) => `created      ${describeCredit(credit)}, by the last change`),
+    ...[...nodes, ...readers]
+      .filter(({ height }) => height !== undefined)
+      .map(({ name, versions }) => `versions     ${quotedText(name)}  ${programs(versions)}`),
   ];
-  context.print(result, lines.join("\n"));
 }
 
 async function pay(

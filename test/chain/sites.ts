@@ -5,10 +5,11 @@ import { join } from "node:path";
 import { Wallet } from "ethers";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
+import { httpRequest } from "../../src/base/net/http-request.js";
 import type { ChainFile } from "../../src/chain/chain-file.js";
 import { foundChain } from "../../src/chain/founding.js";
 import { type NodeFolder, initialiseNode } from "../../src/chain/node-folder.js";
-import { type ChainNode, type Change, type Roster, signApproval } from "../../src/chain/roster.js";
+import { type ChainNode, type Change, type Roster, type Step, signApproval } from "../../src/chain/roster.js";
 import { CHAIN_PARAMETERS } from "../../src/committee/client/chains.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
 
@@ -34,11 +35,22 @@ export function skipWithout(context: Mocha.Context, ...programs: string[]): void
   context.skip();
 }
 
-async function site(name: string): Promise<Site> {
+export async function site(name: string): Promise<Site> {
   const [rpcPort = 0, first] = await freePorts(4);
   const [data, listen] = [await scratchFolder(), `127.0.0.1:${first}`];
   const folder = await initialiseNode(data, { listen, endpoint: listen, rpcPort });
   return { data, folder, node: { name, ...folder.identity } };
+}
+
+export async function rpc({ folder }: Site, method: string, ...params: unknown[]): Promise<unknown> {
+  const { body } = await httpRequest(`http://127.0.0.1:${folder.settings.rpcPort}`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ jsonrpc: "2.0", id: 1, method, params }),
+    maximumBytes: 1 << 20,
+    milliseconds: 5_000,
+  });
+  return JSON.parse(body.toString()).result;
 }
 
 export async function consortium(): Promise<Consortium> {
@@ -56,17 +68,15 @@ export async function consortium(): Promise<Consortium> {
 }
 
 /** Returns the replacement of the fourth founder by the newcomer, with the approvals of `seats`. */
-export function changeBy(
-  { sites, chain }: Consortium,
-  seats: number[],
-  until: number,
-  from: Roster = chain.roster,
-): Change {
-  const replacement = { seat: 3, node: sites[4].node };
-  const approvals = seats.map((by) => ({
-    by,
-    until,
-    signature: signApproval((sites[by] as Site).folder.tls.key, from, replacement, until),
-  }));
-  return { from, ...replacement, approvals };
+export function changeBy(world: Consortium, seats: number[], until: number, from: Roster = world.chain.roster): Change {
+  return approved(world, from, { seat: 3, node: world.sites[4].node }, seats, until);
+}
+
+/** Returns a step with the approvals of the nodes in the places `seats` of `from`. */
+export function approved({ sites }: Consortium, from: Roster, step: Step, seats: number[], until: number): Change {
+  const approvals = seats.map((by) => {
+    const { folder } = sites.find(({ node }) => node.name === from.nodes[by]?.name) as Site;
+    return { by, until, signature: signApproval(folder.tls.key, from, step, until) };
+  });
+  return { from, ...step, approvals };
 }

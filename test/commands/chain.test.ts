@@ -68,6 +68,22 @@ describe("the commands of a consortium's ledger", function () {
     expect(await chainOf(folder, path).catch(String)).to.contain("a different genesis");
   });
 
+  it("refuse a change that is malformed, or that no running node would pass on", async () => {
+    const account = `0x${"11".repeat(20)}`;
+    for (const [line, message] of Object.entries({
+      "fork bpo1 tomorrow": "is not a time in UTC",
+      "fork bpo1 2031-02-30T00:00:00Z": "is not a time in UTC",
+      "fork amsterdam 2031-05-31T12:00:00Z": "Name bpo1 or bpo2",
+      [`mint ${account} 1000001ETH`]: "at most 1000000 ETH",
+      [`mint ${account} 1ETH --yes`]: "your node does not run",
+      "remove b": "needs 4 to 32 nodes",
+      "remove x": "no node belongs to",
+    })) {
+      expect((await run("a", `chain ${line}`)).stderr, line).to.contain(message);
+    }
+    expect((await run("a", "chain add --member", member("b"))).stdout).to.contain("has this change already");
+  });
+
   it("name the command that installs a missing engine", async () => {
     const before = process.env["PATH"];
     process.env["PATH"] = root;

@@ -6,9 +6,9 @@ import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import type { Logger } from "../../base/runtime/log.js";
-import { type Change, type Roster, isApproved, replaced, rosterDigest } from "../roster.js";
+import { type Change, type Roster, isApproved, nextRoster, rosterDigest } from "../roster.js";
 import type { Application, BlockRequest, ValidatorUpdate } from "./abci.js";
-import { type Block, type Engine, InvalidBlock } from "./engine.js";
+import { type Block, type Engine, type Slot, InvalidBlock } from "./engine.js";
 import { type Proposal, decodeProposal, encodeProposal } from "./proposal.js";
 
 /**
@@ -36,7 +36,7 @@ export interface BridgeOptions {
   readonly retainedBlocks?: number | undefined;
   readonly log: Logger;
   admits(cometId: string): boolean;
-  /** Returns the replacement of a roster node that this node's operator wants, with the approvals collected so far. */
+  /** Returns the change that this node's operator wants, with the approvals collected so far. */
   wantedChange(): Change | undefined;
   /** Receives each roster that is decided, also when old blocks are replayed. */
   onRoster(roster: Roster): Promise<void>;
@@ -53,19 +53,19 @@ export async function createBridge(options: BridgeOptions): Promise<Application>
   let offered = "";
 
   const timeOf = (request: BlockRequest): number => Math.max(head.time + 1, request.time);
-  const slotOf = (request: BlockRequest, change: Change | undefined): Omit<Block, "hash"> => ({
-    number: request.height,
-    time: timeOf(request),
-    roster: change === undefined ? head.roster : rosterDigest(replaced(change.from, change)),
-  });
+  const slotOf = (request: BlockRequest, change: Change | undefined): Slot => {
+    const next = change && nextRoster(change.from, change);
+    const roster = next === undefined ? head.roster : rosterDigest(next);
+    return { number: request.height, time: timeOf(request), roster, coin: next?.coin };
+  };
 
   /** Depends only on the request and the head, so every error in it is a verdict. @throws InvalidBlock */
-  function check(request: BlockRequest): { proposal: Proposal; slot: Omit<Block, "hash"> } {
+  function check(request: BlockRequest): { proposal: Proposal; slot: Slot } {
     try {
       const proposal = decodeProposal(request.txs);
       const { change } = proposal;
       if (change !== undefined && !isApproved(change, head.roster, timeOf(request))) {
-        throw new RangeError("no quorum of the roster has approved its replacement");
+        throw new RangeError("no quorum of the roster has approved its change for this time");
       }
       return { proposal, slot: slotOf(request, change) };
     } catch (cause) {
@@ -112,7 +112,7 @@ export async function createBridge(options: BridgeOptions): Promise<Application>
       const { block, change } = await execute(request);
       decided = block;
       if (head.hash === offered) await options.onRestored(offered);
-      if (change !== undefined) await options.onRoster(replaced(change.from, change));
+      if (change !== undefined) await options.onRoster(nextRoster(change.from, change));
       return {
         txResults: [{ code: OK }],
         validatorUpdates: change === undefined ? [] : validatorUpdates(change),
@@ -145,8 +145,11 @@ export async function createBridge(options: BridgeOptions): Promise<Application>
   };
 }
 
-function validatorUpdates({ from, seat, node }: Change): ValidatorUpdate[] {
-  const update = (key: string, power: number): ValidatorUpdate => ({ ed25519: hexToBytes(key), power });
-  const previous = from.nodes[seat]?.voteKey ?? node.voteKey;
-  return previous === node.voteKey ? [] : [update(previous, 0), update(node.voteKey, VOTING_POWER)];
+/** CometBFT applies them from the second block after the change. */
+function validatorUpdates(change: Change): ValidatorUpdate[] {
+  const keysOf = ({ nodes }: Roster): string[] => nodes.map(({ voteKey }) => voteKey);
+  const [before, after] = [keysOf(change.from), keysOf(nextRoster(change.from, change))];
+  const updates = (keys: string[], others: string[], power: number): ValidatorUpdate[] =>
+    keys.filter((key) => !others.includes(key)).map((key) => ({ ed25519: hexToBytes(key), power }));
+  return [...updates(before, after, 0), ...updates(after, before, VOTING_POWER)];
 }

@@ -7,6 +7,7 @@ import { pause } from "../../base/runtime/clock.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { LedgerError } from "../../ledger/errors.js";
 import { type GethSocket, BLOBS_BUNDLE, FORK_CHOICE, PAYLOAD_STATUS, askGeth } from "../geth/geth-socket.js";
+import { type Credit, MAXIMUM_CREDITS } from "../rules.js";
 import { GAS_LIMIT, type Proposal, PAYLOAD_FIELDS } from "./proposal.js";
 
 export interface Block {
@@ -18,7 +19,11 @@ export interface Block {
 }
 
 const HEADER = v.object(v.each(["hash", "number", "timestamp", "extraData", "parentBeaconBlockRoot"], v.string()));
-type Slot = Omit<Block, "hash">;
+
+/** The fields of the next block that each node derives itself. */
+export interface Slot extends Omit<Block, "hash"> {
+  readonly coin?: readonly Credit[] | undefined;
+}
 
 const BUILT = v.object({ executionPayload: v.looseObject(PAYLOAD_FIELDS), blobsBundle: BLOBS_BUNDLE });
 
@@ -39,6 +44,15 @@ const OWN_TROUBLE = /blockchain is stopped|insertion is interrupted|missing trie
 export class InvalidBlock extends Error {}
 
 const quantity = (number: number): string => `0x${number.toString(16)}`;
+
+function withdrawalsOf({ number, coin = [] }: Slot): object[] {
+  return coin.map(({ account, gwei }, i) => ({
+    index: quantity(number * MAXIMUM_CREDITS + i),
+    validatorIndex: quantity(0),
+    address: account,
+    amount: quantity(gwei),
+  }));
+}
 
 export class Engine {
   readonly #socket: GethSocket;
@@ -101,7 +115,7 @@ export class Engine {
       timestamp: quantity(slot.time),
       gasLimit: quantity(GAS_LIMIT),
       feeRecipient: NOBODY,
-      withdrawals: [],
+      withdrawals: withdrawalsOf(slot),
     };
     const { status, validationError } = await this.ask(
       PAYLOAD_STATUS,
@@ -124,7 +138,7 @@ export class Engine {
       timestamp: quantity(slot.time),
       prevRandao: toHex0x(randomBytes(32)),
       suggestedFeeRecipient: NOBODY,
-      withdrawals: [],
+      withdrawals: withdrawalsOf(slot),
       parentBeaconBlockRoot: slot.roster,
     });
     await pause(milliseconds);

@@ -1,12 +1,14 @@
 /** A proposal is the only transaction of a CometBFT block: the parts of one EVM block that its proposer may choose. */
 import * as v from "../../base/encoding/schema.js";
 import { badData, CHANGE } from "../roster.js";
+import { FORKS } from "../rules.js";
 
 export const GAS_LIMIT = 30_000_000;
 /** A byte of a transaction costs at least 10 gas (EIP-7623), so a full block has about 6 MB in hexadecimal digits. */
 export const MAXIMUM_PROPOSAL_BYTES = 8 << 20;
 const MAXIMUM_TRANSACTIONS = Math.floor(GAS_LIMIT / 21_000);
-const MAXIMUM_BLOBS = 9;
+/** geth enforces the limit of the fork in force. */
+const MAXIMUM_BLOBS = Math.max(...Object.values(FORKS).map(({ max }) => max));
 
 const HASH = /^0x[0-9a-f]{64}$/;
 const QUANTITY = /^0x[0-9a-f]{1,64}$/;

@@ -40,10 +40,10 @@ export function gethEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("GETH_")));
 }
 
-/** @throws SwarmkeepError `geth-missing` if there is none on the PATH, or it is too old */
-export async function expectGeth(): Promise<void> {
+/** Returns the installed version. @throws SwarmkeepError `geth-missing` if there is none on the PATH, or it is too old */
+export async function expectGeth(): Promise<string> {
   const [, version = "of an unknown version", major, minor] = /((\d+)\.(\d+)\.\d+)/.exec(await ask("--version")) ?? [];
-  if (Number(major) > 1 || Number(minor) >= OLDEST_MINOR) return;
+  if (Number(major) > 1 || Number(minor) >= OLDEST_MINOR) return version;
   throw missing(`the installed geth is ${version}, and 1.${OLDEST_MINOR} or later is needed`);
 }
 

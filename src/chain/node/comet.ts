@@ -52,14 +52,14 @@ export interface CometStatus {
   readonly isCatchingUp: boolean;
 }
 
-/** @throws SwarmkeepError `cometbft-missing` */
-export async function expectComet(): Promise<void> {
+/** Returns the installed version. @throws SwarmkeepError `cometbft-missing` */
+export async function expectComet(): Promise<string> {
   const version = await promisify(execFile)(COMET, ["version"], { env: environment(), timeout: 120_000 }).then(
     ({ stdout }) => stdout.trim().slice(0, 40),
     () => undefined,
   );
   // The release 0.40.1 calls itself 0.39.0.
-  if (version !== undefined && /^v?0\.(39|40)\./.test(version)) return;
+  if (version !== undefined && /^v?0\.(39|40)\./.test(version)) return version;
   throw new SwarmkeepError(
     version === undefined ? "cometbft is not on the PATH" : `the installed cometbft is ${version}, and 0.40 is needed`,
     {

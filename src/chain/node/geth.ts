@@ -3,14 +3,16 @@ import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import * as v from "../../base/encoding/schema.js";
 import { type NodeProcess, startNodeProcess } from "../../ledger/node-process.js";
 import { formatEndpoint } from "../../base/net/endpoint.js";
-import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { readIfPresent, readLimited, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { GETH, GETH_STORAGE, gethEnvironment, osakaRules } from "../geth/geth-program.js";
 import { GAS_LIMIT } from "../bridge/proposal.js";
 import type { ChainFile, ChainGenesis } from "../chain-file.js";
 import { type NodeFolder, peersOf } from "../node-folder.js";
 import { portOf, rosterDigest } from "../roster.js";
+import { type ForkTimes, FORKS, scheduled } from "../rules.js";
 
 /** The contracts of EIP-4788 and EIP-2935. They change the state in each block, which makes geth write it regularly. */
 const HISTORIES = ["000f3df6d732807ef1319fb7b8bb8522d0beac02", "0000f90827f1c53a10cb7a02335b175320002935"];
@@ -38,6 +40,21 @@ async function genesisOf({ time, balances, founders }: ChainGenesis): Promise<st
   });
 }
 
+const GENESIS = v.looseObject({ config: v.looseObject({ blobSchedule: v.anyObject }) });
+
+/**
+ * Returns the stored genesis with the times of later forks, which do not affect its hash. geth's flags such as
+ * `--override.bpo1` would not do, since it also needs each fork's limits for blobs.
+ */
+async function withForks(path: string, times: ForkTimes | undefined): Promise<string> {
+  const genesis = v.readJson(GENESIS, await readLimited(path), v.damagedFile(path));
+  for (const [name, time] of scheduled(times)) {
+    genesis.config[`${name}Time`] = time;
+    genesis.config.blobSchedule[name] = FORKS[name];
+  }
+  return JSON.stringify(genesis);
+}
+
 /** Starts geth with its Unix socket `geth` in the folder `sockets`. Its port for JSON-RPC stays closed. */
 export async function startGeth(
   folder: NodeFolder,
@@ -48,6 +65,7 @@ export async function startGeth(
   const file = (name: string): string => folder.file("data", name);
   if ((await readIfPresent(file("geth.json"))) === undefined)
     await writeAtomically(file("geth.json"), await genesisOf(genesis));
+  await writeAtomically(file("geth-forks.json"), await withForks(file("geth.json"), roster.forks));
   const peers = peersOf(folder, roster).map(
     ({ gethId, endpoint }) => `enode://${gethId}@${formatEndpoint(portOf(endpoint, "geth"))}`,
   );
@@ -69,7 +87,7 @@ export async function startGeth(
     words: [
       `--config=${file("geth.toml")}`,
       `--datadir=${file("geth")}`,
-      `--override.genesis=${file("geth.json")}`,
+      `--override.genesis=${file("geth-forks.json")}`,
       `--nodekey=${file("geth.key")}`,
       `--networkid=${roster.chainId}`,
       `--ipcpath=${join(sockets, "geth")}`,

@@ -22,6 +22,7 @@ import {
   portOf,
   APPROVAL,
   ROSTER,
+  allNodes,
   badData,
   readChainData,
 } from "../roster.js";
@@ -45,7 +46,13 @@ export interface Report extends CometStatus {
   /** The lowest height at which the node may still vote. */
   readonly votesFrom: number;
   readonly approval?: Approval | undefined;
+  /** The kinds of change that the node can read, besides a replacement. */
+  readonly abilities?: readonly string[] | undefined;
+  /** For people: no decision depends on them. */
+  readonly versions?: Versions | undefined;
 }
+
+export type Versions = Readonly<Record<"swarmkeep" | "geth" | "cometbft", string>>;
 
 export interface PeerReport extends Report {
   readonly node: ChainNode;
@@ -74,6 +81,8 @@ const REPORT = v.object({
   isCatchingUp: v.boolean(),
   roster: v.text("a digest", /^0x[0-9a-f]{64}$/),
   approval: v.optional(APPROVAL),
+  abilities: v.optional(v.list(v.string(), 64)),
+  versions: v.optional(v.object(v.each(["swarmkeep", "geth", "cometbft"], v.text("a version", /^[^]{0,40}$/)))),
 });
 const BLOCK_ID = v.object({ hash: v.text("a hash", /^[0-9A-F]{64}$/) });
 const COMMIT = v.object({
@@ -103,7 +112,8 @@ export function serveLink(folder: NodeFolder, source: LinkSource): Promise<HttpL
     "request",
     answering(async ({ id, method, params }, { socket }) => {
       const certificate = peerCertificate(socket as TLSSocket);
-      if (!source.roster().nodes.some((node) => shows(node, certificate))) throw new Error("not a node of the roster");
+      if (!allNodes(source.roster()).some((node) => shows(node, certificate)))
+        throw new Error("not a node of the roster");
       if (method === "report") return JSON.stringify(await source.report());
       if (method === "roster") return JSON.stringify(source.roster());
       if (!LIGHT_CLIENT.some((name) => name === method)) throw new Error("not a method of the link");

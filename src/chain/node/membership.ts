@@ -2,20 +2,24 @@
 import type { Logger } from "../../base/runtime/log.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { CHAIN_FILE, type ChainFile, writeChainFile } from "../chain-file.js";
-import { type NodeFolder, peersOf, readOwnApproval } from "../node-folder.js";
+import { type NodeFolder, peersOf, readOwnApproval, seatOf } from "../node-folder.js";
 import { type Change, type Roster, rosterDigest, witnessCount } from "../roster.js";
 import { agreed } from "./joining.js";
 import { LinkClient, type PeerReport } from "./link.js";
+import { obstacleTo } from "./readiness.js";
 
 export class Membership {
   readonly link: LinkClient;
   chain: ChainFile;
-  /** The replacement that this node's operator wants. Its own approval is the first. */
+  /** The change that this node's operator wants. Its own approval is the first. */
   change: Change | undefined;
+  /** That change, unless the chain might not go on after it. */
+  proposable: Change | undefined;
   readonly #folder: NodeFolder;
   readonly #log: Logger;
   readonly #writes = new WorkQueue();
   #silent = "";
+  #obstacle: string | undefined;
 
   constructor(folder: NodeFolder, chain: ChainFile, log: Logger) {
     this.link = new LinkClient(folder);
@@ -30,14 +34,15 @@ export class Membership {
       if (roster.serial <= this.chain.roster.serial) return;
       await writeChainFile(this.#folder.file(CHAIN_FILE), { ...this.chain, roster });
       this.chain = { ...this.chain, roster };
-      this.#log.info({ serial: roster.serial, nodes: roster.nodes.map(({ name }) => name) }, "a node was replaced");
+      const [nodes, readers] = [roster.nodes, roster.readers].map((list) => list?.map(({ name }) => name));
+      this.#log.info({ serial: roster.serial, nodes, readers }, "a new roster is in force");
     });
   }
 
-  /** Asks the other nodes, and returns the reports of those that answer, the highest block first. */
+  /** Asks the other voting nodes, and returns the reports of those that answer, the highest block first. */
   async refresh(): Promise<PeerReport[]> {
     const { roster } = this.chain;
-    const peers = peersOf(this.#folder, roster);
+    const peers = peersOf(this.#folder, roster).filter((peer) => roster.nodes.includes(peer));
     const reports = await this.link.reports(peers);
     const silent = peers.filter((peer) => !reports.some(({ node }) => node === peer)).map(({ name }) => name);
     if (silent.join() !== this.#silent) {
@@ -47,8 +52,18 @@ export class Membership {
     this.#silent = silent.join();
     await this.#learnRoster(roster, reports);
     const own = await readOwnApproval(this.#folder).catch((error: unknown) => void this.#log.warn(String(error)));
-    this.change = own?.from.serial === roster.serial ? withApprovals(own, reports) : undefined;
+    await this.#consider(own?.from.serial === roster.serial ? own : undefined, reports);
     return reports;
+  }
+
+  async #consider(own: Change | undefined, reports: readonly PeerReport[]): Promise<void> {
+    this.change = own && withApprovals(own, reports);
+    const readers = await this.link.reports(own?.from.readers ?? []);
+    const node = own?.from.nodes[seatOf(this.#folder, own.from)];
+    const obstacle = own && obstacleTo(own.from, own, [...reports, ...readers], node);
+    if (obstacle !== undefined && obstacle !== this.#obstacle) this.#log.warn(`the approved change waits: ${obstacle}`);
+    this.#obstacle = obstacle;
+    this.proposable = obstacle === undefined ? this.change : undefined;
   }
 
   /**

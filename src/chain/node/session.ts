@@ -17,8 +17,8 @@ import { serveAbci } from "../bridge/abci.js";
 import { createBridge } from "../bridge/bridge.js";
 import { Engine } from "../bridge/engine.js";
 import type { ChainFile } from "../chain-file.js";
-import { type NodeFolder, seatOf } from "../node-folder.js";
-import { quorumSize, witnessCount } from "../roster.js";
+import { type NodeFolder, isOwn, seatOf } from "../node-folder.js";
+import { allNodes, quorumSize, witnessCount } from "../roster.js";
 import { type SnapshotTrust, cometHome, cometStatus, signedFile, startComet } from "./comet.js";
 import { startGeth } from "./geth.js";
 import { type OwnState, agreed, planStart } from "./joining.js";
@@ -97,8 +97,8 @@ export class Session {
       engine,
       retainedBlocks: this.#options.retainedBlocks,
       log,
-      admits: (id) => membership.chain.roster.nodes.some(({ cometId }) => cometId === id),
-      wantedChange: () => membership.change,
+      admits: (id) => allNodes(membership.chain.roster).some(({ cometId }) => cometId === id),
+      wantedChange: () => membership.proposable,
       onRestored: (hash) => writeAtomically(this.#mark, hash),
       onRoster: (roster) => membership.adopt(roster),
     });
@@ -120,10 +120,10 @@ export class Session {
       this.#allow(START_MILLISECONDS);
       const peers = await this.#peers();
       const plan = planStart(own, roster, peers);
-      const isListed = seatOf(folder, roster) >= 0;
+      const isListed = allNodes(roster).some((node) => isOwn(folder, node));
       if (plan.start === "wait" || !isListed) {
         const reason =
-          plan.start === "wait" && isListed ? plan.reason : "it is not in the roster; see `swarmkeep chain replace`";
+          plan.start === "wait" && isListed ? plan.reason : "it is not in the roster; see `swarmkeep chain add`";
         if (reason !== logged) log.warn(`the node waits: ${(logged = reason)}`);
         continue;
       }
@@ -195,7 +195,9 @@ export class Session {
       }
       const peers = await this.#peers();
       const isBehind = peers.filter((peer) => peer.height > number).length >= witnessCount(roster);
-      const hasQuorum = peers.filter(({ votesFrom }) => votesFrom <= number + 1).length + 1 >= quorumSize(roster);
+      const ownVotes = seatOf(folder, roster) < 0 ? 0 : 1;
+      const hasQuorum =
+        peers.filter(({ votesFrom }) => votesFrom <= number + 1).length + ownVotes >= quorumSize(roster);
       // Let the watchdog restart the engines if no block arrives although peers are ahead or a quorum is up. That helps
       // even healthy engines: after a long outage, CometBFT waits for hours before it dials its peers again.
       this.hasAdvanced ||= number > height;

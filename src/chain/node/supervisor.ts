@@ -10,6 +10,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { takeLock } from "../../base/runtime/lock.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { backoff } from "../../base/runtime/retry.js";
+import { packageVersion } from "../../base/runtime/version.js";
 import { expectGeth } from "../geth/geth-program.js";
 import { CHAIN_FILE, type ChainFile, readChainFile, writeChainFile } from "../chain-file.js";
 import type { NodeFolder } from "../node-folder.js";
@@ -17,6 +18,7 @@ import { rosterDigest } from "../roster.js";
 import { type CometStatus, askComet, cometStatus, expectComet } from "./comet.js";
 import { type Report, serveLink } from "./link.js";
 import { Membership } from "./membership.js";
+import { ABILITIES } from "./readiness.js";
 import { Session, readSigned } from "./session.js";
 
 const RESTART_DELAYS = { firstMilliseconds: 500, longestMilliseconds: 8_000 };
@@ -41,8 +43,7 @@ export interface RunOptions {
  */
 export async function runNode(options: RunOptions): Promise<void> {
   const { folder, log, signal, voteFrom, retainedBlocks, onServing } = options;
-  await expectGeth();
-  await expectComet();
+  const versions = { swarmkeep: packageVersion(), geth: await expectGeth(), cometbft: await expectComet() };
   const lock = await takeLock(folder.file());
   const cleanups: (() => unknown)[] = [() => lock.release()];
   try {
@@ -55,7 +56,7 @@ export async function runNode(options: RunOptions): Promise<void> {
     );
     const link = await serveLink(folder, {
       roster: () => membership.chain.roster,
-      report: () => reportOf(folder, membership, sockets),
+      report: async () => ({ ...(await reportOf(folder, membership, sockets)), abilities: ABILITIES, versions }),
       askComet: (request) => askComet(sockets, request),
     });
     cleanups.push(() => link.close());

@@ -106,7 +106,12 @@ export const EXAMPLES: readonly string[] = [
   "validator unjail --mesh mesh.json",
   "chain run --chain-file chain.json",
   "chain status",
+  "chain add --member member.json",
+  "chain add --member member.json --reader",
+  "chain remove north",
   "chain replace north --member member.json",
+  "chain mint 0x70997970C51812dc3A010C7d01b50e0d17dc79C8 500ETH",
+  "chain fork bpo1 2031-05-31T12:00:00Z",
   "chain pay 0x70997970C51812dc3A010C7d01b50e0d17dc79C8 10ETH --mesh mesh.json",
 
   "device new lamp",

@@ -10,20 +10,23 @@ import type { Application } from "../../../src/chain/bridge/abci.js";
 import { createBridge } from "../../../src/chain/bridge/bridge.js";
 import { Engine } from "../../../src/chain/bridge/engine.js";
 import { MAXIMUM_PROPOSAL_BYTES, decodeProposal, encodeProposal } from "../../../src/chain/bridge/proposal.js";
+import { type ChangeRequest, requestedRoster } from "../../../src/chain/change-request.js";
 import { startGeth } from "../../../src/chain/node/geth.js";
-import { type Change, replaced, rosterDigest } from "../../../src/chain/roster.js";
+import { type Change, type Roster, nextRoster, rosterDigest } from "../../../src/chain/roster.js";
 import { type GethSocket, openGethSocket } from "../../../src/chain/geth/geth-socket.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { eventually } from "../../e2e/waiting.js";
-import { type Consortium, FOUNDER, changeBy, consortium, skipWithout } from "../sites.js";
+import { type Consortium, FOUNDER, approved, changeBy, consortium, skipWithout } from "../sites.js";
 
 describe("the bridge between CometBFT and geth", function () {
   this.timeout(120_000);
   let world: Consortium, geth: NodeProcess, socket: GethSocket, engine: Engine, bridge: Application, time: number;
+  let inForce: Roster;
+  let wanted: Change | undefined;
 
-  async function start(): Promise<void> {
+  async function start(roster = world.chain.roster): Promise<void> {
     const sockets = await scratchFolder();
-    geth = await startGeth(world.sites[0].folder, world.chain, sockets, new AbortController().signal);
+    geth = await startGeth(world.sites[0].folder, { ...world.chain, roster }, sockets, new AbortController().signal);
     socket = await openGethSocket(join(sockets, "geth"));
     engine = new Engine(socket);
     bridge = await bridgeOn(engine);
@@ -35,16 +38,16 @@ describe("the bridge between CometBFT and geth", function () {
       retainedBlocks: 10,
       log: silentLogger,
       admits: (id) => id === "known",
-      wantedChange: () => undefined,
+      wantedChange: () => wanted,
       onRestored: async () => undefined,
-      onRoster: async () => undefined,
+      onRoster: async (roster) => void (inForce = roster),
     });
   }
 
   before(async function () {
     skipWithout(this, "geth");
     world = await consortium();
-    time = world.chain.genesis.time;
+    [time, inForce] = [world.chain.genesis.time, world.chain.roster];
     await makeFolder(world.sites[0].folder.file("data"));
     await start();
   });
@@ -74,7 +77,7 @@ describe("the bridge between CometBFT and geth", function () {
           : socket.send(method, ...params),
     });
     const head = await engine.head();
-    const roster = change === undefined ? head.roster : rosterDigest(replaced(change.from, change));
+    const roster = change === undefined ? head.roster : rosterDigest(nextRoster(change.from, change));
     return encodeProposal({ ...(await builder.build(head, { number: head.number + 1, time, roster })), change });
   }
 
@@ -149,14 +152,84 @@ describe("the bridge between CometBFT and geth", function () {
       leaving: changeBy(world, [0, 1, 3], time),
       expired: changeBy(world, [0, 1, 2], time - 1),
       otherRoster: changeBy(world, [0, 1, 2], time, { ...world.chain.roster, chainId: 1 }),
-      otherNode: { ...good, node: { ...good.node, voteKey: "11".repeat(32) } },
+      otherNode: { ...good, node: { ...world.sites[4].node, voteKey: "11".repeat(32) } },
     };
     for (const [name, change] of Object.entries(wrong))
       expect(await accepts(await built({}, change)), name).to.equal(false);
     await decide(await built({}, good));
-    expect((await engine.head()).roster).to.equal(rosterDigest(replaced(good.from, good)));
+    expect((await engine.head()).roster).to.equal(rosterDigest(nextRoster(good.from, good)));
     time++;
     expect(await accepts(await built({}, good))).to.equal(false);
+  });
+
+  const changeFor = (asked: ChangeRequest, seats = [0, 1, 2]) =>
+    approved(world, inForce, { next: requestedRoster(inForce, asked) as Roster }, seats, time + 99);
+
+  /** Decides the block of an honest proposer that wants a change, and returns the updates for CometBFT. */
+  async function propose(change?: Change): Promise<string[]> {
+    [wanted, time] = [change, time + 1];
+    const block = await request(...(await bridge.prepareProposal(await request())).txs.map((tx) => Buffer.from(tx)));
+    wanted = undefined;
+    expect((await bridge.processProposal(block)).status).to.equal("accept");
+    const { validatorUpdates } = await bridge.finalizeBlock(block);
+    await bridge.commit();
+    return validatorUpdates.map(({ ed25519, power }) => `${Buffer.from(ed25519).toString("hex")} ${power}`);
+  }
+
+  it("gives votes to an added node and takes them from a removed one, but gives none to a reader", async () => {
+    const { node } = world.sites[3];
+    expect(await propose(changeFor({ readers: [node] }))).to.deep.equal([]);
+    expect(inForce.readers).to.deep.equal([node]);
+    expect(await propose(changeFor({ add: [node] }))).to.deep.equal([`${node.voteKey} 10`]);
+    expect(await propose(changeFor({ remove: ["d"] }, [0, 1, 2, 4]))).to.deep.equal([]);
+    expect(await propose(changeFor({ remove: ["d"] }, [0, 1, 2, 3]))).to.deep.equal([`${node.voteKey} 0`]);
+    expect((await engine.head()).roster).to.equal(rosterDigest(inForce));
+  });
+
+  it("creates exactly the approved coin, once", async () => {
+    const account = `0x${"ab".repeat(20)}`;
+    const balance = async () => BigInt(String(await engine.send("eth_getBalance", account, "latest")));
+    const change = changeFor({ coin: [{ account, wei: 10n ** 24n }] });
+    const index = `0x${(32 * (await request()).height).toString(16)}`;
+    const paying = (gwei: number) => ({
+      withdrawals: [{ index, validatorIndex: "0x0", address: account, amount: `0x${gwei.toString(16)}` }],
+    });
+    expect(await accepts(await built(paying(1e15), change))).to.equal(true);
+    expect(await accepts(await built(paying(1e15 + 1), change))).to.equal(false);
+    expect(await accepts(await built({ withdrawals: [] }, change))).to.equal(false);
+    await propose(change);
+    expect(await balance()).to.equal(10n ** 24n);
+    await propose(change);
+    await propose(approved(world, inForce, { seat: 3, node: world.sites[3].node }, [0, 1, 2], time + 9));
+    expect(inForce.nodes[3]?.name).to.equal("d");
+    time++;
+    expect(await accepts(await built(paying(1e15), change))).to.equal(false);
+    expect(await balance()).to.equal(10n ** 24n);
+  });
+
+  it("builds and executes blocks across each fork whose time was approved", async () => {
+    const rules = async () =>
+      ((await engine.send("eth_config")) as { current: { activationTime: number; blobSchedule: { max: number } } })
+        .current;
+    expect(await accepts(await built({}, changeFor({ forks: { bpo1: time + 3_599 } })))).to.equal(false);
+    const forks = { bpo1: time + 4_000, bpo2: time + 5_000 };
+    await propose(changeFor({ forks }));
+    const before = await engine.head();
+    socket.close();
+    await geth.stop();
+    await start(inForce);
+    expect(await engine.head()).to.deep.equal(before);
+    expect((await rules()).blobSchedule.max).to.equal(9);
+    for (const [activationTime, max] of [
+      [forks.bpo1, 15],
+      [forks.bpo2, 21],
+    ] as const) {
+      time = activationTime - 1;
+      await propose();
+      expect(await rules()).to.nested.include({ activationTime, "blobSchedule.max": max });
+    }
+    time++;
+    expect(await accepts(await built({}, changeFor({ forks: { bpo2: null } })))).to.equal(false);
   });
 
   it("admits only known peers to CometBFT", async () => {
@@ -175,7 +248,8 @@ describe("the bridge between CometBFT and geth", function () {
     try {
       for (const { folder } of [stranger, member]) {
         await makeFolder(folder.file("data"));
-        const roster = { ...chain.roster, nodes: [own.node] };
+        // geth also refuses a peer with other times of forks (EIP-2124).
+        const roster = { ...inForce, nodes: [own.node] };
         others.push(await startGeth(folder, { ...chain, roster }, await scratchFolder(), new AbortController().signal));
       }
       await eventually(

@@ -3,14 +3,13 @@ import { rm } from "node:fs/promises";
 
 import { expect } from "chai";
 
-import { httpRequest } from "../../../src/base/net/http-request.js";
 import { createLogger } from "../../../src/base/runtime/log.js";
 import { LinkClient } from "../../../src/chain/node/link.js";
 import { type RunOptions, runNode } from "../../../src/chain/node/supervisor.js";
 import { approveReplacement, chainStatus } from "../../../src/chain/operation.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { eventually } from "../../e2e/waiting.js";
-import { type Consortium, FOUNDER, type Site, consortium, skipWithout } from "../sites.js";
+import { type Consortium, FOUNDER, type Site, consortium, rpc, skipWithout } from "../sites.js";
 
 describe("a consortium's ledger", function () {
   this.timeout(900_000);
@@ -44,17 +43,6 @@ describe("a consortium's ledger", function () {
   async function loseDisk(site: Site): Promise<void> {
     await running.get(site)?.();
     await rm(site.folder.file("data"), { recursive: true });
-  }
-
-  async function rpc({ folder }: Site, method: string, ...params: unknown[]): Promise<unknown> {
-    const { body } = await httpRequest(`http://127.0.0.1:${folder.settings.rpcPort}`, {
-      method: "POST",
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify({ jsonrpc: "2.0", id: 1, method, params }),
-      maximumBytes: 1 << 20,
-      milliseconds: 5_000,
-    });
-    return JSON.parse(body.toString()).result;
   }
 
   const until = (what: string, holds: () => Promise<boolean>) =>
