@@ -115,6 +115,9 @@ export const hearsayOf = (entry: Entry): Entry => withoutWay(entry) + HEARSAY;
 export const isMark = (entry: Entry): boolean => entry.endsWith("04") || entry.endsWith("05") || isHearsay(entry);
 /** Returns the fields that a certificate has in common with its marks. */
 export const withoutWay = (entry: Entry): string => entry.slice(0, -2);
+/** Returns an EST certificate's entry with the way `own`; undefined for any other entry. */
+export const ownWayOf = (entry: Entry): Entry | undefined =>
+  entry.endsWith("02") ? `${withoutWay(entry)}01` : undefined;
 
 const TWIN_END = "f".repeat(54);
 /** Returns the device, the times and the serial of a certificate or mark. */

@@ -13,6 +13,7 @@ import {
   hearsayOf,
   isHearsay,
   isMark,
+  ownWayOf,
   twinEndOf,
   withoutWay,
 } from "./entries.js";
@@ -159,16 +160,35 @@ async function readOn(source: RecordSource, begun: RecordPage, end: number, sign
 }
 
 function isDecided(reports: readonly Report[], open: number, f: number): boolean {
-  return open <= f && [...countsOf(reports).values()].every((count) => count > f || count + open <= f);
+  return open <= f && [...exactCounts(reports).values()].every((count) => count > f || count + open <= f);
 }
 
 type Entries = Pick<RecordPage, "entries">;
 
-/** Returns the number of members that report each entry. */
-export function countsOf(reports: readonly Entries[]): Map<Entry, number> {
+function exactCounts(reports: readonly Entries[]): Map<Entry, number> {
   const counts = new Map<Entry, number>();
   for (const { entries } of reports) for (const entry of entries) counts.set(entry, (counts.get(entry) ?? 0) + 1);
   return counts;
+}
+
+/**
+ * Returns the number of members that report each certificate or mark. An agent's request and an EST request can yield
+ * the same certificate, so a dishonest collector can make its signers record different ways. Both entries count as the
+ * more frequent one.
+ */
+export function countsOf(reports: readonly Entries[]): Map<Entry, number> {
+  const counts = exactCounts(reports);
+  const renamed = new Map<Entry, Entry>();
+  for (const [entry, count] of counts) {
+    const own = ownWayOf(entry);
+    if (own === undefined || !counts.has(own)) continue;
+    if (count > (counts.get(own) ?? 0)) renamed.set(own, entry);
+    else renamed.set(entry, own);
+  }
+  if (renamed.size === 0) return counts;
+  return exactCounts(
+    reports.map(({ entries }) => ({ entries: [...new Set(entries.map((entry) => renamed.get(entry) ?? entry))] })),
+  );
 }
 
 /**

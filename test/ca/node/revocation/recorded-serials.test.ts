@@ -4,10 +4,10 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { decodeReported, encodeReported, indexAt, placeOf } from "../../../../src/ca/core/crl-reports.js";
+import { decodeReported, encodeReported, indexAt, placeOf, positionAt } from "../../../../src/ca/core/crl-reports.js";
 import { CRL_ENTRY_BYTES, CRL_ROOM, CrlRoom } from "../../../../src/ca/core/crl-room.js";
 import { MAXIMUM_CRL_LENGTH, crlEntryPieces, decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
-import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
+import { FORM, IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import { prepareClaim } from "../../../../src/ca/node/issuing/pipeline.js";
 import { recordedSerials } from "../../../../src/ca/node/revocation/recorded-serials.js";
 import { selectSerials } from "../../../../src/ca/node/revocation/selection.js";
@@ -117,6 +117,26 @@ describe("a member's report for a CRL", () => {
       expect([...places].map(indexAt)).to.deep.equal([SMALL]);
     }
     expect((await mesh.record().certificatesOf(SMALL)).items, "a mark is not shown as a certificate").to.deep.equal([]);
+  });
+
+  it("has a certificate that one signer has recorded for an agent, and another for an EST client", async () => {
+    const mesh = await RecordMesh.found(6);
+    const sign = (number: number, k: number, way: "own" | "est"): Promise<void> => {
+      const serial = bytesOf(serialOf(issuedEntry(SMALL, NOW, { k })));
+      const facts = { ...factsOf(SMALL, k), serial, expires: FOUNDED + 365 * DAY, way };
+      return mesh.at(number).issued.claim({ index: SMALL, period: PERIOD, k }, Uint8Array.of(k), FORM.x509, facts);
+    };
+    // The third member signs certificate 0 too, but does not report it. It invents certificate 1, in both ways.
+    await Promise.all([sign(1, 0, "own"), sign(2, 0, "est"), sign(3, 1, "own"), sign(3, 1, "est")]);
+    await mesh.time.advance(1000 * DAY);
+    await mesh.rotate([3, 4, 5, 6]);
+    await mesh.settled([3, 4, 5, 6], true);
+    for (const number of [4, 5, 6]) {
+      const { places } = await recordedSerials(await devices(), { ...mesh.at(number), meshId, gaps: [] });
+      expect([...places].map((place) => [indexAt(place), positionAt(place) % 2])).to.deep.equal([[SMALL, 0]]);
+    }
+    const { items } = await mesh.record().certificatesOf(SMALL);
+    expect(items.map(({ serial }) => serial)).to.deep.equal([serialOf(issuedEntry(SMALL))]);
   });
 
   it("cannot make a list longer than devices accept", () => {
