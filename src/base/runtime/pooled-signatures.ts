@@ -5,6 +5,7 @@
  */
 import { verify } from "node:crypto";
 
+import { isUsableEd25519Signature } from "../crypto/ed25519-rules.js";
 import type { DeviceSignatures } from "../encoding/signatures.js";
 import { ed25519Key, p256Key } from "./device-signatures.js";
 
@@ -15,7 +16,7 @@ export class PooledSignatures implements DeviceSignatures {
 
   verifyEd25519(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean {
     const key = ed25519Key(publicKey);
-    return key !== undefined && this.#start(null, message, key, signature);
+    return key !== undefined && isUsableEd25519Signature(signature) && this.#start(null, message, key, signature);
   }
 
   verifyP256(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean {

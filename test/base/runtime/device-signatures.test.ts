@@ -1,5 +1,7 @@
 import { ed25519 } from "@noble/curves/ed25519.js";
 import { p256 } from "@noble/curves/nist.js";
+import { bytesToNumberLE, concatBytes } from "@noble/curves/utils.js";
+import { sha512 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 import fc from "fast-check";
 
@@ -54,8 +56,18 @@ describe("native device signatures", () => {
       }
       const pooled = new PooledSignatures();
       expect(pooled[check](new Uint8Array(7), Uint8Array.of(1), signature)).to.equal(false);
-      expect(pooled[check](publicKey, Uint8Array.of(1), new Uint8Array(3))).to.equal(true);
-      expect(await pooled.allValid()).to.equal(false);
+      const isStarted = pooled[check](publicKey, Uint8Array.of(1), new Uint8Array(3));
+      expect(isStarted && (await pooled.allValid())).to.equal(false);
     });
   }
+
+  it("refuses an Ed25519 signature whose R has small order, also in the thread pool", async () => {
+    const { scalar, pointBytes: key } = ed25519.utils.getExtendedPublicKey(ed25519.utils.randomSecretKey());
+    const [{ Fn, ZERO }, signed] = [ed25519.Point, Uint8Array.of(1)];
+    const challenge = Fn.create(bytesToNumberLE(sha512(concatBytes(ZERO.toBytes(), key, signed))));
+    const signature = concatBytes(ZERO.toBytes(), Fn.toBytes(Fn.mul(challenge, scalar)));
+    expect(nativeSignatures.verifyEd25519(key, signed, signature)).to.equal(false);
+    const pooled = new PooledSignatures();
+    expect(pooled.verifyEd25519(key, signed, signature) && (await pooled.allValid())).to.equal(false);
+  });
 });
