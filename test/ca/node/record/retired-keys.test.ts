@@ -113,6 +113,15 @@ describe("certificates of retired group keys", () => {
     expect(await attempts(memberWith(), own, longer)).to.deep.equal(all("generation-old"));
   });
 
+  it("renews a recorded key with no forged scope or name that its device could not request", async () => {
+    const outside = fieldsOf(own, { scope: "grp:other" });
+    expect(await codeOf(renewByEst(memberWith(), own, outside))).to.equal("scope-not-allowed");
+    expect(await renew(memberWith(), own, outside)).to.have.nested.property("order.fields.scope", SCOPE);
+    const named = { ...fieldsOf(own), ownNames: ["bank.example.com"], commonName: "bank" };
+    const { message } = (await renewByEst(memberWith(), own, named)) as { message: Uint8Array };
+    expect(Buffer.from(message).includes("bank")).to.equal(false);
+  });
+
   it("has an unknown certificate retried while the record is being copied, and serves a known one", async () => {
     const member = memberWith({ isCopying: true, recordGaps: [[0, Infinity]] });
     expect(await attempts(member, thief)).to.deep.equal(all("counters-pending"));
