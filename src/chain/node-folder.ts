@@ -57,12 +57,14 @@ export function hasNode(data: string): boolean {
 /**
  * Returns the settings from the options and from an earlier run; undefined for a validator without a node.
  * @param validatorEndpoint has the host by which others reach a node that listens on all addresses
+ * @param formerEndpoint the validator's endpoint of the earlier run. A node that had its host moves with it
  * @throws SwarmkeepError `bad-endpoint`, `bad-chain-data`
  */
 export async function nodeSettingsOf(
   data: string,
   options: NodeOptions,
   validatorEndpoint: string,
+  formerEndpoint = validatorEndpoint,
 ): Promise<NodeSettings | undefined> {
   const { chainListen, chainEndpoint, chainRpcPort } = options;
   const before = hasNode(data) ? await readNodeFile(SETTINGS, pathIn(data, SETTINGS_FILE)) : undefined;
@@ -72,7 +74,13 @@ export async function nodeSettingsOf(
     const { host, port } = parseEndpoint(text);
     return host === "0.0.0.0" || host === "::" ? formatEndpoint({ ...parseEndpoint(validatorEndpoint), port }) : text;
   };
-  const endpoint = chainEndpoint ?? (listen === before?.listen ? before?.endpoint : listen);
+  const moved = (text: string): string => {
+    const { host, port } = parseEndpoint(text);
+    const isShared = host === parseEndpoint(formerEndpoint).host && text !== listen;
+    return isShared ? formatEndpoint({ ...parseEndpoint(validatorEndpoint), port }) : text;
+  };
+  const endpoint =
+    chainEndpoint ?? (before !== undefined && listen === before.listen ? moved(before.endpoint) : listen);
   const rpcPort = chainRpcPort ?? before?.rpcPort ?? DEFAULT_RPC_PORT;
   const settings = { ...before, listen, endpoint: endpoint && publicAddress(endpoint), rpcPort };
   return readChainData(SETTINGS, JSON.stringify(settings), "the options of the ledger node");

@@ -84,6 +84,20 @@ describe("the commands of a consortium's ledger", function () {
     expect((await run("a", "chain add --member", member("b"))).stdout).to.contain("has this change already");
   });
 
+  it("move the node's address with the validator's, unless it has a host of its own", async () => {
+    const init = async (options: string) => {
+      const { stdout } = await run("d", `validator init --operator d --listen 0.0.0.0:7403 ${options}`);
+      return [JSON.parse(await readFile(member("d"), "utf8")).node.endpoint, stdout];
+    };
+    const [moved, news] = await init("--endpoint new.example:7403 --chain-listen 0.0.0.0:7530");
+    expect(moved).to.equal("new.example:7530");
+    expect(news).to.contain("from 127.0.0.1:7530 to new.example:7530").and.contain("chain replace");
+    await init("--endpoint new.example:7403 --chain-endpoint ledger.example:7530");
+    const [kept, notice] = await init("--endpoint other.example:7403");
+    expect(kept).to.equal("ledger.example:7530");
+    expect(notice).to.contain("keeps the address ledger.example:7530");
+  });
+
   it("name the command that installs a missing engine", async () => {
     const before = process.env["PATH"];
     process.env["PATH"] = root;

@@ -154,14 +154,18 @@ export function register(group: Command): void {
         checkSettings(settings);
         expectReachable(settings.endpoint);
         if (options.operator?.trim() === "") throw noOperator();
-        const node = await nodeSettingsOf(path, options, settings.endpoint);
+        const node = await nodeSettingsOf(path, options, settings.endpoint, before?.endpoint);
+        const formerNode = (await nodeSettingsOf(path, {}, settings.endpoint))?.endpoint;
         // `--operator` is required to write the member file, which publishes the chain node's address.
         if ((options.chainListen ?? options.chainEndpoint) !== undefined && options.operator === undefined)
           missing("--operator <name>");
         const passphrase = await context.passphrase(path);
         const folder = await openDataFolder(path, ROLE);
         try {
-          const news = networkNews(options);
+          const news = [
+            ...networkNews(options),
+            ...nodeNews(formerNode, node?.endpoint, settings.endpoint !== before?.endpoint),
+          ];
           const account = await initialiseValidator(folder, passphrase, {
             settings,
             cost: keystoreCost(options),
@@ -289,4 +293,15 @@ function noOperator(): SwarmkeepError {
     advice:
       "Give the name of the validator's operator, or omit the option for a gateway that will use `validator apply`.",
   });
+}
+
+/** The roster has the address of a ledger node, so the other operators have to approve a new one. */
+function nodeNews(former: string | undefined, endpoint: string | undefined, hasValidatorMoved: boolean): string[] {
+  if (former === undefined) return [];
+  if (former === endpoint) {
+    return hasValidatorMoved ? [`The ledger node keeps the address ${former}; --chain-endpoint changes it.`] : [];
+  }
+  return [
+    `The ledger node's address changes from ${former} to ${endpoint}. Once the ledger runs, the other operators must approve that with \`swarmkeep chain replace\`; --operator writes the member file for it.`,
+  ];
 }
