@@ -26,6 +26,8 @@ export interface NodeProcessOptions extends Pick<SpawnOptions, "cwd" | "env"> {
   readonly explain: (line: string) => string | undefined;
   /** Matches a line after which the node is killed, because it no longer works but does not exit. */
   readonly fatal?: RegExp;
+  /** Receives each line of output. */
+  readonly onLine?: ((line: string) => void) | undefined;
   /** Stops the node, also while it starts, and kills it if it hangs. */
   readonly signal?: AbortSignal;
 }
@@ -78,6 +80,7 @@ export async function startNodeProcess(options: NodeProcessOptions): Promise<Nod
       createInterface({ input: stream }).on("line", (line) => {
         const match = options.ready.exec(line);
         if (match !== null) resolve(match);
+        options.onLine?.(line);
         if (options.fatal?.test(line) === true) child.kill("SIGKILL");
         if (line.trim() !== "") lines.push(line.trim().slice(0, 300));
         if (lines.length > KEPT_LINES) lines.shift();

@@ -40,8 +40,8 @@ export interface BridgeOptions {
   wantedChange(): Change | undefined;
   /** Receives each roster that is decided, also when old blocks are replayed. */
   onRoster(roster: Roster): Promise<void>;
-  /** Receives the hash of a snapshot's block, once CometBFT has stored the next block. */
-  onRestored(hash: string): Promise<void>;
+  /** Called once CometBFT has stored the first block after a snapshot. */
+  onRestored(): Promise<void>;
 }
 
 export async function createBridge(options: BridgeOptions): Promise<Application> {
@@ -111,7 +111,7 @@ export async function createBridge(options: BridgeOptions): Promise<Application>
     async finalizeBlock(request) {
       const { block, change } = await execute(request);
       decided = block;
-      if (head.hash === offered) await options.onRestored(offered);
+      if (head.hash === offered) await options.onRestored();
       if (change !== undefined) await options.onRoster(nextRoster(change.from, change));
       return {
         txResults: [{ code: OK }],

@@ -83,13 +83,22 @@ export class Engine {
     // Confirm the current head first. Until then, a restarted geth ignores fork choices for blocks whose state it lost.
     await this.makeFinal((await this.head()).hash);
     for (; ; await pause(500)) {
-      const isKnown = await this.makeFinal(hash);
+      const isKnown = await this.fetch(hash);
       const head = await this.head();
       if (isKnown && head.hash === hash) return head;
     }
   }
 
-  /** Returns whether geth has the block. Otherwise geth begins to fetch it and its ancestors from its peers. */
+  /** Returns whether geth has the block. Otherwise geth fetches it and its ancestors from its peers. To be repeated. */
+  fetch(hash: string): Promise<boolean> {
+    return this.makeFinal(hash).catch((error: unknown) => {
+      // geth refuses a target while it winds up the download towards the previous one.
+      if (error instanceof LedgerError && error.message.endsWith("beacon syncer reorging")) return false;
+      throw error;
+    });
+  }
+
+  /** Makes a block the head and final. Returns whether geth has it. */
   async makeFinal(hash: string): Promise<boolean> {
     return (await this.#choose(hash, null)).payloadStatus.status === "VALID";
   }

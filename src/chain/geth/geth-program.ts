@@ -22,7 +22,6 @@ const BLOCK_FORKS = "homestead eip150 eip155 eip158 byzantium constantinople pet
 const TIME_FORKS = "shanghai cancun prague osaka";
 
 export const GETH_STORAGE = [
-  "--syncmode=full",
   "--cache=128",
   // Without a write buffer, a crash loses the state of 128 blocks, instead of all since the buffer was last full.
   "--cache.gc=0",

@@ -7,10 +7,11 @@ import { ed25519 } from "@noble/curves/ed25519.js";
 import { hexToBytes } from "@noble/hashes/utils.js";
 
 import * as v from "../../base/encoding/schema.js";
-import { type NodeProcess, startNodeProcess } from "../../ledger/node-process.js";
+import { type NodeProcess, type NodeProcessOptions, startNodeProcess } from "../../ledger/node-process.js";
 import { httpRequest } from "../../base/net/http-request.js";
 import { makeFolder, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { retry } from "../../base/runtime/retry.js";
 import { RETAINED_BLOCKS, VOTING_POWER } from "../bridge/bridge.js";
 import { MAXIMUM_PROPOSAL_BYTES } from "../bridge/proposal.js";
 import type { ChainFile, ChainGenesis } from "../chain-file.js";
@@ -41,6 +42,12 @@ export interface SnapshotTrust {
   readonly height: number;
   readonly hash: string;
   readonly servers: readonly string[];
+}
+
+/** A decided EVM block. */
+export interface Target {
+  readonly number: number;
+  readonly hash: string;
 }
 
 export interface CometStatus {
@@ -77,6 +84,7 @@ export async function startComet(
   sockets: string,
   trust: SnapshotTrust | undefined,
   signal: AbortSignal,
+  onLine?: NodeProcessOptions["onLine"],
 ): Promise<NodeProcess> {
   const config = join(cometHome(folder), "config");
   await makeFolder(config);
@@ -96,8 +104,56 @@ export async function startComet(
     // The process outlives a failure of its consensus, such as on a full disk.
     fatal: FAILURE_LINE,
     explain: (line) => (line.startsWith("panic: ") || FAILURE_LINE.test(line) ? `has failed: ${line}` : undefined),
+    onLine,
     signal,
   });
+}
+
+/**
+ * Reads the database of a stopped CometBFT. If it cannot replay the blocks after `head`, because it has pruned them or
+ * began with a snapshot, returns a block from which it can. A quorum has executed that block.
+ */
+export async function replayStart(
+  folder: NodeFolder,
+  sockets: string,
+  head: number,
+  signal: AbortSignal,
+): Promise<Target | undefined> {
+  const inspector = await startNodeProcess({
+    kind: COMET,
+    program: COMET,
+    words: ["inspect", `--home=${cometHome(folder)}`, `--rpc.laddr=unix://${join(sockets, "comet")}`],
+    env: environment(),
+    ready: /starting inspect server/,
+    explain: () => undefined,
+    signal,
+  });
+  try {
+    // The inspector does not say when it listens.
+    const ask = (params: object): Promise<Buffer> =>
+      retry(() => askComet(sockets, { method: "commit", params }), { attempts: 100, signal, delayAfter: () => 50 });
+    if (!(await ask({ height: String(head + 1) })).includes("is not available, lowest height is")) return undefined;
+    return targetOf(v.readJson(COMMIT, await ask({}), v.unexpected("the newest block of CometBFT")));
+  } finally {
+    await inspector.stop();
+  }
+}
+
+const HASH = v.text("a hash", /^[0-9A-F]{64}$/);
+/** An answer to the method `commit`. */
+export const COMMIT = v.object({
+  result: v.object({
+    signed_header: v.object({
+      header: v.object({ height: v.integer(), app_hash: HASH }),
+      commit: v.object({ block_id: v.object({ hash: HASH }) }),
+    }),
+  }),
+});
+
+/** A header of CometBFT has the hash of the previous EVM block. */
+export function targetOf({ result }: v.InferOutput<typeof COMMIT>): Target {
+  const { height, app_hash: hash } = result.signed_header.header;
+  return { number: height - 1, hash: `0x${hash.toLowerCase()}` };
 }
 
 /** Sends a request of JSON-RPC to the local CometBFT. */
@@ -130,6 +186,19 @@ export async function cometStatus(sockets: string): Promise<CometStatus> {
     time: Math.floor(Date.parse(info.latest_block_time) / 1000),
     isCatchingUp: info.catching_up,
   };
+}
+
+const CONNECTION = v.object({
+  node_info: v.object({ id: v.string() }),
+  connection_status: v.object({ RecvMonitor: v.object({ Idle: v.string() }) }),
+});
+const NET_INFO = v.object({ result: v.object({ peers: v.array(CONNECTION) }) });
+
+/** Returns the seconds for which each connected peer has sent nothing, by its identifier. */
+export async function cometSilences(sockets: string): Promise<Map<string, number>> {
+  const answer = await askComet(sockets, { method: "net_info" });
+  const { peers } = v.readJson(NET_INFO, answer, v.unexpected("the peers of CometBFT")).result;
+  return new Map(peers.map((peer) => [peer.node_info.id, Number(peer.connection_status.RecvMonitor.Idle) / 1e9]));
 }
 
 function keyFile(seed: Uint8Array): string {
@@ -185,8 +254,9 @@ function settingsOf(folder: NodeFolder, { roster }: ChainFile, sockets: string, 
     // The wait between blocks. Each block advances the chain's time by at least a second, so blocks must be a second
     // apart on average, or that time runs ahead. 1.5 s ensures this even if a third of the proposers skip the wait.
     "consensus.timeout_commit": "1.5s",
-    // By default, a node whose clock is a minute slow refuses every block.
-    "consensus.block_time_tolerance": "876000h",
+    // A node refuses a block from further in the future, since the chain's time never goes back. It so also stops
+    // voting if its own clock is that slow, which the default of one minute would make too likely.
+    "consensus.block_time_tolerance": "10m",
     "storage.discard_abci_responses": true,
     "tx_index.indexer": "null",
     ...(trust && {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import * as v from "../../base/encoding/schema.js";
-import { type NodeProcess, startNodeProcess } from "../../ledger/node-process.js";
+import { type NodeProcess, type NodeProcessOptions, startNodeProcess } from "../../ledger/node-process.js";
 import { formatEndpoint } from "../../base/net/endpoint.js";
 import { readIfPresent, readLimited, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { GETH, GETH_STORAGE, gethEnvironment, osakaRules } from "../geth/geth-program.js";
@@ -55,12 +55,18 @@ async function withForks(path: string, times: ForkTimes | undefined): Promise<st
   return JSON.stringify(genesis);
 }
 
+export interface GethOptions extends Pick<NodeProcessOptions, "onLine"> {
+  /** With `snap`, an empty geth downloads a recent state, and executes no block until it has one. */
+  readonly syncMode?: "full" | "snap";
+}
+
 /** Starts geth with its Unix socket `geth` in the folder `sockets`. Its port for JSON-RPC stays closed. */
 export async function startGeth(
   folder: NodeFolder,
   { genesis, roster }: ChainFile,
   sockets: string,
   signal: AbortSignal,
+  { onLine, syncMode = "full" }: GethOptions = {},
 ): Promise<NodeProcess> {
   const file = (name: string): string => folder.file("data", name);
   if ((await readIfPresent(file("geth.json"))) === undefined)
@@ -97,6 +103,10 @@ export async function startGeth(
       "--nat=none",
       `--miner.gaslimit=${GAS_LIMIT}`,
       `--txpool.pricelimit=${LOWEST_TIP_WEI}`,
+      // geth suggests the tips of recent blocks, and repeats its last suggestion while blocks are empty. A few high tips
+      // would so raise all fees for good. Tips are burnt, and the base fee ends congestion, so the lowest is enough.
+      `--gpo.maxprice=${LOWEST_TIP_WEI}`,
+      `--syncmode=${syncMode}`,
       "--history.state=10000",
       "--datadir.minfreedisk=64",
       ...GETH_STORAGE,
@@ -104,6 +114,7 @@ export async function startGeth(
     env: gethEnvironment(),
     ready: /IPC endpoint opened/,
     explain: (line) => (/Low disk space/.test(line) ? "has too little disk space" : undefined),
+    onLine,
     signal,
   });
 }

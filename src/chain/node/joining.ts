@@ -1,5 +1,4 @@
 /** Decides how a node enters the chain, from its own files and the reports of the other nodes. */
-import { SNAPSHOT_DEPTH } from "../bridge/bridge.js";
 import { type Roster, quorumSize, witnessCount } from "../roster.js";
 import type { CometStatus } from "./comet.js";
 
@@ -12,6 +11,8 @@ export interface OwnState {
   readonly hasBlocks: boolean;
   /** The number of geth's newest block. */
   readonly head: number;
+  /** Whether CometBFT's database lacks blocks that geth needs. */
+  readonly hasGap?: boolean;
   /** The number of starts in a row that brought no new block. */
   readonly failures: number;
   /** Operator override for a halted chain: lets the node vote from this height, which must follow the last block. */
@@ -24,7 +25,6 @@ export type Plan =
   | {
       readonly start: "snapshot";
       readonly firstVote?: number | undefined;
-      readonly trustHeight: number;
       readonly witnesses: number;
     };
 
@@ -64,13 +64,16 @@ export function planStart(own: OwnState, roster: Roster, peers: readonly Pick<Co
     // CometBFT's database records the undecided block on which this node is locked in consensus. Forgetting that would
     // be unsafe, so the database is discarded only after the others have decided that height.
     const isPassed = reached > Math.max(own.signed ?? 0, own.head);
-    if (!isPassed || (sources > 0 && own.failures < FAILURES_UNTIL_REBUILD)) return { start: "resume", firstVote };
+    // An empty geth can download only a recent state, which must not be newer than CometBFT's last block.
+    const needsState = own.head === 0 && own.hasGap === true;
+    const canCatchUp = sources > 0 && !needsState && own.failures < FAILURES_UNTIL_REBUILD;
+    if (!isPassed || canCatchUp) return { start: "resume", firstVote };
   }
   if (own.head === 0 && running.length === 0 && peers.length >= quorumSize(roster))
     return { start: "genesis", firstVote };
   if (reached === 0) return { start: "wait", reason: "too few other nodes have blocks" };
   if (own.head === 0 && reached < SHORT_CHAIN && sources >= witnesses) return { start: "genesis", firstVote };
-  return { start: "snapshot", firstVote, trustHeight: Math.max(1, reached - SNAPSHOT_DEPTH), witnesses };
+  return { start: "snapshot", firstVote, witnesses };
 }
 
 /** Returns a value that occurs at least `count` times. */

@@ -26,7 +26,7 @@ import {
   badData,
   readChainData,
 } from "../roster.js";
-import type { CometStatus } from "./comet.js";
+import { type CometStatus, type Target, COMMIT, targetOf } from "./comet.js";
 import { withinWindow } from "./light-window.js";
 
 /** The methods of CometBFT's RPC that its light client needs. */
@@ -83,10 +83,6 @@ const REPORT = v.object({
   approval: v.optional(APPROVAL),
   abilities: v.optional(v.list(v.string(), 64)),
   versions: v.optional(v.object(v.each(["swarmkeep", "geth", "cometbft"], v.text("a version", /^[^]{0,40}$/)))),
-});
-const BLOCK_ID = v.object({ hash: v.text("a hash", /^[0-9A-F]{64}$/) });
-const COMMIT = v.object({
-  result: v.object({ signed_header: v.object({ commit: v.object({ block_id: BLOCK_ID }) }) }),
 });
 
 /** A request that fails loses its connection: every caller treats all failures alike. */
@@ -154,9 +150,11 @@ export class LinkClient {
     return readChainData(ROSTER, await this.ask(node, { method: "roster" }), node.endpoint);
   }
 
-  async blockHash(node: ChainNode, height: number): Promise<string> {
+  /** Returns the hash of a CometBFT block, and the EVM block that it names. Neither is verified. */
+  async header(node: ChainNode, height: number): Promise<{ hash: string; target: Target }> {
     const answer = await this.ask(node, { id: 1, method: "commit", params: { height: String(height) } });
-    return readChainData(COMMIT, answer, node.endpoint).result.signed_header.commit.block_id.hash;
+    const commit = readChainData(COMMIT, answer, node.endpoint);
+    return { hash: commit.result.signed_header.commit.block_id.hash, target: targetOf(commit) };
   }
 
   /** Opens a loopback port that leads to the link of `node`, for CometBFT's light client. */

@@ -11,17 +11,28 @@ import type { NodeProcess } from "../../ledger/node-process.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { systemClock, untilAborted } from "../../base/runtime/clock.js";
 import type { Logger } from "../../base/runtime/log.js";
-import { decodeText } from "../../base/statements/text.js";
 import { openGethSocket, serveOnLoopback } from "../geth/geth-socket.js";
 import { serveAbci } from "../bridge/abci.js";
-import { createBridge } from "../bridge/bridge.js";
+import { SNAPSHOT_DEPTH, createBridge } from "../bridge/bridge.js";
 import { Engine } from "../bridge/engine.js";
 import type { ChainFile } from "../chain-file.js";
 import { type NodeFolder, isOwn, seatOf } from "../node-folder.js";
 import { allNodes, quorumSize, witnessCount } from "../roster.js";
-import { type SnapshotTrust, cometHome, cometStatus, signedFile, startComet } from "./comet.js";
-import { startGeth } from "./geth.js";
-import { type OwnState, agreed, planStart } from "./joining.js";
+import {
+  type SnapshotTrust,
+  type Target,
+  cometHome,
+  cometSilences,
+  cometStatus,
+  replayStart,
+  signedFile,
+  startComet,
+} from "./comet.js";
+import type { DeadConnections } from "./dead-connections.js";
+import type { EngineLog } from "./engine-log.js";
+import { fetchChain, hasIndexed } from "./fetching.js";
+import { type GethOptions, startGeth } from "./geth.js";
+import { type OwnState, type Plan, agreed, planStart } from "./joining.js";
 import type { PeerReport } from "./link.js";
 import type { Membership } from "./membership.js";
 
@@ -43,6 +54,8 @@ export interface SessionOptions {
   readonly voteFrom: number | undefined;
   readonly retainedBlocks: number | undefined;
   readonly log: Logger;
+  readonly engineLog: EngineLog;
+  readonly deadConnections: DeadConnections;
   onServing(): void;
 }
 
@@ -59,7 +72,7 @@ export class Session {
   readonly #chain: ChainFile;
   readonly #ending = new AbortController();
   readonly #cleanups: (() => unknown)[] = [];
-  /** This file marks CometBFT's database as complete. After a start from a snapshot, it has the hash of that block. */
+  /** This file marks CometBFT's database as complete. */
   readonly #mark: string;
   #watchdog: NodeJS.Timeout | undefined;
 
@@ -85,41 +98,92 @@ export class Session {
     const { folder, membership, sockets, log } = this.#options;
     const { signal } = this.#ending;
     await makeFolder(folder.file("data"));
-    for (const name of ["geth", "abci", "comet"]) await rm(join(sockets, name), { force: true });
+    for (const name of ["abci", "comet"]) await rm(join(sockets, name), { force: true });
     this.#allow(START_MILLISECONDS);
-    this.#supervise("geth", await startGeth(folder, this.#chain, sockets, signal));
-    const socket = await openGethSocket(join(sockets, "geth"));
-    this.#cleanups.push(() => socket.close());
-    const engine = new Engine({ ...socket, send: (...request) => untilAborted(socket.send(...request), signal) });
-    const trust = await this.#prepare((await engine.head()).number);
-    await this.#restoreOrigin(engine);
+    const { engine, trust } = await this.#join();
     const bridge = await createBridge({
       engine,
       retainedBlocks: this.#options.retainedBlocks,
       log,
       admits: (id) => allNodes(membership.chain.roster).some(({ cometId }) => cometId === id),
       wantedChange: () => membership.proposable,
-      onRestored: (hash) => writeAtomically(this.#mark, hash),
+      onRestored: () => writeAtomically(this.#mark, ""),
       onRoster: (roster) => membership.adopt(roster),
     });
     this.#cleanups.push(await serveAbci(join(sockets, "abci"), bridge, (error) => this.#onBridgeFailure(error)));
-    this.#supervise("cometbft", await startComet(folder, this.#chain, sockets, trust, signal));
+    const onLine = (line: string): void => this.#options.engineLog("cometbft", line);
+    this.#supervise("cometbft", await startComet(folder, this.#chain, sockets, trust, signal, onLine));
     this.#allow(trust === undefined ? PATIENCE_MILLISECONDS : 3 * PATIENCE_MILLISECONDS);
     return this.#watch(engine);
   }
 
+  async #startGeth(syncMode: Required<GethOptions>["syncMode"]): Promise<{ engine: Engine; geth: NodeProcess }> {
+    const { folder, sockets, engineLog } = this.#options;
+    const { signal } = this.#ending;
+    await rm(join(sockets, "geth"), { force: true });
+    const onLine = (line: string): void => engineLog("geth", line);
+    const geth = await startGeth(folder, this.#chain, sockets, signal, { onLine, syncMode });
+    this.#supervise("geth", geth);
+    const socket = await openGethSocket(join(sockets, "geth"));
+    this.#cleanups.push(() => socket.close());
+    const engine = new Engine({ ...socket, send: (...request) => untilAborted(socket.send(...request), signal) });
+    return { engine, geth };
+  }
+
   /**
-   * Waits until the node may start, and prepares CometBFT's files. If it starts by state sync (from a CometBFT
-   * "snapshot"), returns the block to trust and the servers to ask.
+   * Starts geth, and brings it to a block from which CometBFT can go on. If CometBFT starts by state sync (from a
+   * "snapshot"), also returns the block to trust and the servers to ask.
    */
-  async #prepare(head: number): Promise<SnapshotTrust | undefined> {
+  async #join(): Promise<{ engine: Engine; trust?: SnapshotTrust }> {
+    const first = await this.#startGeth("full");
+    const { number: head } = await first.engine.head();
+    const stored = await this.#replayStart(head);
+    const plan = await this.#prepare(head, stored !== undefined);
+    if (plan.start === "snapshot") {
+      const engine = await this.#fetch(first, head, async () => (await this.#agreedHeader(plan.witnesses))?.target);
+      return { engine, trust: await this.#trust(plan.witnesses) };
+    }
+    if (plan.start === "genesis" || stored === undefined) return first;
+    return { engine: await this.#fetch(first, head, async () => stored) };
+  }
+
+  /** A database that cannot be read is left to CometBFT, whose failures then lead to a rebuild. */
+  async #replayStart(head: number): Promise<Target | undefined> {
+    const { folder, sockets, log } = this.#options;
+    if (!existsSync(this.#mark)) return undefined;
+    return replayStart(folder, sockets, head, this.#ending.signal).catch((error: unknown) => {
+      this.#ending.signal.throwIfAborted();
+      return void log.warn({ reason: String(error) }, "the database of CometBFT cannot be read");
+    });
+  }
+
+  async #fetch(
+    running: { engine: Engine; geth: NodeProcess },
+    head: number,
+    newest: () => Promise<Target | undefined>,
+  ): Promise<Engine> {
+    // geth takes its way of synchronising only at its start, and in snap sync it cannot execute a chain from block 1.
+    if (head === 0) await running.geth.stop();
+    const { engine } = head === 0 ? await this.#startGeth("snap") : running;
+    await fetchChain(engine, {
+      newest,
+      sleep: () => this.#sleep(),
+      onProgress: (progress) => {
+        this.#allow(START_MILLISECONDS);
+        this.#options.log.info(progress, "geth fetches the chain");
+      },
+    });
+    return engine;
+  }
+
+  /** Waits until the node may start, and prepares CometBFT's files. */
+  async #prepare(head: number, hasGap: boolean): Promise<Exclude<Plan, { start: "wait" }>> {
     const { folder, failures, voteFrom, log } = this.#options;
     const { roster } = this.#chain;
-    const own = { ...(await readSigned(folder)), hasBlocks: existsSync(this.#mark), head, failures, voteFrom };
+    const own = { ...(await readSigned(folder)), hasBlocks: existsSync(this.#mark), hasGap, head, failures, voteFrom };
     for (let logged = ""; ; await this.#sleep()) {
       this.#allow(START_MILLISECONDS);
-      const peers = await this.#peers();
-      const plan = planStart(own, roster, peers);
+      const plan = planStart(own, roster, await this.#peers());
       const isListed = allNodes(roster).some((node) => isOwn(folder, node));
       if (plan.start === "wait" || !isListed) {
         const reason =
@@ -127,8 +191,10 @@ export class Session {
         if (reason !== logged) log.warn(`the node waits: ${(logged = reason)}`);
         continue;
       }
-      const trust = plan.start === "snapshot" ? await this.#trust(peers, plan.trustHeight, plan.witnesses) : undefined;
       log.info({ ...plan, head }, "the node starts");
+      if (voteFrom !== undefined && plan.firstVote !== voteFrom) {
+        log.warn("--vote-from is ignored: the node has a record of its votes, or that is not the next block");
+      }
       if (plan.firstVote !== undefined) {
         await writeAtomically(
           signedFile(folder),
@@ -141,34 +207,35 @@ export class Session {
         await makeFolder(cometHome(folder));
       }
       if (plan.start === "genesis") await writeAtomically(this.#mark, "");
-      return trust;
+      return plan;
     }
   }
 
-  /**
-   * Brings geth back to the block at which CometBFT's state sync began. A killed geth loses 128 blocks, and CometBFT
-   * cannot replay those before that block, since it never had them.
-   */
-  async #restoreOrigin(engine: Engine): Promise<void> {
-    const origin = decodeText((await readIfPresent(this.#mark)) ?? new Uint8Array());
-    if (origin === "") return;
-    const block = await engine.ask(v.nullable(v.object({ number: v.string() })), "eth_getBlockByHash", origin, false);
-    if (block === null || Number(block.number) > (await engine.head()).number) await engine.reach(origin);
+  /** Returns a recent header on which `witnesses` nodes agree, with those nodes. */
+  async #agreedHeader(witnesses: number) {
+    const { link } = this.#options.membership;
+    const peers = await this.#peers();
+    const height = Math.max(1, (peers[witnesses - 1]?.height ?? 0) - SNAPSHOT_DEPTH);
+    const headers = await Promise.all(peers.map(({ node }) => link.header(node, height).catch(() => undefined)));
+    const texts = headers.map((header) => header && JSON.stringify(header));
+    const text = agreed(
+      texts.filter((one) => one !== undefined),
+      witnesses,
+    );
+    const header = text === undefined ? undefined : headers[texts.indexOf(text)];
+    return header && { ...header, height, peers: peers.filter((_, i) => texts[i] === text) };
   }
 
-  async #trust(peers: readonly PeerReport[], height: number, witnesses: number): Promise<SnapshotTrust> {
+  async #trust(witnesses: number): Promise<SnapshotTrust> {
     const {
       membership: { link },
       failures,
     } = this.#options;
-    const hashes = await Promise.all(peers.map(({ node }) => link.blockHash(node, height).catch(() => undefined)));
-    const hash = agreed(
-      hashes.filter((one) => one !== undefined),
-      witnesses,
-    );
-    if (hash === undefined) throw new Error(`fewer than ${witnesses} other nodes agree on block ${height}`);
+    const header = await this.#agreedHeader(witnesses);
+    if (header === undefined) throw new Error(`fewer than ${witnesses} other nodes agree on a recent block`);
+    const { height, hash, peers } = header;
     const servers: string[] = [];
-    for (const { node } of peers.filter((_, i) => hashes[i] === hash)) {
+    for (const { node } of peers) {
       const listener = await link.forward(node, height);
       this.#cleanups.push(() => listener.close());
       servers.push(`http://127.0.0.1:${listener.port}`);
@@ -187,13 +254,14 @@ export class Session {
       if (status === undefined) continue;
       // Open the JSON-RPC port only after catching up, so that no client sees the chain go back. Also wait for block 2,
       // because block 1 carries the chain's founding time instead of the current time.
-      if (!isServing && !status.isCatchingUp && status.height > 1) {
+      if (!isServing && !status.isCatchingUp && status.height > 1 && (await hasIndexed(engine))) {
         await serveOnLoopback(engine, folder.settings.rpcPort);
         isServing = true;
         log.info({ height: number }, "the node has caught up");
         this.#options.onServing();
       }
       const peers = await this.#peers();
+      await this.#dropDeadConnections(peers);
       const isBehind = peers.filter((peer) => peer.height > number).length >= witnessCount(roster);
       const ownVotes = seatOf(folder, roster) < 0 ? 0 : 1;
       const hasQuorum =
@@ -204,6 +272,14 @@ export class Session {
       if (number > height || !(isBehind || hasQuorum)) this.#allow(PATIENCE_MILLISECONDS);
       height = number;
     }
+  }
+
+  async #dropDeadConnections(peers: readonly PeerReport[]): Promise<void> {
+    const { folder, sockets, deadConnections } = this.#options;
+    const silences = await cometSilences(sockets).catch(() => new Map<string, number>());
+    const answering = peers.map(({ node }) => node);
+    const node = deadConnections.take(seatOf(folder, this.#chain.roster), answering, silences);
+    if (node !== undefined) throw new Error(`${node.name} runs, but CometBFT's connection to it is dead`);
   }
 
   async #peers(): Promise<PeerReport[]> {
@@ -229,7 +305,7 @@ export class Session {
   #supervise(engine: string, child: NodeProcess): void {
     this.#options.log.info({ engine, enginePid: child.pid }, "an engine runs");
     this.#cleanups.push(() => child.stop());
-    void child.ended.then((error) => this.end(error));
+    void child.ended.then((error) => error && this.end(error));
   }
 
   #sleep(): Promise<void> {

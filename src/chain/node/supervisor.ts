@@ -16,6 +16,8 @@ import { CHAIN_FILE, type ChainFile, readChainFile, writeChainFile } from "../ch
 import type { NodeFolder } from "../node-folder.js";
 import { rosterDigest } from "../roster.js";
 import { type CometStatus, askComet, cometStatus, expectComet } from "./comet.js";
+import { DeadConnections } from "./dead-connections.js";
+import { engineLog } from "./engine-log.js";
 import { type Report, serveLink } from "./link.js";
 import { Membership } from "./membership.js";
 import { ABILITIES } from "./readiness.js";
@@ -60,10 +62,11 @@ export async function runNode(options: RunOptions): Promise<void> {
       askComet: (request) => askComet(sockets, request),
     });
     cleanups.push(() => link.close());
+    const lasting = { folder, membership, sockets, engineLog: engineLog(log), deadConnections: new DeadConnections() };
     let session: Session | undefined;
     signal.addEventListener("abort", () => session?.end(signal.reason), { once: true });
     for (let failures = 0; !signal.aborted; await pause(backoff(failures, RESTART_DELAYS), signal)) {
-      session = new Session({ folder, membership, sockets, failures, voteFrom, retainedBlocks, log, onServing });
+      session = new Session({ ...lasting, failures, voteFrom, retainedBlocks, log, onServing });
       const reason = await session.run();
       failures = session.hasAdvanced ? 0 : failures + 1;
       if (!signal.aborted) log.warn({ reason: reason instanceof Error ? reason.message : reason }, "the node restarts");

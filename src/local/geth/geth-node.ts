@@ -98,6 +98,7 @@ function startGeth(folder: string, genesis: string, socket: string): Promise<Nod
     "--authrpc.port=0",
     ...ALONE,
     "--datadir.minfreedisk=256",
+    "--syncmode=full",
     ...GETH_STORAGE,
   ];
   const start = (): Promise<NodeProcess> =>

@@ -232,6 +232,17 @@ describe("the bridge between CometBFT and geth", function () {
     expect(await accepts(await built({}, changeFor({ forks: { bpo2: null } })))).to.equal(false);
   });
 
+  it("suggests the lowest tip even after blocks with high ones", async () => {
+    const transfer = { chainId: world.chain.roster.chainId, to: FOUNDER.address, gasLimit: 21_000, gasPrice: 500e9 };
+    for (let nonce = 0; nonce < 30; time++) {
+      for (let i = 0; i < 3; i++) {
+        await engine.send("eth_sendRawTransaction", await FOUNDER.signTransaction({ ...transfer, nonce: nonce++ }));
+      }
+      await decide(await built({}));
+    }
+    expect(Number(await engine.send("eth_maxPriorityFeePerGas"))).to.equal(1_000_000);
+  });
+
   it("admits only known peers to CometBFT", async () => {
     const code = async (id: string) => (await bridge.query({ path: `/p2p/filter/id/${id}` })).code;
     expect([await code("known"), await code("other")]).to.deep.equal([0, 1]);

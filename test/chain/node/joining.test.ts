@@ -40,6 +40,13 @@ describe("the start of a ledger node", () => {
     expect(plan({ ...KEPT, voteFrom: 901 }, 900)).to.include({ start: "resume", firstVote: undefined });
   });
 
+  it("keeps its blocks and votes after the loss of geth's database, unless the chain has gone on without it", () => {
+    const repaired = { ...KEPT, head: 0, hasGap: true };
+    expect(plan(repaired, 900, 900)).to.include({ start: "resume", firstVote: undefined });
+    const whole = [950, 950].map((height) => ({ height, base: 1 }));
+    expect(planStart(repaired, ROSTER, whole)).to.include({ start: "snapshot", firstVote: undefined });
+  });
+
   it("discards its blocks only if it cannot catch up and two nodes have passed its last vote", () => {
     expect(plan(KEPT).start).to.equal("resume");
     expect(plan(KEPT, 950, 950).start).to.equal("resume");

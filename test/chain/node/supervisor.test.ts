@@ -84,7 +84,7 @@ describe("a consortium's ledger", function () {
     await removeScratchFolders();
   });
 
-  it("prunes, and survives a lost disk, a crash, a replacement, and two lost disks", async () => {
+  it("prunes, and survives a lost disk, a crash, a repair, a replacement, and two lost disks", async () => {
     const [a, b, c, d, e] = world.sites;
     for (const site of [a, b, c, d]) start(site, { retainedBlocks: 20 });
     await transact(d);
@@ -103,6 +103,12 @@ describe("a consortium's ledger", function () {
     await loseDisk(d);
     crash(c);
     await transact(c);
+
+    // The manual's repair of geth, on a pruned node that the chain needs.
+    await running.get(b)?.();
+    await rm(b.folder.file("data", "geth"), { recursive: true });
+    start(b);
+    await transact(b);
 
     await voting("abc");
     start(e);
