@@ -8,6 +8,8 @@ import type { Target } from "./comet.js";
  * peers serve that of their last 128. Each move interrupts the download.
  */
 const MOVE_BLOCKS = 30;
+/** Snap sync fails on a chain of up to 64 blocks, and saves little on one that is twice as long. */
+export const SNAP_SYNC_BLOCKS = 128;
 const SYNCING = v.object({
   ...v.each(["currentBlock", "syncedAccounts", "syncedStorage", "healedTrienodes"], v.string()),
   txIndexRemainingBlocks: v.string(),

@@ -30,7 +30,7 @@ import {
 } from "./comet.js";
 import type { DeadConnections } from "./dead-connections.js";
 import type { EngineLog } from "./engine-log.js";
-import { fetchChain, hasIndexed } from "./fetching.js";
+import { SNAP_SYNC_BLOCKS, fetchChain, hasIndexed } from "./fetching.js";
 import { type GethOptions, startGeth } from "./geth.js";
 import { type OwnState, type Plan, agreed, planStart } from "./joining.js";
 import type { PeerReport } from "./link.js";
@@ -162,9 +162,12 @@ export class Session {
     head: number,
     newest: () => Promise<Target | undefined>,
   ): Promise<Engine> {
+    let first = await newest();
+    for (; first === undefined; first = await newest()) await this.#sleep();
     // geth takes its way of synchronising only at its start, and in snap sync it cannot execute a chain from block 1.
-    if (head === 0) await running.geth.stop();
-    const { engine } = head === 0 ? await this.#startGeth("snap") : running;
+    const isSnap = head === 0 && first.number > SNAP_SYNC_BLOCKS;
+    if (isSnap) await running.geth.stop();
+    const { engine } = isSnap ? await this.#startGeth("snap") : running;
     await fetchChain(engine, {
       newest,
       sleep: () => this.#sleep(),
