@@ -48,8 +48,7 @@ export function requestedRoster(from: Roster, request: ChangeRequest): Roster | 
     forks: forksOf(from, request),
     coin: sorted((request.coin ?? []).map(creditOf), ({ account, gwei }) => `${account} ${gwei}`),
   };
-  const present = Object.entries(fields).filter(([, value]) => typeof value === "number" || Object.keys(value).length);
-  const next = readChainData(ROSTER, JSON.stringify(Object.fromEntries(present)), "the next roster");
+  const next = readChainData(ROSTER, JSON.stringify(fields), "the next roster");
   // An operator who approves after the quorum must not begin a second creation of the same coin.
   const coin = next.coin ?? from.coin;
   const isRepeated = rosterDigest({ ...next, serial: from.serial, coin }) === rosterDigest(from);

@@ -229,7 +229,15 @@ export const ROSTER: v.Schema<Roster> = v.pipe(
     forks: v.optional(FORK_TIMES),
     coin: v.optional(v.list(CREDIT, MAXIMUM_CREDITS)),
   }),
-  v.transform((roster) => checkedRoster(roster)),
+  // An empty field is dropped, which makes it invalid in a proposal: nodes that do not know the field would refuse it.
+  v.transform(({ readers = [], forks = {}, coin = [], ...plain }) =>
+    checkedRoster({
+      ...plain,
+      ...(readers.length > 0 && { readers }),
+      ...(scheduled(forks).length > 0 && { forks }),
+      ...(coin.length > 0 && { coin }),
+    }),
+  ),
 );
 
 export const APPROVAL: v.Schema<Approval> = v.object({

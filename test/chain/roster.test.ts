@@ -66,6 +66,13 @@ describe("a change of a ledger's roster", () => {
     expect(read(four, step(four, { ...request, coin }))).to.have.property("next");
   });
 
+  it("has no encoding of a plain replacement that a node without readers and rules would refuse", () => {
+    const change = { from: four, seat: 3, node: e, approvals: [] };
+    for (const empty of [{ readers: [] }, { forks: {} }, { coin: [] }]) {
+      expect(JSON.stringify(read({ ...four, ...empty }, { seat: 3, node: e }))).to.equal(JSON.stringify(change));
+    }
+  });
+
   it("does not depend on the order of a request", () => {
     expect(next(five, { readers: [f, e] })).to.deep.equal(next(five, { readers: [e, f] }));
   });
