@@ -61,6 +61,11 @@ export class TestChain implements TestProvider {
     return Number(timestamp);
   }
 
+  /** Returns whether the chain has the hardfork Amsterdam, which adds `slotNumber` to headers (EIP-7843). */
+  async isAmsterdam(): Promise<boolean> {
+    return typeof v.fieldsOf(await this.send("eth_getBlockByNumber", ["latest", false]))["slotNumber"] === "string";
+  }
+
   /** Funds and impersonates an address for the duration of `work`. */
   async impersonate<T>(address: string, work: (signer: JsonRpcSigner) => Promise<T>): Promise<T> {
     await this.send("hardhat_impersonateAccount", [address]);

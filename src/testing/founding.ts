@@ -79,10 +79,14 @@ async function deployModule(chain: TestChain, account: string, rootSecret: Uint8
       config: { requiredConfirmations: 1, blockPollingInterval: 10 },
     });
   } catch (cause) {
+    // A lack of gas is reported as a revert without a reason, so the cause does not show it.
+    const isAmsterdam = await chain.isAmsterdam().catch(() => false);
     throw new SwarmkeepError(`the test mesh could not be deployed: ${String(cause).slice(0, 400)}`, {
       kind: "network",
       code: "deployment-failed",
-      advice: "Use a network with Hardhat's default gas limits; one with a `url` must not list `accounts`.",
+      advice: isAmsterdam
+        ? "Code costs more gas since the hardfork amsterdam: set `blockGasLimit: 200_000_000` and `transactionGasCap: false` for this network."
+        : "Use a network with Hardhat's default gas limits; one with a `url` must not list `accounts`.",
       cause,
     });
   }

@@ -111,6 +111,9 @@ describe("a test mesh", () => {
     await expectFailure(deployTestMesh(old.provider), "hardfork-too-old", "P256VERIFY");
     const small = await network.create({ override: { blockGasLimit: 1_000_000 } });
     await expectFailure(deployTestMesh(small.provider), "deployment-failed", "gas");
+    const later = await network.create({ override: { hardfork: "amsterdam", blockGasLimit: 1_000_000 } });
+    const refusal = await deployTestMesh(later.provider).catch((error: unknown) => error);
+    expect(refusal).to.have.property("advice").that.includes("`transactionGasCap: false`");
     await expectFailure(deployTestMesh(ethers.provider as never), "bad-provider", "request");
   });
 
