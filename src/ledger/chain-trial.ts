@@ -25,24 +25,13 @@ const OF_CONNECTION: ReadonlySet<LedgerErrorCode> = new Set(["refused", "timeout
 
 /**
  * @param finalityBlocks genesis parameter: 0 for the `finalized` tag, else how far a final block is below the newest
- * @param deepestFinal the greatest usual distance in blocks from the newest block to the final one, if it is known
  * @throws LedgerError `unfit-node` with the first missing feature; connection errors
  */
-export async function expectFitChain(endpoint: Endpoint, finalityBlocks: number, deepestFinal = 0): Promise<void> {
+export async function expectFitChain(endpoint: Endpoint, finalityBlocks: number): Promise<void> {
   await expectFitNodes([endpoint], finalityBlocks);
   // This `LedgerSource` is never closed, because that would close the caller's endpoint.
   const source = new LedgerSource({ endpoints: [endpoint], ownNode: true, finalityBlocks });
-  /** @param trial fails, or returns false, if the feature is missing */
-  const expect = async (missing: string, lack: string, trial: () => Promise<unknown>): Promise<void> => {
-    const outcome = await trial().catch((error: unknown) => {
-      if (error instanceof LedgerError && !OF_CONNECTION.has(error.code)) return error;
-      throw error;
-    });
-    const cause = outcome instanceof LedgerError ? outcome : undefined;
-    if (outcome !== false && cause === undefined) return;
-    const message = `the ledger endpoint ${endpoint.label} cannot serve a mesh: ${lack}${cause ? ` (${cause.message})` : ""}`;
-    throw new LedgerError("unfit-node", message, { endpoint: endpoint.label, missing }, cause);
-  };
+  const expect = expectFeature.bind(undefined, endpoint);
 
   const [final, newest] = [await source.finalised(), await endpoint.newestBlock()];
   await expect("block-numbers", "its contracts see the block numbers of another chain, as on Arbitrum", async () => {
@@ -79,10 +68,46 @@ export async function expectFitChain(endpoint: Endpoint, finalityBlocks: number,
   await expect("proofs", `it does not prove ${slots.length} slots at once`, () =>
     retry(async () => source.storage(contract, slots, await source.finalised()), ONE_MORE_BLOCK),
   );
-  const deepest = newest - deepestFinal;
-  if (deepest < 1 || deepest >= final.number) return;
-  const lack = `it proves no state that is ${deepestFinal} blocks old, as this chain's final block can be`;
-  await expect("proofs", lack, async () => source.storage(contract, [0n], await source.block(deepest)));
+}
+
+/**
+ * Checks that the endpoint proves state as old as the chain's final block can be. `expectFitChain` tries only the
+ * present final block.
+ * @param depth in blocks below the newest
+ * @param say is told if the chain is too short for the whole test
+ * @throws LedgerError `unfit-node`; connection errors
+ */
+export async function expectDeepProofs(endpoint: Endpoint, depth: number, say?: (what: string) => void): Promise<void> {
+  const source = new LedgerSource({ endpoints: [endpoint], ownNode: true, finalityBlocks: 0 });
+  const lack = `it proves no state that is ${depth} blocks old, as this chain's final block can be`;
+  let tried = depth;
+  const prove = async (): Promise<unknown> => {
+    const newest = await endpoint.newestBlock();
+    tried = Math.max(0, Math.min(depth, newest - 1));
+    return source.storage(ZeroAddress, [0n], await source.block(newest - tried));
+  };
+  await expectFeature(endpoint, "proofs", lack, () => retry(prove, ONE_MORE_BLOCK));
+  if (tried < depth)
+    say?.(
+      `validators need proofs of state that is ${depth} blocks old, but this short chain allows a test of only ${tried}`,
+    );
+}
+
+/** @param trial fails, or returns false, if the feature is missing */
+async function expectFeature(
+  endpoint: Endpoint,
+  missing: string,
+  lack: string,
+  trial: () => Promise<unknown>,
+): Promise<void> {
+  const outcome = await trial().catch((error: unknown) => {
+    if (error instanceof LedgerError && !OF_CONNECTION.has(error.code)) return error;
+    throw error;
+  });
+  const cause = outcome instanceof LedgerError ? outcome : undefined;
+  if (outcome !== false && cause === undefined) return;
+  const message = `the ledger endpoint ${endpoint.label} cannot serve a mesh: ${lack}${cause ? ` (${cause.message})` : ""}`;
+  throw new LedgerError("unfit-node", message, { endpoint: endpoint.label, missing }, cause);
 }
 
 /** Returns a recent final block with transactions, if possible one with logs. */

@@ -19,6 +19,12 @@ export interface PaceOptions {
   readonly onWait?: () => void;
 }
 
+export interface MeasuredPace extends ChainPace {
+  /** The greatest distance in blocks from the newest block to the final one. */
+  readonly deepestFinal: number;
+}
+
+type Lag = Omit<MeasuredPace, "blockSeconds">;
 type JsonRpc = Pick<Endpoint, "send" | "label">;
 
 /** How many advances of the `finalized` tag to observe. After `SOON_SECONDS`, one advance is enough. */
@@ -31,22 +37,41 @@ const LOOK = { least: 0.25, most: 6 } as const;
 /** How many past block intervals to sample, and the number of blocks between samples. */
 const SAMPLES = 9;
 const STRIDE = 4;
+/** Timestamps are whole seconds, so a chain with several blocks a second is measured over this many blocks. */
+const FAST_BLOCKS = 100;
 
 /** @throws LedgerError `behind` if the tag does not move, and connection errors */
-export async function measurePace(endpoint: JsonRpc, options: PaceOptions): Promise<ChainPace> {
-  const newest = await timedBlock(endpoint, "latest");
-  const blockSeconds = median(await distances(endpoint, newest.number, 1)) ?? 0;
+export async function measurePace(endpoint: JsonRpc, options: PaceOptions): Promise<MeasuredPace> {
+  const blockSeconds = await measureBlockSeconds(endpoint);
   const { finalityBlocks } = options;
-  if (finalityBlocks === 0) return { blockSeconds, finalitySeconds: await longestLag(endpoint, blockSeconds, options) };
-  const depth = median(await distances(endpoint, newest.number, finalityBlocks));
+  if (finalityBlocks === 0) return { blockSeconds, ...(await longestLag(endpoint, blockSeconds, options)) };
+  const depth = median(await distances(endpoint, (await timedBlock(endpoint, "latest")).number, finalityBlocks));
   // If the chain is too short to sample, estimate finality from the block time.
-  return { blockSeconds, finalitySeconds: depth ?? finalityBlocks * blockSeconds };
+  return { blockSeconds, finalitySeconds: depth ?? finalityBlocks * blockSeconds, deepestFinal: finalityBlocks };
 }
 
-/** Difference in time between the newest and the finalised block, in seconds. */
-export async function finalityLag(endpoint: JsonRpc): Promise<number> {
-  const final = await timedBlock(endpoint, "finalized");
-  return (await timedBlock(endpoint, "latest")).timestamp - final.timestamp;
+/** Returns the usual interval between recent blocks; 0 if the chain is too short to tell. */
+export async function measureBlockSeconds(endpoint: JsonRpc): Promise<number> {
+  const { number } = await timedBlock(endpoint, "latest");
+  const usual = median(await distances(endpoint, number, 1)) ?? 0;
+  return usual > 0 ? usual : (median(await distances(endpoint, number, FAST_BLOCKS)) ?? 0) / FAST_BLOCKS;
+}
+
+/** Returns the present distance from the finalised block to the newest. */
+export async function finalityLag(endpoint: JsonRpc): Promise<Lag> {
+  return lagOf(endpoint, await timedBlock(endpoint, "finalized"));
+}
+
+async function lagOf(endpoint: JsonRpc, final: TimedBlock): Promise<Lag> {
+  const newest = await timedBlock(endpoint, "latest");
+  return { finalitySeconds: newest.timestamp - final.timestamp, deepestFinal: newest.number - final.number };
+}
+
+export function longerLag(a: Lag, b: Lag): Lag {
+  return {
+    finalitySeconds: Math.max(a.finalitySeconds, b.finalitySeconds),
+    deepestFinal: Math.max(a.deepestFinal, b.deepestFinal),
+  };
 }
 
 /** Times between pairs of recent blocks whose numbers differ by `blocks`, in seconds. */
@@ -75,10 +100,11 @@ async function longestLag(
   endpoint: JsonRpc,
   blockSeconds: number,
   { clock = systemClock, onWait }: PaceOptions,
-): Promise<number> {
+): Promise<Lag> {
   const look = 1000 * Math.min(LOOK.most, Math.max(LOOK.least, blockSeconds / 2));
   const begun = clock.now();
-  let [final, moves, longest, isTold] = [await timedBlock(endpoint, "finalized"), 0, 0, false];
+  let [final, moves, isTold] = [await timedBlock(endpoint, "finalized"), 0, false];
+  let longest: Lag = { finalitySeconds: 0, deepestFinal: 0 };
   for (;;) {
     const passed = (clock.now() - begun) / 1000;
     if (moves >= MOVES || (moves > 0 && passed > SOON_SECONDS)) return longest;
@@ -94,7 +120,7 @@ async function longestLag(
     const next = await timedBlock(endpoint, "finalized");
     if (next.number === final.number) continue;
     // The block after the previously finalised one has waited for this long.
-    longest = Math.max(longest, (await timedBlock(endpoint, "latest")).timestamp - final.timestamp);
+    longest = longerLag(longest, await lagOf(endpoint, final));
     [final, moves] = [next, moves + 1];
   }
 }

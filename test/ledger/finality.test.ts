@@ -56,7 +56,7 @@ describe("measuring a chain's time to finality", () => {
 
   it("measures finality by the lag of the finalised block on a chain that finalises each block", async () => {
     const pace = await measured({ blockSeconds: 1, finalised: (newest) => newest - 90 });
-    expect(pace).to.deep.equal({ blockSeconds: 1, finalitySeconds: 91 });
+    expect(pace).to.deep.equal({ blockSeconds: 1, finalitySeconds: 91, deepestFinal: 91 });
   });
 
   it("reports the longest observed time to finality if that time varies", async () => {
@@ -73,13 +73,14 @@ describe("measuring a chain's time to finality", () => {
   it("derives the time to finality from the number of confirmations, if one is configured", async () => {
     const never = (): number => 0;
     const pace = await measured({ blockSeconds: 2, finalised: never }, { finalityBlocks: 15 });
-    expect(pace).to.deep.equal({ blockSeconds: 2, finalitySeconds: 30 });
+    expect(pace).to.deep.equal({ blockSeconds: 2, finalitySeconds: 30, deepestFinal: 15 });
   });
 
   it("measures finality on a chain with several blocks a second", async () => {
     const chain = { blockSeconds: 0.1, finalised: (newest: number) => newest - 90 };
     expect((await measured(chain, { finalityBlocks: 90 })).finalitySeconds).to.equal(9);
     expect((await measured(chain)).finalitySeconds).to.be.within(9, 10);
+    expect((await measured(chain)).blockSeconds).to.be.closeTo(0.1, 0.011);
   });
 
   it("fails if the chain finalises no block for an hour", async () => {

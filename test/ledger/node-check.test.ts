@@ -7,7 +7,7 @@ import { systemClock } from "../../src/base/runtime/clock.js";
 import { deployRecorder, endpointOf, startChain, type Recorder, type TestChain } from "./support/chain.js";
 import { failure } from "./support/failure.js";
 import { Proxy, type Lie, type Refusal } from "./support/proxy.js";
-import { expectFitChain } from "../../src/ledger/chain-trial.js";
+import { expectDeepProofs, expectFitChain } from "../../src/ledger/chain-trial.js";
 
 /** A clock whose sleeps take no time. */
 const clock = { ...systemClock, sleep: async () => undefined };
@@ -143,7 +143,13 @@ describe("requirements of a node", () => {
     it("include proofs at the greatest age of the chain's final block", async () => {
       const newest = await chain.rpc("eth_blockNumber");
       proxy.refuse = ({ method, params }) => (method === "eth_getProof" && params[2] !== newest ? "old" : undefined);
-      expect((await failure(expectFitChain(endpoint, 0, 4))).message).to.include("no state that is 4 blocks old");
+      expect((await failure(expectDeepProofs(endpoint, 4))).message).to.include("no state that is 4 blocks old");
+    });
+
+    it("are reported as tested in part if the chain is shorter than that age", async () => {
+      const said: string[] = [];
+      for (const depth of [1, 9_000]) await expectDeepProofs(endpoint, depth, (what) => said.push(what));
+      expect(said.join()).to.match(/^validators need proofs of state that is 9000 blocks old, but .* only \d+$/);
     });
   });
 

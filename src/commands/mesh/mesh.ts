@@ -7,7 +7,7 @@ import { deadlineStatus } from "./deadlines.js";
 import { leftOutStatus } from "./left-out.js";
 import { localNames } from "./operator-names.js";
 import { registerNames } from "./names.js";
-import { CHAIN_PARAMETERS, DEFAULT_CHAIN } from "../../committee/client/chains.js";
+import { CHAINS, CHAIN_PARAMETERS, DEFAULT_CHAIN, deepestFinal } from "../../committee/client/chains.js";
 import { addCompanion } from "../../operator/mesh/companions.js";
 import type { Custody } from "../../committee/client/custody-link.js";
 import { uplink } from "../../base/net/link-speed.js";
@@ -33,6 +33,8 @@ import { registerRecover } from "./recover.js";
 import { ROOT_LIFETIME, registerRoot, rootLifetimeOf } from "./root.js";
 
 const ROLE = "operator";
+/** The number of blocks whose state geth proves by default. */
+const USUAL_PROOF_BLOCKS = 128;
 const CHAIN_NAMES = Object.keys(CHAIN_PARAMETERS);
 
 export function register(group: Command): void {
@@ -67,7 +69,10 @@ export function register(group: Command): void {
     .command("status")
     .description("show the state of a mesh, its validators with their operators' names, and which of them answer")
     .option("--mesh <file>", "mesh.json; by default that of the data folder")
-    .option("--check", "exit with a failure if too few validators are ready to sign")
+    .option(
+      "--check",
+      "exit with a failure if too few validators are ready to sign, or a consortium's ledger has halted",
+    )
     .action(action(status));
   group
     .command("directory")
@@ -109,6 +114,15 @@ function chainNamed({ chain, local = false }: InitOptions): keyof typeof CHAIN_P
   });
 }
 
+/** Warns of a chain whose final block is older than the state that nodes keep by default. */
+function proofDepth(chain: keyof typeof CHAIN_PARAMETERS): string[] {
+  const depth = chain === "local" || chain === "consortium" ? 0 : deepestFinal(CHAINS[chain].pace);
+  if (depth <= USUAL_PROOF_BLOCKS) return [];
+  return [
+    `nodes        must prove state that is ${depth} blocks old, which few do by default; see docs/operate/chains.md`,
+  ];
+}
+
 async function init(context: CommandContext, options: InitOptions, custody: Custody): Promise<void> {
   const chain = chainNamed(options);
   const { seats = String(CHAIN_PARAMETERS[chain].committeeSize) } = options;
@@ -135,6 +149,7 @@ async function init(context: CommandContext, options: InitOptions, custody: Cust
         `account      ${operator.address}; ${chain === "consortium" ? "the ledger's genesis will fund it" : "fund it: it pays for the deployment"}`,
         `parameters   ${parameters}; edit them before the deployment: afterwards only a move changes them`,
         `times        for ${chain}${options.chain === undefined && chain === DEFAULT_CHAIN ? ", as no --chain was named" : ""}; mesh deploy checks them against the chain`,
+        ...proofDepth(chain),
         `next         swarmkeep validator init${chain === "consortium" ? " --chain-listen HOST:PORT" : ""} for each of ${committeeSize} validators, then ${context.next("mesh found")}`,
       ].join("\n"),
     );

@@ -32,6 +32,8 @@ const GNOSIS = checkpoints(5, 16);
  * (github.com/ethereum-optimism/docs, pages/stack/transactions/transaction-finality.mdx).
  */
 const OP_STACK: ChainPace = { blockSeconds: 2, finalitySeconds: 1_800 };
+/** Five blocks a second since the upgrade Denim (docs.base.org/base-chain/specs/upgrades/denim/overview). */
+const BASE: ChainPace = { ...OP_STACK, blockSeconds: 0.2 };
 
 export const CHAINS = {
   ethereum: { chainId: 1n, pace: ETHEREUM },
@@ -41,8 +43,8 @@ export const CHAINS = {
   chiado: { chainId: 10_200n, pace: GNOSIS },
   optimism: { chainId: 10n, pace: OP_STACK },
   "op-sepolia": { chainId: 11_155_420n, pace: OP_STACK },
-  base: { chainId: 8_453n, pace: OP_STACK },
-  "base-sepolia": { chainId: 84_532n, pace: OP_STACK },
+  base: { chainId: 8_453n, pace: BASE },
+  "base-sepolia": { chainId: 84_532n, pace: BASE },
 } as const satisfies Record<string, Chain>;
 
 /**
@@ -70,8 +72,7 @@ export function chainOf(chainId: bigint): (Chain & { readonly name: string }) | 
   return found && { name: found[0], ...found[1] };
 }
 
-/** Returns the largest usual gap, in blocks, between the newest block and the newest final block; 0 if unknown. */
-export function deepestFinal(chainId: bigint, { finalityBlocks }: Pick<MeshParameters, "finalityBlocks">): number {
-  const pace = finalityBlocks === 0 ? chainOf(chainId)?.pace : undefined;
-  return pace === undefined ? 0 : Math.ceil(pace.finalitySeconds / pace.blockSeconds);
+/** Returns the largest usual gap, in blocks, between the newest block and the newest final block. */
+export function deepestFinal({ finalitySeconds, blockSeconds }: ChainPace): number {
+  return Math.round(finalitySeconds / blockSeconds);
 }

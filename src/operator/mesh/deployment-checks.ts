@@ -1,39 +1,48 @@
 /** Checks before a deployment spends funds: the chain must support a mesh with these parameters. */
 import { formatEther, formatUnits } from "ethers";
 
+import { expectDeepProofs } from "../../ledger/chain-trial.js";
 import type { Endpoint } from "../../ledger/endpoint.js";
 import { LedgerError } from "../../ledger/errors.js";
-import { finalityLag, measurePace } from "../../ledger/finality.js";
+import { type MeasuredPace, finalityLag, longerLag, measureBlockSeconds, measurePace } from "../../ledger/finality.js";
 import { type ChainPace, brokenBounds, fittingTimes } from "../../base/statements/mesh-times.js";
 import { during } from "../../base/runtime/activity.js";
+import type { Clock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { chainOf } from "../../committee/client/chains.js";
+import { chainOf, deepestFinal } from "../../committee/client/chains.js";
 import { minesOnDemand } from "./deployment-blocks.js";
 import { estimateDeployment } from "./deployment-cost.js";
 import type { MeshParameters } from "../../committee/client/parameters.js";
 
-/** Warning for a chain that mines on demand, whose speed cannot be checked against the parameters. */
+/** Warning for a chain that mines on demand, whose speed and depth of finality cannot be checked. */
 const ON_DEMAND =
   "this chain produces a block for each transaction; validators also need blocks in between, such as those of `anvil --block-time 1`";
+/** The share by which a known chain's block interval may differ from its preset. */
+const BLOCK_TOLERANCE = 0.1;
 
 export interface DeploymentPlan {
   readonly parameters: MeshParameters;
   /** Path of the parameters' file. */
   readonly path: string;
-  /** Called before steps that take minutes. */
+  /** Called before steps that take minutes, and for a check that cannot be made in full. */
   readonly onWait?: ((what: string) => void) | undefined;
+  readonly clock?: Clock;
 }
 
 /**
- * Checks that the chain is fast enough for the time limits in the mesh's parameters.
- * @throws SwarmkeepError `bad-parameters`; LedgerError `behind` and connection errors
+ * Checks that the chain is fast enough for the time limits in the mesh's parameters, and that the endpoint proves its
+ * final state at the greatest age.
+ * @throws SwarmkeepError `bad-parameters`, `preset-outdated`; LedgerError `behind`, `unfit-node` and connection errors
  */
 export async function expectDeployable(endpoint: Endpoint, plan: DeploymentPlan): Promise<void> {
   if (await minesOnDemand(endpoint)) {
     plan.onWait?.(ON_DEMAND);
     return;
   }
-  expectTimes(plan, await paceOf(endpoint, plan));
+  const pace = await paceOf(endpoint, plan);
+  expectTimes(plan, pace);
+  // A fixed depth does not vary, and `expectFitChain` has tried it.
+  if (plan.parameters.finalityBlocks === 0) await expectDeepProofs(endpoint, pace.deepestFinal, plan.onWait);
 }
 
 const MILLIETHER = 10n ** 15n;
@@ -71,21 +80,40 @@ export async function expectFunds(
   );
 }
 
-/** Uses the known speed of a chain, which is more accurate than a measurement of some minutes. */
-async function paceOf(endpoint: Endpoint, { parameters, onWait }: DeploymentPlan): Promise<ChainPace> {
+/**
+ * Measures the chain's pace. The finality of a known chain is taken from its preset, which is more accurate than a
+ * measurement of some minutes, but only while its blocks have the preset's interval.
+ * @throws SwarmkeepError `preset-outdated`; LedgerError `behind`
+ */
+async function paceOf(endpoint: Endpoint, { parameters, onWait, clock }: DeploymentPlan): Promise<MeasuredPace> {
   const { finalityBlocks } = parameters;
-  const known = finalityBlocks === 0 ? chainOf(endpoint.chainId) : undefined;
-  if (known === undefined) {
-    const what =
-      "measuring how long this chain takes to finalise a block: takes some minutes on chains with checkpoints";
-    return during("measuring the time to finality", () =>
-      measurePace(endpoint, { finalityBlocks, onWait: () => onWait?.(what) }),
+  const what = "measuring how long this chain takes to finalise a block: takes some minutes on chains with checkpoints";
+  const measure = (): Promise<MeasuredPace> =>
+    during("measuring the time to finality", () =>
+      measurePace(endpoint, { finalityBlocks, ...(clock && { clock }), onWait: () => onWait?.(what) }),
     );
+  const known = finalityBlocks === 0 ? chainOf(endpoint.chainId) : undefined;
+  if (known === undefined) return measure();
+  const { name, pace } = known;
+  const [blockSeconds, usual] = [await measureBlockSeconds(endpoint), pace.finalitySeconds];
+  if (Math.abs(blockSeconds - pace.blockSeconds) <= BLOCK_TOLERANCE * pace.blockSeconds) {
+    const now = await finalityLag(endpoint);
+    const lag = now.finalitySeconds;
+    if (lag <= 2 * usual) return { ...pace, ...longerLag(now, { ...pace, deepestFinal: deepestFinal(pace) }) };
+    const message = `the newest final block of ${name} is ${lag} s old, but normally at most ${usual} s: members of a mesh that begins now would be slashed`;
+    throw new LedgerError("behind", message, { lag, usual });
   }
-  const [lag, usual] = [await finalityLag(endpoint), known.pace.finalitySeconds];
-  if (lag <= 2 * usual) return known.pace;
-  const message = `the newest final block of ${known.name} is ${lag} s old, but normally at most ${usual} s: members of a mesh that begins now would be slashed`;
-  throw new LedgerError("behind", message, { lag, usual });
+  const change = `${name} makes a block every ${blockSeconds} s, but its preset assumes ${pace.blockSeconds} s`;
+  onWait?.(change);
+  const measured = await measure();
+  // Validators time the posting of heads by the preset, so longer parameters would not make up for it.
+  if (measured.finalitySeconds <= usual) return { ...measured, finalitySeconds: usual };
+  throw new SwarmkeepError(`${change}; a block takes ${measured.finalitySeconds} s to become final, not ${usual} s`, {
+    kind: "environment",
+    code: "preset-outdated",
+    advice: "Update Swarmkeep. If the endpoint is not a node of that chain, give your chain an id of its own.",
+    details: { chain: name, preset: pace, measured },
+  });
 }
 
 /**

@@ -33,7 +33,6 @@ import { gasPriceOf } from "../../committee/client/running-costs.js";
 import { type OperatorFolder, parametersPath } from "./operator-folder.js";
 import { distinctEndpoints, openCommandEndpoints } from "../../ledger/endpoints/group.js";
 import { expectFitChain } from "../../ledger/chain-trial.js";
-import { deepestFinal } from "../../committee/client/chains.js";
 import { rootCoordinates } from "../../ca/core/roots/root-steps.js";
 
 export interface FoundingOptions {
@@ -82,7 +81,7 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
     const isFounded = (await readIfPresent(operator.folder.file("mesh.json"))) !== undefined;
     if (!isFounded) {
       await during("waiting for the chain", (report) => awaitFinalBlock(endpoint, parameters.finalityBlocks, report));
-      await expectFitChain(endpoint, parameters.finalityBlocks, deepestFinal(endpoint.chainId, parameters));
+      await expectFitChain(endpoint, parameters.finalityBlocks);
     }
     const { members, registrars, fund } = options;
     const plan = { parameters, members, registrars };

@@ -26,7 +26,6 @@ import {
 } from "../../committee/client/parameters.js";
 import { parametersInForce, whyOutdated } from "./successor-review.js";
 import { expectFitChain } from "../../ledger/chain-trial.js";
-import { deepestFinal } from "../../committee/client/chains.js";
 import { rootCoordinates } from "../../ca/core/roots/root-steps.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { keepsSerials } from "../../ca/core/crl.js";
@@ -168,7 +167,7 @@ async function decided(
     await expectSerialsKept(ledger, current, parameters);
   // Recheck the chain only if the finality rule changes. The running mesh shows that it meets the other requirements.
   if (parameters.finalityBlocks !== current.finalityBlocks) {
-    await expectFitChain(ledger.endpoint, parameters.finalityBlocks, deepestFinal(ledger.mesh.chainId, parameters));
+    await expectFitChain(ledger.endpoint, parameters.finalityBlocks);
   }
   await expectDeployable(ledger.endpoint, { parameters, path: given?.path ?? "the mesh's parameters", onWait: say });
   return keep(operator, { from, parameters, attempt: randomUUID() });
