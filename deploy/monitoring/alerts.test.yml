@@ -4,6 +4,25 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
+      # A node is missing; a restart of a node; a halt; a complete mesh.
+      - { series: 'swarmkeep_margin_count{instance="a"}', values: "0x10" }
+      - { series: 'swarmkeep_ledger_node_missing_info{instance="a", node="west"}', values: "1x10" }
+      - { series: 'swarmkeep_ledger_nodes_count{instance="a", kind="voting"}', values: "3x10" }
+      - { series: 'swarmkeep_margin_count{instance="b"}', values: "1x4 0 0 1x3" }
+      - { series: 'swarmkeep_ledger_node_missing_info{instance="b", node="east"}', values: "_x5 1 1 stale" }
+      - { series: 'swarmkeep_margin_count{instance="c"}', values: "-3x10" }
+      - { series: 'swarmkeep_ledger_nodes_count{instance="c", kind="voting"}', values: "0x10" }
+      - { series: 'swarmkeep_margin_count{instance="d"}', values: "1x10" }
+    promql_expr_test:
+      - expr: count by (alertname, instance, node) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="SwarmkeepNoMargin", instance="a"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepLedgerNodeMissing", instance="a", node="west"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepNoMargin", instance="c"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepLedgerHalted", instance="c"}', value: 1 }
+  - interval: 1m
+    input_series:
       - { series: 'swarmkeep_member_state_info{instance="a", state="refuses", cause="disk"}', values: "1x10" }
       - { series: 'swarmkeep_member_state_info{instance="b", state="signs"}', values: "1x10" }
       - { series: 'swarmkeep_member_state_info{instance="c", state="waits", cause="no-seat"}', values: "1x10" }

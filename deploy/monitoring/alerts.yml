@@ -20,6 +20,27 @@ groups:
         annotations:
           summary: Validator {{ $labels.instance }} does not sign
           description: The field `reason` of /health has the cause, and `swarmkeep doctor` the remedy.
+      - alert: SwarmkeepNoMargin
+        expr: swarmkeep_margin_count < 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: No further validator or ledger node may fail, as {{ $labels.instance }} sees it
+          description: "`swarmkeep mesh status` names the missing ones."
+      - alert: SwarmkeepLedgerNodeMissing
+        expr: swarmkeep_ledger_node_missing_info == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The ledger node of {{ $labels.node }} does not vote, as {{ $labels.instance }} sees it
+          description: Its operator has to start `swarmkeep chain run`, or read its log.
+      - alert: SwarmkeepLedgerHalted
+        expr: swarmkeep_ledger_nodes_count{kind="voting"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The consortium's ledger has halted, as {{ $labels.instance }} sees it
+          description: No revocation reaches verifiers. Run `swarmkeep chain status`.
       - alert: SwarmkeepHeadExpiring
         # The validator computes the time from the mesh's parameters. Its last value still counts when it is down.
         expr: time() >= (last_over_time(swarmkeep_head_warning_timestamp_seconds[2h]) > 0)

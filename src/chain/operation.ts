@@ -1,4 +1,5 @@
 /** An operator's work on a running ledger: the state of its nodes, and the approval of a change. */
+import { systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { quotedText } from "../base/statements/text.js";
 import { when } from "../base/statements/time.js";
@@ -23,20 +24,23 @@ import {
   validApprovals,
 } from "./roster.js";
 import { FORK_NOTICE_SECONDS, lateFork, scheduled } from "./rules.js";
+import { type VoteSources, type Votes, readVotes } from "./votes.js";
 
 const APPROVAL_SECONDS = 7 * 86_400;
 
-/**
- * Asks nodes for their state, by default the voting ones. The local node is asked at its listening address, since a machine
- * cannot always reach its own public address.
- */
+/** Gives the local node its listening address, since a machine cannot always reach its own public address. */
+function asReached(folder: NodeFolder, node: ChainNode): ChainNode {
+  const endpoint = folder.settings.listen.replace(/^0\.0\.0\.0:/, "127.0.0.1:").replace("[::]", "[::1]");
+  return isOwn(folder, node) ? { ...node, endpoint } : node;
+}
+
+/** Asks nodes for their state, by default the voting ones. */
 async function reportsOf(
   folder: NodeFolder,
   roster: Roster,
   nodes = roster.nodes,
 ): Promise<(PeerReport | undefined)[]> {
-  const endpoint = folder.settings.listen.replace(/^0\.0\.0\.0:/, "127.0.0.1:").replace("[::]", "[::1]");
-  const asked = nodes.map((node) => (isOwn(folder, node) ? { ...node, endpoint } : node));
+  const asked = nodes.map((node) => asReached(folder, node));
   const link = new LinkClient(folder);
   const reports = await link.reports(asked).finally(() => link.close());
   return nodes.map((node, i) => {
@@ -45,32 +49,28 @@ async function reportsOf(
   });
 }
 
-function stateOf(report: PeerReport | undefined): "unreachable" | "joining" | "following" | "voting" {
-  if (report === undefined) return "unreachable";
-  if (report.isCatchingUp) return "joining";
-  return report.votesFrom > report.height + 1 ? "following" : "voting";
-}
-
-/** Returns the state of each node, as that node reports it. */
-export async function chainStatus(folder: NodeFolder) {
+/** Returns the state of each node, and the ledger's votes. */
+export async function chainStatus(
+  folder: NodeFolder,
+  { clock, signal }: Pick<VoteSources, "clock" | "signal"> = { clock: systemClock },
+) {
   const { roster } = await chainOf(folder);
   const [reports, readers] = await Promise.all([reportsOf(folder, roster), readersOf(folder, roster)]);
+  const client = new LinkClient(folder);
+  const link = { ask: (node: ChainNode, request: object) => client.ask(asReached(folder, node), request) };
+  const sources = { link, roster, reports, seat: seatOf(folder, roster), clock, signal };
+  const { count, nodes: states, block } = await readVotes(sources).finally(() => client.close());
   const nodes = roster.nodes.map(({ name, endpoint }, seat) => {
-    const report = reports[seat];
-    return {
-      name,
-      endpoint,
-      state: stateOf(report),
-      height: report?.height,
-      oldest: report?.base,
-      versions: report?.versions,
-    };
+    const [report, { state, votes }] = [reports[seat], states[seat] as Votes["nodes"][number]];
+    return { name, endpoint, state, votes, height: report?.height, oldest: report?.base, versions: report?.versions };
   });
   return {
     chainId: roster.chainId,
     roster: rosterDigest(roster),
     quorum: quorumSize(roster),
     nodes,
+    block,
+    ledgerNodes: count,
     readers,
     ...rulesOf(roster),
   };

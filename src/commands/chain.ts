@@ -11,6 +11,7 @@ import { quotedText, visibleText } from "../base/statements/text.js";
 import { when } from "../base/statements/time.js";
 import { describeCredit } from "../chain/change-request.js";
 import type { Versions } from "../chain/node/link.js";
+import { describeNodes, expectVotes, marginOf } from "../committee/core/margin.js";
 import { type CommandContext, action, parseAmount } from "../terminal/command.js";
 import { type NodeFolder, openNodeFolder } from "../chain/node-folder.js";
 import { runNode } from "../chain/node/supervisor.js";
@@ -32,7 +33,11 @@ export function register(group: Command): void {
       "vote from this block on, although the record of earlier votes is lost; only if the chain has halted just before it",
     )
     .action(action(run));
-  group.command("status").description("show the nodes of the ledger, and which of them vote").action(action(status));
+  group
+    .command("status")
+    .description("show the nodes of the ledger, and which of them vote")
+    .option("--check", "exit with a failure if the ledger has halted")
+    .action(action(status));
   registerChanges(group);
   group
     .command("pay")
@@ -70,20 +75,24 @@ async function run(
   });
 }
 
-async function status(context: CommandContext): Promise<void> {
+async function status(context: CommandContext, { check }: { readonly check?: boolean }): Promise<void> {
   const found = await chainStatus(await folderOf(context));
-  const voting = found.nodes.filter(({ state }) => state === "voting").length;
+  const { block, ledgerNodes } = found;
+  const mayFail = marginOf(Infinity, ledgerNodes);
   const lines = [
     `chain        ${found.chainId}`,
     `roster       ${found.roster}`,
-    `quorum       ${voting} of ${found.nodes.length} nodes vote, and ${found.quorum} are needed`,
+    `block        ${block === undefined ? "unknown" : `${block.height}, ${block.ageSeconds} s old`}`,
+    `quorum       ${describeNodes(ledgerNodes)}`,
+    `margin       ${mayFail < 0 ? "NONE" : `${mayFail} more of the nodes may fail`}`,
     ...found.nodes.map(
-      ({ name, endpoint, state, height }) =>
-        `${state.padEnd(12)} ${endpoint}  block ${height ?? "unknown"}  operator ${quotedText(name)}`,
+      ({ name, endpoint, state, votes, height }) =>
+        `${state.padEnd(12)} ${endpoint}  block ${height ?? "unknown"}  operator ${quotedText(name)}${votes && state !== "voting" ? "  votes" : ""}`,
     ),
     ...linesOfRoster(found),
   ];
-  context.print(found, lines.join("\n"));
+  context.print({ ...found, mayFail }, lines.join("\n"));
+  if (check === true) expectVotes(ledgerNodes);
 }
 
 /** Describes the readers, the rules, and the programs of each node that answers. */

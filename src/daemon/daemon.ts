@@ -39,7 +39,9 @@ import { meshContext } from "../committee/node/mesh-context.js";
 import { announceValidator } from "./announcing.js";
 import { validatorAt } from "../ca/node/callers.js";
 import { isWell } from "../committee/core/condition.js";
-import { reportState } from "./state-metrics.js";
+import { type NodeCount, describeNodes, isComplete } from "../committee/core/margin.js";
+import { watchNodes } from "./node-watch.js";
+import { mayFail, reportState } from "./state-metrics.js";
 import { expectIssuing, watchMember } from "./watching.js";
 import { Listening } from "./listening.js";
 import { stepModules } from "./module-steps.js";
@@ -144,6 +146,8 @@ class Validator implements RunningValidator {
       head: () => this.#heads?.newest?.head,
       health: () => this.#health(),
     });
+    const onCount = (count: NodeCount | undefined): void => void (signingStatus.nodes = count);
+    void watchNodes({ data: folder.path, chainId: mesh.chainId, clock, log, signal, onCount });
     const remembered = await RememberedMesh.open(folder, mesh, log);
     let pending: Promise<void> | undefined;
     const witnessed = await openWitnessedTime({ folder, clock, log, atEnd });
@@ -452,7 +456,7 @@ class Validator implements RunningValidator {
   }
 
   #health(): Health {
-    const { finalised, committee, signer } = this.#signingStatus;
+    const { finalised, committee, signer, nodes } = this.#signingStatus;
     const silence = this.#signingStatus.silence ?? this.#signingStatus.doubts();
     const { clockAhead, clockWarning, finalityWarning } = this.#watch;
     const { isAble: _, ...condition } = this.#signingStatus.condition();
@@ -462,6 +466,9 @@ class Validator implements RunningValidator {
       ...condition,
       account: this.account,
       silence: ok ? null : (silence ?? condition.reason),
+      mayFail: mayFail(this.#signingStatus) ?? null,
+      ledgerNodes: nodes ?? null,
+      nodesWarning: nodes === undefined || isComplete(nodes) ? null : describeNodes(nodes),
       copyWarning: this.#signingStatus.copyWarning ?? null,
       clockAheadSeconds: clockAhead === undefined ? null : Math.round(clockAhead),
       clockWarning: clockWarning ?? null,

@@ -1,9 +1,10 @@
 /** The state of a validator as metrics. They are read at each scrape, so they stay true while no block arrives. */
 import type { Metrics } from "../base/runtime/metrics.js";
+import { marginOf } from "../committee/core/margin.js";
 import type { SigningStatus } from "../committee/node/signing-status.js";
 
 export interface StateSources {
-  readonly status: Pick<SigningStatus, "condition" | "projection">;
+  readonly status: Pick<SigningStatus, "condition" | "projection" | "nodes" | "spareMembers">;
   readonly head: () => HeadTimes | undefined;
   /** Returns the fields of `/health`. */
   readonly health: () => Readonly<Record<string, unknown>>;
@@ -22,7 +23,38 @@ export function headWarningTime({ issued, expires }: HeadTimes, headSeconds: num
   return Math.floor((issued + headSeconds + expires) / 2);
 }
 
+/** Returns the mesh's margin as this validator sees it; undefined without a share, since it then polls no members. */
+export function mayFail(status: Pick<SigningStatus, "nodes" | "spareMembers">): number | undefined {
+  const members = status.spareMembers();
+  return members === undefined ? undefined : marginOf(members, status.nodes);
+}
+
+function reportMargin(metrics: Metrics, status: StateSources["status"]): void {
+  const margin = metrics.gauge(
+    "swarmkeep_margin_count",
+    "Validators or ledger nodes that may still fail, whichever is less; absent without a seat",
+  );
+  const votes = metrics.gauge("swarmkeep_ledger_nodes_count", "A consortium's nodes: total, needed and voting", [
+    "kind",
+  ]);
+  const missing = metrics.gauge("swarmkeep_ledger_node_missing_info", "1 while this operator's node does not vote", [
+    "node",
+  ]);
+  metrics.beforeScrape(() => {
+    const { nodes } = status;
+    const least = mayFail(status);
+    if (least === undefined) margin.remove();
+    else margin.set(least);
+    votes.reset();
+    missing.reset();
+    if (nodes === undefined) return;
+    for (const kind of ["total", "needed", "voting"] as const) votes.set({ kind }, nodes[kind]);
+    for (const node of nodes.missing) missing.set({ node }, 1);
+  });
+}
+
 export function reportState(metrics: Metrics, { status, head, health }: StateSources): void {
+  reportMargin(metrics, status);
   const member = metrics.gauge("swarmkeep_member_state_info", "1 for the state and cause in /health", [
     "state",
     "cause",

@@ -79,6 +79,7 @@ export function watchMember(parts: Parts, { folder, signal, onBroken, ...common 
     elapsed: runningTime(),
   });
   status.condition = () => watch.look();
+  status.spareMembers = () => watch.spareMembers();
   void watch.run(signal);
 }
 

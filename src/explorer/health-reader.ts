@@ -6,6 +6,7 @@ import * as v from "../base/encoding/schema.js";
 import { DOCUMENT_SUBJECTS, type RootDeadline } from "../ca/core/issuer/root-deadlines.js";
 import { pause, untilAborted } from "../base/runtime/clock.js";
 import { type Condition, conditionIn, isOfHandover } from "../committee/core/condition.js";
+import { type NodeCount, nodeCountItems, readNodeCount } from "../committee/core/margin.js";
 import { shownText } from "./decoding.js";
 import { fetched } from "./requests/fetched.js";
 
@@ -36,6 +37,8 @@ export interface Report {
    * `withoutShare`.
    */
   readonly condition?: Condition | undefined;
+  /** The votes on a consortium's ledger, as this validator sees them. */
+  readonly nodes?: NodeCount | undefined;
   /** The reason that the validator gives for not signing. */
   readonly refusal?: string | undefined;
   /** Set if the validator has no key share: identifies the committee that it knows about. */
@@ -67,10 +70,20 @@ function stateIn(health: Fields): IssuerState {
   return { deadlines, warnings: warnings.filter((text) => !deadlines.some(({ warning }) => warning === text)) };
 }
 
+/** Returns the field `ledgerNodes` if it is valid. */
+function nodesIn({ ledgerNodes }: Fields): Pick<Report, "nodes"> {
+  try {
+    return { nodes: readNodeCount(nodeCountItems(ledgerNodes as NodeCount), "ledgerNodes") };
+  } catch {
+    return {};
+  }
+}
+
 function reportIn(address: string, health: Fields): Report {
   const { ok, account, silence, seat, generation, epoch } = health;
   return {
     condition: conditionIn(health),
+    ...nodesIn(health),
     address,
     account: typeof account === "string" && /^0x[0-9a-f]{40}$/i.test(account) ? account.toLowerCase() : undefined,
     refusal: ok !== false ? undefined : isSentence(silence) ? shownText(silence) : "it gives no reason",

@@ -25,12 +25,13 @@ export async function askMembers(database: Database, now: number): Promise<Repor
     const reply = replies.get(account);
     if (reply === undefined) return [];
     if ("failure" in reply) return { address, account, awaySince: now, isRegistered: true };
-    const { condition, seat, generation, epoch } = reply;
+    const { condition, nodes, seat, generation, epoch } = reply;
     return {
       address,
       account,
       isRegistered: true,
       condition,
+      nodes,
       withoutShare: seat === 0 ? { generation, epoch } : undefined,
     };
   });

@@ -17,6 +17,7 @@ import { QUANTITY, readAnswer } from "./answers.js";
 import type { Endpoint } from "./endpoint.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 import { LedgerError, isTransientLedgerError } from "./errors.js";
+import { noticingHalt } from "./halt-notice.js";
 import { HeadSignal } from "./heads.js";
 import { finalNumber, nonceUse } from "./nonce-use.js";
 import type { JournalEntry, PaymentJournal, StoredPayment } from "./payment-journal.js";
@@ -158,7 +159,7 @@ export class TransactionSender {
           throw error;
         });
       const receipt = await during(`waiting for the transaction to ${call.action}`, (report) =>
-        this.#waitUntilDecided(call, sent, report),
+        noticingHalt(this.#endpoint, call.action, this.#waitUntilDecided(call, sent, report)),
       )
         .catch(async (error: unknown) => {
           if (!(error instanceof LedgerError) || error.code !== "reverted") throw unknownOutcome(call, sent, error);

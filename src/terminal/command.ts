@@ -7,7 +7,7 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { Command, type CommanderError } from "commander";
 
 import { Refusal } from "../base/encoding/refusal.js";
-import { during } from "../base/runtime/activity.js";
+import { during, observeDelays } from "../base/runtime/activity.js";
 import { readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { readStream } from "../base/runtime/limited-stream.js";
@@ -99,7 +99,13 @@ export function action<Options>(
       outer ?? contextOf(command.optsWithGlobals<GlobalOptions>(), resultStream(command), command.name() === "init");
     const { options, unread } = watchedOptions(command);
     const run = (): Promise<void> => work(context, options as Options, ...operands);
-    await (outer === undefined && context.globals.json !== true ? withStatusLine(command, run) : run());
+    const isWatched = outer === undefined && !isDaemon(command);
+    if (isWatched) observeDelays(warningsOf(context));
+    try {
+      await (outer === undefined && context.globals.json !== true ? withStatusLine(command, run) : run());
+    } finally {
+      if (isWatched) observeDelays(undefined);
+    }
     if (outer === undefined) [...(postponed.get(context) ?? []), ...unread()].forEach(warningsOf(context));
   };
 }
@@ -114,14 +120,17 @@ export function warnAfterSuccess(context: CommandContext, warning: SwarmkeepErro
 /** Long-running commands that still show a status line, because people watch them. Other daemons only write logs. */
 const WATCHED = ["up", "start", "shards run"];
 
+function isDaemon(command: Command): boolean {
+  const given = command.options.filter((option) => command.getOptionValue(option.attributeName()) !== undefined);
+  const texts = [command.description(), ...given.map(({ description }) => description)];
+  return command.name() === "explorer" || texts.some((text) => text.includes("until stopped"));
+}
+
 /** Shows a status line if the standard error is a terminal. A command that is not a daemon is shown as an activity. */
 async function withStatusLine(command: Command, run: () => Promise<void>): Promise<void> {
   if (!process.stderr.isTTY || process.env["TERM"] === "dumb") return run();
   const name = [command.parent?.parent ? command.parent.name() : [], command.name()].flat().join(" ");
-  const given = command.options.filter((option) => command.getOptionValue(option.attributeName()) !== undefined);
-  const texts = [command.description(), ...given.map(({ description }) => description)];
-  const isDaemon = name === "explorer" || texts.some((text) => text.includes("until stopped"));
-  if (isDaemon && !WATCHED.includes(name)) return run();
+  if (isDaemon(command) && !WATCHED.includes(name)) return run();
   const { ownScreen, showActivities } = await import("./status-line.js");
   const stop = showActivities(ownScreen());
   await (WATCHED.includes(name) ? run() : during(name, run)).finally(stop);

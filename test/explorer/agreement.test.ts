@@ -113,6 +113,18 @@ describe("facts that several pages of the explorer show", () => {
       expect(health.words).to.contain("Seat 4 does not answer: 1 more may fail.");
     });
 
+    it("shows the margin of the ledger's nodes if it is smaller, and more than f members report it", () => {
+      const nodes = { total: 4, needed: 3, voting: 3, isHalted: false, missing: ["west"] };
+      const by = (count: typeof nodes) => ({ 1: { nodes: count }, 2: { nodes: count }, 3: { nodes: count } });
+      const health = judged(by(nodes));
+      expect(health).to.include({ level: "warning", spare: 0, brief: "3 of 4 ledger nodes vote" });
+      expect(health.words).to.contain('missing: "west"');
+      expect(JSON.stringify(health)).not.to.contain("2 may fail");
+      expect(judged({ ...by(nodes), 4: away }).words).to.contain("Seat 4 does not answer: no other may fail.");
+      expect(judged(by({ ...nodes, voting: 0, isHalted: true }))).to.include({ level: "bad", problem: "Ledger nodes" });
+      expect(judged(by(nodes), [1, 1, 2, 2, 4]), "two members, each at two addresses").to.include({ spare: 2 });
+    });
+
     it("reports that the committee cannot sign if too few members are up, despite a recent signature", () => {
       const withoutShare = { generation: 1, epoch: 1 };
       const health = judged({ 2: away, 4: { refusal: "its clock is slow" }, 6: { withoutShare } });
@@ -149,12 +161,13 @@ describe("facts that several pages of the explorer show", () => {
 
   it("remembers which validator a health port belongs to after it stops answering", async () => {
     const account = accountOf(1);
-    const health = () => ({ ok: false, account: getAddress(account), silence: "no ledger", seat: 1 });
+    const ledgerNodes = { total: 4, needed: 3, voting: 3, isHalted: false, missing: ["west"] };
+    const health = () => ({ ok: false, account: getAddress(account), silence: "no ledger", seat: 1, ledgerNodes });
     const side = await startSideServer({ port: 0, metrics: createMetrics(false), health });
     let time = 10;
     const reader = new HealthReader([`http://127.0.0.1:${side.port}/metrics`], () => time++);
     await reader.read().finally(() => side.close());
-    expect(reader.reports()[0]).to.include({ account, refusal: "no ledger" });
+    expect(reader.reports()[0]).to.deep.include({ account, refusal: "no ledger", nodes: ledgerNodes });
     await reader.read();
     await reader.read();
     expect(reader.reports()[0]).to.include({ account, awaySince: 10 });

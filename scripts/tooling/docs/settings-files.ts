@@ -255,6 +255,7 @@ const ALERTS = {
   "signatures-missing": "a signature is overdue, or too many validators are down",
   "head-overdue": "the next revocation head is overdue",
   "validator-silent": "a validator is down or silent",
+  "ledger-node-missing": "a node of a consortium's ledger does not vote, or that ledger has halted",
   "deadline-near": "a root, the P-256 issuer, a root's CRL or a grant has to be renewed",
   "stake-low": "a stake is below the limit, by default the minimum stake",
   "root-replacement-requested": "a spare key waits to replace the root",

@@ -88,6 +88,7 @@ interface AnnouncedRow extends Row {
 export const ANNOUNCED = {
   "chosen-name": { since: "0.4.0", what: "a retry after the refusal `common-name-differs`", parameter: "common-name" },
   condition: { since: "0.4.0", what: "a status with the validator's condition", parameter: "condition=1" },
+  "ledger-nodes": { since: "0.5.0", what: "a status with the votes on the ledger", parameter: "nodes=1" },
   "issuer-overlap": { since: "0.5.0", what: "issuer chains with a replaced P-256 root", parameter: "overlap=1" },
   "short-twins": { since: "0.5.0", what: "twins that end before their originals", parameter: "short=1" },
   "root-history": { since: "0.4.0", what: "documents under a renewed or replaced root", parameter: "roots=1" },

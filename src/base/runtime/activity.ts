@@ -2,6 +2,8 @@
  * Reports of long work. Code at any depth names its work with `during`; the command line shows it on a terminal
  * (src/terminal/status-line.ts). Without an observer, as in a daemon or a library, nothing is kept or printed.
  */
+import type { SwarmkeepError } from "../statements/errors.js";
+
 export interface Activity {
   /** Such as "deploying the contracts". */
   readonly label: string;
@@ -23,6 +25,19 @@ let observer: ActivityObserver | undefined;
 /** Sets the only observer of this process; undefined removes it. */
 export function observeActivities(next: ActivityObserver | undefined): void {
   observer = next;
+}
+
+type DelayObserver = (warning: SwarmkeepError) => void;
+
+let onDelay: DelayObserver | undefined;
+
+/** Sets the only receiver of warnings about work that is held up; undefined removes it. It needs no terminal. */
+export function observeDelays(next: DelayObserver | undefined): void {
+  onDelay = next;
+}
+
+export function delayObserver(): DelayObserver | undefined {
+  return onDelay;
 }
 
 /** Runs `work` as an activity, which ends with it. */

@@ -93,8 +93,9 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
           seat: signingStatus.signer?.seat ?? 0,
           headNumber: heads.newest?.head.number ?? 0,
         };
+        const nodes = announces("ledger-nodes", query) ? signingStatus.nodes : undefined;
         return announces("condition", query)
-          ? { headers: reportHeaders, body: encodeStatusReport(status, signingStatus.condition()) }
+          ? { headers: reportHeaders, body: encodeStatusReport(status, signingStatus.condition(), nodes) }
           : { headers: statusHeaders, body: encodeStatus(status) };
       },
     },

@@ -20,6 +20,7 @@ import { type MeshLedger, blockTime, withLedger } from "../../committee/client/l
 import { readMeshState } from "../../committee/client/mesh-state.js";
 import { type MeshStatus, meshStatus } from "../../operator/mesh/mesh-status.js";
 import { balanceOf, fundsOf, gasPriceOf, memberGas, roughEther } from "../../committee/client/running-costs.js";
+import { NODES_REMEDY, describeNodes, isComplete } from "../../committee/core/margin.js";
 import { describeCondition } from "../../committee/core/condition.js";
 import { keysDisabled, meshDissolved } from "../../committee/core/disabled-keys.js";
 import { HistoryMark } from "../../committee/node/chain/history-mark.js";
@@ -68,7 +69,7 @@ export async function checkLedger(mesh: MeshFile, folders: readonly Examined[]):
       const status = await meshStatus(ledger);
       if (status.dissolved !== undefined) return void ofMesh.push(failure("signing", meshDissolved()));
       if (status.keysStolen === true) ofMesh.push(failure("signing", keysDisabled()));
-      ofMesh.push(...(await checkSwarm(ledger, status)));
+      ofMesh.push(...(await checkSwarm(ledger, status)), ...nodeFindings(status));
       ofMesh.push(...(await attempt("certificate", () => checkLeftOut(ledger))));
       for (const { path } of folders.filter(({ role }) => role === "operator")) {
         ofMesh.push(...(await attempt("certificate", () => checkAuthorship(ledger, path))));
@@ -114,6 +115,15 @@ export function ageFinding(label: string, age: number): Finding {
   if (age <= STALE_SECONDS) return ok("node", `${label} serves the mesh, with final blocks and proofs`);
   const remedy = "Check that the node has peers and is synchronised, and that this machine's clock is not ahead.";
   return problem("node", `the newest block of ${label} is ${age} s old`, remedy);
+}
+
+/** Reports the votes on a consortium's ledger, with the mesh's margin. */
+export function nodeFindings({ ledgerNodes, mayFail = 0 }: Pick<MeshStatus, "ledgerNodes" | "mayFail">): Finding[] {
+  if (ledgerNodes === undefined) return [];
+  const words = describeNodes(ledgerNodes);
+  if (ledgerNodes.isHalted) return [problem("node", words, NODES_REMEDY)];
+  const text = `${words}; ${Math.max(0, mayFail)} more of the validators and nodes may fail`;
+  return [isComplete(ledgerNodes) ? ok("node", text) : warning("node", text, NODES_REMEDY)];
 }
 
 async function checkSwarm(ledger: MeshLedger, { members, office, signing }: MeshStatus): Promise<Finding[]> {

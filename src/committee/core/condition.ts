@@ -3,11 +3,12 @@
  * display it unchanged. A tool makes its own judgement only if the validator does not respond.
  */
 import { announcing } from "../../base/compat/peer.js";
-import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, boolean, nullable, text, tuple } from "../../base/encoding/reader.js";
 import { visibleText } from "../../base/statements/text.js";
 import { PATH, type Status, readStatus, statusItems } from "./api.js";
 import { bareStatusIn } from "./compat/bare-status.js";
+import { type NodeCount, nodeCountItems, readNodeCount } from "./margin.js";
 
 const STATES = ["signs", "waits", "refuses", "unreachable"] as const;
 export type MemberState = (typeof STATES)[number];
@@ -83,13 +84,15 @@ export function conditionIn({ state, cause, reason }: Readonly<Record<string, un
   return { state, cause, reason: printable(reason) };
 }
 
-/** Asks for the status together with the condition. */
-export const REPORT_PATH = announcing("condition", PATH.status);
-export const MAXIMUM_REPORT_BYTES = 4_096;
+/** Asks for the status together with the condition and the ledger's votes. */
+export const REPORT_PATH = announcing("ledger-nodes", announcing("condition", PATH.status));
+export const MAXIMUM_REPORT_BYTES = 12_288;
 
 export interface StatusReport extends Status {
   /** Missing if the validator lacks the capability `condition`. */
   readonly condition?: OwnCondition;
+  /** Missing unless the validator runs beside a node of a consortium's ledger. */
+  readonly nodes?: NodeCount | undefined;
 }
 
 const anyText = text("a text", () => true);
@@ -103,8 +106,9 @@ const readReport = tuple<{ status: Status; condition: OwnCondition }>({
   }),
 });
 
-export function encodeStatusReport(status: Status, { state, cause, reason, isAble }: OwnCondition): Uint8Array {
-  return encodeCbor([statusItems(status), [state, cause, reason, isAble]]);
+export function encodeStatusReport(status: Status, condition: OwnCondition, nodes?: NodeCount): Uint8Array {
+  const { state, cause, reason, isAble } = condition;
+  return encodeCbor([statusItems(status), [state, cause, reason, isAble], ...(nodes ? [nodeCountItems(nodes)] : [])]);
 }
 
 /** Decodes a CBOR-encoded `StatusReport`. @throws Refusal `malformed` */
@@ -112,6 +116,7 @@ export function decodeStatusReport(encoded: Uint8Array): StatusReport {
   const value = decodeCbor(encoded, "status", { maximumLength: MAXIMUM_REPORT_BYTES, maximumDepth: 4 });
   const bare = bareStatusIn(value);
   if (bare !== undefined) return bare;
-  const { status, condition } = readReport(value, "report");
-  return { ...status, condition };
+  const [first, second, nodes] = value as readonly [CborValue, CborValue, CborValue?];
+  const { status, condition } = readReport([first, second], "report");
+  return { ...status, condition, ...(nodes !== undefined && { nodes: readNodeCount(nodes, "report.nodes") }) };
 }

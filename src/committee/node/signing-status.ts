@@ -7,6 +7,7 @@ import type { VerifiedHeader } from "../../ledger/state-proof.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type OwnCondition, conditionOf } from "../core/condition.js";
 import { keysDisabled, meshDissolved } from "../core/disabled-keys.js";
+import type { NodeCount } from "../core/margin.js";
 import type { CertificateClaims } from "../core/succession.js";
 import type { Committee } from "./office/committee.js";
 import { notInOffice } from "./office/not-in-office.js";
@@ -48,6 +49,10 @@ export class SigningStatus {
     ...conditionOf("ledger", this.silence ?? "the ledger has not been read yet"),
     isAble: false,
   });
+  /** The votes on a consortium's ledger; undefined unless this validator runs beside one of its nodes. */
+  nodes: NodeCount | undefined;
+  /** Returns the number of ready members beyond those needed for a signature; undefined without a share. */
+  spareMembers: () => number | undefined = () => undefined;
   /** Checks a certificate of the previous group keys against the record of certificates (`retired-keys.ts`). */
   expectIssued: (certificate: CertificateClaims) => void = () => undefined;
   #silence: string | undefined = "the ledger has not been read yet";

@@ -11,6 +11,7 @@ import { type Facts, factsOf } from "../views/overview/facts.js";
 import { SIGNATURES, findingsOf, overdueFrom } from "../views/overview/findings.js";
 import { issuerFindings } from "../views/overview/issuer.js";
 import { seatsOf } from "../views/overview/members.js";
+import { nodesFinding } from "../views/overview/nodes.js";
 import { minimumStake } from "../views/validators/table.js";
 import { costOf, inGwei } from "../fees.js";
 import type { IndexStatus } from "../status.js";
@@ -99,6 +100,15 @@ const LEDGER_RULES = {
           ? []
           : { validator: account, summary: `${who} ${silent}.`, path: `/validators/${account}` };
       });
+    },
+  },
+  "ledger-node-missing": {
+    limits: {},
+    // A node's restart raises no alert.
+    patience: 120,
+    check({ nodes }) {
+      const finding = nodesFinding(nodes);
+      return finding === undefined || finding.level === "good" ? [] : [{ summary: finding.detail, path: "/" }];
     },
   },
   "deadline-near": {

@@ -11,12 +11,13 @@ import { quorumOf } from "../../base/statements/quorum.js";
 import { quotedText } from "../../base/statements/text.js";
 import { describeCondition } from "../../committee/core/condition.js";
 import { meshDissolved } from "../../committee/core/disabled-keys.js";
+import { describeNodes, expectVotes, marginOf } from "../../committee/core/margin.js";
 import { keyStanding } from "../../committee/client/key-standing.js";
 import { type MeshLedger, VALIDATOR_STATES, blockTime, rootNumber } from "../../committee/client/ledger.js";
 import { operatorOf } from "./genesis.js";
 import { type MeshParameters, PUBLIC_PARAMETERS } from "../../committee/client/parameters.js";
 import { balanceOf, fundsOf, gasPriceOf, memberGas } from "../../committee/client/running-costs.js";
-import { type Presence, type Signing, askUntilReady, conditionBy, presenceOf, signingOf } from "./signing-check.js";
+import { type Presence, askUntilReady, conditionBy, ledgerNodesOf, presenceOf, signingOf } from "./signing-check.js";
 import { describeWaitingRoot, pinOf, readRoots, waitingRoot } from "./root-state.js";
 
 export const PHASES = ["none", "accept", "deal", "complain", "acknowledge", "active", "abandoned"] as const;
@@ -73,6 +74,7 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
   const reported = [...replies.values()].flatMap((reply) => ("failure" in reply ? [] : (reply.operatorName ?? [])));
   // The ledger has the hash of each name, so a false name is never looked up.
   const known = new Map([...names, ...reported].map((name) => [operatorOf(name), name]));
+  const [signing, ledgerNodes] = [signingOf(replies.values(), term), ledgerNodesOf(replies, term)];
   const { areStolen, beneficiary } = await keyStanding(ledger);
   const gasPrice = await gasPriceOf(endpoint);
   // Infer how often validators post heads (`postEvery`), which is not on the ledger. Only with a fixed interval do they
@@ -99,7 +101,11 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
       (Object.keys(PUBLIC_PARAMETERS) as (keyof MeshParameters)[]).map((name) => [name, parameters[name]]),
     ) as Record<keyof MeshParameters, bigint>,
     quorum: { seats: seats.n, faulty: seats.f, signatures: seats.t },
-    signing: { ...signingOf(replies.values(), term) },
+    signing: { ...signing },
+    /** Undefined unless the ledger is a consortium's. */
+    ledgerNodes,
+    /** How many more validators or ledger nodes may fail; undefined before the first committee. */
+    mayFail: signing.needed === 0 ? undefined : marginOf(signing.ready - signing.needed, ledgerNodes),
     office:
       office.generation === 0n
         ? undefined
@@ -184,25 +190,29 @@ function seatOf(committee: readonly string[], account: string): number | undefin
 
 export type MeshStatus = Awaited<ReturnType<typeof meshStatus>>;
 
-function describeSigning({ canSign, ready, needed }: Signing): string {
-  if (needed === 0) return "no committee is in office";
+function describeSigning({ signing: { canSign, ready, needed }, mayFail, ledgerNodes }: MeshStatus): string {
+  if (mayFail === undefined) return "no committee is in office";
   const count = `${ready} ${ready === 1 ? "validator is" : "validators are"} ready to sign`;
+  if (ledgerNodes?.isHalted === true) return `${count}, and the ledger has halted`;
   if (!canSign && ready >= needed) return `${count}, but they wait for each other`;
-  return canSign ? `${count}, ${ready - needed} more may fail` : `${count}, but ${needed} are needed`;
+  if (!canSign) return `${count}, but ${needed} are needed`;
+  const nodes = mayFail < ready - needed ? " of the ledger's nodes" : "";
+  return `${count}, ${Math.max(0, mayFail)} more${nodes} may fail`;
 }
 
 /**
- * Throws unless enough members are ready to sign.
- * @throws SwarmkeepError `cannot-sign`, `mesh-dissolved`
+ * Throws unless enough members are ready to sign, and a consortium's ledger makes blocks.
+ * @throws SwarmkeepError `cannot-sign`, `ledger-halted`, `mesh-dissolved`
  */
-export function expectSigning({ signing, members, dissolved }: MeshStatus): void {
+export function expectSigning(status: MeshStatus): void {
+  const { signing, members, dissolved, ledgerNodes } = status;
   if (dissolved !== undefined) throw meshDissolved();
-  if (signing.canSign) return;
+  if (signing.canSign) return expectVotes(ledgerNodes);
   const away = members.filter(
     ({ seat, problem, condition }) => seat !== undefined && problem !== undefined && condition?.cause !== "quorum",
   );
   const which = away.length === 0 ? "" : `; not ready: ${away.map(({ endpoint }) => endpoint).join(", ")}`;
-  throw new SwarmkeepError(`the mesh cannot sign: ${describeSigning(signing)}${which}`, {
+  throw new SwarmkeepError(`the mesh cannot sign: ${describeSigning(status)}${which}`, {
     kind: "network",
     code: "cannot-sign",
     advice: "Start the validators that are not ready, and read their /health and their logs.",
@@ -279,7 +289,8 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
     ...describeStanding(status),
     ...issuer,
     `quorum       ${t} of ${n} validators sign, ${f} may be faulty`,
-    `signing      ${signing.canSign ? "yes" : "NO"}: ${describeSigning(signing)}`,
+    `signing      ${signing.canSign ? "yes" : "NO"}: ${describeSigning(status)}`,
+    ...(status.ledgerNodes === undefined ? [] : [`nodes        ${describeNodes(status.ledgerNodes)}`]),
     `ceremony     ${describeCeremony(status)}`,
     `head         ${head === undefined ? "none posted" : `number ${head.number}, ${head.expires < status.time ? `EXPIRED ${status.time - head.expires} s ago` : `expires in ${head.expires - status.time} s`}`}`,
     `fleets       ${status.fleets}, grants ${status.grants}, device indexes used ${status.devices}`,

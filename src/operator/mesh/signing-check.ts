@@ -17,6 +17,7 @@ import {
   isWell,
 } from "../../committee/core/condition.js";
 import { reportedVersion } from "../../committee/core/compat/member-version.js";
+import { type NodeCount, agreedCount } from "../../committee/core/margin.js";
 import { reportedOperator } from "../../committee/core/operator-name.js";
 import { inferredCondition } from "../compat/inferred-condition.js";
 import type { Term } from "./term.js";
@@ -121,6 +122,15 @@ export function signingOf(replies: Iterable<Reply>, term: Term): Signing {
   const hasOffice = term.committee.some((account) => account !== ZeroAddress);
   const needed = hasOffice ? quorumOf(term.committee.length).t : 0;
   return { canSign: hasOffice && mostOfOneCommittee(signing) >= needed, ready, needed };
+}
+
+/** Returns the votes on a consortium's ledger, as the members in office report them. */
+export function ledgerNodesOf(replies: ReadonlyMap<string, Reply>, { committee }: Term): NodeCount | undefined {
+  if (committee.length === 0) return undefined;
+  const counts = committee
+    .map((account) => replies.get(account))
+    .map((one) => (one && "seat" in one ? one.nodes : undefined));
+  return agreedCount(quorumOf(committee.length).f, counts);
 }
 
 function mostOfOneCommittee(members: readonly Status[]): number {

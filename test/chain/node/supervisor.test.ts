@@ -111,6 +111,11 @@ describe("a consortium's ledger", function () {
     await transact(b);
 
     await voting("abc");
+    const { ledgerNodes } = await eventually("a count", async () => {
+      const status = await chainStatus(d.folder);
+      return status.ledgerNodes.voting === 3 ? status : undefined;
+    });
+    expect(ledgerNodes, "as seen beside the missing node").to.deep.include({ needed: 3, missing: ["d"] });
     start(e);
     for (const { folder } of [a, b, c]) await eventually("an approval", () => approveReplacement(folder, "d", e.node));
     await voting("abce");
@@ -133,6 +138,7 @@ describe("a consortium's ledger", function () {
       lines.slice(seen).some(({ msg }) => String(msg).includes("no record of its votes")),
     );
     await loseDisk(c);
+    expect((await chainStatus(a.folder)).ledgerNodes).to.deep.include({ isHalted: true, voting: 0 });
     start(c, { voteFrom: Math.max(await heightOf(a), await heightOf(e)) + 1 });
     await transact(c);
   });

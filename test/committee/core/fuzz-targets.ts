@@ -94,8 +94,13 @@ export const protocolTargets: readonly FuzzTarget[] = [
   ),
   target<StatusReport>(
     "decodeStatusReport",
-    [{ ...api.decodeStatus(Uint8Array.of(0x88, 1, 2, 3, 4, 5, 6, 7, 8)), condition: { ...SIGNS, isAble: true } }],
-    ({ condition, ...status }) => (condition ? encodeStatusReport(status, condition) : api.encodeStatus(status)),
+    [{}, { nodes: { total: 4, needed: 3, voting: 3, isHalted: false, missing: ["west"] } }].map((more) => ({
+      ...api.decodeStatus(Uint8Array.of(0x88, 1, 2, 3, 4, 5, 6, 7, 8)),
+      condition: { ...SIGNS, isAble: true },
+      ...more,
+    })),
+    ({ condition, nodes, ...status }) =>
+      condition ? encodeStatusReport(status, condition, nodes) : api.encodeStatus(status),
     decodeStatusReport,
   ),
   target<attestation.PendingPage>(

@@ -2,7 +2,7 @@
 import type { CborValue } from "../../../base/encoding/cbor.js";
 import { type Status, readStatus } from "../api.js";
 
-/** Returns undefined if the decoded answer is a pair of status and condition. @throws Refusal `malformed` */
+/** Returns undefined if the decoded answer is a report of two or three parts. @throws Refusal `malformed` */
 export function bareStatusIn(value: CborValue): Status | undefined {
-  return Array.isArray(value) && value.length === 2 ? undefined : readStatus(value, "status");
+  return Array.isArray(value) && [2, 3].includes(value.length) ? undefined : readStatus(value, "status");
 }

@@ -2,6 +2,7 @@
  * Determines this validator's health by testing everything that signing depends on: the disk, ledger proofs, its
  * records and the other members. This file only reports; `SigningStatus` decides whether signing is allowed.
  */
+import { HaltCheck } from "../../../ledger/halt-check.js";
 import { type TickParameters, lastKnownTick } from "../../../ledger/ticks.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
@@ -18,7 +19,6 @@ import { meshDissolved } from "../../core/disabled-keys.js";
 import type { LedgerWatch } from "../chain/ledger-watch.js";
 import { seatOf } from "../office/committee.js";
 import type { SigningStatus } from "../signing-status.js";
-import { HaltCheck } from "./halt-check.js";
 import { type Roll, SLOW_SECONDS } from "./roll-call.js";
 
 const MILLISECONDS = {
@@ -142,6 +142,11 @@ export class MemberWatch {
       this.#logged = cause;
     }
     return condition;
+  }
+
+  /** Returns the number of able members, this one included, beyond those that a signature needs. */
+  spareMembers(): number | undefined {
+    return this.#roll && this.#roll.spare - (this.look().isAble ? 0 : 1);
   }
 
   /**

@@ -21,6 +21,8 @@ export interface RollCallOptions {
 }
 
 export interface Roll {
+  /** The number of other members that are able to sign, beyond those that a signature with this one needs. */
+  readonly spare: number;
   /** Names the missing members if the others are too few to sign with this one. */
   readonly shortage: string | undefined;
   /** Seconds by which this clock is ahead, if it differs too much from those of a majority; negative if it is behind. */
@@ -54,6 +56,7 @@ export async function callRoll({ peers, quorum: { t, f }, clock, signal }: RollC
   const reached = (values: number[]): number => values.toSorted((a, b) => b - a)[f] ?? 0;
   const differing = all.map(({ ahead }) => ahead).filter((ahead) => Math.abs(ahead) > CLOCK_SKEW_SECONDS);
   return {
+    spare: able.length - (t - 1),
     shortage:
       able.length >= t - 1
         ? undefined

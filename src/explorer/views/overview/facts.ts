@@ -7,6 +7,7 @@ import type { NamedSuccessor } from "../../../ledger/places.js";
 import type { Deadline } from "../../../base/statements/deadlines.js";
 import { NAMED_SUCCESSOR, readMeta } from "../../schema.js";
 import { type RunningMesh, postingInterval } from "../../../committee/client/running-costs.js";
+import type { NodeCount } from "../../../committee/core/margin.js";
 import { placeInTurn } from "../../../committee/core/turns.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import type { Database } from "../../database.js";
@@ -43,6 +44,7 @@ import { firstClause, isNobody } from "../../wording.js";
 import { type ValidatorRow, isEligible, minimumStake, validatorNow } from "../validators/table.js";
 import { endingsOf } from "./endings.js";
 import { type LowFunds, lowFundsOf } from "./funds.js";
+import { nodesOf } from "./nodes.js";
 import { type Outage, type Outages, outagesOf } from "./outages.js";
 import { overlapEnd } from "./overlap.js";
 import type { Overview, Seat, SilentCandidate } from "./view.js";
@@ -83,6 +85,8 @@ export interface Facts {
   /** Start of the mesh, seconds since 1970; undefined before. */
   readonly began: number | undefined;
   readonly office: OfficeFacts | undefined;
+  /** The votes on a consortium's ledger; undefined on any other chain. */
+  readonly nodes?: NodeCount | undefined;
   /** Number of validators that can be invited, and of seats. */
   readonly candidates: { readonly eligible: number; readonly seats: number };
   /** The newest ceremony. */
@@ -163,6 +167,7 @@ export function factsOf(context: ViewContext): Facts {
     status: status(),
     began: genesis?.row.time,
     office,
+    nodes: office && nodesOf(office.seats, reports),
     candidates: { eligible: eligibleOf(database), seats: nextSeatsOf(database) },
     ceremony,
     draw: drawOf(database),

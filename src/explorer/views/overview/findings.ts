@@ -2,6 +2,7 @@
  * Checks of a mesh by what is recorded on the ledger. Each finding describes the state, and the consequence if it is
  * bad.
  */
+import { marginOf } from "../../../committee/core/margin.js";
 import type { Schedule } from "../shards/view.js";
 import { endingFindings } from "./endings.js";
 import type { Facts } from "./facts.js";
@@ -18,6 +19,7 @@ import {
   silentCandidatesFinding,
   whyUnable,
 } from "./members.js";
+import { nodesFinding } from "./nodes.js";
 import type { Finding, Level, Seat } from "./view.js";
 import { LATE_SECONDS, capital, fleetNamed, isNobody, membersNamed, span } from "../../wording.js";
 
@@ -69,6 +71,7 @@ export function findingsOf(facts: Facts): Finding[] {
     chain(facts),
     facts.areKeysDisabled === true ? STOLEN : undefined,
     signed,
+    nodesFinding(facts.nodes),
     committee(facts, signed?.level !== "bad"),
     ceremonyFinding(facts),
     membersFinding(facts, signed?.level),
@@ -169,7 +172,7 @@ function chain(facts: Facts): Finding {
  * Reports whether a committee is in office, and whether any of its seats are empty or no longer eligible.
  * @param isSigning false if signatures are overdue
  */
-function committee({ office, began, now, labels }: Facts, isSigning: boolean): Finding | undefined {
+function committee({ office, nodes, began, now, labels }: Facts, isSigning: boolean): Finding | undefined {
   const title = "Committee";
   if (began === undefined)
     return { level: "bad", title, detail: "The mesh has not started: its genesis document has not been submitted." };
@@ -203,17 +206,19 @@ function committee({ office, began, now, labels }: Facts, isSigning: boolean): F
     return {
       level: "warning",
       title,
-      detail: `${capital(parts.join("; "))}${isComplete ? `: ${mayFail(margin)}` : ""}.`,
+      detail: `${capital(parts.join("; "))}${isComplete ? `: ${mayFail(marginOf(margin, nodes))}` : ""}.`,
       brief: empty.length > 0 ? `${membersNamed(empty)} empty` : `${membersNamed(lost)} not eligible`,
       path: "/validators",
       ...(away.length === 0 ? {} : { remedy: checkValidators(away) }),
     };
   }
   if (!isComplete) return undefined;
+  const least = marginOf(margin, nodes);
+  const rest = least < margin ? `, but of the ledger's nodes ${mayFail(least)}` : `, so ${margin} may fail`;
   return {
     level: "good",
     title,
-    detail: `${n} members in office for epoch ${epoch}; ${t} are needed for a signature, so ${margin} may fail.`,
+    detail: `${n} members in office for epoch ${epoch}; ${t} are needed for a signature${rest}.`,
     path: "/validators",
   };
 }

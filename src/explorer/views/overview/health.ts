@@ -2,16 +2,18 @@
  * The state of a mesh, judged by what is recorded on the ledger: the newest signature of the swarm, and what was last
  * seen of each member. All pages and the API show this result.
  */
+import { marginOf } from "../../../committee/core/margin.js";
 import type { Facts } from "./facts.js";
 import { LEDGER, SIGNATURES, findingsOf, isAtStandstill, overdueFrom } from "./findings.js";
 import { HANDOVER } from "./handover.js";
 import { seatsOf, spareOf } from "./members.js";
+import { NODES } from "./nodes.js";
 import type { Deadline, Finding, Health, Level } from "./view.js";
 import { LATE_SECONDS, capital, fleetNamed } from "../../wording.js";
 
 const DEADLINES = 8;
-/** Titles of the findings about members that are away, and empty seats. */
-const MEMBERS: ReadonlySet<string> = new Set(["Member", "Members", "Committee"]);
+/** Titles of the findings about members and ledger nodes that are away, and empty seats. */
+const MEMBERS: ReadonlySet<string> = new Set(["Member", "Members", "Committee", NODES]);
 const TITLES: Readonly<Record<Level, string>> = {
   good: "The mesh is healthy",
   note: "The mesh is healthy",
@@ -27,7 +29,7 @@ function asKnown(facts: Facts): Facts {
 
 export function healthOf(given: Facts): Health {
   const facts = asKnown(given);
-  const { office, signature, now, status } = facts;
+  const { office, nodes, signature, now, status } = facts;
   const findings = findingsOf(facts);
   const worst = findings.find(isProblem);
   const level = findings[0]?.level ?? "note";
@@ -48,7 +50,8 @@ export function healthOf(given: Facts): Health {
     ...(signature === undefined ? {} : { signature }),
     ...(office === undefined
       ? {}
-      : { spare: isSigning ? spareOf(office, seats) : Math.min(-1, spareOf(office, seats)) }),
+      : { spare: marginOf(Math.min(isSigning ? Infinity : -1, spareOf(office, seats)), nodes) }),
+    ...(nodes === undefined ? {} : { ledgerNodes: nodes }),
     seats,
     silentCandidates: office?.silentCandidates ?? [],
   };

@@ -2,6 +2,7 @@
  * Derives each member's status from its latest activity. A missed duty marks a member as silent only until its next
  * transaction, since a late member is not down.
  */
+import { marginOf } from "../../../committee/core/margin.js";
 import type { Facts, OfficeFacts, SeatFacts } from "./facts.js";
 import type { Finding, Level, Seat } from "./view.js";
 import { LATE_SECONDS, capital, isNobody, listed, membersNamed, span } from "../../wording.js";
@@ -61,7 +62,7 @@ export function spareOf({ margin }: OfficeFacts, seats: readonly Seat[]): number
  * Reports the members that are down or silent.
  * @param signing "good" if the ledger has a recent signature, "bad" if one is overdue
  */
-export function membersFinding({ office, now, labels }: Facts, signing: Level | undefined): Finding | undefined {
+export function membersFinding({ office, nodes, now, labels }: Facts, signing: Level | undefined): Finding | undefined {
   if (office === undefined) return undefined;
   const seats = seatsOf(office);
   const silent = seats.filter((seat) => seat.silent !== undefined);
@@ -72,7 +73,8 @@ export function membersFinding({ office, now, labels }: Facts, signing: Level | 
   const [it, is] = isOne ? ["it", "it is"] : ["them", "they are"];
   const isDown = silent.every((seat) => seat.isDown);
   const isKnown = silent.every((seat) => seat.isDown || seat.condition !== undefined);
-  let rest = isKnown ? mayFail(spare) : `if ${is} down, ${mayFail(spare)}`;
+  const margin = mayFail(marginOf(spare, nodes));
+  let rest = isKnown ? margin : `if ${is} down, ${margin}`;
   if (spare >= 0 && signing === "bad") rest = `at least ${spare + 1} more cannot sign or post`;
   if (spare < 0)
     rest =

@@ -57,8 +57,19 @@ function Shown({ overview }: { overview: Overview }): JSX.Element {
         <Tile
           title="Quorum"
           value={office === undefined ? "none" : `${office.t} of ${office.n}`}
-          note={health.spare === undefined ? "" : `${isStale ? "last known: " : ""}${spareInWords(health.spare)}`}
+          note={
+            health.spare === undefined
+              ? ""
+              : `${isStale ? "last known: " : ""}${spareInWords(health.spare, health.ledgerNodes)}`
+          }
         />
+        {health.ledgerNodes === undefined ? null : (
+          <Tile
+            title="Ledger nodes"
+            value={`${health.ledgerNodes.voting} of ${health.ledgerNodes.total} vote`}
+            note={`${health.ledgerNodes.needed} are needed`}
+          />
+        )}
         <Tile
           title="Revocation head"
           value={overview.head === undefined ? "none" : <HeadAge issued={overview.head.issued} />}
@@ -178,9 +189,11 @@ function Shown({ overview }: { overview: Overview }): JSX.Element {
   );
 }
 
-function spareInWords(spare: number): string {
+function spareInWords(spare: number, nodes: Overview["health"]["ledgerNodes"]): string {
+  if (nodes?.isHalted === true) return "the ledger has halted";
   if (spare < 0) return "too few members sign";
-  return spare === 0 ? "no more seat may fail" : `${plural(spare, "more seat")} may fail`;
+  const unit = nodes === undefined ? "more seat" : "more site";
+  return spare === 0 ? `no ${unit} may fail` : `${plural(spare, unit)} may fail`;
 }
 
 const LABELS: Readonly<Record<string, string>> = {

@@ -1,4 +1,5 @@
 /** Summary of the mesh: its health according to the ledger and the validators' side ports, and any problems. */
+import type { NodeCount } from "../../../committee/core/margin.js";
 import type { Condition } from "../../../committee/core/condition.js";
 import type { EventLine, Seen, Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
@@ -79,8 +80,10 @@ export interface Health {
   readonly next?: string;
   /** The newest transaction with a signature of the swarm. */
   readonly signature?: Seen;
-  /** Number of seats that may still fail before the swarm cannot sign; negative if it cannot sign now. */
+  /** Number of seats or ledger nodes that may still fail, whichever is less; negative if too few are left. */
   readonly spare?: number;
+  /** The votes on a consortium's ledger, as more than f members report them. */
+  readonly ledgerNodes?: NodeCount;
   /** Members in office. */
   readonly seats: readonly Seat[];
   /** Validators without a seat that may be down. */

@@ -111,7 +111,7 @@ function committee() {
     const replies = answering.map(({ answer }) => ({ ...decodeStatusReport(answer()), version: "" }));
     return [causes.join(" "), signingOf(replies, TERM).canSign];
   }
-  return { after, time, state, warnings: state.warnings };
+  return { after, members, time, state, warnings: state.warnings };
 }
 
 describe("the state of a member", () => {
@@ -144,6 +144,13 @@ describe("the state of a member", () => {
       expect(await after({})).to.deep.equal(WELL);
     });
   }
+
+  it("counts the members that may still fail, itself among them", async () => {
+    const { after, members } = committee();
+    const spare = async (faults: Record<number, Fault>) => (await after(faults), members[0]?.watch.spareMembers());
+    const found = [await spare({}), await spare({ 2: "dead" }), await spare({ 1: "disk" })];
+    expect([...found, await spare({ 1: "disk", 2: "dead" })]).to.deep.equal([1, 0, 0, -1]);
+  });
 
   it("stays at the cause lag while a member follows the others at a distance", async () => {
     const { after } = committee();

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 
-import { HaltCheck } from "../../../../src/committee/node/health/halt-check.js";
+import { HaltCheck } from "../../src/ledger/halt-check.js";
 
 describe("the check for a halted chain", () => {
   it("accepts blocks that become final every 384 s, with few requests, and detects their end", () => {

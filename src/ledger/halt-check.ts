@@ -1,5 +1,5 @@
 /** Detects a chain that has stopped, long before the validator has to stop signing because of it. */
-import type { TimedBlock } from "../../../ledger/ticks.js";
+import type { TimedBlock } from "./ticks.js";
 
 const MISSED_BLOCKS = 6;
 const LEAST_SECONDS = 20;
