@@ -23,14 +23,16 @@ export function noticingHalt<T>(endpoint: JsonRpc, action: string, mined: Promis
   const done = new AbortController();
   void awaitHalt(endpoint, clock, done.signal).then((halt) => {
     if (halt === undefined) return;
-    const message = `the transaction to ${action} waits: the ledger has produced no block for ${halt.seconds} s, since block ${halt.block}`;
     warn(
-      new SwarmkeepError(message, {
-        kind: "network",
-        code: "ledger-halted",
-        advice:
-          "Check the chain's nodes; `swarmkeep chain status` shows those of a consortium. The transaction may take effect later, also if you stop this command.",
-      }),
+      new SwarmkeepError(
+        `the transaction to ${action} waits: the ledger has produced no block for ${halt.seconds} s, since block ${halt.block}`,
+        {
+          kind: "network",
+          code: "ledger-halted",
+          advice:
+            "Check the chain's nodes; `swarmkeep chain status` shows those of a consortium. The transaction may take effect later, also if you stop this command.",
+        },
+      ),
     );
   });
   return mined.finally(() => done.abort());
