@@ -11,7 +11,8 @@ import { type LogReader, logsOfPlaces, placesDecoder } from "../../ledger/mesh-h
 import { MeshRecords } from "../../ledger/mesh-records.js";
 import { type Batch, type Grant, type PartState, Projection } from "../../ledger/projection.js";
 import { historyMissing, isHistoryMissing } from "../../ledger/pruning.js";
-import { blockOf, logsOf, type LedgerLog } from "../../ledger/source.js";
+import { timedBlock } from "../../ledger/finality.js";
+import { logsOf, type LedgerLog } from "../../ledger/source.js";
 import { transferTimes } from "../../ledger/transfer-times.js";
 import type { MeshLedger } from "./ledger.js";
 import type { Places } from "../../ledger/places.js";
@@ -163,7 +164,7 @@ export async function batchesOfFleet(ledger: StateLedger, fleetId: number | bigi
  */
 export async function registrarSince(ledger: StateLedger, fleetId: number): Promise<number | undefined> {
   const { endpoint, places } = ledger;
-  const source = { endpoint, knownBlock: (number: number) => blockOf(endpoint, number) };
+  const source = { endpoint, knownBlock: (number: number) => timedBlock(endpoint, number) };
   const isNeeded = (event: LedgerEvent): boolean =>
     event.name !== "FleetTransferred" || event.args.fleetId === BigInt(fleetId);
   const timesOf: StateOptions["timesOf"] = (events) => transferTimes({ source, places }, events.filter(isNeeded));
