@@ -1,5 +1,5 @@
 /** Reads blocks, receipts and logs from the node and checks their format. */
-import { ZeroHash } from "ethers";
+import { ZeroAddress, ZeroHash } from "ethers";
 
 import * as v from "../base/encoding/schema.js";
 import { readAnswer } from "../ledger/answers.js";
@@ -186,14 +186,15 @@ export function blockOf(answer: unknown, label: string): ChainBlock {
 
 function transactionOf(entry: unknown, position: number, label: string): ChainTransaction {
   const transaction = v.fieldsOf(entry);
-  const to = transaction["to"];
+  // A system transaction, or a type of a later fork, may lack any field but its hash.
+  const { to, from, input, value } = transaction;
   return {
     hash: hash(transaction["hash"], label, "hash"),
     position,
-    from: matching(transaction["from"], /^0x[0-9a-f]{40}$/i, label, "from"),
+    from: matching(from ?? ZeroAddress, /^0x[0-9a-f]{40}$/i, label, "from"),
     to: typeof to === "string" ? matching(to, /^0x[0-9a-f]{40}$/i, label, "to") : undefined,
-    input: matching(transaction["input"], /^0x([0-9a-f]{2})*$/i, label, "input"),
-    value: amount(transaction["value"], label, "value"),
+    input: matching(input ?? "0x", /^0x([0-9a-f]{2})*$/i, label, "input"),
+    value: amount(value ?? "0x0", label, "value"),
   };
 }
 

@@ -26,6 +26,7 @@ import { type KeyRecord, recordDigest } from "../core/record.js";
 import { isWithinMandate } from "../core/succession.js";
 import { INTERFACES } from "../../ledger/contracts.js";
 import type { Endpoint } from "../../ledger/endpoint.js";
+import { transactionsIn } from "../../ledger/block-transactions.js";
 import { LedgerError, isTransientLedgerError } from "../../ledger/errors.js";
 import { expectNoFalseNaming } from "../../ledger/compat/false-naming.js";
 import { signatureBytes } from "../../ledger/points.js";
@@ -220,9 +221,8 @@ export class DirectoryReader {
     const update = await this.#updateWith(customer, entry);
     if (update === undefined) return undefined;
     // Look up the transaction through its block, because nodes keep blocks longer than their transaction index.
-    const block = await update.endpoint.provider.getBlock(update.block, true);
-    const data = block?.prefetchedTransactions.find(({ hash }) => hash === update.transaction)?.data;
-    const call = data === undefined ? null : INTERFACES.directory.parseTransaction({ data });
+    const [sent] = await transactionsIn(update.endpoint, update.block, { hash: update.transaction });
+    const call = sent === undefined ? null : INTERFACES.directory.parseTransaction({ data: sent.input });
     if (call?.name !== "changeRecords") return undefined;
     const { version, previousRoot, root, signature } = call.args;
     return {

@@ -2,6 +2,7 @@
 import type { Provider } from "ethers";
 
 import { USUAL_RANGE } from "../block-ranges.js";
+import { transactionsIn } from "../block-transactions.js";
 import { INTERFACES } from "../contracts.js";
 import { LedgerError } from "../errors.js";
 import { reportsPruning } from "../pruning.js";
@@ -40,9 +41,9 @@ export async function submittedGenesis(
       const [log] = await provider.getLogs({ address: anchor, topics, fromBlock, toBlock });
       if (log === undefined) continue;
       // Read the transaction from its block, because nodes keep blocks longer than their transaction index.
-      const block = await provider.getBlock(log.blockNumber, true);
-      const sent = block?.prefetchedTransactions.find(({ hash }) => hash === log.transactionHash);
-      return block && sent ? { signatures: signaturesIn(sent.data), time: block.timestamp } : "missing";
+      const [sent] = await transactionsIn(provider, log.blockNumber, { hash: log.transactionHash });
+      const block = await provider.getBlock(log.blockNumber);
+      return block && sent ? { signatures: signaturesIn(sent.input), time: block.timestamp } : "missing";
     }
   } catch (error) {
     if (!isUnavailable(error)) throw error;

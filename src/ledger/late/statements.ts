@@ -5,6 +5,7 @@
 import type { Provider } from "ethers";
 
 import { entriesOf } from "../bitmap.js";
+import { transactionsIn } from "../block-transactions.js";
 import { INTERFACES } from "../contracts.js";
 import type { Changes, SeenStatement } from "./changes.js";
 import { type Comparison, type LateCall, devicesOf, obeysFormerKeys } from "./comparison.js";
@@ -53,12 +54,12 @@ async function missingDevices({ next }: Comparison, { entries }: SeenStatement):
 /** Returns the call of a revocation, unless it has expired or another contract has made it. */
 async function repeatableCall(
   { former, now }: Comparison,
-  { transactionHash }: SeenStatement,
+  { transactionHash, blockNumber }: SeenStatement,
   provider: Provider,
 ): Promise<string | undefined> {
-  const sent = await provider.getTransaction(transactionHash);
-  if (sent === null || sent.to !== (await former.revocations.getAddress())) return undefined;
-  const [words, masks, reason, expiry, signature] = INTERFACES.revocations.decodeFunctionData("revoke", sent.data);
+  const [sent] = await transactionsIn(provider, blockNumber, { hash: transactionHash });
+  if (sent?.to !== (await former.revocations.getAddress()).toLowerCase()) return undefined;
+  const [words, masks, reason, expiry, signature] = INTERFACES.revocations.decodeFunctionData("revoke", sent.input);
   if ((expiry as bigint) <= now) return undefined;
   // Encode the call again, so that members do not pay for bytes that its sender has appended.
   return INTERFACES.revocations.encodeFunctionData("revoke", [words, masks, reason, expiry, signature]);

@@ -5,6 +5,7 @@
  */
 import { type Provider, concat, getCreateAddress, zeroPadValue } from "ethers";
 
+import { transactionsIn } from "../block-transactions.js";
 import type { MeshAddresses, NamedAddresses } from "../contracts.js";
 import { compareCode } from "./code-print.js";
 import { CODE_PRINTS } from "./code-prints.js";
@@ -61,10 +62,10 @@ async function* creationsAround(
     .filter((number) => number >= 0 && number <= head);
   while (numbers.length > 0) {
     const blocks = await Promise.all(
-      numbers.splice(0, BLOCKS_AT_ONCE).map((number) => provider.getBlock(number, true)),
+      numbers.splice(0, BLOCKS_AT_ONCE).map((number) => transactionsIn(provider, number, { to: null })),
     );
-    for (const sent of blocks.flatMap((block) => block?.prefetchedTransactions ?? [])) {
-      if (sent.to === null) yield { address: getCreateAddress(sent), input: sent.data };
+    for (const { from, nonce, input } of blocks.flat()) {
+      if (nonce !== undefined) yield { address: getCreateAddress({ from, nonce }), input };
     }
   }
 }
