@@ -23,7 +23,7 @@ const HEADER_FIELDS: readonly (readonly [name: string, kind: Kind])[] = [
   ["stateRoot", 32],
   ["transactionsRoot", 32],
   ["receiptsRoot", 32],
-  ["logsBloom", 256],
+  ["logsBloom", "bytes"],
   ["difficulty", "quantity"],
   ["number", "quantity"],
   ["gasLimit", "quantity"],
@@ -63,7 +63,9 @@ const SEALED_BY_VALIDATORS = "0x63746963616c2062797a616e74696e65206661756c742074
  * @throws LedgerError `bad-header` if a field is missing or malformed
  */
 export function hashHeader(block: Readonly<Record<string, unknown>>, expected: string): string {
-  const fields = HEADER_FIELDS.map(([name, kind]) => encodeField(name, kind, block[name]));
+  // A node may omit an empty bloom filter (EIP-7668).
+  const given: typeof block = { ...block, logsBloom: block["logsBloom"] ?? "0x" };
+  const fields = HEADER_FIELDS.map(([name, kind]) => encodeField(name, kind, given[name]));
   const present = APPENDED_FIELDS.findIndex(([name]) => block[name] === undefined || block[name] === null);
   const appended = present < 0 ? APPENDED_FIELDS : APPENDED_FIELDS.slice(0, present);
   const known = appended.map(([name, kind]) => encodeField(name, kind, block[name]));

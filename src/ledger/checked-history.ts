@@ -1,8 +1,9 @@
 /**
  * Verifies the mesh's event logs before a running member applies them to its state (docs/protocol/ledger.md, section
- * 2). Logs in recent blocks are proven by the blocks' receipts. Older logs come from `eth_getLogs`, and are accepted
- * only if applying them to a copy of the state gives the contracts' proven storage.
+ * 2). Logs in recent blocks are proven by the blocks' receipts. Older logs, and those whose receipts have an unknown
+ * form, come from `eth_getLogs`. They are accepted only if applying them to a copy of the state gives the contracts' proven storage.
  */
+import type { Logger } from "../base/runtime/log.js";
 import { BlockRanges } from "./block-ranges.js";
 import { LedgerError } from "./errors.js";
 import type { LedgerEvent } from "./events.js";
@@ -19,7 +20,17 @@ import { transferTimes } from "./transfer-times.js";
 /** How many recent finalised blocks are proven by receipts. Each of them costs a header request. */
 const PROVEN_BLOCKS = 1_024;
 
-type Options = MeshHistoryOptions & { readonly projection: Projection; readonly provenBlocks?: number };
+const WARNING_INTERVAL_MS = 3_600_000;
+const FALLBACKS = {
+  header: "its fields are taken from a quorum of endpoints",
+  receipts: "its events are compared with proven storage, which covers fewer of them and costs more",
+} as const;
+
+type Options = MeshHistoryOptions & {
+  readonly projection: Projection;
+  readonly provenBlocks?: number;
+  readonly log?: Pick<Logger, "warn">;
+};
 
 /**
  * Applies events to the projection, but skips releases of attestation holds made while an unauthenticated successor was
@@ -44,6 +55,8 @@ export class CheckedHistory {
   /** The number of ranges that were read without receipts. */
   #unproven = 0;
   #needsReceipts = false;
+  /** When each unknown form was last logged. */
+  readonly #warned = new Map<string, number>();
   /** The links of the range that is being read. */
   #links: HeaderLinks | undefined;
   /**
@@ -87,7 +100,10 @@ export class CheckedHistory {
     // Check for a move first. Logs that omit the `SuccessorNamed` event would still match the old contracts' state.
     if (!this.#needsReceipts) await this.#history.followMoves(next);
     const before = this.#unproven;
-    const logs = [...known, ...(await this.#history.logs(next, to))];
+    let read = await this.#history.logs(next, to);
+    const fellBack = this.#needsReceipts && this.#unproven > before;
+    if (fellBack && (await this.#history.followMoves(next))) read = await this.#history.logs(next, to);
+    const logs = [...known, ...read];
     if (this.#unproven > before) await this.#compare(logs, from, to);
     return logs;
   }
@@ -105,11 +121,22 @@ export class CheckedHistory {
     const split = Math.max(from, this.#firstProven);
     if (split > to) return unproven(from, to);
     const older = split > from ? await unproven(from, split - 1) : [];
-    const recent = await provenLogs(source, addresses, split, to, this.#links).catch((error: unknown) => {
+    const options = { links: this.#links, onUnknownForm: this.#noteUnknownForm.bind(this) };
+    const recent = await provenLogs(source, addresses, split, to, options).catch((error: unknown) => {
       if (this.#needsReceipts || !(error instanceof LedgerError) || error.code !== "logs-incomplete") throw error;
       return unproven(split, to);
     });
     return [...older, ...recent];
+  }
+
+  #noteUnknownForm(part: keyof typeof FALLBACKS, block: number): void {
+    if (part === "receipts") this.#unproven++;
+    if (performance.now() < (this.#warned.get(part) ?? -Infinity) + WARNING_INTERVAL_MS) return;
+    this.#warned.set(part, performance.now());
+    this.#options.log?.warn(
+      { block, part },
+      `this program cannot hash the ${part} of block ${block}, so ${FALLBACKS[part]}. If the chain has had a fork, install a newer version; otherwise check the endpoints`,
+    );
   }
 
   /**

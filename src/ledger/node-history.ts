@@ -9,6 +9,7 @@ import { sendAll } from "./batch.js";
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError } from "./errors.js";
 import { LAG_BLOCKS, historyMissing, isHistoryMissing } from "./pruning.js";
+import { isKnownBloom } from "./receipts/receipts-root.js";
 
 /**
  * History that a node has to keep: the blocks since the newest snapshot, with a margin. reth with `--full` keeps
@@ -66,7 +67,9 @@ interface Header {
  * transactions from old blocks but keeps their headers, so the block must also still list a transaction.
  */
 function showsLogs(header: Header | null | undefined): boolean {
-  return /^0x0*[1-9a-f]/i.test(String(header?.logsBloom)) && header?.transactions?.length !== 0;
+  const bloom = String(header?.logsBloom);
+  // A filter that is full or of an unknown form shows nothing.
+  return isKnownBloom(bloom) && !/^0x(0+|f+)$/i.test(bloom) && header?.transactions?.length !== 0;
 }
 
 /**

@@ -1,13 +1,15 @@
 /**
  * A validator's view of the chain: one node of its own, or a quorum of endpoints that agree
  * (docs/protocol/statements.md, section 2.1, finality). Nothing above the finalised block is read. Headers are hashed
- * here and storage words verified by proofs, whichever endpoint answers.
+ * here and storage words verified by proofs, whichever endpoint answers. A header that cannot be hashed counts only if
+ * a quorum of at least two endpoints agrees on its fields.
  */
 import { toBeHex } from "ethers";
 
 import { BoundedMap } from "../base/collections/bounded-map.js";
 import * as v from "../base/encoding/schema.js";
 import { Pace } from "../base/runtime/pace.js";
+import { transactionsIn } from "./block-transactions.js";
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError } from "./errors.js";
 import { timedBlock } from "./finality.js";
@@ -15,6 +17,7 @@ import { expectLogsServed, expectNotPruned } from "./node-history.js";
 import { LAG_BLOCKS, isHistoryMissing } from "./pruning.js";
 import type { ProvenStorage } from "./proven-storage.js";
 import {
+  claimedHeader,
   storageProofsOf,
   verifyAccount,
   verifyHeader,
@@ -73,9 +76,12 @@ export class LedgerSource {
   /** The contiguous block range whose logs were read, and the time of the last read. */
   #read: { readonly from: number; readonly to: number; readonly at: number } | undefined;
 
+  readonly #readHeader: HeaderReader;
+
   constructor(options: SourceOptions) {
     this.endpoint = groupOf(options.endpoints, options);
     this.endpoints = this.endpoint.members;
+    this.#readHeader = this.endpoint.pool.quorum > 1 ? claimedHeader : verifyHeader;
     this.finalityBlocks = options.finalityBlocks;
   }
 
@@ -85,7 +91,7 @@ export class LedgerSource {
    */
   async finalised(): Promise<ChainHeader> {
     const { pool } = this.endpoint;
-    const finalAt = (endpoint: Endpoint) => newestFinal(endpoint, this.finalityBlocks);
+    const finalAt = (endpoint: Endpoint) => newestFinal(endpoint, this.finalityBlocks, this.#readHeader);
     const { number: highest, answers } = await pool.height("final", finalAt);
     // Try heights in descending order. A lying endpoint can raise the height to a block that too few honest endpoints
     // have finalised.
@@ -94,7 +100,8 @@ export class LedgerSource {
     for (const number of new Set(numbers.sort((a, b) => b - a))) {
       const ask = async (endpoint: Endpoint): Promise<ChainHeader> => {
         const final = answers.get(endpoint) ?? (await finalAt(endpoint));
-        if (final.number >= number) return final.number === number ? final : blockOf(endpoint, number);
+        if (final.number >= number)
+          return final.number === number ? final : blockOf(endpoint, number, this.#readHeader);
         throw new LedgerError("behind", `${endpoint.label} has not finalised block ${number} yet`, { block: number });
       };
       try {
@@ -118,7 +125,7 @@ export class LedgerSource {
    * @throws LedgerError `endpoints-disagree`, `behind` if too few endpoints have it, `bad-header`
    */
   async block(number: number): Promise<ChainHeader> {
-    return this.#remember(await this.#agreedBlock(number, (endpoint) => blockOf(endpoint, number)));
+    return this.#remember(await this.#agreedBlock(number, (endpoint) => blockOf(endpoint, number, this.#readHeader)));
   }
 
   /**
@@ -225,14 +232,28 @@ export class LedgerSource {
     return header;
   }
 
-  #agreedBlock(number: number, ask: (endpoint: Endpoint) => Promise<ChainHeader>): Promise<ChainHeader> {
-    return this.endpoint.pool.agreed({
+  async #agreedBlock(number: number, ask: (endpoint: Endpoint) => Promise<ChainHeader>): Promise<ChainHeader> {
+    const key = (header: ChainHeader): string => JSON.stringify({ ...header, isUnhashed: undefined });
+    const answers: ChainHeader[] = [];
+    const agreed = await this.endpoint.pool.agreed({
       what: `the hash of block ${number}`,
-      ask,
-      key: ({ hash, transactions }) => hash + transactions.join(),
+      ask: async (endpoint) => {
+        const header = await ask(endpoint);
+        answers.push(header);
+        return header;
+      },
+      key,
     });
+    if (agreed.isUnhashed !== true) return agreed;
+    const equal = answers.filter((one) => key(one) === key(agreed));
+    // No endpoint is trusted alone with such a header, since it could state any state root under the true hash.
+    if (equal.length > 1) return equal.find(({ isUnhashed }) => isUnhashed !== true) ?? agreed;
+    const message = `the header of block ${number} cannot be hashed, and no second endpoint of ${this.endpoint.label} confirms it`;
+    throw new LedgerError("endpoints-disagree", message, { block: number });
   }
 }
+
+type HeaderReader = (block: unknown) => ChainHeader;
 
 export function hexNumber(number: number): string {
   return `0x${number.toString(16)}`;
@@ -246,27 +267,26 @@ async function transactionOf(endpoint: Endpoint, hash: string, block: number | u
     throw error;
   });
   if (indexed !== null || block === undefined) return indexed;
-  const { transactions } = v.fieldsOf(await endpoint.send("eth_getBlockByNumber", [hexNumber(block), true]));
-  return Array.isArray(transactions) ? transactions.find((one) => v.fieldsOf(one)["hash"] === hash) : undefined;
+  return (await transactionsIn(endpoint, block, { hash: hash.toLowerCase() }))[0];
 }
 
 /** The newest block that an endpoint considers final. */
-async function newestFinal(endpoint: Endpoint, finalityBlocks: number): Promise<ChainHeader> {
-  if (finalityBlocks === 0) return headerOf(endpoint, "finalized");
+async function newestFinal(endpoint: Endpoint, finalityBlocks: number, read: HeaderReader): Promise<ChainHeader> {
+  if (finalityBlocks === 0) return headerOf(endpoint, "finalized", read);
   const head = quantity(await endpoint.send("eth_blockNumber"), endpoint, "the head's number");
-  return blockOf(endpoint, Math.max(0, head - finalityBlocks));
+  return blockOf(endpoint, Math.max(0, head - finalityBlocks), read);
 }
 
-export async function blockOf(endpoint: Endpoint, number: number): Promise<ChainHeader> {
-  const header = await headerOf(endpoint, hexNumber(number));
+async function blockOf(endpoint: Endpoint, number: number, read: HeaderReader): Promise<ChainHeader> {
+  const header = await headerOf(endpoint, hexNumber(number), read);
   if (header.number === number) return header;
   throw new LedgerError("bad-answer", `${endpoint.label} returned block ${header.number} instead of block ${number}`);
 }
 
 /** @param tag a block number in hex, `finalized` or `latest` */
-async function headerOf(endpoint: Endpoint, tag: string): Promise<ChainHeader> {
+async function headerOf(endpoint: Endpoint, tag: string, read: HeaderReader): Promise<ChainHeader> {
   const answer = await endpoint.send("eth_getBlockByNumber", [tag, false]);
-  if (answer !== null) return verifyHeader(answer);
+  if (answer !== null) return read(answer);
   if (tag.startsWith("0x")) await expectNotPruned(endpoint, Number(tag), "it returns no such block");
   throw new LedgerError("behind", `${endpoint.label} does not have block ${tag} yet`, { block: tag });
 }

@@ -35,6 +35,8 @@ export interface ChainHeader extends VerifiedHeader {
    * on them.
    */
   readonly transactions: readonly string[];
+  /** Present if the fields do not hash to `hash`. They count only if several endpoints agree on them. */
+  readonly isUnhashed?: true;
 }
 
 export interface ProvenAccount {
@@ -58,6 +60,30 @@ export function verifyHeader(block: unknown, expectedHash?: string): ChainHeader
       expected: wanted,
     });
   }
+  return fieldsOfHeader(block, hash);
+}
+
+/**
+ * Returns a block's header like `verifyHeader`, or with `isUnhashed` if it may have a form that this program does not
+ * know.
+ * @throws LedgerError `bad-header` if it lacks a field that a mesh needs, or states another hash than `expectedHash`
+ */
+export function claimedHeader(block: unknown, expectedHash?: string): ChainHeader {
+  try {
+    return verifyHeader(block, expectedHash);
+  } catch (error) {
+    if (!(error instanceof LedgerError) || !isJsonObject(block)) throw error;
+    const has = (name: string, form: RegExp): boolean => typeof block[name] === "string" && form.test(block[name]);
+    const hash = String(block["hash"]).toLowerCase();
+    const isReadable =
+      ["hash", "parentHash", "stateRoot"].every((name) => has(name, /^0x[0-9a-f]{64}$/i)) &&
+      ["number", "timestamp"].every((name) => has(name, /^0x[0-9a-f]{1,13}$/i));
+    if (!isReadable || hash !== (expectedHash ?? hash)) throw error;
+    return { ...fieldsOfHeader(block, hash), isUnhashed: true };
+  }
+}
+
+function fieldsOfHeader(block: Readonly<Record<string, unknown>>, hash: string): ChainHeader {
   const number = Number(block["number"]);
   const timestamp = Number(block["timestamp"]);
   if (!Number.isSafeInteger(number) || !Number.isSafeInteger(timestamp)) {
@@ -71,7 +97,7 @@ export function verifyHeader(block: unknown, expectedHash?: string): ChainHeader
     timestamp,
     isEmpty: String(block["transactionsRoot"]).toLowerCase() === EMPTY_TRIE_ROOT,
     receiptsRoot: String(block["receiptsRoot"]).toLowerCase(),
-    logsBloom: String(block["logsBloom"]),
+    logsBloom: isHex(block["logsBloom"]) ? block["logsBloom"].toLowerCase() : "0x",
     transactions: [block["transactions"]]
       .flat()
       .filter(isHex)

@@ -378,7 +378,7 @@ describe("the start of a reader of the ledger", function () {
     afterEach(() => close());
 
     /** Follows the mesh. The node answers truly from the first reported failure on. */
-    async function follow(snapshotPath?: string) {
+    async function follow(snapshotPath?: string, provenBlocks = PROVEN_BLOCKS) {
       const source = new LedgerSource({ endpoints: [endpointOf(proxy.url)], ownNode: true, finalityBlocks: 0 });
       const [projection, failures] = [new Projection(), [] as string[]];
       const batches = new StateFollower({
@@ -389,7 +389,8 @@ describe("the start of a reader of the ledger", function () {
         servers: () => Promise.resolve([]),
         path: snapshotPath,
         pollMs: 10,
-        provenBlocks: PROVEN_BLOCKS,
+        provenBlocks,
+        log: { info: () => undefined, warn: (_: unknown, message: string) => warnings.push(message) } as never,
         onHealth({ error }) {
           if (error === undefined) return;
           failures.push(`${error.code}: ${error.message}`);
@@ -432,6 +433,52 @@ describe("the start of a reader of the ledger", function () {
         expect(failures.join()).to.match(reason);
       });
     }
+
+    /** Has the node answer with receipts of an unknown form, and with the mesh's logs as `change` returns them. */
+    function feignFork(change = (logs: Log[]): Log[] => logs): void {
+      proxy.lie = ({ method, params }, result) => {
+        if (method === "eth_getTransactionReceipt") return { ...(result as object), type: "0x6" };
+        return method === "eth_getLogs" && "address" in (params[0] as object) ? change(result as Log[]) : result;
+      };
+    }
+    type Log = { readonly topics: readonly string[]; readonly data: string };
+
+    it("continues at once with receipts of an unknown form, and warns once", async () => {
+      refuseBefore(proxy, 0);
+      const { listsNext, failures } = await follow();
+      await listsNext();
+      feignFork();
+      await revoke(mesh, [1], [1n]);
+      expect(await listsNext()).to.equal(false);
+      await revoke(mesh, [1], [8n]);
+      expect([await listsNext(), failures]).to.deep.equal([true, []]);
+      expect(warnings.filter((one) => one.includes("cannot hash the receipts"))).to.have.length(1);
+    });
+
+    it("finds a revocation that its only node hides or invents behind receipts of an unknown form", async () => {
+      refuseBefore(proxy, 0);
+      const { listsNext, failures } = await follow();
+      await listsNext();
+      const [real, invented] = [word(0x1000).slice(-16), word(0x1008).slice(-16)];
+      feignFork((logs) => logs.map((log) => ({ ...log, data: log.data.replace(real, invented) })));
+      await revoke(mesh, [1], [0x1000n]);
+      expect(await listsNext()).to.equal(false);
+      feignFork(() => []);
+      await revoke(mesh, [1], [8n]);
+      expect(await listsNext()).to.equal(true);
+      expect(failures).to.have.length(2);
+      for (const one of failures) expect(one).to.include("word 1 of the revocation list differs");
+    });
+
+    it("finds a move that its only node hides behind receipts of an unknown form", async () => {
+      refuseBefore(proxy, 0);
+      const { listsNext } = await follow(undefined, 1_024);
+      await listsNext();
+      await revoke(await move(mesh), [1], [8n]);
+      const { topicHash } = INTERFACES.anchor.getEvent("SuccessorNamed") ?? {};
+      feignFork((logs) => logs.filter(({ topics }) => topics[0] !== topicHash));
+      expect(await listsNext()).to.equal(true);
+    });
 
     const blockAt = async (number: number): Promise<Block> =>
       (await mesh.on.provider.request({

@@ -3,6 +3,7 @@
  * several endpoints can be compared. Other fields are dropped: they are not compared, so one endpoint could forge them.
  */
 import { isJsonObject } from "../../base/statements/json.js";
+import { KNOWN_TYPES } from "../receipts/receipts-root.js";
 
 const fields = (...lines: string[]): readonly string[] => lines.join(" ").split(" ");
 
@@ -11,6 +12,8 @@ const TRANSACTION = fields(
   "hash from to input value nonce gas type maxFeePerGas maxPriorityFeePerGas r s v",
   "blockHash blockNumber transactionIndex",
 );
+/** Nodes fill the fields that another type of transaction lacks in different ways, so only these are compared. */
+const OTHER_TRANSACTION = fields("hash type blockHash blockNumber transactionIndex");
 const RECEIPT = fields(
   "transactionHash transactionIndex blockHash blockNumber from to contractAddress",
   "status gasUsed cumulativeGasUsed effectiveGasPrice logs",
@@ -39,8 +42,9 @@ export function comparable(name: string, value: unknown): unknown {
     return (name === "r" || name === "s" ? `0x${value.slice(2).padStart(64, "0")}` : value).toLowerCase();
   }
   if (Array.isArray(value)) return value.map((item: unknown) => comparable(name, item));
-  const kept = FIELDS[name];
-  if (kept === undefined || !isJsonObject(value)) return value;
+  const usual = FIELDS[name];
+  if (usual === undefined || !isJsonObject(value)) return value;
+  const kept = usual === TRANSACTION && !KNOWN_TYPES.has(Number(value["type"] ?? 0)) ? OTHER_TRANSACTION : usual;
   const present = kept.filter((field) => (value[field] ?? null) !== null || NULLABLE.includes(field));
   return Object.fromEntries(present.map((field) => [field, comparable(field, value[field] ?? null)]));
 }

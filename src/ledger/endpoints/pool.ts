@@ -183,6 +183,11 @@ export class EndpointPool {
     return [...round.answers.values()][0] as T;
   }
 
+  /** Sets aside an endpoint whose answer another answer has disproved. */
+  blame(endpoint: Endpoint, cause: string): void {
+    this.#all.find((one) => one.endpoint === endpoint)?.setAside("wrong", cause);
+  }
+
   close(): void {
     this.#isClosed = true;
     for (const endpoint of this.endpoints) endpoint.close();

@@ -1,49 +1,78 @@
 /**
  * Reads logs so that no endpoint can omit, add or change one. The headers are linked by their hashes to a final block.
  * A header's bloom filter proves that its block has no logs of the contracts, or else its receipts are hashed to the
- * header's root. The cost depends on the blocks alone, and the contracts need not take part.
+ * header's root. The cost depends on the blocks alone, and the contracts need not take part. A fork may
+ * change the form of headers or receipts; `provenLogs` then reports which blocks it could not prove.
  */
 import { ZeroHash } from "ethers";
 
 import { inParallel } from "../../base/runtime/in-parallel.js";
+import { isJsonObject } from "../../base/statements/json.js";
 import { sendAll } from "../batch.js";
 import { DEVELOPMENT_CHAINS } from "../development-chain.js";
 import type { Endpoint } from "../endpoint.js";
-import { LedgerError, type LedgerErrorCode } from "../errors.js";
+import { LedgerError } from "../errors.js";
 import type { HeaderLinks } from "../header-links.js";
 import { type LedgerLog, type LedgerSource, hexNumber } from "../source.js";
-import { type ChainHeader, verifyHeader } from "../state-proof.js";
-import { type CommittedReceipt, bloomTest, receiptsRoot } from "./receipts-root.js";
+import { type ChainHeader, claimedHeader, verifyHeader } from "../state-proof.js";
+import { EMPTY_TRIE_ROOT } from "../trie-proof.js";
+import { Unhashed, firstProven } from "./first-proven.js";
+import { type CommittedReceipt, bloomTest, isKnownBloom, isOfUnknownForm, receiptsRoot } from "./receipts-root.js";
 
 const HEADERS_AT_ONCE = 64;
 const BLOCKS_AT_ONCE = 4;
 /** The codes "method not found" and "method not supported" of EIP-1474. */
 const NO_SUCH_METHOD: ReadonlySet<unknown> = new Set([-32_601, -32_004]);
-/** Errors of an endpoint that answers, but not with the requested data. */
-const WITHHELD: ReadonlySet<LedgerErrorCode> = new Set(["rpc", "too-large", "bad-header", "history-missing"]);
+
+export interface ProofOptions {
+  /** Joins the range to the blocks before and after it. */
+  readonly links?: HeaderLinks | undefined;
+  /**
+   * Called for a block with a part that cannot be hashed. For `receipts`, the block's logs are those on which the
+   * endpoints agree, and the caller has to compare their effect with proven storage. Without this function, such
+   * receipts are an error.
+   */
+  readonly onUnknownForm?: (part: "header" | "receipts", block: number) => void;
+}
 
 /**
  * Returns the logs of `addresses` in final blocks, both inclusive, in the order of the chain.
- * @param links joins the range to the blocks before and after it
- * @throws LedgerError `logs-incomplete`; errors from `LedgerSource.block`
+ * @throws LedgerError `logs-incomplete`; errors from `LedgerSource.block` and `LedgerSource.logs`
  */
 export async function provenLogs(
   source: LedgerSource,
   addresses: readonly string[],
   from: number,
   to: number,
-  links?: HeaderLinks,
+  { links, onUnknownForm }: ProofOptions = {},
 ): Promise<readonly LedgerLog[]> {
   const tests = addresses.map(bloomTest);
   const wanted = new Set(addresses.map((address) => address.toLowerCase()));
   const headers = await linkedHeaders(source, from, to);
   const [first, last] = [headers[0], headers.at(-1)] as [ChainHeader, ChainHeader];
   links?.add({ number: from - 1, hash: parentOf(source, first) }, last);
-  const candidates = headers.filter(({ logsBloom }) => tests.some((mayHave) => mayHave(logsBloom)));
+  for (const { isUnhashed, number } of headers) if (isUnhashed) onUnknownForm?.("header", number);
+  // A fork could also abolish the filter by setting it to zero. Development chains have no such fork.
+  const mayBeAbolished = (bloom: string): boolean =>
+    /^0x0+$/.test(bloom) && !DEVELOPMENT_CHAINS.includes(source.endpoint.chainId);
+  const candidates = headers.filter(
+    ({ logsBloom, receiptsRoot: root }) =>
+      root !== EMPTY_TRIE_ROOT && (mayBeAbolished(logsBloom) || tests.some((mayHave) => mayHave(logsBloom))),
+  );
   const read = async (linked: ChainHeader): Promise<readonly LedgerLog[]> => {
+    const { number, hash } = linked;
     // With several endpoints, a quorum must confirm the transaction hashes, which the header check does not cover.
-    const { transactions } = source.endpoints.length === 1 ? linked : await source.knownBlock(linked.number);
-    return logsOfBlock(source, { ...linked, transactions }, (address) => wanted.has(address));
+    const { transactions } = source.endpoints.length === 1 ? linked : await source.knownBlock(number);
+    const header = { ...linked, transactions };
+    const receipts = await provenReceipts(source, header);
+    if (receipts !== undefined) return logsIn(receipts, header).filter(({ address }) => wanted.has(address));
+    if (onUnknownForm === undefined) throw unknownReceipts(number);
+    const logs = await source.logs(addresses, number, number);
+    if (logs.some(({ blockHash }) => blockHash !== hash)) {
+      throw new LedgerError("logs-incomplete", `${source.endpoint.label} returns logs of another block ${number}`);
+    }
+    onUnknownForm("receipts", number);
+    return logs;
   };
   return (await inParallel(candidates, BLOCKS_AT_ONCE, read)).flat();
 }
@@ -54,13 +83,18 @@ export async function logsOfBlock(
   header: ChainHeader,
   isWanted: (address: string) => boolean,
 ): Promise<readonly LedgerLog[]> {
+  const receipts = await provenReceipts(source, header);
+  if (receipts === undefined) throw unknownReceipts(header.number);
+  return logsIn(receipts, header).filter(({ address }) => isWanted(address));
+}
+
+function unknownReceipts(block: number): LedgerError {
+  const message = `the receipts of block ${block} have a form that this program cannot hash`;
+  return new LedgerError("logs-incomplete", message, { block }, undefined, "Install a newer version of this program.");
+}
+
+function logsIn(receipts: readonly CommittedReceipt[], header: ChainHeader): LedgerLog[] {
   const { number: blockNumber, hash: blockHash } = header;
-  const receipts = await fromAny(
-    source,
-    `the receipts of block ${blockNumber}`,
-    (one) => receiptsOf(one, header),
-    blockNumber,
-  );
   return receipts
     .flatMap(({ logs }, position) => logs.map((log) => ({ log, position })))
     .map(({ log, position }, logIndex) => ({
@@ -71,20 +105,24 @@ export async function logsOfBlock(
       blockHash,
       transactionHash: header.transactions[position] as string,
       logIndex,
-    }))
-    .filter(({ address }) => isWanted(address));
+    }));
 }
 
-/** Returns undefined unless the endpoint has the receipts to which the header commits. */
-async function receiptsOf(endpoint: Endpoint, header: ChainHeader): Promise<CommittedReceipt[] | undefined> {
-  const receipts = (await askReceipts(endpoint, header)) as CommittedReceipt[];
-  try {
-    const isComplete = receipts.length === header.transactions.length && receiptsRoot(receipts) === header.receiptsRoot;
-    return isComplete ? receipts : undefined;
-  } catch {
-    // The response is not a valid list of receipts.
-    return undefined;
-  }
+/** Returns the receipts to which the header commits; undefined if they have an unknown form. */
+function provenReceipts(source: LedgerSource, header: ChainHeader): Promise<CommittedReceipt[] | undefined> {
+  const ask = async (endpoint: Endpoint): Promise<CommittedReceipt[] | Unhashed | undefined> => {
+    const answer = await askReceipts(endpoint, header);
+    if (!Array.isArray(answer) || answer.length !== header.transactions.length) return undefined;
+    if (answer.length === 0 || !answer.every(isJsonObject)) return undefined;
+    const receipts = answer as unknown as CommittedReceipt[];
+    try {
+      if (receiptsRoot(receipts) === header.receiptsRoot) return receipts;
+    } catch {
+      // A field of the known layout is missing or malformed.
+    }
+    return new Unhashed(!isKnownBloom(header.logsBloom) || receipts.some(isOfUnknownForm));
+  };
+  return firstProven(source, `the receipts of block ${header.number}`, ask, header.number);
 }
 
 /** Endpoints that lack `eth_getBlockReceipts`, as Hardhat and some providers do. */
@@ -116,34 +154,27 @@ async function linkedHeaders(source: LedgerSource, from: number, to: number): Pr
   for (let top = to - 1; top >= from; top -= HEADERS_AT_ONCE) {
     const length = Math.min(HEADERS_AT_ONCE, top - from + 1);
     const lists = Array.from({ length }, (_, i) => [hexNumber(top - i), false]);
-    const ask = async (endpoint: Endpoint): Promise<ChainHeader[] | undefined> => {
+    const read = source.endpoint.pool.quorum > 1 ? claimedHeader : verifyHeader;
+    const ask = async (endpoint: Endpoint): Promise<ChainHeader[] | Unhashed | undefined> => {
       const found: ChainHeader[] = [];
       for (const block of await sendAll(endpoint, "eth_getBlockByNumber", lists)) {
         if (block === null) return undefined;
-        found.push(verifyHeader(block, parentOf(source, found.at(-1) ?? (headers.at(-1) as ChainHeader))));
+        found.push(read(block, parentOf(source, found.at(-1) ?? (headers.at(-1) as ChainHeader))));
       }
-      return found;
+      return found.some(({ isUnhashed }) => isUnhashed) ? new Unhashed(false) : found;
     };
-    headers.push(...(await fromAny(source, `the headers before block ${top + 1}`, ask, top)));
+    const proven = await firstProven(source, `the headers before block ${top + 1}`, ask, top);
+    headers.push(...(proven ?? (await agreedHeaders(source, headers.at(-1) as ChainHeader, length))));
   }
   return headers.reverse();
 }
 
-/** Returns the first valid response. @param ask returns undefined if the response does not match the block header */
-function fromAny<T>(
-  source: LedgerSource,
-  what: string,
-  ask: (one: Endpoint) => Promise<T | undefined>,
-  block: number,
-): Promise<T> {
-  return source.endpoint.pool.any(async (endpoint) => {
-    let reason = "its answer does not match the chain's final headers";
-    const found = await ask(endpoint).catch((error: unknown) => {
-      if (!(error instanceof LedgerError) || !WITHHELD.has(error.code)) throw error;
-      reason = error.message;
-    });
-    if (found !== undefined) return found;
-    const { label } = endpoint;
-    throw new LedgerError("logs-incomplete", `${label} does not return ${what}: ${reason}`, { endpoint: label });
-  }, block);
+/** Returns the headers below `child` in descending order, each from a quorum. */
+async function agreedHeaders(source: LedgerSource, child: ChainHeader, length: number): Promise<ChainHeader[]> {
+  const numbers = Array.from({ length }, (_, i) => child.number - 1 - i);
+  const headers = await inParallel(numbers, BLOCKS_AT_ONCE, (number) => source.knownBlock(number));
+  const unlinked = headers.find(({ hash }, i) => hash !== (headers[i - 1] ?? child).parentHash);
+  if (unlinked === undefined) return headers;
+  const message = `block ${unlinked.number} of ${source.endpoint.label} is not the parent of the next block`;
+  throw new LedgerError("logs-incomplete", message, { block: unlinked.number });
 }

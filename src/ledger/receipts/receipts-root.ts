@@ -13,20 +13,45 @@ export interface CommittedReceipt {
   readonly type?: string;
   readonly status: string;
   readonly cumulativeGasUsed: string;
-  readonly logsBloom: string;
+  readonly logsBloom?: string | null;
   readonly logs: readonly { readonly address: string; readonly topics: readonly string[]; readonly data: string }[];
   readonly depositNonce?: string;
   readonly depositReceiptVersion?: string;
 }
 
 const DEPOSIT = 0x7e;
+/** The highest type of EIP-2718. A higher first byte would be read as the RLP of a receipt without a type. */
+const MAXIMUM_TYPE = 0x7f;
+/** The types of transaction whose form is known. The receipts of others are tried with the same layout. */
+export const KNOWN_TYPES: ReadonlySet<number> = new Set([0, 1, 2, 3, 4, DEPOSIT]);
 const EMPTY = Uint8Array.of(0x80);
 
-/** Returns a test of whether a bloom filter may contain a log of this address. It has no false negatives. */
+/** Whether a bloom filter has the length of the Yellow Paper. EIP-7668 proposes empty ones. */
+export function isKnownBloom(bloom: unknown): boolean {
+  return typeof bloom === "string" && /^0x[0-9a-f]{512}$/i.test(bloom);
+}
+
+/**
+ * Returns a test of whether a bloom filter may contain a log of this address. It has no false negatives: a filter of
+ * another form may contain any log.
+ */
 export function bloomTest(address: string): (bloom: string) => boolean {
   const hash = Buffer.from(treeKeccak(fromHex0x(address)));
   const mask = [0, 2, 4].reduce((bits, at) => bits | (1n << BigInt(hash.readUInt16BE(at) % 2_048)), 0n);
-  return (bloom) => (BigInt(bloom) & mask) === mask;
+  return (bloom) => !isKnownBloom(bloom) || (BigInt(bloom) & mask) === mask;
+}
+
+/** Whether a receipt shows that it may have a layout that this program does not know. */
+export function isOfUnknownForm(receipt: CommittedReceipt): boolean {
+  const type = typeOf(receipt);
+  return type !== undefined && (!KNOWN_TYPES.has(type) || !isKnownBloom(receipt.logsBloom));
+}
+
+/** Returns undefined for an invalid type. */
+function typeOf({ type }: CommittedReceipt): number | undefined {
+  const given: unknown = type ?? "0x0";
+  const isValid = typeof given === "string" && /^0x[0-9a-f]{1,2}$/i.test(given) && Number(given) <= MAXIMUM_TYPE;
+  return isValid ? Number(given) : undefined;
 }
 
 /** @throws for a receipt whose fields are missing or malformed */
@@ -37,9 +62,10 @@ export function receiptsRoot(receipts: readonly CommittedReceipt[]): string {
 
 function encodeReceipt(receipt: CommittedReceipt): Uint8Array {
   const { status, cumulativeGasUsed, logsBloom, logs, depositNonce, depositReceiptVersion } = receipt;
-  const type = Number(receipt.type ?? 0);
+  const type = typeOf(receipt);
+  if (type === undefined) throw new RangeError("the type of a receipt is not from 0x0 to 0x7f");
   const entries = logs.map(({ address, topics, data }) => list([hex(address), list(topics.map(hex)), hex(data)]));
-  const fields = [integer(status), integer(cumulativeGasUsed), hex(logsBloom), list(entries)];
+  const fields = [integer(status), integer(cumulativeGasUsed), hex(logsBloom ?? "0x"), list(entries)];
   if (type === DEPOSIT && depositReceiptVersion)
     fields.push(integer(depositNonce ?? 0), integer(depositReceiptVersion));
   return type === 0 ? list(fields) : concatBytes(Uint8Array.of(type), list(fields));

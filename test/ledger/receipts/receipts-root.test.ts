@@ -31,6 +31,12 @@ describe("the root of a block's receipts", () => {
     expect(rootWith("0x", { ...deposit, type: "0x2" })).to.equal(expectedRoot("0x", "0x02"));
   });
 
+  it("refuses a type beyond 0x7f", () => {
+    expect(rootWith("0x", { type: "0x7f" })).to.equal(expectedRoot("0x", "0x7f"));
+    for (const type of ["0x80", "0x102", "-1", "two", 2.5])
+      expect(() => rootWith("0x", { type })).to.throw(RangeError, "from 0x0 to 0x7f");
+  });
+
   it("refuses data that is not whole bytes in hexadecimal", () => {
     for (const data of ["0x01zz", "0x012"]) expect(() => rootWith(data)).to.throw(RangeError, "malformed bytes");
   });
