@@ -19,6 +19,7 @@ const READERS: Readonly<Record<string, string>> = {
   "ledger/mesh-history.ts": "those of its caller",
   "ledger/compat/submitted-genesis.ts": "the genesis of a successor before release 4; else `confirmedAnchors`",
   "ledger/node-history.ts": "samples",
+  "ledger/receipts/proven-logs.ts": "a recent block whose receipts cannot be hashed",
   "ledger/source.ts": "those of its caller",
   "ledger/state-follower.ts": "since a snapshot; all if there is none",
   "committee/client/mesh-state.ts": "since a snapshot; all if the mesh is young or there is none",
