@@ -4,6 +4,7 @@ pragma solidity ^0.8.37;
 import {MeshContract} from "./MeshContract.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 import {IMeasurement} from "./interfaces/IMeasurement.sol";
+import {IRotation} from "./interfaces/IRotation.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {IValidatorRegistry} from "./interfaces/IValidatorRegistry.sol";
 import {Classes} from "./libraries/Classes.sol";
@@ -29,6 +30,8 @@ contract Measurement is IMeasurement, MeshContract {
     IGroupKeys public immutable groupKeys;
     /// @inheritdoc IMeasurement
     IValidatorRegistry public immutable registry;
+    /// @dev The rotation deploys this contract.
+    IRotation private immutable _rotation = IRotation(msg.sender);
 
     /// @dev Epoch of the newest round.
     uint64 private _latest;
@@ -56,7 +59,7 @@ contract Measurement is IMeasurement, MeshContract {
         Round storage r = _rounds[epoch];
         if (r.commitDeadline == 0) _open(r, epoch);
         if (r.commitments.has(seat)) revert AlreadyDone(epoch, seat);
-        _requirePhase(epoch, Phase.Commit);
+        _requirePhase(epoch, _phaseOfNewest(r), Phase.Commit);
 
         r.commitments = r.commitments.with(seat);
         _reports[seat].commitment = commitment;
@@ -68,7 +71,7 @@ contract Measurement is IMeasurement, MeshContract {
         uint8 seat = _requireSeat(epoch);
         Round storage r = _rounds[epoch];
         if (r.reports.has(seat)) revert AlreadyDone(epoch, seat);
-        _requirePhase(epoch, Phase.Reveal);
+        _requirePhase(epoch, _phaseOfNewest(r), Phase.Reveal);
         Report storage report = _reports[seat];
         bytes32 commitment = keccak256(abi.encode(epoch, msg.sender, qualities, participation_, salt));
         // The stored commitment may belong to an earlier round.
@@ -83,7 +86,7 @@ contract Measurement is IMeasurement, MeshContract {
 
     /// @inheritdoc IMeasurement
     function settle(uint64 epoch, address[] calldata committee) external {
-        _requirePhase(epoch, Phase.Settle);
+        _requirePhase(epoch, phaseOf(epoch), Phase.Settle);
         bytes32 committeeHash = _committeeHash[epoch];
         if (keccak256(abi.encode(committee)) != committeeHash) revert WrongCommittee(epoch, committeeHash);
 
@@ -126,11 +129,7 @@ contract Measurement is IMeasurement, MeshContract {
     /// @inheritdoc IMeasurement
     function phaseOf(uint64 epoch) public view returns (Phase) {
         Round storage r = _rounds[epoch];
-        if (r.settled) return Phase.Settled;
-        if (r.commitDeadline == 0 || epoch != _latest) return Phase.None;
-        uint40 commitments = r.commitments;
-        if (block.timestamp <= r.commitDeadline && commitments != Seats.firstOf(r.seats)) return Phase.Commit;
-        return block.timestamp <= r.revealDeadline && commitments != r.reports ? Phase.Reveal : Phase.Settle;
+        return r.settled || epoch == _latest ? _phaseOfNewest(r) : Phase.None;
     }
 
     /// @inheritdoc IMeasurement
@@ -201,11 +200,15 @@ contract Measurement is IMeasurement, MeshContract {
         // Looked up once, because the search below runs for every candidate.
         address[] memory reporters = new address[](seats.length);
         for (uint256 i = 0; i < seats.length; i++) reporters[i] = committee[seats[i] - 1];
+        uint256 changed = 0;
         for (uint256 i = 0; i < sampled; i++) {
             uint256 own = _indexOf(accounts[i], reporters);
-            qualities = qualities.with(i, qualities.classAt(i).moved(Classes.median(views, i, own)));
+            uint256 class = qualities.classAt(i).moved(Classes.median(views, i, own));
+            if (class != qualities.classAt(i)) changed |= 1 << i;
+            qualities = qualities.with(i, class);
         }
         _qualities[first / Classes.IN_WORD] = qualities;
+        if (changed != 0) _rotation.markStale(first, changed);
     }
 
     /// @dev Returns the packed median participation of each seat, excluding that seat's own report.
@@ -236,8 +239,16 @@ contract Measurement is IMeasurement, MeshContract {
         if (seat == 0) revert NotInOffice(msg.sender);
     }
 
-    function _requirePhase(uint64 epoch, Phase expected) private view {
-        Phase phase = phaseOf(epoch);
+    /// @dev The phase of a round that no later one has displaced, such as that of the epoch in office.
+    function _phaseOfNewest(Round storage r) private view returns (Phase) {
+        if (r.settled) return Phase.Settled;
+        if (r.commitDeadline == 0) return Phase.None;
+        uint40 commitments = r.commitments;
+        if (block.timestamp <= r.commitDeadline && commitments != Seats.firstOf(r.seats)) return Phase.Commit;
+        return block.timestamp <= r.revealDeadline && commitments != r.reports ? Phase.Reveal : Phase.Settle;
+    }
+
+    function _requirePhase(uint64 epoch, Phase phase, Phase expected) private pure {
         if (phase != expected) revert WrongPhase(epoch, phase, expected);
     }
 }

@@ -31,9 +31,28 @@ import {SumTree} from "./libraries/SumTree.sol";
 contract Rotation is IRotation, SwarmGoverned {
     using SumTree for SumTree.Tree;
 
+    /// @dev Progress towards the next draw.
+    /// @param endedEpoch See {endedEpoch}.
+    /// @param epoch The epoch in which {freeze} has examined the candidates before number `next`.
+    /// @param restorations Number of calls of {restore}, which selects the valid marks in `_settled`.
+    /// @param finality Blocks until a freeze is final. Reading them from the anchor would cost each beacon more gas.
+    struct Progress {
+        uint64 endedEpoch;
+        uint64 epoch;
+        uint16 next;
+        uint64 restorations;
+        uint32 finality;
+    }
+
+    /// @dev Candidates that one call of {freeze} examines, at up to 80,000 gas each.
+    uint256 private constant WEIGHED_AT_ONCE = 32;
+    /// @dev Candidates in a word of `_settled`: three samples of the measurement.
+    uint256 private constant RANKS_IN_WORD = 192;
+    /// @dev Keeps a word of `_settled` from becoming zero, after which a write would cost as much as new storage.
+    uint256 private constant IN_USE = 1 << 255;
     /// @dev Blocks after which a freeze counts as final if the genesis relies on the chain's `finalized` tag, which
     /// contracts cannot read: two epochs of the chain.
-    uint256 private constant TAGGED_FINALITY = 64;
+    uint32 private constant TAGGED_FINALITY = 64;
 
     /// @inheritdoc IRotation
     IValidatorRegistry public immutable registry;
@@ -54,6 +73,10 @@ contract Rotation is IRotation, SwarmGoverned {
     Turn private _turn;
     SumTree.Tree private _tree;
     IAttestationLog private _attestations;
+    Progress private _progress;
+    /// @dev Bitmaps of the candidates that {freeze} skips: those that were weighed since their quality last changed,
+    /// and either have a weight or have left. Any other may have become eligible without a call to this contract.
+    mapping(uint256 restorations => mapping(uint256 word => uint256 ranks)) private _settled;
 
     /// @dev Deploys {Measurement}, {Reputation} and {RewardPool}. The order matters, because their addresses are
     /// derived from it.
@@ -75,19 +98,30 @@ contract Rotation is IRotation, SwarmGoverned {
         IAttestationLog log = _requiredLog();
 
         bool isChanged = false;
-        for (uint256 i = 0; i < ranks.length; i++) {
-            (address account, uint256 weight) = _currentWeight(ranks[i], minimum, log);
-            uint256 previous = _tree.set(ranks[i], weight);
-            if (weight == previous) continue;
-
-            isChanged = true;
-            if (ranks[i] >= _leaves) _leaves = uint16(ranks[i] + 1);
-            if (previous == 0) _weighted++;
-            if (weight == 0) _weighted--;
-            emit WeightChanged(ranks[i], account, weight);
-        }
+        for (uint256 i = 0; i < ranks.length; i++) if (_weigh(ranks[i], minimum, log)) isChanged = true;
         // Revert if nothing changed, so that a duplicate transaction fails at gas estimation and is not sent.
         if (!isChanged) revert NothingStale();
+    }
+
+    /// @inheritdoc IRotation
+    function markStale(uint256 first, uint256 changed) external {
+        _requireCaller(address(measurement));
+
+        _settled[_progress.restorations][first / RANKS_IN_WORD] &= ~(changed << (first % RANKS_IN_WORD));
+    }
+
+    /// @inheritdoc IRotation
+    function requestHandover(uint64 epoch, uint64 expiry, BLS12381.G2Point calldata signature) external {
+        if (anchor.parameters().epochSeconds == 0) revert RotationOff();
+        _consumeStatement(Statements.handover(epoch, expiry), expiry, signature);
+        uint64 current = groupKeys.epoch();
+        if (epoch != current) revert NotEpochInOffice(epoch, current);
+        if (_progress.endedEpoch == epoch || _turn.epoch > epoch) revert EpochEnding(epoch);
+        // A thief of the keys could repeat draws until its candidates have the seats.
+        groupKeys.recordWitness();
+
+        _progress.endedEpoch = epoch;
+        emit HandoverRequested(epoch);
     }
 
     /// @inheritdoc IRotation
@@ -98,11 +132,13 @@ contract Rotation is IRotation, SwarmGoverned {
         if (epoch == 0) revert NoCommittee();
         if (_turn.epoch > epoch) revert WeightsFrozen(_turn.epoch, _turn.blockNumber);
         uint64 until = groupKeys.since() + parameters.epochSeconds;
-        if (block.timestamp < until) revert EpochLasts(epoch, until);
+        if (block.timestamp < until && _progress.endedEpoch != epoch) revert EpochLasts(epoch, until);
         if (groupKeys.inProbation()) revert InProbation(epoch, groupKeys.probation().head);
+        if (!_completeWeights(epoch, parameters.minimumStake)) return;
         uint8 size = _seats == 0 ? parameters.committeeSize : _seats;
         if (_weighted < size) revert TooFewWeights(_weighted, size);
 
+        _progress.finality = parameters.finalityBlocks == 0 ? TAGGED_FINALITY : parameters.finalityBlocks;
         _turn = Turn({
             epoch: epoch + 1,
             seats: size,
@@ -119,8 +155,7 @@ contract Rotation is IRotation, SwarmGoverned {
         Turn storage turn_ = _requireTurn(epoch);
         if (turn_.isDrawn) revert BeaconKnown(epoch);
         uint64 blockNumber = turn_.blockNumber;
-        uint256 finality = anchor.parameters().finalityBlocks;
-        uint64 from = blockNumber + uint64(finality == 0 ? TAGGED_FINALITY : finality);
+        uint64 from = blockNumber + _progress.finality;
         if (block.number < from) revert FreezeNotFinal(from, block.number);
         bytes32 previous = lastBeacon();
         _requireServingSignature(Statements.beacon(epoch, previous, blockNumber, turn_.prevrandao), signature);
@@ -163,6 +198,8 @@ contract Rotation is IRotation, SwarmGoverned {
     function restore(uint8 seats_, address log) external {
         _requireCaller(groupKeys.recovery());
 
+        // A recovery is the only way back for candidates that have left, so all are examined again.
+        (_progress.next, _progress.restorations) = (0, _progress.restorations + 1);
         if (log != address(_attestations)) _follow(log);
         if (seats_ == seats()) return;
         (_seats, decisions) = (seats_, decisions + 1);
@@ -222,6 +259,11 @@ contract Rotation is IRotation, SwarmGoverned {
     }
 
     /// @inheritdoc IRotation
+    function endedEpoch() external view returns (uint64) {
+        return _progress.endedEpoch;
+    }
+
+    /// @inheritdoc IRotation
     function turn() external view returns (Turn memory) {
         return _turn;
     }
@@ -258,6 +300,59 @@ contract Rotation is IRotation, SwarmGoverned {
 
     function _counterpart(ITrustAnchor otherAnchor) internal view override returns (address) {
         return otherAnchor.rotation();
+    }
+
+    /// @dev Weighs the next candidates that are not settled. The position only advances within an epoch, and the
+    /// registry only appends, so that changes of candidates cannot make the work start again.
+    /// @return isComplete Whether none is left.
+    function _completeWeights(uint64 epoch, uint256 minimum) private returns (bool isComplete) {
+        uint256 end = Math.min(registry.candidateCount(), SumTree.CAPACITY);
+        uint256 rank = _firstUnsettled(_progress.epoch == epoch ? _progress.next : 0, end);
+        if (rank >= end) return true;
+
+        IAttestationLog log = _requiredLog();
+        for (uint256 weighed = 0; weighed < WEIGHED_AT_ONCE; weighed++) {
+            _weigh(rank, minimum, log);
+            rank = _firstUnsettled(rank + 1, end);
+            if (rank >= end) return true;
+        }
+        (_progress.epoch, _progress.next) = (epoch, uint16(rank));
+        emit WeighingPaused(epoch, rank);
+        return false;
+    }
+
+    /// @dev The first candidate from `rank` on that is not settled; at least `end` if there is none before `end`.
+    function _firstUnsettled(uint256 rank, uint256 end) private view returns (uint256) {
+        mapping(uint256 word => uint256 ranks) storage settled = _settled[_progress.restorations];
+        for (; rank < end; rank += RANKS_IN_WORD - (rank % RANKS_IN_WORD)) {
+            uint256 open = uint192(~settled[rank / RANKS_IN_WORD]) >> (rank % RANKS_IN_WORD);
+            // Adds the position of the lowest bit.
+            if (open != 0) return rank + Math.log2(open & ~(open - 1));
+        }
+        return rank;
+    }
+
+    /// @dev Gives a candidate its current weight.
+    /// @param log Result of {_requiredLog}.
+    function _weigh(uint256 rank, uint256 minimum, IAttestationLog log) private returns (bool isChanged) {
+        (address account, uint256 weight) = _currentWeight(rank, minimum, log);
+        uint256 previous = _tree.set(rank, weight);
+        mapping(uint256 word => uint256 ranks) storage settled = _settled[_progress.restorations];
+        uint256 bit = uint256(1) << (rank % RANKS_IN_WORD);
+        if (weight != 0 || _hasLeft(account)) settled[rank / RANKS_IN_WORD] |= bit | IN_USE;
+        else settled[rank / RANKS_IN_WORD] &= ~bit;
+        if (weight == previous) return false;
+
+        if (rank >= _leaves) _leaves = uint16(rank + 1);
+        if (previous == 0) _weighted++;
+        if (weight == 0) _weighted--;
+        emit WeightChanged(rank, account, weight);
+        return true;
+    }
+
+    function _hasLeft(address account) private view returns (bool) {
+        IValidatorRegistry.State state = registry.validator(account).state;
+        return state == IValidatorRegistry.State.Exiting || state == IValidatorRegistry.State.Exited;
     }
 
     function _follow(address log) private {

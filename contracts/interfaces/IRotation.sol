@@ -32,6 +32,10 @@ interface IRotation is IAdopter {
 
     /// @notice Candidate number `rank` of the registry has the weight `weight` in the next draw.
     event WeightChanged(uint256 indexed rank, address indexed account, uint256 weight);
+    /// @notice The swarm has ended `epoch` early: {freeze} no longer waits for `epochSeconds`.
+    event HandoverRequested(uint64 indexed epoch);
+    /// @notice The freeze that ends `epoch` needs another call, which continues with candidate number `next`.
+    event WeighingPaused(uint64 indexed epoch, uint256 next);
     /// @notice The weights are locked until the committee of `epoch` takes office.
     event Frozen(uint64 indexed epoch, uint64 blockNumber, bytes32 prevrandao, uint8 seats, uint16 candidates);
     /// @notice The beacon of `epoch`: the hash of `signature`.
@@ -47,11 +51,15 @@ interface IRotation is IAdopter {
     error NoCommittee();
     /// @notice The committee of `epoch` stays in office until `until`: freeze after that.
     error EpochLasts(uint64 epoch, uint64 until);
+    /// @notice The request is for epoch `given`, but the committee of epoch `actual` is in office.
+    error NotEpochInOffice(uint64 given, uint64 actual);
+    /// @notice The handover that ends `epoch` has already been requested, or has begun.
+    error EpochEnding(uint64 epoch);
     /// @notice The committee of `epoch` is in probation until head `head` is posted.
     error InProbation(uint64 epoch, uint64 head);
     /// @notice The weights are locked since block `blockNumber`, until the committee of `epoch` takes office.
     error WeightsFrozen(uint64 epoch, uint64 blockNumber);
-    /// @notice Only `candidates` candidates have a weight, and there are `seats` seats: refresh more candidates.
+    /// @notice Only `candidates` candidates have a weight, and there are `seats` seats: more have to register.
     error TooFewWeights(uint256 candidates, uint256 seats);
     /// @notice The current rotation is for epoch `actual` (0: there is none), not `given`.
     error WrongTurn(uint64 given, uint64 actual);
@@ -70,7 +78,21 @@ interface IRotation is IAdopter {
     /// reputation. Anyone may call it, except during a turn. Reverts if no weight changes.
     function refresh(uint256[] calldata ranks) external;
 
-    /// @notice Starts a turn, once the committee in office has served `epochSeconds` and passed its probation.
+    /// @notice Makes the next {freeze} weigh the candidates whose quality has changed. Only the {measurement} may call
+    /// it.
+    /// @param first A multiple of 64.
+    /// @param changed Bit i, below 64, stands for candidate number `first + i`.
+    function markStale(uint256 first, uint256 changed) external;
+
+    /// @notice Ends the epoch in office early, authorised by the swarm's single-use statement Handover(epoch, expiry).
+    /// The usual turn follows, and still waits for the end of a probation. A turn that has begun is not repeated.
+    function requestHandover(uint64 epoch, uint64 expiry, BLS12381.G2Point calldata signature) external;
+
+    /// @notice Starts a turn, once the committee in office has passed its probation, and has served `epochSeconds` or
+    /// requested a handover. It first weighs all candidates that have no weight and have not left, and those whose
+    /// quality has changed. So the draw includes every candidate that has been eligible since the epoch's end.
+    /// @dev One call weighs 32 candidates. If more are left, it emits {WeighingPaused} instead of {Frozen}. Others can
+    /// add to the work after its gas was estimated, by up to 3,000,000 gas.
     function freeze() external;
 
     /// @notice Accepts the beacon of the turn: the hash of the swarm's signature over the ordered statement
@@ -93,7 +115,7 @@ interface IRotation is IAdopter {
     ) external;
 
     /// @notice Sets the committee size and the attestation log (zero for none) back to those from before stolen keys
-    /// may have changed them. Only the {IRecovery} may call it.
+    /// may have changed them, and makes the next {freeze} weigh all candidates. Only the {IRecovery} may call it.
     function restore(uint8 size, address log) external;
 
     /// @notice The attestation log that reports whether attestation is required and which candidates are attested; zero
@@ -112,6 +134,8 @@ interface IRotation is IAdopter {
     /// @notice Epoch and size of the next committee, for the key ceremony. Reverts unless the beacon is posted.
     function due() external view returns (uint64 epoch, uint8 seats);
 
+    /// @notice The newest epoch that {requestHandover} has ended; 0 if there is none.
+    function endedEpoch() external view returns (uint64);
     /// @notice The newest turn.
     function turn() external view returns (Turn memory);
     /// @notice Whether the weights are locked.

@@ -49,6 +49,7 @@ library Statements {
     bytes32 internal constant COMMITTEE_RESIZE = keccak256(
         "CommitteeResize(uint8 seats,uint64 decision,uint64 expiry)"
     );
+    bytes32 internal constant HANDOVER = keccak256("Handover(uint64 epoch,uint64 expiry)");
     bytes32 internal constant GRANT = keccak256(
         "Grant(address registrar,bytes32 scopesHash,uint64 indexes,uint8 candidates,uint64 expiry,bytes32 salt)"
     );
@@ -170,6 +171,10 @@ library Statements {
 
     function committeeResize(uint8 seats, uint64 decision, uint64 expiry) internal pure returns (bytes32) {
         return keccak256(abi.encode(COMMITTEE_RESIZE, seats, decision, expiry));
+    }
+
+    function handover(uint64 epoch, uint64 expiry) internal pure returns (bytes32) {
+        return keccak256(abi.encode(HANDOVER, epoch, expiry));
     }
 
     function grant(

@@ -66,6 +66,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   EmptyBatch: ["A batch has at least one record, and a root that is not zero."],
   EmptyMask: ["The mask of `word` is zero."],
   EphemeralKeyUsed: ["The one-time key with this hash was used before: make a new dealing with another key."],
+  EpochEnding: ["The handover that ends `epoch` has already been requested, or has begun."],
   EpochLasts: ["The committee of `epoch` stays in office until `until`: freeze after that."],
   EvidenceExpired: [
     "The evidence was valid until `until` (a time, or an epoch for activations and beacons); it is now `now_`.",
@@ -204,6 +205,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   NotDeployerOrMember: [
     "Only `deployer`, which deployed these contracts, and members in office can complete the move, not `caller`.",
   ],
+  NotEpochInOffice: ["The request is for epoch `given`, but the committee of epoch `actual` is in office."],
   NotInBatch: ["Device `index` is not in the batch, which has `count` devices from `base` on."],
   NotInOffice: [
     "`account` has no seat in the committee in office.",
@@ -290,7 +292,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   TooFewStaked: [
     "`eligible` members of the committee in office have registered here with enough stake; `needed` are required.",
   ],
-  TooFewWeights: ["Only `candidates` candidates have a weight, and there are `seats` seats: refresh more candidates."],
+  TooFewWeights: ["Only `candidates` candidates have a weight, and there are `seats` seats: more have to register."],
   TooLate: ["Only the epoch in office, `current`, and the previous one are paid, not `epoch`."],
   TooManyBatches: ["Grant `grantId` has its limit of `most` batches: continue the fleet under another grant."],
   TooManyCandidates: [

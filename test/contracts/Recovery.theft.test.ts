@@ -203,11 +203,17 @@ describe("a thief of the group keys", () => {
   it("does not keep the candidates that it removed out of the draw, with open admission", async () => {
     const mesh = await deployInOffice(4, 6);
     await openAdmission(mesh);
+    await refreshAll(mesh);
+    const total = await mesh.rotation.totalWeight();
     for (const account of accountsOf(mesh.members)) await remove(mesh, account);
+    await refreshAll(mesh);
     const recovery = await request(mesh, mesh.seated);
     await declare(mesh, mesh.seated);
     await recovery.beginRecovery(1);
     expect(await mesh.registry.eligibleAmong(accountsOf(mesh.members))).to.equal(0b111111n);
+    await passEpoch(mesh);
+    await mesh.rotation.freeze();
+    expect(await mesh.rotation.totalWeight()).to.equal(total);
   });
 
   it("finds a witness of the committee before a handover, with open admission", async () => {

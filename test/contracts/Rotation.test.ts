@@ -6,6 +6,7 @@ import { nobleBls } from "../../src/base/crypto/bls.js";
 import { drawMembers } from "../../src/committee/core/sortition.js";
 import { candidateWeight } from "../../src/base/statements/weight.js";
 import { WEIGHT } from "../../src/base/statements/sortition.js";
+import { contractsOf, hold } from "./measurement-fixture.js";
 import {
   DAY,
   FAR,
@@ -15,12 +16,14 @@ import {
   blsSign,
   connection,
   deployMesh,
+  gasOf,
   genesisOf,
   officeOf,
   passProbation,
   registrationOf,
   secretOf,
   submit,
+  word,
   type Mesh,
   type Signer,
 } from "./mesh.js";
@@ -38,12 +41,19 @@ const FINALITY = PARAMETERS.finalityBlocks;
 async function begin(parameters: Partial<typeof PARAMETERS> = {}): Promise<Mesh> {
   const mesh = await deployMesh(connection);
   await submit(mesh, await genesisOf(mesh, parameters));
-  for (let i = 0; i < REGISTERED; i++) {
-    const member = mesh.members[i] as Signer;
-    const registration = await registrationOf(mesh, member.address, secretOf(100n + BigInt(i)), 100n + BigInt(i));
-    await mesh.registry.connect(member).register(registration, { value: STAKE * BigInt(i + 1) });
-  }
+  for (let i = 0; i < REGISTERED; i++) await register(mesh, i);
   return mesh;
+}
+
+async function register(mesh: Mesh, rank: number): Promise<void> {
+  const member = mesh.members[rank] as Signer;
+  const registration = await registrationOf(mesh, member.address, secretOf(100n + BigInt(rank)), 100n + BigInt(rank));
+  await mesh.registry.connect(member).register(registration, { value: STAKE * BigInt(rank + 1) });
+}
+
+async function impersonate(contract: string): Promise<Signer> {
+  await networkHelpers.setBalance(contract, 10n * STAKE);
+  return ethers.getImpersonatedSigner(contract);
 }
 
 async function begun(): Promise<Mesh> {
@@ -223,13 +233,153 @@ describe("Rotation", () => {
     it("is refused with fewer weighted candidates than seats", async () => {
       const mesh = await loadFixture(begun);
       await mesh.ceremony.install(officeOf(mesh));
-      await mesh.rotation.refresh([0, 3, 5]);
+      for (const rank of [1, 2, 4]) await mesh.registry.connect(mesh.members[rank] as Signer).exit();
       await time.increase(DAY);
       await expect(mesh.rotation.freeze())
         .to.be.revertedWithCustomError(mesh.rotation, "TooFewWeights")
         .withArgs(3n, 4n);
-      await mesh.rotation.refresh([1]);
+      await register(mesh, 6);
       await mesh.rotation.freeze();
+    });
+
+    it("weighs every eligible candidate, although an attacker has refreshed only its own", async () => {
+      const mesh = await loadFixture(begun);
+      await mesh.ceremony.install(officeOf(mesh));
+      await mesh.rotation.refresh([2, 3, 4, 5]);
+      await time.increase(DAY);
+      await mesh.rotation.connect(mesh.stranger).freeze();
+      expect(await weightsOf(mesh)).to.deep.equal([1n, 2n, 3n, 4n, 5n, 6n, 0n, 0n].map((n) => newcomer(n * STAKE)));
+      expect(await mesh.rotation.isFrozen()).to.equal(true);
+    });
+
+    it("weighs a candidate that had no weight in an earlier turn, or whose weight was zeroed for a time", async () => {
+      const mesh = await loadFixture(frozen);
+      const { rotation, registry } = mesh;
+      const slashed = mesh.members[0] as Signer;
+      await mesh.ceremony.install(officeOf(mesh, 2n));
+      await passProbation(mesh);
+      for (let i = 0; i < 4; i++) await mesh.ceremony.slash(slashed.address, 0);
+      await expect(rotation.refresh([0]))
+        .to.emit(rotation, "WeightChanged")
+        .withArgs(0n, slashed.address, 0n);
+      await registry.connect(slashed).addStake({ value: STAKE - (await registry.validator(slashed)).stake });
+      await register(mesh, 7);
+      await time.increase(DAY);
+      await rotation.freeze();
+      expect(await weightsOf(mesh)).to.deep.equal([1n, 2n, 3n, 4n, 5n, 6n, 0n, 8n].map((n) => newcomer(n * STAKE)));
+    });
+
+    it("weighs the candidates whose quality has changed, although an attacker has refreshed only its own", async () => {
+      const mesh = await loadFixture(due);
+      const { rotation } = mesh;
+      const view = { qualities: RANKS.map(() => 15), participation: [15, 15, 15, 15] };
+      await hold(await contractsOf(mesh), new Map([1, 2, 3, 4].map((seat) => [seat, view])));
+      await rotation.refresh([5]);
+      const before = await rotation.weightOf(0);
+      await rotation.freeze();
+      const current = await Promise.all(RANKS.map(async (rank) => (await rotation.currentWeightOf(rank)).weight));
+      expect(await weightsOf(mesh)).to.deep.equal(current);
+      expect(current[0]).to.be.above(before);
+      await expect(rotation.markStale(0, 1)).to.be.revertedWithCustomError(rotation, "WrongCaller");
+    });
+
+    it("spends no gas on a candidate that was seen to have left", async () => {
+      const { rotation, registry, members } = await loadFixture(due);
+      const before = await rotation.freeze.estimateGas();
+      await registry.connect(members[4] as Signer).exit();
+      await rotation.refresh([4]);
+      expect(await rotation.freeze.estimateGas()).to.equal(before);
+    });
+
+    it("takes several calls of limited gas for many candidates, which changes of candidates do not repeat", async () => {
+      const mesh = await loadFixture(due);
+      const { rotation, registry } = mesh;
+      const anchor = await impersonate(mesh.anchor.target as string);
+      const admit = async (first: number, count: number): Promise<void> => {
+        const words = Array.from({ length: count }, (_, i) => word(0x10000 + first + i));
+        const members = words.map((operator) => ({ account: `0x${operator.slice(-40)}`, operator }));
+        await registry.connect(anchor).acceptGenesis(members);
+      };
+      // Beyond the first word of marks, and followed by a candidate that nobody has weighed.
+      for (const first of [0, 100]) await admit(first, 100);
+      await registry.connect(anchor).acceptGenesis([{ account: mesh.stranger.address, operator: word(99) }]);
+      const registration = await registrationOf(mesh, mesh.stranger.address, secretOf(99n), 99n);
+      await registry.connect(mesh.stranger).register(registration, { value: STAKE });
+
+      await expect(rotation.freeze()).to.emit(rotation, "WeighingPaused").withArgs(1n, 38n);
+      await register(mesh, 6);
+      let calls = 1;
+      for (; !(await rotation.isFrozen()); calls++) {
+        await registry.connect(mesh.members[0] as Signer).addStake({ value: STAKE });
+        await rotation.refresh([0]);
+        await admit(1_000 + calls, 1);
+        expect(await gasOf(rotation.freeze())).to.be.below(1_200_000n);
+      }
+      // The 203 candidates without a weight, and one more for each call, at 32 a call.
+      expect(calls).to.equal(7);
+      expect(await rotation.weightOf(208)).to.equal(newcomer(STAKE));
+
+      await mesh.ceremony.install(officeOf(mesh, 2n));
+      await passProbation(mesh);
+      await time.increase(DAY);
+      await expect(rotation.freeze())
+        .to.emit(rotation, "WeightChanged")
+        .withArgs(6n, mesh.members[6]?.address, newcomer(7n * STAKE));
+    });
+  });
+
+  describe("a handover on request", () => {
+    const request = async (mesh: Mesh, epoch: bigint, expiry = FAR, secret = GROUP_SECRET) => {
+      const digest = await mesh.digest(mesh.rotation, "Handover", { epoch, expiry });
+      return mesh.rotation.connect(mesh.stranger).requestHandover(epoch, expiry, blsSign(secret, digest));
+    };
+
+    it("lets any account freeze before the epoch's end, in that epoch only, and records a witness", async () => {
+      const mesh = await loadFixture(begun);
+      const { rotation } = mesh;
+      await mesh.ceremony.install(officeOf(mesh));
+      await expect(request(mesh, 1n)).to.emit(rotation, "HandoverRequested").withArgs(1n);
+      expect((await mesh.groupKeys.witnesses()).map(({ epoch }) => epoch)).to.deep.equal([1n]);
+      await expect(rotation.freeze()).to.emit(rotation, "Frozen");
+      await mesh.ceremony.install(officeOf(mesh, 2n));
+      await passProbation(mesh);
+      await expect(rotation.freeze()).to.be.revertedWithCustomError(rotation, "EpochLasts");
+    });
+
+    it("needs the swarm's unexpired and unused signature for the epoch in office", async () => {
+      const mesh = await loadFixture(begun);
+      const { rotation } = mesh;
+      await mesh.ceremony.install(officeOf(mesh));
+      const ofMember = request(mesh, 1n, FAR, secretOf(100n));
+      await expect(ofMember).to.be.revertedWithCustomError(rotation, "InvalidSwarmSignature");
+      await expect(request(mesh, 1n, 1n)).to.be.revertedWithCustomError(rotation, "StatementExpired");
+      await expect(request(mesh, 2n)).to.be.revertedWithCustomError(rotation, "NotEpochInOffice").withArgs(2n, 1n);
+      await request(mesh, 1n);
+      await expect(request(mesh, 1n)).to.be.revertedWithCustomError(rotation, "StatementUsed");
+      await expect(request(mesh, 1n, FAR + 1n))
+        .to.be.revertedWithCustomError(rotation, "EpochEnding")
+        .withArgs(1n);
+      await mesh.ceremony.install(officeOf(mesh, 2n));
+      await expect(request(mesh, 1n, FAR + 1n))
+        .to.be.revertedWithCustomError(rotation, "NotEpochInOffice")
+        .withArgs(1n, 2n);
+    });
+
+    it("repeats no draw, and shortens no probation", async () => {
+      const mesh = await loadFixture(drawn);
+      const { rotation } = mesh;
+      await expect(request(mesh, 1n)).to.be.revertedWithCustomError(rotation, "EpochEnding").withArgs(1n);
+      await mesh.ceremony.install(officeOf(mesh, 2n));
+      await request(mesh, 2n);
+      await expect(rotation.freeze()).to.be.revertedWithCustomError(rotation, "InProbation");
+      await passProbation(mesh);
+      await expect(rotation.freeze()).to.emit(rotation, "Frozen");
+    });
+
+    it("is refused in a mesh without rotation", async () => {
+      const still = await begin({ epochSeconds: 0 });
+      await still.ceremony.install(officeOf(still));
+      await expect(request(still, 1n)).to.be.revertedWithCustomError(still.rotation, "RotationOff");
     });
   });
 

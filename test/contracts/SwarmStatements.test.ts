@@ -32,7 +32,7 @@ const NEXT = { chainId: 10n, anchor: "0x00000000000000000000000000000000000000AA
 const NOW = BigInt(Math.floor(Date.now() / 1000));
 const MAP = mapOf({ validFrom: NOW, validUntil: NOW + 31_000_000n });
 type Signature = ReturnType<typeof blsSign>;
-type ContractName = "anchor" | "registry" | "fleets" | "revocations" | "shards";
+type ContractName = "anchor" | "registry" | "fleets" | "revocations" | "shards" | "rotation";
 
 /** Statements of the swarm that are submitted twice: the values, the contract that accepts it, and the call that submits it. */
 interface Case {
@@ -64,6 +64,12 @@ const cases: Case[] = [
       expiry: FAR,
     }),
     call: (mesh, signature) => mesh.registry.remove(mesh.members[5] as Signer, ZeroAddress, FAR, signature),
+  },
+  {
+    name: "Handover",
+    contract: "rotation",
+    values: () => ({ epoch: 1n, expiry: FAR }),
+    call: (mesh, signature) => mesh.rotation.requestHandover(1, FAR, signature),
   },
   {
     name: "GrantCancellation",

@@ -772,49 +772,49 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
     creation: {
       anchor: {
         bytes: 25280,
-        hash: "0x40d6191b31b07daf89245e514bc382b84fa1fd5ef49fdccbce6606cbed4b24df",
+        hash: "0xe3cae8b0afa842134f7096f31eeeb3393212e6d9c1e02f94ebc3f2aee3829a16",
         immutables: [],
         links: [],
       },
       groupKeys: {
         bytes: 22620,
-        hash: "0x9fa15581606fa82a9552f266c52b53151ad6724a538a2c32701c693bc6b65413",
+        hash: "0x9b29937d8f9b55f23c095edeaea0387a7f968aa705903b0771ea294ecae0c7c6",
         immutables: [],
         links: [],
       },
       registry: {
         bytes: 25966,
-        hash: "0xfb7a5b43c2d6a64c2c921c9a543eb035ee99c080f1b31a585defa9c58dbd9b00",
+        hash: "0x7806ecfa139f3d7452e06c3877c40d9ef14edaff7a386dc17acf78be27892a13",
         immutables: [],
         links: [],
       },
       fleets: {
         bytes: 39538,
-        hash: "0x9c576387d9344aac5ca4c64465fddc1d1e2928d2e6a062f2a791dc77c57bd03f",
+        hash: "0x995fb2bb40f7a25b448ea1dc781f58d9fc9ad6faf206a817c3949bfe9ad887e1",
         immutables: [],
         links: [],
       },
       revocations: {
         bytes: 15630,
-        hash: "0xff450758932c02bee7af0ef8316536dc423fc83684d02fa72ba0989ba7e31261",
+        hash: "0x9cffa287f702b00cdda0d822ec71a22f23099b9f22eeea1f39d6d97764677f66",
         immutables: [],
         links: [],
       },
       rotation: {
-        bytes: 34528,
-        hash: "0x88d830a9fa152c13a655abaa426a04c1c7c0625c5e74dcdc91bb50efead646c1",
+        bytes: 37286,
+        hash: "0x4ed054fb053f28583a3625ad65237c9c38fc8abedc90c2ed9ee31535530eb8d9",
         immutables: [],
         links: [],
       },
       ceremony: {
         bytes: 48102,
-        hash: "0x4615d6b82bfb6b942042d0cfba8213de6765f2cc29a46fcc40fc5edb242208e4",
+        hash: "0xf5879d7d8cc4859e8cab8a5ed8008e34a4b4ad34ce4773df43814ffffbf5f8f6",
         immutables: [],
         links: [3153, 6679, 8392],
       },
       judge: {
         bytes: 8980,
-        hash: "0xb199d7550d099abb4ab25dd3b3bebcb3a9d4069554fa3493bd855acdd469f47d",
+        hash: "0xfd0c195fe2d36d91fcb7aca261f9a7eb95078c9b43f88da334c078ebf5215d40",
         immutables: [],
         links: [712, 2644],
       },
@@ -826,13 +826,13 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       directory: {
         bytes: 5412,
-        hash: "0x4ed7d4999e24e4ecceba2f9ade5fe209679a98b7b2e66b741859e737d83722e3",
+        hash: "0x2992d2c8eb8922ffa2174403c4c6b873816f262b7869400073fa222a44c5bada",
         immutables: [],
         links: [],
       },
       attestations: {
         bytes: 11818,
-        hash: "0x8a28a3d5651b93c21594a65f83eaa1baea206835105abf2e31d5ee6aee78c78b",
+        hash: "0x1bb7a678c33b8f7a16c15619b4fb442a42795b65bdf99ed2032c16b25eb3948e",
         immutables: [],
         links: [],
       },
@@ -840,7 +840,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
     deployed: {
       anchor: {
         bytes: 22543,
-        hash: "0x6f4464588d1c61a852dab121caa6119814aebb0316f63ab07a5bda848e6ed064",
+        hash: "0xcecef6787812f04da1e56d659fad3ce44576736cabc3a8b91e8987d3939e8309",
         immutables: [
           880, 1520, 1771, 1830, 2070, 2151, 3476, 3523, 4495, 4530, 5124, 6297, 7190, 7272, 8486, 8520, 8567, 8615,
           9520, 9815, 10321, 10939, 13132, 14456, 14584, 15488, 15689, 15890, 15936, 16456, 16494, 16541, 16575, 16677,
@@ -850,7 +850,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       groupKeys: {
         bytes: 21571,
-        hash: "0xd32d79f6c696e7e03710da1a287e4b5f1db4aa0288f049b18e74341fefeea362",
+        hash: "0x910f6e24268f1158a43b207baf4e76b6de023b047ccce5a5e0ca4ccadaa8e1c1",
         immutables: [
           386, 427, 694, 759, 1001, 1160, 1225, 2125, 5239, 5399, 6515, 7619, 7761, 7938, 9971, 11449, 12351, 13005,
           14018, 14098, 14414, 14474, 15211, 15958, 16425, 17539, 18685, 19160,
@@ -859,7 +859,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       registry: {
         bytes: 24357,
-        hash: "0x9370f581c6ec5b71fb6feef69e2ea8c3656ff71b1c163a45c1a1702c3ba11335",
+        hash: "0x40c664be5b6ef35597fbcda1959f6ea1cd10bcf4635a946d4be771ece9386ede",
         immutables: [
           955, 1669, 2299, 2649, 2745, 2907, 3309, 3421, 4379, 4485, 5034, 5393, 5619, 6084, 6156, 6416, 7286, 8003,
           8050, 8429, 10062, 10332, 10800, 11304, 12624, 12912, 14303, 14341, 14380, 14413, 14558, 14943, 15268, 15489,
@@ -869,7 +869,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       fleets: {
         bytes: 17167,
-        hash: "0xaad83eca328ac7c2ac15d5603d6c57ae22963dba856b67d659c28ae28fb6e333",
+        hash: "0xc886aa96d053869b7aa94f3bd17874a0ae2485aac15f7e1a0d0b59691cda6426",
         immutables: [
           470, 1494, 1667, 1940, 3448, 3595, 4291, 4360, 4420, 5590, 6576, 7964, 8216, 11125, 11333, 14204, 14378,
           14512, 14870, 15248, 15501, 16063, 16101, 16362,
@@ -878,7 +878,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       shards: {
         bytes: 20085,
-        hash: "0x0b7f0b0e1b38dfa73d74871bf9435d6cfe1f3559966228a8f70de409574dca3e",
+        hash: "0x34af763d9a11d67fc07be9c2a8aad062177c137d6b8dfeeecb81e9a4112f8ad1",
         immutables: [
           371, 456, 2619, 2689, 3069, 3626, 3775, 6279, 8348, 8418, 8821, 11367, 11437, 11706, 12197, 14887, 15028,
           15166, 15309, 15601, 16102, 16262, 16698, 18609, 18647, 18908, 19141,
@@ -887,7 +887,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       revocations: {
         bytes: 14120,
-        hash: "0x92aafe876aa5867a1c840769e4ada310981649145797cff151012820792d3d8e",
+        hash: "0xa57cb978ca09f4ade271da808aa1c68d63559909b0db4dd3f0757cd5044a358f",
         immutables: [
           493, 647, 2747, 3104, 3993, 4625, 4710, 5247, 5846, 5893, 6211, 6600, 6687, 7909, 9275, 9636, 9821, 9952,
           10677, 10715, 10970, 11008, 11070, 11255, 11764, 12599, 12807, 12938, 13157,
@@ -895,36 +895,36 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
         links: [],
       },
       rotation: {
-        bytes: 13145,
-        hash: "0x4ce4655709916626244966d8d4fd4d5ed3ea151eb684b426c942c703991ec277",
+        bytes: 15352,
+        hash: "0xda6a8bd7617b9ed8863dbd0cab47af5594dbc15aadb00304f35326da6385ba12",
         immutables: [
-          373, 608, 1102, 1429, 1997, 2112, 2229, 2510, 3023, 3092, 3279, 3535, 4158, 4511, 4652, 4753, 5030, 5307,
-          5928, 6019, 7200, 7287, 7365, 7511, 7719, 9067, 9634, 10422, 10702, 10960, 11412, 11518, 11619, 12420, 12458,
-          12725, 12911,
+          406, 641, 1135, 1477, 2041, 2156, 2273, 2505, 2997, 3218, 3527, 3636, 3987, 4588, 4941, 5082, 5183, 5460,
+          5733, 6129, 6216, 6294, 6440, 6648, 7018, 8129, 8696, 9507, 9599, 10809, 11089, 11360, 11688, 12652, 13295,
+          13518, 13556, 13823, 13892, 13998, 14099, 14668,
         ],
         links: [],
       },
       measurement: {
-        bytes: 7608,
-        hash: "0x8eef943b7a9c0b9eb905b8b36c87ce2275b4a3f7fcb26a3ce93ea21ea2b3d2b3",
-        immutables: [198, 238, 548, 615, 1157, 1850, 1984, 2352, 2423, 4314, 5407, 6015, 6477, 6584, 6888],
+        bytes: 8109,
+        hash: "0x0601c9786ed38dafda169de8a8cb5c94aeb4b855e03dd867977fc01f054e44d2",
+        immutables: [199, 240, 551, 618, 1190, 1905, 2019, 2407, 2478, 4508, 5033, 5884, 6348, 6810, 6917, 7389],
         links: [],
       },
       reputation: {
         bytes: 3443,
-        hash: "0xc5bd86c2b1915f4e9abab76e61b6c6c3a5fa2b196f34deb14305717cb989d6ba",
+        hash: "0xa94a446cee6d9d4698b824d68537d48adbf23f25cddace5aa53e0a3d35420430",
         immutables: [148, 189, 500, 653, 919, 1184, 1331, 2477, 3063],
         links: [],
       },
       rewards: {
         bytes: 5887,
-        hash: "0x64bc628b66f8335403636183229f273c5301ed8179b8d26699d3afffdfac183c",
+        hash: "0x696a3a6b4933b80835920d9d96cf38b1e3b270c4e329c102852432e5d38c72a5",
         immutables: [31, 310, 350, 616, 772, 840, 1014, 1582, 1645, 1834, 2509, 3678, 4480, 4663, 5249],
         links: [],
       },
       ceremony: {
         bytes: 24219,
-        hash: "0xa1457b144f58f81e054d07f43d3f6597ba2e59eedad00b0fac85027f47852805",
+        hash: "0x0c2aad863cae7ac5ad96f827a8cd13f032ba601baf6df2127cc02967b2688b4a",
         immutables: [
           342, 411, 796, 1922, 2232, 2441, 2760, 2943, 3044, 4823, 6304, 6418, 9288, 9689, 11458, 13611, 13649, 13910,
           14177, 14925, 15183, 15933, 18042, 18317, 18469, 18754, 19472, 19686, 21961, 22500, 23427, 23651, 23959,
@@ -933,7 +933,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       generations: {
         bytes: 7728,
-        hash: "0x99506013b50ea0622b82c916922373fcd0de5cbc1bb4192e0e91f5f27c140709",
+        hash: "0xef447c98d1d7b6a6190fcff6a8daec461f021d27e88dd689514dfe013e90384b",
         immutables: [
           222, 291, 360, 717, 843, 1042, 1598, 1674, 1823, 4124, 4309, 4387, 4786, 4942, 5217, 5848, 7055, 7259, 7297,
           7602,
@@ -942,7 +942,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       recovery: {
         bytes: 12674,
-        hash: "0xfe08086e0e6f75f074767323a9e4336ef2d379a4e94e8ed88212e0f508873554",
+        hash: "0x7a39485db6ffd9e1234927231867ee611164e8cab43569a9183812d6ca37c443",
         immutables: [
           374, 460, 1253, 2389, 2856, 3050, 3373, 3639, 4436, 4574, 4904, 5042, 5219, 5725, 6268, 7873, 9082, 9377,
           9748, 9893, 10297, 10335, 10640, 10721, 10936, 11194, 11337, 11642,
@@ -951,7 +951,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       judge: {
         bytes: 8950,
-        hash: "0x4b1b767e091cf4cbe05b0a45379289683a3b5317f5443c7a052c2d548a179af2",
+        hash: "0xf6fd0b8d6f9e72b41ab45c3315b98c6048209a315897260c2aee6ef2dbc2ab5e",
         immutables: [],
         links: [682, 2614],
       },
@@ -963,13 +963,13 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       directory: {
         bytes: 4235,
-        hash: "0xc0a24ac61f15a9499d83362c35d3951253c9fa842007cda73377dc3e533a0e9d",
+        hash: "0x4fa398b54a5c566eef3d1fc7cef7e3bdbe0e6280ccadba7661193bbe87a789d4",
         immutables: [153, 527, 1097, 1867, 1909, 2412, 2450, 2497],
         links: [],
       },
       attestations: {
         bytes: 10640,
-        hash: "0x73812c3f3e10808b19828f3c15ec2dd96a9b858905699827f6ef8bc86d5cc6bb",
+        hash: "0xf52e8c69ad119022eb83e412e2cec32c6441e3c611c3a57e95a1366807391356",
         immutables: [2415, 4349, 7912, 8139, 8181, 8858, 8896, 8943],
         links: [],
       },

@@ -43,6 +43,7 @@ export async function submit(world: World, party: Party, sent: Sent, remark: str
   if (isAtHome) checkAuthority(world, sent, inForce, step);
   await checkStake(world, sent, step);
   await checkSeats(world, sent, step);
+  await checkDraw(world, sent, step);
   await learn(world, sent, step);
   return true;
 }
@@ -86,6 +87,25 @@ async function checkSeats(world: World, { move, place }: Sent, step: string): Pr
   for (const account of move.includes(".activate") ? accounts : []) {
     const { operator } = await place.registry.validator(account);
     if (operator === ZeroHash) world.violate("removed validator takes office", step);
+  }
+}
+
+/** Candidates that a freeze weighs in one call. With more, some may become eligible between its calls. */
+const WEIGHED_AT_ONCE = 32n;
+
+/** An epoch ends early only on the committee's request, and its draw includes every eligible candidate. */
+async function checkDraw(world: World, { move, place }: Sent, step: string): Promise<void> {
+  if (!world.isJudged(place) || !/^rotation\.(freeze|requestHandover)/.test(move)) return;
+  const { groupKeys, registry, rotation } = place;
+  const term = `${place.name} ${await groupKeys.epoch()}`;
+  if (move === "rotation.requestHandover") return void world.endedTerms.add(term);
+  const isEarly = world.chain.now < Number(await groupKeys.since()) + PARAMETERS.epochSeconds;
+  if (isEarly && !world.endedTerms.has(term)) world.violate("epoch ends without a decision", step);
+  const count = await registry.candidateCount();
+  for (let rank = 0n; rank < count && count <= WEIGHED_AT_ONCE; rank++) {
+    const { account, weight } = await rotation.currentWeightOf(rank);
+    if (weight === 0n || (await rotation.weightOf(rank)) !== 0n) continue;
+    world.violate("candidate is left out of the draw", `${world.nameOf(account)}, by ${step}`);
   }
 }
 

@@ -132,6 +132,8 @@ export const rotateAmongMany: Step = async (own) => {
 export const SLOW_STEPS: Steps = {
   "the committee rotates": (own) => own.rotate(),
   "the committee rotates with enough candidates for two": rotateAmongMany,
+  "the committee rotates on request": (own) => own.rotate("on request"),
+  "the committee rotates without funds for weights": async (own) => (await own.enlist()) && own.rotate("unfunded"),
   "the committee rotates during an outage": withOutage(async (own) => (await own.rotate()) && own.endProbation()),
   "the keys are replaced": (own) => own.rekey(),
   "the keys are replaced during an outage": withOutage((own) => own.rekey()),

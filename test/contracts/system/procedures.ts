@@ -172,15 +172,17 @@ export class Procedures {
     await this.endProbation();
   }
 
-  async rotate(): Promise<boolean> {
+  /** @param way `unfunded`: the party cannot pay for weights, and the adversary updates those that it chooses */
+  async rotate(way?: "on request" | "unfunded"): Promise<boolean> {
     const { world, place } = this;
     const { groupKeys, rotation } = place;
     await this.settle();
     await this.staff(Number(await rotation.seats()));
-    await waitUntil(world, (await groupKeys.since()) + DAY);
+    const isRequested = way === "on request" && (await this.act("rotation.requestHandover"));
+    if (!isRequested) await waitUntil(world, (await groupKeys.since()) + DAY);
     const epoch = await groupKeys.epoch();
-    await this.act("rotation.refresh");
-    await this.act("rotation.freeze");
+    await act(world, way === "unfunded" ? world.adversary : this.party, place, "rotation.refresh");
+    while ((await this.act("rotation.freeze")) && !(await rotation.isFrozen())) world.note("the freeze continues");
     for (let block = 0; block < PARAMETERS.finalityBlocks; block++) await wait(world, 0);
     await this.act("rotation.postBeacon");
     await this.act("ceremony.startResharing");

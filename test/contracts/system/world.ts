@@ -63,6 +63,8 @@ export type Violation =
   | "mesh is captured"
   | "old request takes effect"
   | "stalling candidates are seated again"
+  | "candidate is left out of the draw"
+  | "epoch ends without a decision"
   | "account has two seats"
   | "removed validator takes office"
   | "decision is lost in a move"
@@ -98,6 +100,8 @@ export class World {
   /** The stolen key in force, until the honest parties have answered the theft. */
   stolen: string | undefined;
 
+  /** The terms, by place and epoch, that their committee has ended early. */
+  readonly endedTerms = new Set<string>();
   /** Time of the newest request for a recovery, and for the spare root key, at each place. */
   readonly recoveryRequests = new Map<Place, number>();
   readonly spareRequests = new Map<Place, number>();

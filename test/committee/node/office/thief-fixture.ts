@@ -42,7 +42,7 @@ export class Thief {
     this.#committed = this.#stolen = present(mesh.incumbents, "committee").derived;
   }
 
-  /** Admits four candidates at the end of the epoch. Only they get a weight in the draw. */
+  /** Admits four candidates at the end of the epoch. Their stakes win most draws. */
   async plantCandidates(): Promise<void> {
     const mesh = this.#mesh;
     const { registry, chain, members } = mesh;
@@ -53,17 +53,31 @@ export class Thief {
       const { address } = member.wallet;
       const values = { account: getBytes(address), operator: getBytes(id(address)), expiry: FAR };
       await registry.admit(address, id(address), FAR, swarmSign(mesh, registry, "Admission", values));
-      await chain.networkHelpers.setBalance(address, 10n * STAKE);
+      await chain.networkHelpers.setBalance(address, 200n * STAKE);
       await register(mesh, member);
+      await registry.connect(member.wallet).addStake({ value: 130n * STAKE });
       members.push(member);
     }
-    await mesh.rotation.refresh(ranks);
+  }
+
+  /** Freezes in a block whose beacon, which the thief foresees, gives every seat to its candidates. */
+  async #winDraw(): Promise<void> {
+    const mesh = this.#mesh;
+    const { networkHelpers } = mesh.chain;
+    const own = mesh.members.slice(-SEATS.length).map(({ wallet }) => wallet.address);
+    for (;;) {
+      const before = await networkHelpers.takeSnapshot();
+      await takeTurn(mesh);
+      if ((await mesh.rotation.drawn(0, SEATS.length)).every((account) => own.includes(account))) return;
+      await before.restore();
+      await networkHelpers.mine(1);
+    }
   }
 
   /** Draws the next committee, and has the committee in office deal to it. */
   async dealHandover(isMalformed = false): Promise<void> {
     const mesh = this.#mesh;
-    await takeTurn(mesh);
+    await this.#winDraw();
     await startResharing(mesh);
     await mesh.seatAll();
     this.#use(this.#committed);

@@ -19,6 +19,7 @@ export const INTERNAL_MOVES = {
   "registry.slash": async (a) => a.place.registry.slash.populateTransaction(await a.anyAccount(), 0),
   "registry.closeAdoption": (a) => a.place.registry.closeAdoption.populateTransaction(),
   "registry.undoChanges": (a) => a.place.registry.undoChanges.populateTransaction(0, 1),
+  "rotation.markStale": (a) => a.place.rotation.markStale.populateTransaction(0, 1),
   "rotation.restore": (a) => a.place.rotation.restore.populateTransaction(32, a.from),
   "anchor.cancelPendingChanges": (a) => a.place.anchor.cancelPendingChanges.populateTransaction(),
   "groupKeys.disableKeys": (a) => a.place.groupKeys.disableKeys.populateTransaction(),

@@ -35,6 +35,12 @@ export const SWARM_MOVES = {
     const signature = await a.swarmSign("rotation", "CommitteeResize", values);
     return a.place.rotation.resize.populateTransaction(seats, values.expiry, signature);
   },
+  async "rotation.requestHandover"(a) {
+    const epoch = await a.place.groupKeys.epoch();
+    const values = { epoch: a.mostly(epoch, epoch + 1n), expiry: a.expiry() };
+    const signature = await a.swarmSign("rotation", "Handover", values);
+    return a.place.rotation.requestHandover.populateTransaction(values.epoch, values.expiry, signature);
+  },
   async "rotation.postBeacon"(a) {
     const { epoch, blockNumber, prevrandao } = await a.place.rotation.turn();
     const values = { epoch, previous: await a.place.rotation.lastBeacon(), blockNumber, prevrandao };
