@@ -9,6 +9,7 @@ const BY_METHOD: Readonly<Record<string, string>> = {
   admit: "governance",
   admitDevice: "joining and leaving",
   giveGrant: "governance",
+  requestHandover: "governance",
   register: "joining and leaving",
   update: "joining and leaving",
   addStake: "joining and leaving",

@@ -265,6 +265,9 @@ const EVENTS: Readonly<Record<string, Tell>> = {
   Frozen: (args) =>
     say`The weights of ${text(args["candidates"])} candidates are locked for the draw of ${epoch(args)} with ${text(args["seats"])} seats`,
   BeaconPosted: (args) => say`The beacon of ${epoch(args)} is known: it draws the committee`,
+  HandoverRequested: (args) => say`The committee of ${epoch(args)} decided to hand over early`,
+  WeighingPaused: (args) =>
+    say`The draw that ends ${epoch(args)} waits for the weights from candidate ${text(args["next"])} on`,
   CommitteeResized: (args) => say`Committees have ${text(args["seats"])} seats from the next draw on`,
   RoundOpened: (args) =>
     say`The committee of ${epoch(args)} started to report its measurements of ${text(args["sampled"])} candidates: commitments until ${utc(args["commitDeadline"])}, reports until ${utc(args["revealDeadline"])}`,
@@ -370,6 +373,7 @@ const CALLS: Readonly<Record<string, Tell>> = {
   allot: (args) => say`allotted the rewards of ${epoch(args)}`,
   payIn: (args) => say`paid into the reward pool for ${grant(args)}`,
   claim: () => say`claimed its rewards`,
+  requestHandover: (args) => say`submitted the decision to end ${epoch(args)} early`,
   resize: (args) => say`submitted the decision that committees have ${text(args["seats"])} seats`,
   revertOffice: () => say`returned office to the previous committee`,
   reportEquivocation: () => say`reported two contradicting votes of a member`,

@@ -46,6 +46,8 @@ export class RotationProjection {
   lastBeacon: string | undefined;
   /** Block from which draws exclude candidates that lack a required attestation. It outlasts moves. */
   followsAttestationsFrom: number | undefined;
+  /** The newest epoch that its committee has ended early. */
+  endedEpoch: bigint | undefined;
   #weights: number[] = [];
   #weighedBy: (WeightInputs | undefined)[] = [];
   readonly #inputsOf: (rank: number, account: string) => WeightInputs;
@@ -69,6 +71,9 @@ export class RotationProjection {
       }
       case "CommitteeResized":
         this.seats = Number(event.args.seats);
+        return;
+      case "HandoverRequested":
+        this.endedEpoch = event.args.epoch;
         return;
       case "AttestationsFollowed":
         // A recovery restores the log from before a theft, which may be none.
@@ -120,9 +125,11 @@ export class RotationProjection {
   }
 
   save() {
-    const { turns, seats, latest, lastBeacon, followsAttestationsFrom } = this;
+    const { turns, seats, latest, lastBeacon, followsAttestationsFrom, endedEpoch } = this;
+    // Absent unless it is set, since members of all versions have to agree on the snapshots of earlier releases.
+    const ended: { endedEpoch?: bigint } = endedEpoch === undefined ? {} : { endedEpoch };
     const weights = { weights: this.#weights, weighedBy: this.#weighedBy };
-    return { turns, seats, latest: latest?.epoch, lastBeacon, followsAttestationsFrom, ...weights };
+    return { turns, seats, latest: latest?.epoch, lastBeacon, followsAttestationsFrom, ...weights, ...ended };
   }
 
   restore(saved: ReturnType<RotationProjection["save"]>): void {
@@ -131,6 +138,7 @@ export class RotationProjection {
     this.latest = saved.latest === undefined ? undefined : this.turns.get(saved.latest);
     this.lastBeacon = saved.lastBeacon;
     this.followsAttestationsFrom = saved.followsAttestationsFrom;
+    this.endedEpoch = saved.endedEpoch;
     this.#weights = saved.weights;
     this.#weighedBy = saved.weighedBy;
   }

@@ -66,6 +66,8 @@ export interface Call {
   readonly action: string;
   readonly signal?: AbortSignal;
   readonly ration?: Ration | undefined;
+  /** Gas that is added to the estimate. */
+  readonly extraGas?: bigint | undefined;
 }
 
 export interface Receipt {
@@ -444,7 +446,7 @@ export class TransactionSender {
       if (data === undefined && !/revert/i.test(said)) throw error;
       throw revertError(data, call.action, error);
     }
-    const limit = estimate + estimate / 5n;
+    const limit = estimate + estimate / 5n + (call.extraGas ?? 0n);
     if (limit <= MAXIMUM_GAS) return limit;
     const most = await this.#mostGas();
     if (estimate <= most) return smaller(limit, most);

@@ -47,6 +47,7 @@ export const EXAMPLES: readonly string[] = [
   "mesh remove --member replacement.json",
   "mesh rekey --out rekey.json",
   "mesh resize --seats 7",
+  "mesh handover",
   "mesh succeed --statement successor.json",
   "mesh root status --out roots.pem",
   "mesh root renew --lifetime 3650d",

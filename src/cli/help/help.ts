@@ -15,6 +15,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[
       "admit",
       "remove",
       "resize",
+      "handover",
       "attested-validators",
       "rekey",
       "cancel-recovery",

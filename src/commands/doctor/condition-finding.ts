@@ -11,7 +11,10 @@ const REMEDIES: ReadonlyMap<string | null, string> = new Map<Cause, string>([
   ["halt", "Check the nodes of the chain. Certificates are issued for at most the lifetime of a head."],
   ["clock", SYNCHRONISE],
   ["disk", "Free space on the disk of its data folder, or repair that disk. Signing resumes automatically."],
-  ["copy", "If another process runs for this validator, stop this one. After a restore, see docs/operate/recover.md."],
+  [
+    "copy",
+    "If another process runs for this validator, stop this one. After a restore, propose `swarmkeep mesh handover`.",
+  ],
   ["network", "Open or forward the port of its registered address for the other validators."],
   ["share", "Read its log. The other members repair a share within minutes, if a quorum of them runs."],
   ["quorum", OTHERS],

@@ -30,7 +30,7 @@ const DAEMONS: ReadonlyMap<string, string> = new Map([
 ]);
 /** Fields of a validator's `/health`, each a sentence or null. */
 const WARNINGS: readonly (readonly [field: string, check: Check, remedy: string])[] = [
-  ["copyWarning", "process", "Stop the process that the warning names."],
+  ["copyWarning", "process", "If two processes run, stop the one that the warning names."],
   ["clockWarning", "clock", SYNCHRONISE],
   ["finalityWarning", "node", "Check the chain. If it stays that slow, exit before the next handover."],
   [

@@ -55,8 +55,9 @@ export const CHAIN_PARAMETERS: Readonly<Record<keyof typeof CHAINS | "consortium
   ...(Object.fromEntries(
     Object.entries(CHAINS).map(([name, { pace }]) => [name, fittingTimes(PUBLIC_PARAMETERS, pace)]),
   ) as Record<keyof typeof CHAINS, MeshParameters>),
-  // Blocks are final at once, so a phase only has to outlast the restart of a member.
-  consortium: { ...PUBLIC_PARAMETERS, committeeSize: 4, phaseSeconds: 300, tickSeconds: 5 },
+  // Blocks are final at once, so a phase only has to outlast the restart of a member. A requested handover waits for
+  // the probation, which is short so that a restored member signs within 30 minutes.
+  consortium: { ...PUBLIC_PARAMETERS, committeeSize: 4, phaseSeconds: 300, tickSeconds: 5, probationHeads: 2 },
   local: LOCAL_PARAMETERS,
 };
 

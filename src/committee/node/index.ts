@@ -1,5 +1,6 @@
 /** The committee in a validator: ceremonies, terms of office, rotation, repairs of shares, and measurements. */
 import { isEpochHeldByOwner } from "../../base/runtime/owner.js";
+import { RELEASES, releaseOf } from "../../ledger/compat/release.js";
 import { PATH } from "../core/api.js";
 import { MeasuringRunner } from "./measuring/measuring.js";
 import { Probed } from "./measuring/probe-answers.js";
@@ -80,6 +81,7 @@ export async function openCommittee(
     voting,
     turnSeconds: TURN_SECONDS,
     isEpochHeld: isEpochHeldByOwner,
+    rules: async () => RELEASES[await releaseOf(context.addresses.anchor, source.endpoint.provider)],
   });
   atEnd(() => {
     rotation.close();

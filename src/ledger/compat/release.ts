@@ -58,6 +58,10 @@ export interface ReleaseRules {
   readonly datesTransfers: boolean;
   /** Whether the log takes a passing attestation only from a quorum. No program without that rule knows such contracts. */
   readonly provesPasses: boolean;
+  /** Whether a freeze first weighs the candidates that have no weight, so that nobody can leave them out of the draw. */
+  readonly completesWeights: boolean;
+  /** Whether the committee can end its epoch early. */
+  readonly handsOverOnRequest: boolean;
   /** Number of indexes that a batch of `count` devices takes from a grant with `remaining` left. */
   charge(count: bigint, remaining: bigint): bigint;
 }
@@ -89,6 +93,8 @@ const FIRST: ReleaseRules = {
   weighsDealings: false,
   datesTransfers: false,
   provesPasses: false,
+  completesWeights: false,
+  handsOverOnRequest: false,
   charge: chargeDevices,
 };
 const SECOND: ReleaseRules = {
@@ -117,6 +123,8 @@ export const RELEASES: Readonly<Record<Release, ReleaseRules>> = {
     weighsDealings: true,
     datesTransfers: true,
     provesPasses: true,
+    completesWeights: true,
+    handsOverOnRequest: true,
   },
 };
 

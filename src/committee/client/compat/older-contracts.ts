@@ -36,7 +36,7 @@ export async function expectRemedies(
   ledger: MeshLedger,
   action: string,
   meanwhile: string,
-  needed: "hasRemedies" | "changesRoot" | "canDissolve" = "hasRemedies",
+  needed: "hasRemedies" | "changesRoot" | "canDissolve" | "handsOverOnRequest" = "hasRemedies",
 ): Promise<void> {
   const release = await ledger.release();
   if (RELEASES[release][needed]) return;

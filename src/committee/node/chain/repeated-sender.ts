@@ -18,6 +18,11 @@ export interface RepeatedCall {
   readonly action: string;
   /** Deduplication key. It names the transaction's purpose, because a proof in the calldata may differ each time. */
   readonly name: string;
+  /**
+   * Gas that others can add to the call after its estimate. It is reserved only once the call has run out of gas, since
+   * the daily fee limit counts all reserved gas.
+   */
+  readonly variableGas?: bigint | undefined;
 }
 
 export type BlockPosition = Pick<VerifiedHeader, "number" | "timestamp">;
@@ -28,6 +33,8 @@ export class RepeatedSender {
   /** For each transaction name, the block number or time that must be final before it may be resent. */
   readonly #next = new Map<string, Partial<BlockPosition>>();
   readonly #underWay = new Set<string>();
+  /** Name of the newest call with variable gas that has run out of gas. */
+  #starved: string | undefined;
 
   constructor(sender: TransactionSender, log: Logger) {
     this.#sender = sender;
@@ -38,14 +45,14 @@ export class RepeatedSender {
     return this.#sender.address;
   }
 
-  send({ to, data, action, name }: RepeatedCall, finalised: BlockPosition): void {
+  send({ to, data, action, name, variableGas }: RepeatedCall, finalised: BlockPosition): void {
     for (const [old, next] of this.#next) if (isReached(next, finalised)) this.#next.delete(old);
     if (this.#underWay.has(name) || this.#next.has(name)) return;
     this.#next.set(name, { timestamp: finalised.timestamp + RETRY_SECONDS });
     this.#underWay.add(name);
     failpoint("ceremony.before-send");
     this.#sender
-      .send({ to, data, action })
+      .send({ to, data, action, extraGas: this.#starved === name ? variableGas : undefined })
       .then(
         ({ transactionHash, gasUsed, blockNumber }) => {
           this.#log.info({ action, transactionHash, gasUsed: gasUsed.toString() }, "sent");
@@ -53,6 +60,8 @@ export class RepeatedSender {
         },
         // Often another member was faster. The transaction is sent again as long as it is requested.
         async (error: unknown) => {
+          const isStarved = error instanceof LedgerError && error.details["isOutOfGas"] === true;
+          if (isStarved && variableGas !== undefined) this.#starved = name;
           // `AlreadyDone` means that this seat has already acted, although this process sent nothing.
           const isTwice = error instanceof LedgerError && error.details["error"] === "AlreadyDone";
           if (!isTwice) return this.#log.info({ action, error }, "not sent");

@@ -6,6 +6,7 @@
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { blockTime } from "../../../ledger/block-time.js";
+import type { ReleaseRules } from "../../../ledger/compat/release.js";
 import { INTERFACES } from "../../../ledger/contracts.js";
 import { signatureStruct } from "../../../ledger/points.js";
 import type { Office, Projection } from "../../../ledger/projection.js";
@@ -24,6 +25,8 @@ import type { Voting } from "../signing/voting.js";
 
 /** Weights updated in one transaction. */
 const REFRESHED_AT_ONCE = 64;
+/** Gas that others can add to a freeze after its estimate, by registering candidates just before it (IRotation.sol). */
+const WEIGHING_GAS = 3_000_000n;
 
 export interface RotationOptions {
   readonly context: MeshContext;
@@ -34,8 +37,10 @@ export interface RotationOptions {
   readonly voting: () => Voting | undefined;
   /** Seconds between the turns of members. */
   readonly turnSeconds: number;
-  /** While this returns true, this member does not end the epoch. Any other account still can. */
+  /** While this returns true, this member ends the epoch only on request. Any other account still can. */
   readonly isEpochHeld: () => boolean;
+  /** Reads the rules of the contracts in use. */
+  readonly rules: () => Promise<Pick<ReleaseRules, "completesWeights">>;
   readonly log: Logger;
 }
 
@@ -44,6 +49,15 @@ interface Due {
   readonly contract: "rotation" | "ceremony" | "groupKeys";
   readonly action: string;
   readonly values: readonly unknown[];
+  readonly variableGas?: bigint;
+}
+
+/** What is read once for each committee in office. */
+interface Term {
+  readonly office: Office;
+  /** Time at which it took office. */
+  readonly since: number;
+  readonly completesWeights: boolean;
 }
 
 interface BeaconVote {
@@ -56,8 +70,7 @@ interface BeaconVote {
 export class RotationRunner {
   readonly #options: RotationOptions;
   #beacon: BeaconVote | undefined;
-  /** Time at which the committee in office took office, once it was read. */
-  #since: { readonly office: Office; readonly time: number } | undefined;
+  #term: Term | undefined;
   readonly #turns: Turns;
 
   constructor(options: RotationOptions) {
@@ -70,9 +83,9 @@ export class RotationRunner {
     const { projection } = this.#options.signingStatus;
     const { office, genesis } = projection;
     if (office === undefined || genesis === undefined || genesis.parameters.epochSeconds === 0n) return;
-    if (this.#since?.office !== office) {
-      const time = await blockTime(projection, this.#options.source, projection.takeoverOf(office)?.blockNumber ?? 0);
-      this.#since = { office, time };
+    if (this.#term?.office !== office) {
+      const since = await blockTime(projection, this.#options.source, projection.takeoverOf(office)?.blockNumber ?? 0);
+      this.#term = { office, since, completesWeights: (await this.#options.rules()).completesWeights };
     }
     const { calls, context } = this.#options;
     // No epoch ends while the mesh moves: the committee in office continues at the next contracts.
@@ -81,7 +94,7 @@ export class RotationRunner {
       return;
     }
     this.#voteOnBeacon(projection);
-    const due = this.#due(projection, this.#since.time, finalised);
+    const due = this.#due(projection, this.#term, finalised);
     const isProbation = rotationPhase(projection) === "probation";
     const turn = due === undefined ? undefined : turnOf(projection, office, calls.address, isProbation);
     if (due === undefined || turn === undefined) {
@@ -91,41 +104,24 @@ export class RotationRunner {
     const name = `${office.epoch} ${due.name}`;
     if (!this.#turns.hasCome(name, turn, finalised.timestamp)) return;
     const data = INTERFACES[due.contract].encodeFunctionData(due.name, due.values as unknown[]);
-    calls.send({ to: context.addresses[due.contract], data, action: due.action, name }, finalised);
+    const { action, variableGas } = due;
+    calls.send({ to: context.addresses[due.contract], data, action, name, variableGas }, finalised);
   }
 
   close(): void {
     this.#beacon?.stop.abort(new Error("the validator stops"));
   }
 
-  #due(projection: Projection, since: number, { timestamp: now }: FinalisedBlock): Due | undefined {
+  #due(projection: Projection, term: Term, { timestamp: now }: FinalisedBlock): Due | undefined {
     const { rotation, genesis } = projection;
     if (genesis === undefined) return undefined;
-    const { epochSeconds, phaseSeconds, probationSeconds, committeeSize } = genesis.parameters;
     const phase = rotationPhase(projection);
     // Members start no handover of keys that are declared stolen. The contracts let any account start one, and members
     // then take part, since a missing dealing is slashed.
     if (projection.disabledKeys !== undefined && (phase === "serving" || phase === "drawn")) return undefined;
     switch (phase) {
-      case "serving": {
-        const end = this.#options.isEpochHeld() ? Infinity : since + Number(epochSeconds);
-        const isTime = now > since + Number(epochSeconds) / 2;
-        const weighted = projection.members().filter((_, rank) => rotation.weightOf(rank) > 0).length;
-        const canFreeze = weighted >= (rotation.seats ?? Number(committeeSize));
-        // Stop refreshing one phase after the epoch's end, so that a candidate cannot delay rotation by changing its
-        // weight.
-        const stale = isTime && (!canFreeze || now < end + Number(phaseSeconds)) ? staleRanks(projection) : [];
-        // Updates wait for the result of a measurement round, except for candidates without a weight. Any account can
-        // freeze at the epoch's end, and could otherwise have weighted only its own candidates.
-        const ranks =
-          now < end && isMeasuring(projection) ? stale.filter((rank) => rotation.weightOf(rank) === 0) : stale;
-        if (ranks.length > 0) {
-          const values = [ranks.slice(0, REFRESHED_AT_ONCE)];
-          return { name: "refresh", contract: "rotation", action: "update weights", values };
-        }
-        if (now < end || !canFreeze) return undefined;
-        return { name: "freeze", contract: "rotation", action: "end the epoch", values: [] };
-      }
+      case "serving":
+        return this.#dueInOffice(projection, genesis.parameters, term, now);
       case "frozen": {
         const { epoch, signature } = this.#beacon ?? {};
         if (epoch === undefined || epoch !== rotation.latest?.epoch || signature === undefined) return undefined;
@@ -135,7 +131,7 @@ export class RotationRunner {
       case "drawn":
         return { name: "startResharing", contract: "ceremony", action: "start the handover", values: [] };
       case "probation":
-        if (now <= since + Number(probationSeconds)) return undefined;
+        if (now <= term.since + Number(genesis.parameters.probationSeconds)) return undefined;
         return {
           name: "revertOffice",
           contract: "groupKeys",
@@ -145,6 +141,35 @@ export class RotationRunner {
       default:
         return undefined;
     }
+  }
+
+  #dueInOffice(
+    projection: Projection,
+    { epochSeconds, phaseSeconds, committeeSize }: NonNullable<Projection["genesis"]>["parameters"],
+    { office, since, completesWeights }: Term,
+    now: number,
+  ): Due | undefined {
+    const { rotation } = projection;
+    const isRequested = rotation.endedEpoch === office.epoch;
+    if (!isRequested && now <= since + Number(epochSeconds) / 2) return undefined;
+    const planned = this.#options.isEpochHeld() ? Infinity : since + Number(epochSeconds);
+    const end = isRequested ? since : planned;
+    const stale = staleRanks(projection);
+    const unweighted = stale.filter((rank) => rotation.weightOf(rank) === 0);
+    const weighted = projection.members().filter((_, rank) => rotation.weightOf(rank) > 0).length;
+    const canFreeze =
+      weighted + (completesWeights ? unweighted.length : 0) >= (rotation.seats ?? Number(committeeSize));
+    // Updates wait for the result of a measurement round. Before release 5, candidates without a weight cannot wait:
+    // any account can freeze at the epoch's end, and could have weighted only its own candidates.
+    const urgent = completesWeights ? [] : unweighted;
+    const ranks = now < end && isMeasuring(projection) ? urgent : stale;
+    // Stop refreshing one phase after the epoch's end, so that a candidate cannot delay rotation by changing its weight.
+    if (ranks.length > 0 && (!canFreeze || now < end + Number(phaseSeconds))) {
+      const values = [ranks.slice(0, REFRESHED_AT_ONCE)];
+      return { name: "refresh", contract: "rotation", action: "update weights", values };
+    }
+    if (now < end || !canFreeze) return undefined;
+    return { name: "freeze", contract: "rotation", action: "end the epoch", values: [], variableGas: WEIGHING_GAS };
   }
 
   /** Votes on the beacon while the weights are frozen and this member is in office. */

@@ -31,6 +31,7 @@ import type { Logger } from "../../../base/runtime/log.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
+import { when } from "../../../base/statements/time.js";
 import { type Caller, expectValidator } from "../network/caller.js";
 import { type Committee, officeName, seatOf } from "../office/committee.js";
 import { HaltWatch } from "./halt-watch.js";
@@ -103,8 +104,9 @@ interface Seated {
   readonly stop: AbortController;
 }
 
-const DISPUTED =
-  "another process has signed for this validator, and this process is the one to stop: its data folder is old, or a copy of one in use. If no other process is running, replace this folder by the newest one, or wait: it signs again when another committee takes office or a certificate period is over";
+/** @param end seconds since 1970 */
+const disputedUntil = (end: number): string =>
+  `another process has signed for this validator: its data folder is old, or a copy of one in use. After a restore, it signs again at the next handover, which \`swarmkeep mesh handover\` proposes now, or else after ${when(end)}. If the other process still runs, this process is the one to stop`;
 const COPIED =
   "another process is running from a copy of this validator's data folder, and is the one to stop: this process signs, and has the newest folder";
 
@@ -257,7 +259,7 @@ export class InstanceLease {
   #reasonNotToSign(): string | undefined {
     if (!this.#isAlone) return "it has not checked yet whether another process runs for this validator";
     const state = this.#state;
-    if (state.name === "disputed") return DISPUTED;
+    if (state.name === "disputed") return disputedUntil(this.#endOfDispute(state.since));
     const { clock } = this.#options;
     const isLeased = state.name === "leased" && clock.now() <= state.until && steadySeconds(clock) <= state.steadyUntil;
     if (this.#seated === undefined || isLeased) return undefined;
@@ -373,9 +375,10 @@ export class InstanceLease {
     const number = this.#hasCurrentKey(answer) ? other.number : this.#witnessed(seated, seat, other.number, lowest);
     if (number === undefined) return;
     if (this.#state.name !== "disputed") {
+      const reason = disputedUntil(this.#endOfDispute(this.#options.clock.now()));
       log.fatal(
         { toldBy: seat, own: lease.number, other: number },
-        `this validator does not sign at the moment: ${DISPUTED}`,
+        `this validator does not sign at the moment: ${reason}`,
       );
     }
     if (this.#contest(number)) await this.#options.store.dispute(seated.office, Math.min(number, HIGHEST_ADOPTED));
@@ -415,12 +418,22 @@ export class InstanceLease {
   #contest(number: number): boolean {
     const { signingStatus, clock } = this.#options;
     const before = this.#state;
-    this.#state = stateAfter(before, "contested", { number, since: clock.now() });
+    const since = clock.now();
+    this.#state = stateAfter(before, "contested", { number, since });
     if (this.#state === before) return false;
     signingStatus.isDisputed = true;
-    signingStatus.copyWarning = DISPUTED;
+    signingStatus.copyWarning = disputedUntil(this.#endOfDispute(since));
     this.#copy = undefined;
     return true;
+  }
+
+  /**
+   * Returns the time, in seconds since 1970, after which a rival whose newest claim was seen at `since` no longer matters.
+   * It could sign until its lease ended, for one certificate period. Both processes tolerate clock skew.
+   */
+  #endOfDispute(since: number): number {
+    const period = Number(this.#options.signingStatus.projection.genesis?.parameters.certificatePeriodSeconds ?? 0n);
+    return Math.ceil((since + LEASE) / 1000) + period + 2 * CLOCK_SKEW_SECONDS;
   }
 
   /**
@@ -431,12 +444,9 @@ export class InstanceLease {
     const { clock, signingStatus, store, log } = this.#options;
     await clock.sleep(INTERVAL, seated.stop.signal);
     await this.#gather(seated, this.#query());
-    const period = Number(signingStatus.projection.genesis?.parameters.certificatePeriodSeconds ?? 0n);
     const dispute = this.#state;
     if (dispute.name !== "disputed") return;
-    // The rival could sign until its lease ended, for one certificate period. Both processes tolerate clock skew.
-    const over = (dispute.since + LEASE) / 1000 + period + 2 * CLOCK_SKEW_SECONDS;
-    if ((signingStatus.finalised?.timestamp ?? 0) <= over) return;
+    if ((signingStatus.finalised?.timestamp ?? 0) <= this.#endOfDispute(dispute.since)) return;
     await store.endDispute(seated.office);
     this.#state = stateAfter(this.#state, "settled", {});
     signingStatus.isDisputed = false;

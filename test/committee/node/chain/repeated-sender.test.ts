@@ -1,7 +1,7 @@
 import { expect } from "chai";
 
 import { LedgerError } from "../../../../src/ledger/errors.js";
-import type { TransactionSender } from "../../../../src/ledger/sender.js";
+import type { Call, TransactionSender } from "../../../../src/ledger/sender.js";
 import type { Logger } from "../../../../src/base/runtime/log.js";
 import { RepeatedSender } from "../../../../src/committee/node/chain/repeated-sender.js";
 
@@ -11,16 +11,19 @@ const LAG = 900;
 const BLOCKS_A_SECOND = 2;
 
 describe("calls that are repeated until the finalised ledger shows them", () => {
-  const call = { to: "0x", data: "0x", action: "take a seat", name: "seat" };
+  const call = { to: "0x", data: "0x", action: "take a seat", name: "seat", variableGas: 9n };
 
   /** Returns how often a call is sent and what is logged, if it is requested every 2 s for the given time. */
-  async function run(seconds: number, answer: () => Promise<unknown>): Promise<{ sent: number; said: string[] }> {
+  async function run(
+    seconds: number,
+    answer: (sent: Call) => Promise<unknown>,
+  ): Promise<{ sent: number; said: string[] }> {
     let [now, sent] = [0, 0];
     const said: string[] = [];
     const sender = {
-      send: () => {
+      send: (given: Call) => {
         sent++;
-        return answer();
+        return answer(given);
       },
       newestBlock: async () => (now + LAG) * BLOCKS_A_SECOND,
     } as unknown as TransactionSender;
@@ -42,6 +45,14 @@ describe("calls that are repeated until the finalised ledger shows them", () => 
   it("resends a transaction soon if the node was unreachable", async () => {
     const refused = () => Promise.reject(new LedgerError("refused", "nobody answers"));
     expect((await run(20, refused)).sent).to.equal(5);
+  });
+
+  it("adds a call's variable gas once it has run out of gas", async () => {
+    const added: unknown[] = [];
+    await run(12, ({ extraGas }) =>
+      Promise.reject(new LedgerError("reverted", "refused", { isOutOfGas: added.push(extraGas) === 2 })),
+    );
+    expect(added).to.deep.equal([undefined, undefined, 9n]);
   });
 
   it("warns once instead of resending a call that the ledger reports as already done", async () => {

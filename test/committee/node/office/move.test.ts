@@ -24,6 +24,7 @@ import { COPY_TURN_SECONDS, LateCopying } from "../../../../src/committee/node/o
 import { ensureRegistered } from "../../../../src/committee/node/office/membership.js";
 import { PAUSE_SECONDS } from "../../../../src/committee/node/office/move-pause.js";
 import { MoveWatch, type MoveWatchOptions } from "../../../../src/committee/node/office/move-watch.js";
+import { RELEASES } from "../../../../src/ledger/compat/release.js";
 import { RotationRunner } from "../../../../src/committee/node/office/rotation.js";
 import { stakeLimit } from "../../../../src/committee/node/office/stake-limit.js";
 import { type MeshContext, meshContext } from "../../../../src/committee/node/mesh-context.js";
@@ -402,6 +403,7 @@ describe("a validator of a mesh that moves to contracts of release 4", () => {
       const rest = { voting: () => undefined, turnSeconds: 3, log: silentLogger };
       await new RotationRunner({
         isEpochHeld: () => false,
+        rules: async () => RELEASES[5],
         ...options,
         ...rest,
         calls: calls as unknown as RepeatedSender,

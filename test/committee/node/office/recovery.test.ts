@@ -1,14 +1,11 @@
 /** Validators recover the group keys, whatever a thief of t shares has put into office. */
-import { readdir, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { readdir } from "node:fs/promises";
 
 import { expect } from "chai";
 import { Wallet, getBytes, hexlify, id } from "ethers";
 
 import { blstBls } from "../../../../src/base/runtime/blst.js";
-import type { MeshFile } from "../../../../src/base/runtime/mesh-file.js";
-import { type MeshLedger, openMeshLedger, withSender } from "../../../../src/committee/client/ledger.js";
-import { encodeState } from "../../../../src/committee/core/ceremony/state.js";
+import { type MeshLedger, withSender } from "../../../../src/committee/client/ledger.js";
 import { VOTE_KIND } from "../../../../src/committee/core/member-messages.js";
 import { blsPublicKey } from "../../../../src/ledger/points.js";
 import type { GenesisMember } from "../../../../src/operator/mesh/genesis.js";
@@ -18,12 +15,11 @@ import { closeAll, onClose } from "../../../base/net/server-fixture.js";
 import { type CeremonyMesh, STAKE, present } from "../../../contracts/ceremony-fixture.js";
 import { deployInOffice, passEpoch, passProbation } from "../../../contracts/rotation-fixture.js";
 import { eventually } from "../../../e2e/waiting.js";
-import { serve } from "../../../ledger/support/serve.js";
 import { IS_LONG_RUN } from "../../../long-run.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { walletOf } from "../../client/mesh-ledger.js";
 import { Thief } from "./thief-fixture.js";
-import { TestValidator } from "./validator-fixture.js";
+import { TestValidator, startCommittee } from "./validator-fixture.js";
 
 describe("validators after a thief of the group keys has taken every seat", function () {
   this.timeout(600_000);
@@ -34,20 +30,7 @@ describe("validators after a thief of the group keys has taken every seat", func
 
   beforeEach(async () => {
     mesh = await deployInOffice(4);
-    const served = await serve(mesh.chain.provider);
-    onClose(() => served.close());
-    const file = { rpc: [served.url], ownNode: true, chainId: 31337n, meshId: mesh.meshId, deployedBlock: 0 };
-    ledger = await openMeshLedger({ ...file, anchor: mesh.anchor.target } as unknown as MeshFile);
-    onClose(() => ledger.close());
-    validators = [];
-    const { outcomeHash, shares } = present(mesh.incumbents, "committee").derived;
-    for (const [i, { wallet }] of mesh.seated.entries()) {
-      const validator = await addValidator(wallet);
-      const held = { seat: i + 1, outcomeHash, shares: present(shares.get(i + 1), "share") };
-      const sealed = validator.keys.sealer.seal("ceremony 1", encodeState({ ceremony: 1n, attempt: 1, held }));
-      await writeFile(join(validator.ceremonies, "1.sealed"), sealed);
-      await validator.start();
-    }
+    ({ ledger, validators } = await startCommittee(mesh));
     await stepAll();
     expect(seated()).to.have.length(4);
     thief = new Thief(mesh);

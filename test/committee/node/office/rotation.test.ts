@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { type TransactionDescription, toBeHex, zeroPadValue } from "ethers";
 
+import { RELEASES, type Release } from "../../../../src/ledger/compat/release.js";
 import { INTERFACES } from "../../../../src/ledger/contracts.js";
 import type { LedgerEvent } from "../../../../src/ledger/events.js";
 import type { LedgerSource } from "../../../../src/ledger/source.js";
@@ -150,7 +151,7 @@ describe("outdated weights", () => {
   }
 
   /** Returns the calls of a member at these seconds of the first epoch. */
-  async function callsAt(times: readonly number[], projection: Projection, isHeld = false) {
+  async function callsAt(times: readonly number[], projection: Projection, isHeld = false, release: Release = 5) {
     const since = 1_000;
     const taken = { generation: 1n, epoch: 1n, ceremony: 1n, committee: [account] };
     projection.apply(event("groupKeys", "OfficeTaken", taken));
@@ -167,6 +168,7 @@ describe("outdated weights", () => {
       voting: () => undefined,
       turnSeconds: 3,
       isEpochHeld: () => isHeld,
+      rules: async () => RELEASES[release],
       log: silentLogger,
     });
     for (const after of times) {
@@ -187,7 +189,7 @@ describe("outdated weights", () => {
     expect(await callsWith(4n)).to.deep.equal(["refresh", "refresh", "refresh"]);
   });
 
-  it("gives every candidate a weight before the epoch ends, even if a member keeps the measurement round open", async () => {
+  it("gives every candidate a weight before the epoch ends on release 4, even if a member keeps the measurement round open", async () => {
     const opening = { epoch: 1n, commitDeadline: 1n, revealDeadline: 2n, first: 0n, sampled: 2n };
     const projection = weighedIn(
       { epochSeconds: 40n, phaseSeconds: 8n, committeeSize: 1n },
@@ -196,8 +198,31 @@ describe("outdated weights", () => {
       event("rotation", "WeightChanged", { rank: 0n, account, weight: 0n }),
       event("registry", "StakeAdded", { account: other, stake: 3n * ETHER }),
     );
-    const calls = await callsAt([39], projection);
+    const calls = await callsAt([39], projection, false, 4);
     expect(calls.map(({ name, args }) => [name, [...args[0]]])).to.deep.equal([["refresh", [0n]]]);
+    expect(await callsAt([39], projection), "on release 5").to.deep.equal([]);
+  });
+
+  it("ends the epoch although no update of weights gets through, if the contracts complete them", async () => {
+    const emptied = [account, other].map((each, rank) =>
+      event("rotation", "WeightChanged", { rank: BigInt(rank), account: each, weight: 0n }),
+    );
+    const callAfterPhase = async (release: Release) => {
+      const projection = weighedIn({ epochSeconds: 40n, phaseSeconds: 8n, committeeSize: 2n }, ...emptied);
+      return (await callsAt([48], projection, false, release))[0]?.name;
+    };
+    expect([await callAfterPhase(4), await callAfterPhase(5)]).to.deep.equal(["refresh", "freeze"]);
+  });
+
+  it("ends the epoch early only if the committee has requested that for this epoch", async () => {
+    const callsAfterRequest = async (epoch: bigint) => {
+      const request = event("rotation", "HandoverRequested", { epoch });
+      const restored = new Projection();
+      restored.restore(weighedIn({ epochSeconds: 40n, phaseSeconds: 8n, committeeSize: 2n }, request).save());
+      return (await callsAt([1], restored)).map(({ name }) => name);
+    };
+    expect([await callsAfterRequest(0n), await callsAfterRequest(1n)]).to.deep.equal([[], ["freeze"]]);
+    expect(weighed().rotation.save(), "the state that older versions sign").not.to.have.property("endedEpoch");
   });
 
   it("weights later candidates although a full transaction of earlier ones keeps changing its stakes", async () => {

@@ -1,8 +1,8 @@
 /** The committee module of a validator in this process, on real contracts and with its own server. */
-import { mkdir } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
-import { type Wallet, getBytes, id } from "ethers";
+import { Wallet, getBytes, id } from "ethers";
 
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
 import { startServer } from "../../../../src/base/net/server.js";
@@ -11,9 +11,11 @@ import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { systemClock } from "../../../../src/base/runtime/clock.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
+import type { MeshFile } from "../../../../src/base/runtime/mesh-file.js";
 import { LIGHT_KDF, openSealer } from "../../../../src/base/runtime/sealed-file.js";
 import { callerOf } from "../../../../src/ca/node/callers.js";
-import type { MeshLedger } from "../../../../src/committee/client/ledger.js";
+import { type MeshLedger, openMeshLedger } from "../../../../src/committee/client/ledger.js";
+import { encodeState } from "../../../../src/committee/core/ceremony/state.js";
 import { type CommitteeModule, openCommittee } from "../../../../src/committee/node/index.js";
 import { meshContext } from "../../../../src/committee/node/mesh-context.js";
 import type { DaemonHost, MemberHost } from "../../../../src/committee/node/module.js";
@@ -29,7 +31,9 @@ import { beginSnapshot, restoreSnapshot } from "../../../../src/ledger/snapshot-
 import { decodeSnapshot } from "../../../../src/ledger/snapshot.js";
 import { LedgerSource } from "../../../../src/ledger/source.js";
 import { UNHURRIED } from "../../../base/net/unhurried.js";
-import { present } from "../../../contracts/ceremony-fixture.js";
+import { onClose } from "../../../base/net/server-fixture.js";
+import { type CeremonyMesh, present } from "../../../contracts/ceremony-fixture.js";
+import { serve } from "../../../ledger/support/serve.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 
 export class TestValidator {
@@ -59,6 +63,13 @@ export class TestValidator {
     const blsSecret = getBytes(id(wallet.address)).fill(0, 0, 1);
     const tls = await tlsIdentity(await generateTlsKey());
     return new TestValidator(ledger, folder, { wallet, sealer, blsSecret, tls });
+  }
+
+  /** Returns this validator as restored from a backup, which has its keys, but no share and no later lease. */
+  async restored(): Promise<TestValidator> {
+    const folder = await scratchFolder();
+    await mkdir(join(folder, "ceremonies"));
+    return new TestValidator(this.#ledger, folder, this.keys);
   }
 
   get term(): CommitteeModule["term"] {
@@ -161,4 +172,25 @@ export class TestValidator {
     restoreSnapshot(this.status.projection, decodeSnapshot((await complete()).content));
     this.status.finalised = finalised;
   }
+}
+
+/** Starts a validator for each member of the first committee, with its share. `closeAll` stops them. */
+export async function startCommittee(mesh: CeremonyMesh) {
+  const served = await serve(mesh.chain.provider);
+  onClose(() => served.close());
+  const file = { rpc: [served.url], ownNode: true, chainId: 31337n, meshId: mesh.meshId, deployedBlock: 0 };
+  const ledger = await openMeshLedger({ ...file, anchor: mesh.anchor.target } as unknown as MeshFile);
+  onClose(() => ledger.close());
+  const validators: TestValidator[] = [];
+  const { outcomeHash, shares } = present(mesh.incumbents, "committee").derived;
+  for (const [i, { wallet }] of mesh.seated.entries()) {
+    const validator = await TestValidator.create(ledger, new Wallet(wallet.privateKey));
+    onClose(() => validator.stop());
+    validators.push(validator);
+    const held = { seat: i + 1, outcomeHash, shares: present(shares.get(i + 1), "share") };
+    const sealed = validator.keys.sealer.seal("ceremony 1", encodeState({ ceremony: 1n, attempt: 1, held }));
+    await writeFile(join(validator.ceremonies, "1.sealed"), sealed);
+    await validator.start();
+  }
+  return { ledger, validators };
 }

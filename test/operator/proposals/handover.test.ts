@@ -1,0 +1,52 @@
+/** `mesh handover` on the real contracts. */
+import { expect } from "chai";
+
+import { CHAIN_PARAMETERS } from "../../../src/committee/client/chains.js";
+import { HANDOVER } from "../../../src/operator/proposals/kinds/handover.js";
+import type { AnyProposalKind } from "../../../src/operator/proposals/proposal-kind.js";
+import { officeOf } from "../../contracts/mesh.js";
+import { newest, release4 } from "../../contracts/releases.js";
+import { codeOf } from "../../errors.js";
+import { World } from "./world.js";
+
+const kind: AnyProposalKind = HANDOVER;
+
+describe("a proposal to hand over", () => {
+  const world = new World();
+  afterEach(() => world.close());
+
+  it("ends only the epoch in which it was made, once, and needs a candidate for every seat", async () => {
+    await world.open(newest);
+    const { mesh } = world;
+    const unsent = await world.propose(kind, { lifetime: "6d" });
+    expect(await kind.notes(world.ledger, unsent)).to.deep.equal([]);
+    await world.decide(kind, {});
+    expect(await mesh.rotation.endedEpoch()).to.equal(1n);
+    expect(await codeOf(world.submit(kind, unsent))).to.equal("handover-under-way");
+
+    await mesh.ceremony.install(officeOf(mesh, 2n));
+    expect(await codeOf(world.submit(kind, unsent))).to.equal("proposal-outdated");
+    const notes = await kind.notes(world.ledger, await world.propose(kind, {}));
+    expect(notes.join()).to.contain("when the committee has passed its probation");
+
+    for (const member of mesh.members.slice(0, 3)) await mesh.registry.connect(member).exit();
+    expect(await codeOf(world.propose(kind, {}))).to.equal("too-few-candidates");
+  });
+
+  it("names the alternatives on contracts that cannot end an epoch early", async () => {
+    await world.open(release4);
+    const refusal = await world.propose(kind, {}).catch((error: unknown) => error);
+    expect(refusal).to.include({ code: "contracts-too-old" });
+    expect(refusal).to.have.property("advice").that.contains("swarmkeep mesh rekey");
+  });
+});
+
+describe("the preset for a consortium", () => {
+  it("lets a restored member sign within 30 minutes of a request, even after a whole probation and a late phase", () => {
+    const { probationHeads, headSeconds, finalityBlocks, phaseSeconds } = CHAIN_PARAMETERS.consortium;
+    // The contract waits for 64 blocks if finality is tagged. The ceremony takes some 30, and a block up to 2 s.
+    const blocks = 2 * ((finalityBlocks || 64) + 30);
+    const watchForCopies = 60;
+    expect(probationHeads * headSeconds + blocks + phaseSeconds + watchForCopies).to.be.below(30 * 60);
+  });
+});
