@@ -102,7 +102,8 @@ async function checkDraw(world: World, { move, place }: Sent, step: string): Pro
   const isEarly = world.chain.now < Number(await groupKeys.since()) + PARAMETERS.epochSeconds;
   if (isEarly && !world.endedTerms.has(term)) world.violate("epoch ends without a decision", step);
   const count = await registry.candidateCount();
-  for (let rank = 0n; rank < count && count <= WEIGHED_AT_ONCE; rank++) {
+  if (count > WEIGHED_AT_ONCE) return;
+  for (let rank = 0n; rank < count; rank++) {
     const { account, weight } = await rotation.currentWeightOf(rank);
     if (weight === 0n || (await rotation.weightOf(rank)) !== 0n) continue;
     world.violate("candidate is left out of the draw", `${world.nameOf(account)}, by ${step}`);
