@@ -20,13 +20,20 @@ const ATTACK_SECONDS = 40 * Number(DAY);
 
 const partOf = (move: string) => move.split(".")[0] as Part;
 
+/** Functions that release 4 lacks. Runs on that release leave them out, so that their seeds keep their steps. */
+const LATER_MOVES: readonly MoveName[] = ["rotation.requestHandover", "rotation.markStale"];
+
+const movesFor = ({ target }: World, moves: Partial<typeof MOVES>): MoveName[] =>
+  namesOf(moves).filter((move) => target >= 5 || !LATER_MOVES.includes(move));
+
 /** Returns a move, most often one for which the adversary has what it takes. */
-function anyMove({ adversary, dice, groupKeys, rootKeys }: World): MoveName {
+function anyMove(world: World): MoveName {
+  const { adversary, dice, groupKeys, rootKeys } = world;
   const holds = (keys: typeof rootKeys | typeof groupKeys) =>
     [...keys.values()].some((key) => key.holders.has(adversary));
   const groups = [MOVES, OPEN_MOVES, VALIDATOR_MOVES, CEREMONY_MOVES, REGISTRAR_MOVES];
   const withKeys = [...(holds(groupKeys) ? [SWARM_MOVES] : []), ...(holds(rootKeys) ? [ROOT_MOVES] : [])];
-  return dice.pick(namesOf(dice.pick([...groups, ...withKeys, ...withKeys, ...withKeys])));
+  return dice.pick(movesFor(world, dice.pick([...groups, ...withKeys, ...withKeys, ...withKeys])));
 }
 
 /** Sends an honest transaction from the adversary's own account, to the same contract of any place. */
@@ -52,7 +59,7 @@ export async function interfere(world: World, pending: Sent): Promise<void> {
   const key = await world.groupKeyAt(world.home);
   if (key?.isDeclaredStolen && key.isStolen && !triedAfterDeclaration.has(key)) {
     triedAfterDeclaration.add(key);
-    for (const move of dice.shuffled(namesOf(SWARM_MOVES))) await act(world, world.adversary, world.home, move);
+    for (const move of dice.shuffled(movesFor(world, SWARM_MOVES))) await act(world, world.adversary, world.home, move);
   }
   if (!dice.chance(30)) return;
   const place = dice.pick([pending.place, pending.place, world.home, dice.pick(world.places)]);
@@ -62,7 +69,7 @@ export async function interfere(world: World, pending: Sent): Promise<void> {
 
 /** Tries every move once, in random order. */
 export async function tryEverything(world: World, place: Place): Promise<void> {
-  for (const move of world.dice.shuffled(namesOf(MOVES))) {
+  for (const move of world.dice.shuffled(movesFor(world, MOVES))) {
     if (place === world.home || !isCompanion(partOf(move))) await act(world, world.adversary, place, move);
   }
 }

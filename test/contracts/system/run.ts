@@ -68,11 +68,15 @@ async function take(world: World, name: string, step: Step, conducts = CONDUCTS)
   await checkBooks(world, world.home);
 }
 
+/** Leaves out, for a run on release 4, the honest steps that only later contracts can complete. */
+const stepsFor = ({ target }: World, steps: Steps) =>
+  Object.entries(steps).filter(([name]) => target >= 5 || !/rotates (on request|without funds)/.test(name));
+
 /** Takes random steps of both parties. */
 async function live(world: World, count: number, steps: Steps): Promise<void> {
   for (let i = 0; i < count; i++) {
     const began = world.chain.now;
-    await take(world, ...world.dice.pick(Object.entries(world.dice.chance(30) ? QUICK_STEPS : steps)));
+    await take(world, ...world.dice.pick(stepsFor(world, world.dice.chance(30) ? QUICK_STEPS : steps)));
     // Years make new moves possible.
     if (world.chain.now - began > YEAR) await tryEverything(world, world.home);
     else if (world.dice.chance(40)) await attackHome(world);
@@ -103,7 +107,7 @@ async function play(world: World, { seed, founded }: Run): Promise<void> {
     if (world.isJudged(world.home)) await interfere(world, pending);
   };
   if (world.isJudged(world.home)) await live(world, dice.below(3), ALL_STEPS);
-  else await take(world, ...dice.pick(Object.entries({ ...QUICK_STEPS, ...SLOW_STEPS })));
+  else await take(world, ...dice.pick(stepsFor(world, { ...QUICK_STEPS, ...SLOW_STEPS })));
   // A key that is no longer in force may still be obeyed by former contracts.
   const mustMove = !world.isJudged(world.home) || /retired|replaced|former/.test(loot);
   if (mustMove || dice.chance(40)) {
