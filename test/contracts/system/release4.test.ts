@@ -19,6 +19,7 @@ const FAULTS: readonly Fault[] = [
     "former contracts change an answer",
     "rotation",
   ],
+  ["a draw that leaves out an eligible candidate", 102, "candidate is left out of the draw"],
   ["a stake that never comes back", 92, "stake is locked"],
   ["a request that never expires", 92, "old request takes effect"],
   ["a reward pool that a move leaves behind", 92, "money is stranded", "a former place"],
