@@ -181,6 +181,8 @@ function scenario(this: Mocha.Suite): void {
     await stop(a);
     for (const one of [b, c, e]) await output(one, `replace g --member ${memberOf(f)}`);
     await voting("bcef");
+    // The block after the change still needs all three former voters that stay.
+    await transact(f);
     await stop(c);
     await transact(f);
   });
