@@ -20,6 +20,9 @@ describe("a proposal to hand over", () => {
     const { mesh } = world;
     const unsent = await world.propose(kind, { lifetime: "6d" });
     expect(await kind.notes(world.ledger, unsent)).to.deep.equal([]);
+    expect(kind.needsLedger(unsent)).to.equal(true);
+    const later = { ...unsent, epoch: 2n };
+    expect(await codeOf(kind.expectPossible(world.ledger, later))).to.equal("proposal-outdated");
     await world.decide(kind, {});
     expect(await mesh.rotation.endedEpoch()).to.equal(1n);
     expect(await codeOf(world.submit(kind, unsent))).to.equal("handover-under-way");

@@ -39,6 +39,8 @@ export const HANDOVER = new ProposalKind<"Handover", HandoverFields, { readonly 
     return [`  begins    when the committee has passed its probation, from ${when(Number(due))} on`];
   },
   call: ({ epoch, expiry }) => ({ method: "requestHandover", values: [epoch, expiry], action: "request a handover" }),
+  // With an approval for a later epoch, a single member could choose when that epoch ends.
+  needsLedger: () => true,
   async expectCurrent(ledger, { epoch }) {
     await expectSupported(ledger);
     const { groupKeys, rotation } = ledger.contracts;
