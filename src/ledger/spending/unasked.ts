@@ -35,13 +35,14 @@ export const PURPOSES: readonly Purpose[] = [
   {
     name: "rotation",
     daemon: "validator run",
-    functions: { rotation: ["freeze", "postBeacon"], ceremony: ["startResharing"], groupKeys: ["revertOffice"] },
+    functions: { rotation: ["postBeacon"], ceremony: ["startResharing"], groupKeys: ["revertOffice"] },
   },
   {
     name: "measurement",
     daemon: "validator run",
     functions: { measurement: ["commitReport", "revealReport", "settle"], reputation: ["credit"], rewards: ["allot"] },
   },
+  { name: "freezes", daemon: "validator run", functions: { rotation: ["freeze"] }, isRationed: true },
   { name: "weights", daemon: "validator run", functions: { rotation: ["refresh"] }, isRationed: true },
   {
     name: "heads",

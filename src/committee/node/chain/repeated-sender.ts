@@ -10,6 +10,8 @@ import type { Logger } from "../../../base/runtime/log.js";
 
 /** Seconds until a refused or lost transaction is sent again. */
 const RETRY_SECONDS = 4;
+/** Times that a call with variable gas is mined before it is rationed, since others can cause any amount of its work. */
+const UNRATIONED_CALLS = 8;
 
 export interface RepeatedCall {
   readonly to: string;
@@ -33,8 +35,8 @@ export class RepeatedSender {
   /** For each transaction name, the block number or time that must be final before it may be resent. */
   readonly #next = new Map<string, Partial<BlockPosition>>();
   readonly #underWay = new Set<string>();
-  /** Name of the newest call with variable gas that has run out of gas. */
-  #starved: string | undefined;
+  /** The newest call with variable gas: how often it was mined, and whether it ran out of gas the last time. */
+  #variable = { name: "", mined: 0, isStarved: false };
 
   constructor(sender: TransactionSender, log: Logger) {
     this.#sender = sender;
@@ -51,17 +53,25 @@ export class RepeatedSender {
     this.#next.set(name, { timestamp: finalised.timestamp + RETRY_SECONDS });
     this.#underWay.add(name);
     failpoint("ceremony.before-send");
+    if (variableGas !== undefined && this.#variable.name !== name)
+      this.#variable = { name, mined: 0, isStarved: false };
+    const variable = variableGas === undefined ? undefined : this.#variable;
+    const countMined = (isStarved: boolean): void => {
+      if (variable !== undefined) Object.assign(variable, { mined: variable.mined + 1, isStarved });
+    };
+    const extraGas = variable?.isStarved === true ? variableGas : undefined;
+    const ration = variable !== undefined && variable.mined < UNRATIONED_CALLS ? "none" : undefined;
     this.#sender
-      .send({ to, data, action, extraGas: this.#starved === name ? variableGas : undefined })
+      .send({ to, data, action, extraGas, ration })
       .then(
         ({ transactionHash, gasUsed, blockNumber }) => {
+          countMined(false);
           this.#log.info({ action, transactionHash, gasUsed: gasUsed.toString() }, "sent");
           this.#next.set(name, { number: blockNumber });
         },
         // Often another member was faster. The transaction is sent again as long as it is requested.
         async (error: unknown) => {
-          const isStarved = error instanceof LedgerError && error.details["isOutOfGas"] === true;
-          if (isStarved && variableGas !== undefined) this.#starved = name;
+          if (error instanceof LedgerError && error.details["isOutOfGas"] === true) countMined(true);
           // `AlreadyDone` means that this seat has already acted, although this process sent nothing.
           const isTwice = error instanceof LedgerError && error.details["error"] === "AlreadyDone";
           if (!isTwice) return this.#log.info({ action, error }, "not sent");

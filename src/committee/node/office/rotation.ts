@@ -157,14 +157,17 @@ export class RotationRunner {
     const stale = staleRanks(projection);
     const unweighted = stale.filter((rank) => rotation.weightOf(rank) === 0);
     const weighted = projection.members().filter((_, rank) => rotation.weightOf(rank) > 0).length;
-    const canFreeze =
-      weighted + (completesWeights ? unweighted.length : 0) >= (rotation.seats ?? Number(committeeSize));
+    const lacking = (rotation.seats ?? Number(committeeSize)) - weighted;
+    const canFreeze = lacking <= (completesWeights ? unweighted.length : 0);
     // Updates wait for the result of a measurement round. Before release 5, candidates without a weight cannot wait:
     // any account can freeze at the epoch's end, and could have weighted only its own candidates.
     const urgent = completesWeights ? [] : unweighted;
     const ranks = now < end && isMeasuring(projection) ? urgent : stale;
     // Stop refreshing one phase after the epoch's end, so that a candidate cannot delay rotation by changing its weight.
-    if (ranks.length > 0 && (!canFreeze || now < end + Number(phaseSeconds))) {
+    // If weights are lacking, take turns with the freeze: a paused freeze skips the candidates that it has passed, and
+    // the ration for updates may be used up.
+    const phasesLate = Math.floor((now - end) / Number(phaseSeconds));
+    if (ranks.length > 0 && (!canFreeze || phasesLate < 1 || (lacking > 0 && phasesLate % 2 === 0))) {
       const values = [ranks.slice(0, REFRESHED_AT_ONCE)];
       return { name: "refresh", contract: "rotation", action: "update weights", values };
     }

@@ -55,6 +55,16 @@ describe("calls that are repeated until the finalised ledger shows them", () => 
     expect(added).to.deep.equal([undefined, undefined, 9n]);
   });
 
+  it("drops the variable gas after a success, and rations the call once it was mined 8 times", async () => {
+    const calls: Call[] = [];
+    await run(40, async (sent) => {
+      if (calls.push(sent) === 1) throw new LedgerError("reverted", "refused", { isOutOfGas: true });
+      return { transactionHash: "0x", gasUsed: 1n, blockNumber: 0 };
+    });
+    expect(calls.slice(0, 3).map(({ extraGas }) => extraGas)).to.deep.equal([undefined, 9n, undefined]);
+    expect(calls.slice(0, 9).map(({ ration }) => ration)).to.deep.equal([...Array(8).fill("none"), undefined]);
+  });
+
   it("warns once instead of resending a call that the ledger reports as already done", async () => {
     const done = () => Promise.reject(new LedgerError("reverted", "already done", { error: "AlreadyDone" }));
     const { sent, said } = await run(LAG, done);

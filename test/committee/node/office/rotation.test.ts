@@ -214,6 +214,13 @@ describe("outdated weights", () => {
     expect([await callAfterPhase(4), await callAfterPhase(5)]).to.deep.equal(["refresh", "freeze"]);
   });
 
+  it("keeps updating weights in turn with the freeze while too few candidates have one", async () => {
+    const emptied = event("rotation", "WeightChanged", { rank: 0n, account, weight: 0n });
+    const projection = weighedIn({ epochSeconds: 40n, phaseSeconds: 8n, committeeSize: 2n }, emptied);
+    const calls = await callsAt([48, 56, 64], projection);
+    expect(calls.map(({ name }) => name)).to.deep.equal(["freeze", "refresh", "freeze"]);
+  });
+
   it("ends the epoch early only if the committee has requested that for this epoch", async () => {
     const callsAfterRequest = async (epoch: bigint) => {
       const request = event("rotation", "HandoverRequested", { epoch });
