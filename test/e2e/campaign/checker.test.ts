@@ -119,6 +119,20 @@ describe("the plan of a fault campaign", () => {
     expect(planOf(7, 100)).to.deep.equal(planOf(7, 100)).and.not.deep.equal(planOf(8, 100));
   });
 
+  it("has each repair on a pruned chain, also while another node is down, a replacement and a new address", () => {
+    const titles = planOf(7, 100).map(({ faults: [fault], down }) =>
+      [fault?.kind, fault?.variant, down !== undefined && down !== fault?.site].join(),
+    );
+    expect(titles.slice(titles.indexOf("pruning,node,false"))).to.include.members([
+      "repair,geth,false",
+      "repair,geth,true",
+      "repair,--vote-from,true",
+      "restart,node,true",
+      "replacement,dead node,false",
+      "new address,site,false",
+    ]);
+  });
+
   it("has each kind of fault on one site for longer than a head lasts, and faults on two and all sites", () => {
     const rounds = planOf(7, 100);
     const long = rounds.filter(({ faults, seconds }) => faults.length === 1 && seconds > 40);

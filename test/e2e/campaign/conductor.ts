@@ -53,7 +53,17 @@ async function untilWorking(site: Site): Promise<void> {
   await eventually(`site ${site.number} works`, look, LIMIT_SECONDS.site + 1);
 }
 
-async function play({ faults, seconds }: Round): Promise<void> {
+async function recover(site: Site): Promise<void> {
+  recorder.add("healed", { site: site.number });
+  await untilWorking(site).then(() => recorder.add("recovered", { site: site.number }), say);
+}
+
+async function play({ faults, seconds, down }: Round): Promise<void> {
+  const dead = sites.find(({ number }) => number === down);
+  if (dead !== undefined) {
+    recorder.add("fault", { kind: "kill", variant: "bridge", site: dead.number });
+    await dead.node.kill();
+  }
   const heals = [];
   for (const fault of faults) {
     recorder.add("fault", fault);
@@ -61,17 +71,17 @@ async function play({ faults, seconds }: Round): Promise<void> {
   }
   await pause(1_000 * seconds);
   for (const heal of heals) await heal();
+  if (dead !== undefined) {
+    await Promise.all(sites.filter(({ number }) => faults.some(({ site }) => site === number)).map(recover));
+    dead.node.start();
+  }
   // The other sites have to work too, since a fault may have harmed them.
-  await Promise.all(
-    sites.map((site) => {
-      recorder.add("healed", { site: site.number });
-      return untilWorking(site).then(() => recorder.add("recovered", { site: site.number }), say);
-    }),
-  );
+  await Promise.all(sites.map(recover));
 }
 
 say("founding the consortium");
-const consortium = await foundConsortium(tmpdir(), recorder);
+const hasMoves = rounds.some(({ faults }) => faults.some(({ kind }) => kind === "new address"));
+const consortium = await foundConsortium(tmpdir(), recorder, hasMoves);
 const { sites, registrar } = consortium;
 say("registering devices");
 // A CRL has each possible serial of a revoked device, so the devices that get revoked have a small quota.
@@ -91,7 +101,10 @@ const requests = Promise.all([
 const auditor = new Auditor(consortium, recorder);
 
 for (const [i, round] of rounds.entries()) {
-  say(`round ${i + 1} of ${rounds.length}, for ${round.seconds} s: ${round.faults.map(describeFault).join(", ")}`);
+  const down = round.down === undefined ? "" : `, while the node of site ${round.down} is down`;
+  say(
+    `round ${i + 1} of ${rounds.length}, for ${round.seconds} s: ${round.faults.map(describeFault).join(", ")}${down}`,
+  );
   await play(round);
   await auditor.readLedger().catch(say);
   if ((i + 1) % ROUNDS_PER_AUDIT === 0) await auditor.audit().catch(say);

@@ -1,6 +1,7 @@
 /** Founds a consortium of four sites with the commands of docs/operate/consortium.md. Devices and the registrar are on a fifth host. */
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { readMeshFile, writeMeshFile } from "../../../src/base/runtime/mesh-file.js";
@@ -32,15 +33,32 @@ export const PARAMETERS: MeshParameters = {
 export interface Consortium {
   readonly network: SlowNetwork;
   readonly sites: readonly Site[];
+  /** The file with which all nodes start. */
+  readonly chainFile: string;
   /** Its mesh file lists the endpoints of all sites. */
   readonly registrar: RegistrarFolder;
 }
 
-export async function foundConsortium(folder: string, recorder: Recorder): Promise<Consortium> {
+const hostsFile = (): string => join(tmpdir(), "hosts");
+
+/** Writes the current addresses of the sites into the file that the campaign's mount namespace has as /etc/hosts. */
+export function publishAddresses(sites: readonly Site[]): Promise<void> {
+  const lines = sites.map(({ host, hostName }) => `${host.address} ${hostName}\n`);
+  return writeFile(hostsFile(), `127.0.0.1 localhost\n${lines.join("")}`);
+}
+
+/** @param hasNames whether the sites have host names */
+export async function foundConsortium(folder: string, recorder: Recorder, hasNames: boolean): Promise<Consortium> {
   const network = await SlowNetwork.open(1 + SITES.length, { roundTripMilliseconds: 0, lossPercent: 0 });
   const [founder, registrar] = [join(folder, "founder"), join(folder, "registrar")];
   const [chainFile, meshFile] = [join(founder, "chain.json"), join(founder, "mesh.json")];
-  const sites = SITES.map((number) => new Site(number, network.host(1 + number), folder, chainFile, recorder));
+  const sites = SITES.map(
+    (number) => new Site(number, network.host(1 + number), folder, chainFile, recorder, hasNames),
+  );
+  if (hasNames) {
+    await publishAddresses(sites);
+    await network.host(1).run("mount", ["--bind", hostsFile(), "/etc/hosts"]);
+  }
   await Promise.all([
     succeed(["mesh", "init", "--data", founder, "--chain=consortium", "--fast-keystore"]),
     succeed(["fleet", "init", "--data", registrar, "--scope", SCOPE, "--indexes=1000000", "--fast-keystore"]),
@@ -69,5 +87,5 @@ export async function foundConsortium(folder: string, recorder: Recorder): Promi
   await founding;
   await writeMeshFile(join(registrar, "mesh.json"), remote);
   await Promise.all(sites.map(({ data, backup }) => succeed(["backup", "--data", data, "--out", backup])));
-  return { network, sites, registrar: await openSharedRegistrar(registrar, PASSPHRASE) };
+  return { network, sites, chainFile, registrar: await openSharedRegistrar(registrar, PASSPHRASE) };
 }

@@ -1,9 +1,12 @@
 /** Causes each kind of fault. Ending a fault removes its cause, and repairs nothing that the mesh should repair itself. */
-import { rm, statfs, writeFile } from "node:fs/promises";
+import { copyFile, rm, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { openNodeFolder } from "../../../src/chain/node-folder.js";
+import { chainStatus } from "../../../src/chain/operation.js";
 import { succeed } from "../processes.js";
-import type { Consortium } from "./consortium.js";
+import { eventually } from "../waiting.js";
+import { type Consortium, publishAddresses } from "./consortium.js";
 import type { Behaviour } from "./endpoint-proxy.js";
 import type { Fault, Kind, Variant } from "./plan.js";
 import { type Service, signalAll } from "./service.js";
@@ -82,6 +85,56 @@ const CAUSES: Causes = {
     await rm(folder === "site" ? data : join(data, folder), { recursive: true, maxRetries: 5 });
     // Only the backup, which is as old as the mesh, still has the site's keys.
     return folder === "site" ? () => succeed(["restore", backup, "--data", data]).then(start) : start;
+  },
+
+  async pruning(site) {
+    await site.node.stop();
+    await site.prune();
+    site.node.start();
+    return () => undefined;
+  },
+
+  async restart({ node }) {
+    await node.stop();
+    return () => node.start();
+  },
+
+  async repair(site, repair, { sites }) {
+    const { node, data } = site;
+    await node.stop();
+    await rm(join(data, repair === "geth" ? "chain/data/geth" : "chain/data"), { recursive: true });
+    if (repair === "geth") return () => node.start();
+    return async () => {
+      const other = sites.find((one) => one !== site && one.node.pids().length > 0) as Site;
+      const { nodes } = await chainStatus(await openNodeFolder(other.data));
+      node.start([`--vote-from=${Math.max(...nodes.map(({ height = 0 }) => height)) + 1}`]);
+    };
+  },
+
+  async replacement(site, _, { sites, chainFile }) {
+    const { node, validator, data, backup } = site;
+    const others = sites.filter((one) => one !== site);
+    await node.kill();
+    await rm(join(data, "chain"), { recursive: true, maxRetries: 5 });
+    return async () => {
+      await validator.stop();
+      await site.initialise();
+      validator.start();
+      node.start();
+      const words = ["chain", "replace", `site-${site.number}`, "--member", join(data, "member.json")];
+      for (const other of others) await eventually("an approval", () => succeed([...words, "--data", other.data]));
+      await eventually("the new node votes", async () => (await site.votedHeight()) > 0 || undefined, 300);
+      // A later restoration needs the new roster and the new keys.
+      await copyFile(join(data, "chain/chain.json"), chainFile);
+      await rm(backup);
+      await succeed(["backup", "--data", data, "--out", backup]);
+    };
+  },
+
+  async "new address"({ host }, _, { sites }) {
+    await host.move();
+    await publishAddresses(sites);
+    return () => undefined;
   },
 
   "lagging endpoint": falsify,

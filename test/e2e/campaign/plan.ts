@@ -18,8 +18,19 @@ export const VARIANTS = {
   "lying endpoint": ["no logs", "no revocations", "false state"],
 } as const;
 
-export type Kind = keyof typeof VARIANTS;
-export type Variant<K extends Kind> = (typeof VARIANTS)[K][number];
+/** An operator's work by docs/operate/consortium.md, and the events that call for it. `operationsOf` orders them. */
+interface Operations {
+  pruning: "node";
+  restart: "node";
+  repair: "geth" | "--vote-from";
+  replacement: "dead node";
+  "new address": "site";
+}
+type Drawn = keyof typeof VARIANTS;
+type Variants = { [K in Drawn]: (typeof VARIANTS)[K][number] } & Operations;
+
+export type Kind = keyof Variants;
+export type Variant<K extends Kind> = Variants[K];
 export type Fault<K extends Kind = Kind> = {
   [One in K]: { readonly kind: One; readonly variant: Variant<One>; readonly site: number };
 }[K];
@@ -28,9 +39,33 @@ export type Fault<K extends Kind = Kind> = {
 export interface Round {
   readonly faults: readonly Fault[];
   readonly seconds: number;
+  /** A further site, whose node is dead until the sites of the faults have recovered. */
+  readonly down?: number;
 }
 
-const KINDS = Object.keys(VARIANTS) as Kind[];
+/** Returns the rounds that each long campaign has once, in this order. All but the first meet a pruned chain. */
+export function operationsOf(nextSite: () => number): Round[] {
+  const alone = <K extends Kind>(kind: K, variant: Variant<K>): Round => ({
+    faults: [{ kind, variant, site: nextSite() } as Fault],
+    seconds: 5,
+  });
+  const withOneDown = (round: Round): Round => ({ ...round, down: ((round.faults[0]?.site ?? 0) % SITES.length) + 1 });
+  return [
+    alone("repair", "geth"),
+    { faults: SITES.map((site) => ({ kind: "pruning", variant: "node", site })), seconds: 0 },
+    alone("repair", "geth"),
+    alone("lost folder", "chain/data"),
+    withOneDown(alone("restart", "node")),
+    withOneDown(alone("repair", "geth")),
+    withOneDown(alone("repair", "--vote-from")),
+    alone("replacement", "dead node"),
+    alone("new address", "site"),
+  ];
+}
+
+const KINDS = Object.keys(VARIANTS) as Drawn[];
+/** A campaign with fewer faults has no operations. */
+const LONG_CAMPAIGN = 50;
 /** A long fault outlasts both the limit for requests and the lifetime of a head. */
 const SECONDS = [5, 10, 42];
 /** The numbers of faulty sites in consecutive rounds. */
@@ -45,7 +80,7 @@ export function planOf(seed: number, count: number): Round[] {
     if (!decks.get(name)?.length) decks.set(name, [...items]);
     return take(decks.get(name) as T[]);
   };
-  const faultOf = (kind: Kind, site: number, deck: string) =>
+  const faultOf = (kind: Drawn, site: number, deck: string) =>
     ({ kind, site, variant: draw<unknown>(`${deck} ${kind}`, VARIANTS[kind]) }) as Fault;
 
   function single(): Round {
@@ -64,11 +99,14 @@ export function planOf(seed: number, count: number): Round[] {
   }
 
   const rounds: Round[] = [];
-  for (let left = count; left > 0;) {
+  const operations = count < LONG_CAMPAIGN ? [] : operationsOf(() => draw("operated site", SITES));
+  for (let left = count - operations.flatMap(({ faults }) => faults).length; left > 0;) {
     const width = Math.min(draw("width", WIDTHS), left);
     rounds.push(width === 1 ? single() : overlapping(width));
     left -= width;
   }
+  const step = Math.floor(rounds.length / (operations.length + 1)) + 1;
+  for (const [i, round] of operations.entries()) rounds.splice((i + 1) * step, 0, round);
   return rounds;
 }
 

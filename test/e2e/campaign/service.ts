@@ -10,12 +10,12 @@ const FINAL_CODES: readonly unknown[] = [0, 2, 4];
 type Daemon = ReturnType<typeof daemon>;
 
 export class Service {
-  readonly #spawn: () => Daemon;
+  readonly #spawn: (words: readonly string[]) => Daemon;
   readonly #onExit: (code: number | string) => void;
   #running: Daemon | undefined;
   #restart: NodeJS.Timeout | undefined;
 
-  constructor(spawn: () => Daemon, onExit: (code: number | string) => void) {
+  constructor(spawn: (words: readonly string[]) => Daemon, onExit: (code: number | string) => void) {
     this.#spawn = spawn;
     this.#onExit = onExit;
   }
@@ -28,23 +28,29 @@ export class Service {
     return all.filter((one) => program === undefined || readProc(`${one}/comm`) === program);
   }
 
-  start(): void {
-    const running = (this.#running = this.#spawn());
+  /** @param words further options for this run */
+  start(words: readonly string[] = []): void {
+    const running = (this.#running = this.#spawn(words));
     void running.ended.then((code) => {
       if (this.#running !== running) return;
       this.#running = undefined;
       this.#onExit(code);
-      if (!FINAL_CODES.includes(code)) this.#restart = setTimeout(() => this.start(), RESTART_MILLISECONDS);
+      if (!FINAL_CODES.includes(code)) this.#restart = setTimeout(() => this.start(words), RESTART_MILLISECONDS);
     });
   }
 
   /** Kills the daemon, by default with its children. It stays down until `start`. */
-  async kill(pids = this.pids()): Promise<void> {
+  async kill(pids = this.pids(), signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     const running = this.#running;
     this.#running = undefined;
     clearTimeout(this.#restart);
-    signalAll(pids, "SIGKILL");
+    signalAll(pids, signal);
     await running?.ended;
+  }
+
+  /** Ends the daemon as `systemctl stop` does. */
+  stop(): Promise<void> {
+    return this.kill(this.pids().slice(0, 1), "SIGTERM");
   }
 }
 

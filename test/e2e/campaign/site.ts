@@ -13,6 +13,7 @@ import { Service } from "./service.js";
 
 const PORT = { validator: 7401, side: 7402, chain: 7410, node: 8545, endpoint: 8600 } as const;
 const PROXY = fileURLToPath(new URL("./endpoint-proxy.ts", import.meta.url));
+const PRUNE = fileURLToPath(new URL("./prune.ts", import.meta.url));
 const SKEWED_CLOCK = new URL("../skewed-clock.mjs", import.meta.url).href;
 const DISK_BYTES = 2 ** 31;
 
@@ -28,9 +29,12 @@ export class Site {
   readonly meshFile: string;
   readonly backup: string;
   readonly #clockFile: string;
+  readonly #isNamed: boolean;
   #proxy: ChildProcess | undefined;
 
-  constructor(number: number, host: Host, folder: string, chainFile: string, recorder: Recorder) {
+  /** @param isNamed whether others reach it by a host name, so that its address can change */
+  constructor(number: number, host: Host, folder: string, chainFile: string, recorder: Recorder, isNamed: boolean) {
+    this.#isNamed = isNamed;
     this.number = number;
     this.host = host;
     this.disk = join(folder, `site-${number}`);
@@ -42,7 +46,7 @@ export class Site {
     const service = (name: string, ...words: string[]): Service => {
       const log = join(recorder.folder, `${name}-${number}.log`);
       return new Service(
-        () => daemon([name, "run", "--data", this.data, ...words], log, environment, host),
+        (more) => daemon([name, "run", "--data", this.data, ...words, ...more], log, environment, host),
         (code) => recorder.add("exit", { site: number, daemon: name, code }),
       );
     };
@@ -50,12 +54,20 @@ export class Site {
     this.validator = service("validator", "--mesh", this.meshFile, "--side-port", String(PORT.side));
   }
 
+  get hostName(): string {
+    return this.#isNamed ? `site-${this.number}.test` : this.host.address;
+  }
+
+  get #listenHost(): string {
+    return this.#isNamed ? "0.0.0.0" : this.host.address;
+  }
+
   get rpc(): string {
-    return `http://${this.host.address}:${PORT.endpoint}`;
+    return `http://${this.hostName}:${PORT.endpoint}`;
   }
 
   get endpoint(): string {
-    return `${this.host.address}:${PORT.validator}`;
+    return `${this.hostName}:${PORT.validator}`;
   }
 
   async create(): Promise<void> {
@@ -63,13 +75,27 @@ export class Site {
     await mkdir(this.disk);
     await host.run("mount", ["-t", "tmpfs", "-o", `size=${DISK_BYTES},mode=700`, "tmpfs", this.disk]);
     await this.setClock(0);
-    const [program = "", ...words] = [...host.enter, process.execPath, ...TYPESCRIPT, PROXY, host.address];
+    const [program = "", ...words] = [...host.enter, process.execPath, ...TYPESCRIPT, PROXY, this.#listenHost];
     this.#proxy = spawn(program, [...words, `${PORT.endpoint}`, `${PORT.node}`], {
       stdio: ["pipe", "ignore", "inherit"],
     });
+    await this.initialise();
+  }
+
+  /** Creates the keys that its folder lacks, and its member file. */
+  async initialise(): Promise<void> {
     const identity = [`--operator=site-${this.number}`, "--scope=geo:u33", "--fast-keystore"];
-    const ports = [`--listen=${this.endpoint}`, `--chain-listen=${host.address}:${PORT.chain}`];
+    const ports = [
+      `--listen=${this.#listenHost}:${PORT.validator}`,
+      `--endpoint=${this.endpoint}`,
+      `--chain-listen=${this.#listenHost}:${PORT.chain}`,
+    ];
     await succeed(["validator", "init", "--data", this.data, ...identity, ...ports]);
+  }
+
+  /** Runs its stopped node until CometBFT has only the newest blocks. */
+  prune(): Promise<void> {
+    return this.host.run(process.execPath, [...TYPESCRIPT, PRUNE, this.data]);
   }
 
   /** Sets the clock of the validator and the bridge. The engines read the kernel's clock, which all sites share. */

@@ -14,7 +14,7 @@ const NETWORK = "198.18.77";
 export const NOWHERE = "02:00:00:00:ff:ff";
 
 export interface HostOptions {
-  /** Number from 1 to 254. */
+  /** Number from 1 to 100. */
   readonly number: number;
   /** Folder for Unix sockets. */
   readonly folder: string;
@@ -28,12 +28,21 @@ export class Host {
   readonly #dropped = new Set<string>();
   readonly #relays = new Map<number, Promise<ChildProcess>>();
 
+  #hasMoved = false;
+
   constructor(options: HostOptions) {
     this.#options = options;
   }
 
   get address(): string {
-    return `${NETWORK}.${this.#options.number}`;
+    return `${NETWORK}.${this.#options.number + (this.#hasMoved ? 100 : 0)}`;
+  }
+
+  /** Gives the host its other address. Its peers get no notice, and their packets to the previous address are lost. */
+  async move(): Promise<void> {
+    const previous = this.address;
+    this.#hasMoved = !this.#hasMoved;
+    await this.batch([`address delete ${previous}/24 dev e0`, `address add ${this.address}/24 dev e0`]);
   }
 
   /** Command prefix that runs a program on this host. */
