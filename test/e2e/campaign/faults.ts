@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { openNodeFolder } from "../../../src/chain/node-folder.js";
 import { chainStatus } from "../../../src/chain/operation.js";
-import { succeed } from "../processes.js";
+import { command, succeed } from "../processes.js";
 import { eventually } from "../waiting.js";
 import { type Consortium, publishAddresses } from "./consortium.js";
 import type { Behaviour } from "./endpoint-proxy.js";
@@ -122,7 +122,13 @@ const CAUSES: Causes = {
       validator.start();
       node.start();
       const words = ["chain", "replace", `site-${site.number}`, "--member", join(data, "member.json")];
-      for (const other of others) await eventually("an approval", () => succeed([...words, "--data", other.data]));
+      for (const other of others) {
+        await eventually("an approval", async () => {
+          const { code, stderr } = await command([...words, "--data", other.data], {}, other.host).ended;
+          if (code !== 0) throw new Error(stderr);
+          return true;
+        });
+      }
       await eventually("the new node votes", async () => (await site.votedHeight()) > 0 || undefined, 300);
       // A later restoration needs the new roster and the new keys.
       await copyFile(join(data, "chain/chain.json"), chainFile);
