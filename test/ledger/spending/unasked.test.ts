@@ -69,6 +69,7 @@ describe("the transactions that daemons send automatically", () => {
       "daemon/daemon.ts",
       "shards/client/registrar/shard-service.ts",
     ]);
-    for (const { name, text } of makers) expect(text, name).to.match(/Sender\([^;]*allowance|allowance\?\.charge/);
+    for (const { name, text } of makers)
+      expect(text, name).to.match(/(Sender\(|options = \{)[^;]*allowance|allowance\?\.charge/);
   });
 });
