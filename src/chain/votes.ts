@@ -23,12 +23,15 @@ const STALE_SECONDS = 20;
 const CONFIRMING_SECONDS = 8;
 const POLL_MILLISECONDS = 500;
 
-/** An absent vote has an empty address. A vote for no block counts, since its node takes part. */
+/** CometBFT's `BlockIDFlagCommit`. A node that only ever votes for no block helps to decide none. */
+const FOR_BLOCK = 2;
+
+const VOTE = v.object({ block_id_flag: v.integer(), validator_address: v.string() });
 const COMMIT = v.object({
   result: v.object({
     signed_header: v.object({
       header: v.object({ height: v.integer() }),
-      commit: v.object({ signatures: v.list(v.object({ validator_address: v.string() }), MAXIMUM_COMMITTEE) }),
+      commit: v.object({ signatures: v.list(VOTE, MAXIMUM_COMMITTEE) }),
     }),
   }),
 });
@@ -143,7 +146,9 @@ async function signersAt(
     const open = sought.filter((node) => !signers.includes(node));
     const found = open.length === 0 ? undefined : await commitAt(link, source.node, height);
     if (found === undefined) break;
-    const addresses = found.commit.signatures.map((vote) => vote.validator_address);
+    const addresses = found.commit.signatures.flatMap((vote) =>
+      vote.block_id_flag === FOR_BLOCK ? vote.validator_address : [],
+    );
     signers.push(...open.filter((node) => addresses.includes(addressOf(node))));
   }
   return signers;

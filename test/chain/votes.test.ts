@@ -14,6 +14,8 @@ const HEIGHT = 1_000;
 interface Scene {
   /** Returns the names in the commit that `source` shows for the block that is `depth` below the newest. */
   readonly signers?: (depth: number, source: string) => string;
+  /** The node whose votes are for no block. */
+  readonly abstains?: string;
   readonly unreachable?: string;
   readonly isHalted?: boolean;
   /** Of the newest block, by the local clock. */
@@ -32,7 +34,8 @@ async function votesIn(scene: Scene): Promise<Votes & { readonly states: string;
     const height = Number((request as { params: { height?: string } }).params.height ?? newest);
     const signatures = NODES.map(({ name, voteKey }) => {
       const address = createHash("sha256").update(voteKey, "hex").digest("hex").slice(0, 40).toUpperCase();
-      return { validator_address: signers(newest - height, source.name).includes(name) ? address : "" };
+      if (!signers(newest - height, source.name).includes(name)) return { block_id_flag: 1, validator_address: "" };
+      return { block_id_flag: name === scene.abstains ? 3 : 2, validator_address: address };
     });
     return JSON.stringify({ result: { signed_header: { header: { height: `${height}` }, commit: { signatures } } } });
   };
@@ -58,6 +61,10 @@ describe("the votes on a consortium's ledger", () => {
     const { count, states } = await signedAt(20);
     expect(count).to.deep.include({ voting: 3, missing: ["d"] });
     expect(states).to.equal("voting,voting,voting,silent");
+  });
+
+  it("does not count a node that always votes for no block", async () => {
+    expect((await votesIn({ abstains: "d" })).count).to.deep.include({ voting: 3, missing: ["d"] });
   });
 
   it("counts an unreachable node only while the newest blocks have its vote", async () => {
