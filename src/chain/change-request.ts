@@ -5,7 +5,16 @@ import { SwarmkeepError } from "../base/runtime/errors.js";
 import { formatEther } from "../base/statements/ether.js";
 import { quotedText, visibleText } from "../base/statements/text.js";
 import { when } from "../base/statements/time.js";
-import { type ChainNode, type Roster, ROSTER, allNodes, isSameNode, readChainData, rosterDigest } from "./roster.js";
+import {
+  type ChainNode,
+  type Roster,
+  ROSTER,
+  allNodes,
+  isSameNode,
+  nodeFingerprint,
+  readChainData,
+  rosterDigest,
+} from "./roster.js";
 import { type Credit, FORK_NAMES, GWEI, MAXIMUM_GWEI, scheduled } from "./rules.js";
 
 /** The parts of one change. Operators that make the same request for the same roster approve the same change. */
@@ -58,7 +67,7 @@ export function requestedRoster(from: Roster, request: ChangeRequest): Roster | 
 /** Returns one line for each difference, with the names and amounts that an approver has to check. */
 export function describeChange(from: Roster, next: Roster): string[] {
   const shown = (node: ChainNode): string =>
-    `${quotedText(node.name)} at ${visibleText(node.endpoint)}, vote key ${node.voteKey.slice(0, 16)}`;
+    `${quotedText(node.name)} at ${visibleText(node.endpoint)}, fingerprint ${nodeFingerprint(node)}`;
   const forks = FORK_NAMES.filter((name) => from.forks?.[name] !== next.forks?.[name]);
   return [
     ...without(allNodes(from), allNodes(next)).map((node) => `leaves       ${shown(node)}`),

@@ -95,6 +95,12 @@ export function isSameNode(one: ChainNode, other: ChainNode): boolean {
   return UNIQUE.every((field) => one[field] === other[field]);
 }
 
+/** Returns 128 bits of a hash over all fields of a node, which its operator can read out to the approvers. */
+export function nodeFingerprint(node: ChainNode): string {
+  const text = JSON.stringify(UNIQUE.map((field) => node[field]));
+  return createHash("sha256").update(text).digest("hex").slice(0, 32);
+}
+
 /** Returns whether a roster has nothing but voting nodes. */
 export function isPlain({ readers = [], forks, coin = [] }: Roster): boolean {
   return readers.length + scheduled(forks).length + coin.length === 0;

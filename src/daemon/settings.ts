@@ -29,7 +29,7 @@ import { type IpfsSettings, checkIpfsSettings, initialiseIpfs } from "../shards/
 import { SwarmkeepError } from "../base/statements/errors.js";
 import { isScope } from "../base/statements/scope.js";
 import { hasNode, openNodeFolder } from "../chain/node-folder.js";
-import type { ChainNode } from "../chain/roster.js";
+import { type ChainNode, nodeFingerprint } from "../chain/roster.js";
 import type { PostEvery } from "../committee/client/running-costs.js";
 import type { ValidatorKeys } from "../committee/node/validator-keys.js";
 import type { EntrySettings } from "../committee/node/office/membership.js";
@@ -145,11 +145,11 @@ export async function writeMemberFile(
   folder: DataFolder,
   account: string,
   operator: string,
-): Promise<Omit<MemberFile, "node">> {
+): Promise<Omit<MemberFile, "node"> & { readonly nodeFingerprint?: string }> {
   const member: MemberFile = { account, operator: id(operator), name: operator };
   const node = hasNode(folder.path) ? { name: operator, ...(await openNodeFolder(folder.path)).identity } : undefined;
   await writeAtomically(folder.file(MEMBER_FILE), `${JSON.stringify({ ...member, node }, null, 2)}\n`);
-  return member;
+  return node === undefined ? member : { ...member, nodeFingerprint: nodeFingerprint(node) };
 }
 
 /** Returns the operator's name in the folder's member file; undefined if that is missing or damaged, or has none. */

@@ -14,6 +14,7 @@ import {
   checkStep,
   isApproved,
   readChainData,
+  nodeFingerprint,
   rosterDigest,
   stepBetween,
 } from "../../src/chain/roster.js";
@@ -135,10 +136,16 @@ describe("a change of a ledger's roster", () => {
     expect(next(paid, { add: [e] })).not.to.have.property("coin");
   });
 
+  it("is described differently if any key of a new node is another", () => {
+    const described = (node: ChainNode) => describeChange(four, next(four, { add: [node] })).join();
+    for (const field of ["voteKey", "cometId", "gethId", "certificate"] as const) {
+      expect(described({ ...e, [field]: f[field] }), field).not.to.equal(described(e));
+    }
+  });
+
   it("is described with names and amounts", () => {
     const request = { remove: ["d"], add: [e], readers: [f], coin, forks: { bpo1: 86_400 } };
-    const shown = ({ name, endpoint, voteKey }: ChainNode) =>
-      `"${name}" at ${endpoint}, vote key ${voteKey.slice(0, 16)}`;
+    const shown = (node: ChainNode) => `"${node.name}" at ${node.endpoint}, fingerprint ${nodeFingerprint(node)}`;
     expect(describeChange(four, next(four, request))).to.deep.equal([
       `leaves       ${shown(d)}`,
       `votes        ${shown(e)}`,
@@ -174,6 +181,13 @@ describe("a change of a ledger's roster", () => {
       const from = next(four, { readers: [e] });
       const reports = [report(b), report(c), report(d, { height: 9e9 }), report(e, { height: 9e9 })];
       expect(obstacle(from, { coin }, ...reports)).to.equal(undefined);
+    });
+
+    it("not for nodes or readers that deny an ability which the roster needs already", () => {
+      const from = next(five, { readers: [f], forks: { bpo1: 9_000 } });
+      const reports = [b, c, d, e, f].map((node) => report(node, node === b ? {} : { abilities: undefined }));
+      expect(obstacle(from, { remove: ["d"] }, ...reports)).to.equal(undefined);
+      expect(obstacle(from, { forks: { bpo2: 9_000 } }, ...reports)).to.contain('the nodes of "c", "d", "e" run');
     });
 
     it("until all remaining nodes can read it", () => {

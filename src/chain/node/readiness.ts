@@ -7,7 +7,6 @@ import {
   type ChainNode,
   type Roster,
   type Step,
-  allNodes,
   isPlain,
   isSameNode,
   nextRoster,
@@ -28,12 +27,16 @@ const LAG_BLOCKS = 3;
 const among = (nodes: readonly ChainNode[], node: ChainNode): boolean => nodes.some((one) => isSameNode(one, node));
 const namesOf = (nodes: readonly ChainNode[]): string => nodes.map(({ name }) => quotedText(name)).join(", ");
 
-/** Names the nodes of the next roster that answer, but whose program cannot read a step. */
+/**
+ * Names the voting nodes of the next roster that answer, but whose program cannot read a step. A step needs only the
+ * abilities that the present roster does not, so that nodes cannot prevent their removal by denying one.
+ */
 export function outdatedNodes(from: Roster, step: Step, reports: readonly PeerReport[]): string | undefined {
   const next = nextRoster(from, step);
-  const needed = "seat" in step && isPlain(from) ? [] : [NEXT_ROSTER, ...scheduled(next.forks).map(([name]) => name)];
+  const forks = scheduled(next.forks).flatMap(([name]) => (from.forks?.[name] === undefined ? name : []));
+  const needed = "next" in step && isPlain(from) ? [NEXT_ROSTER, ...forks] : forks;
   const outdated = reports
-    .filter(({ node, abilities = [] }) => among(allNodes(next), node) && needed.some((one) => !abilities.includes(one)))
+    .filter(({ node, abilities = [] }) => among(next.nodes, node) && needed.some((one) => !abilities.includes(one)))
     .map(({ node }) => node);
   return outdated.length === 0 ? undefined : `the nodes of ${namesOf(outdated)} run a Swarmkeep that cannot read it`;
 }
