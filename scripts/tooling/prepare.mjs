@@ -38,7 +38,7 @@ function globalInstallation() {
   const address = process.env._PACOTE_NO_PREPARE_?.split("\n").at(-1);
   if (!address) return `cd "${process.cwd()}" && npm ci && npm install --global .`;
   const { name, version } = require("../../package.json");
-  return `npm pack "${address}" && npm install --global ./${name}-${version}.tgz`;
+  return `npm pack --allow-git=all "${address}" && npm install --global ./${name}-${version}.tgz`;
 }
 
 // Without development dependencies the program cannot be built.

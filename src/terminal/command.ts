@@ -10,6 +10,7 @@ import { Refusal } from "../base/encoding/refusal.js";
 import { during, observeDelays } from "../base/runtime/activity.js";
 import { readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
+import { installCommand } from "../base/runtime/installation.js";
 import { readStream } from "../base/runtime/limited-stream.js";
 import type { DurationLimits } from "../base/runtime/option-values.js";
 import { isStandardOutput } from "../base/runtime/output.js";
@@ -218,8 +219,7 @@ export async function loaded<T>(name: string, load: () => Promise<T>): Promise<T
     throw new SwarmkeepError(`\`swarmkeep ${name}\` requires packages that are not installed`, {
       kind: "environment",
       code: "package-missing",
-      advice:
-        "Repeat the installation with --include=optional (docs/begin/install.md): without its optional packages Swarmkeep contains only the device agent.",
+      advice: `Without its optional packages, Swarmkeep contains only the device agent. Install them: ${installCommand("optional")}`,
       cause,
     });
   }

@@ -137,7 +137,7 @@ describe("the package", function () {
 
   it("refuses a global installation from git, and prints commands that install the program", async () => {
     expect(refusal.code, refusal.stderr).to.equal(1);
-    expect(refusal.stderr).to.contain(`npm pack "${address}#`);
+    expect(refusal.stderr).to.contain(`npm pack --allow-git=all "${address}#`);
     expect(await run("bin/swarmkeep --help", prefix, OLDER)).to.match(/^Usage: swarmkeep/);
   });
 

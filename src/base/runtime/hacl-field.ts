@@ -9,6 +9,7 @@ import { createRequire } from "node:module";
 import { toBytes } from "../crypto/bytes.js";
 import type { Field } from "../crypto/ecdsa/engine.js";
 import { SwarmkeepError } from "../statements/errors.js";
+import { installCommand } from "./installation.js";
 
 const BYTES = 32;
 /** The stack bytes to erase: enough for the deepest function, exponentiation, with its 512-byte table. */
@@ -42,7 +43,7 @@ function packageFiles(from: string): { loader: Loader; paths: { name: string; pa
     throw new SwarmkeepError("threshold ECDSA needs the package hacl-wasm, which is not installed", {
       kind: "environment",
       code: "ecdsa-unavailable",
-      advice: "Repeat the installation with --include=optional (docs/begin/install.md).",
+      advice: `Install the optional packages: ${installCommand("optional")}`,
       cause,
     });
   }

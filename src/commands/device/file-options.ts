@@ -2,6 +2,7 @@
 import { type Command, Option } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { installCommand } from "../../base/runtime/installation.js";
 import { readPkcs12Password } from "../../base/runtime/passphrase.js";
 import { choose, parseIssuer } from "../shared/options.js";
 import { COMBINED_PEM, type TlsFolderOptions, type TlsForm } from "../../device/tls/tls-folder.js";
@@ -66,8 +67,7 @@ async function pkcs12(file: string | undefined): Promise<TlsForm> {
     throw new SwarmkeepError("--form pkcs12 requires the package pkijs, which is not installed", {
       kind: "environment",
       code: "package-missing",
-      advice:
-        "Repeat the installation with --include=optional (docs/begin/install.md), or run `npm install pkijs@4` beside it.",
+      advice: `Install it: ${installCommand(["pkijs@4"])}`,
       cause,
     });
   });

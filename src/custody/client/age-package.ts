@@ -3,6 +3,7 @@
  * have age itself, and `age-plugin-swarmkeep` needs no package.
  */
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { installCommand } from "../../base/runtime/installation.js";
 
 /** The version to install, for error messages. */
 const PACKAGE = "age-encryption@0.3.1";
@@ -41,7 +42,7 @@ export async function loadAge(): Promise<AgeEncryption> {
     throw new SwarmkeepError("age files need the package age-encryption, which is not installed", {
       kind: "environment",
       code: "age-missing",
-      advice: `Run: npm install ${PACKAGE}; or use the program age.`,
+      advice: `Use the program age, or install the package: ${installCommand([PACKAGE])}`,
       cause,
     });
   }

@@ -13,6 +13,7 @@ import type { CID } from "multiformats/cid";
 import { type Endpoint, formatEndpoint } from "../../base/net/endpoint.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { installCommand } from "../../base/runtime/installation.js";
 import { cidOf } from "../keys/cid.js";
 
 /** Packages to install, as arguments of `npm install`. */
@@ -140,7 +141,7 @@ async function loadIpfs(): Promise<Packages> {
     throw new SwarmkeepError("the IPFS store needs packages that are not installed", {
       kind: "environment",
       code: "ipfs-missing",
-      advice: `Run: npm install ${IPFS_PACKAGES.join(" ")}`,
+      advice: `Install them: ${installCommand(IPFS_PACKAGES)}`,
       cause,
     });
   }

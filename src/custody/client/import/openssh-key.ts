@@ -6,6 +6,7 @@ import { ed25519 } from "@noble/curves/ed25519.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { SSH_ED25519, SshReader } from "../../core/ssh-format.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { installCommand } from "../../../base/runtime/installation.js";
 import { unreadableKey, unsupportedKey, wrongKeyPassphrase } from "./key-file-errors.js";
 import { type SecretKey, ecdsaSecret, ed25519Secret } from "./secret-key.js";
 
@@ -139,7 +140,7 @@ async function derive(passphrase: Uint8Array, salt: Uint8Array, length: number, 
     throw new SwarmkeepError("a key with a passphrase needs the package bcrypt-pbkdf, which is not installed", {
       kind: "environment",
       code: "bcrypt-missing",
-      advice: "Run: npm install bcrypt-pbkdf@1.0.2",
+      advice: `Install the optional packages: ${installCommand("optional")}`,
       cause,
     });
   });
