@@ -1,5 +1,6 @@
 /** Errors of the operating system, and exit codes. */
 import { type ErrorKind, SwarmkeepError } from "../statements/errors.js";
+import { isService } from "./service.js";
 
 export { SwarmkeepError } from "../statements/errors.js";
 
@@ -12,9 +13,22 @@ const EXIT_CODES: Readonly<Record<ErrorKind, number>> = {
   network: 5,
 };
 
-/** Returns the exit code for `error`: 1 internal, 2 usage, 3 environment, 4 refused, 5 network. */
+/** Codes of a secret that only a person can correct. */
+const REFUSED_SECRETS: ReadonlySet<string> = new Set([
+  "wrong-passphrase",
+  "wrong-pin",
+  "pin-locked",
+  "pin-final-try",
+  "pin-refused-before",
+]);
+
+/**
+ * Returns the exit code for `error`: 1 internal, 2 usage, 3 environment, 4 refused, 5 network. A service reports a
+ * refused secret with 4 instead of 3, since the units of all versions restart after 3.
+ */
 export function exitCode(error: unknown): number {
-  return error instanceof SwarmkeepError ? EXIT_CODES[error.kind] : EXIT_CODES.internal;
+  if (!(error instanceof SwarmkeepError)) return EXIT_CODES.internal;
+  return EXIT_CODES[isService() && REFUSED_SECRETS.has(error.code) ? "refused" : error.kind];
 }
 
 /** Whether `error` is a typed error with this code. */

@@ -3,7 +3,11 @@
  * module or in software such as SoftHSM2. The binding to the vendor's library, `pkcs11js`, is an optional peer
  * dependency, loaded on first use.
  */
+import { randomBytes } from "node:crypto";
+
 import { SwarmkeepError } from "../statements/errors.js";
+import { installCommand } from "./installation.js";
+import { expectSafeLogin, recordRefusal } from "./pin-guard.js";
 import { CKA, CKF, CKK, CKM, CKO, CKR, CKU_USER } from "./pkcs11-constants.js";
 
 /** Location of a key. Contains no secret. */
@@ -43,7 +47,7 @@ interface Binding {
   load(path: string): void;
   C_Initialize(): void;
   C_GetSlotList(tokenPresent: boolean): Buffer[];
-  C_GetTokenInfo(slot: Buffer): { readonly label: string };
+  C_GetTokenInfo(slot: Buffer): { readonly label: string; readonly flags: number };
   C_OpenSession(slot: Buffer, flags: number): Buffer;
   C_CloseSession(session: Buffer): void;
   C_Login(session: Buffer, user: number, pin: string): void;
@@ -81,6 +85,7 @@ const SESSION_OVER: ReadonlySet<number> = new Set([
   CKR.notInitialized,
 ]);
 const KEY_BYTES = 32;
+const ID_BYTES = 16;
 /** Object identifiers of the curves in DER: 1.3.132.0.10 and 1.2.840.10045.3.1.7 (SEC 2). */
 const CURVES = {
   secp256k1: Buffer.of(0x06, 0x05, 0x2b, 0x81, 0x04, 0x00, 0x0a),
@@ -110,7 +115,7 @@ const CONFINED: readonly (readonly [number, boolean, string])[] = [
 /**
  * Opens an existing key in a token.
  * @throws SwarmkeepError `pkcs11-missing`, `pkcs11-module`, `token-absent`, `token-ambiguous`, `wrong-pin`,
- * `pin-locked`, `token-key-absent`, `token-key-exportable`, `token-failed`
+ * `pin-locked`, `pin-final-try`, `pin-refused-before`, `token-key-absent`, `token-key-exportable`, `token-failed`
  */
 export async function openTokenKey(place: TokenKeyLocation, pin: string): Promise<TokenKey> {
   const { sign, close } = keyOf(await loadBinding(place), place, pin, HMAC_SHA256);
@@ -146,7 +151,8 @@ export async function createTokenSigner(
   const binding = await loadBinding(place);
   return inSession(binding, place, pin, (session) => {
     if (findKey(binding, session, place, CKO.privateKey) !== undefined) return false;
-    const kept = keptAs(place, CKK.ec);
+    // OpenSSL and other TLS software find the other half of a key pair by CKA_ID.
+    const kept = [...keptAs(place, CKK.ec), { type: CKA.id, value: randomBytes(ID_BYTES) }];
     binding.C_GenerateKeyPair(
       session,
       { mechanism: CKM.ecKeyPairGen },
@@ -294,7 +300,7 @@ async function loadBinding({ module }: TokenKeyLocation): Promise<Binding> {
     throw new SwarmkeepError("keys in a token need the package pkcs11js, which is not installed or was not compiled", {
       kind: "environment",
       code: "pkcs11-missing",
-      advice: `Run: npm install ${PKCS11_PACKAGE} (it is compiled, for which it needs Python, make and a C compiler).`,
+      advice: `Install it, with Python, make and a C compiler present: ${installCommand([PKCS11_PACKAGE], { compiles: true })}`,
       cause,
     });
   }
@@ -337,12 +343,15 @@ function openSession(binding: Binding, place: TokenKeyLocation, pin: string): Bu
       details: { ...place },
     });
   }
+  const login = { module: place.module, token: place.token, pin };
+  expectSafeLogin(login, (binding.C_GetTokenInfo(first.slot).flags & CKF.userPinFinalTry) !== 0);
   const session = binding.C_OpenSession(first.slot, CKF.serial | CKF.writable);
   try {
     binding.C_Login(session, CKU_USER, pin);
   } catch (error) {
     // All sessions of a process share the login.
     if (codeOf(error) !== CKR.userAlreadyLoggedIn) {
+      if (WRONG_PIN.has(codeOf(error) ?? -1)) recordRefusal(login, error);
       binding.C_CloseSession(session);
       throw error;
     }

@@ -10,7 +10,7 @@ export const EXIT_CODES = [
   "a fault in the program",
   "invalid usage",
   "a problem of this machine: a file, a disk, a port, a passphrase",
-  "refused by another party, or a failed check",
+  "refused by another party, or a failed check; in a systemd service also a wrong passphrase or PIN",
   "a network problem: waiting may help",
 ] as const;
 

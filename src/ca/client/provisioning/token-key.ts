@@ -2,7 +2,6 @@
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
-import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { DataFolder } from "../../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -30,24 +29,7 @@ export async function storedTokenKey(folder: DataFolder): Promise<(KeyInToken & 
   if (!/^0[23][0-9a-f]{64}$/.test(name)) throw damaged(folder.file(TOKEN_FILE), "name must be a public key");
   const key: DeviceKey = { type: KEY_TYPE.p256, bytes: hexToBytes(name) };
   const { signerAt } = await import("../roots/root-token.js");
-  const sign = signerAt(place, key, otherKey);
-  // Sign one at a time and remember a wrong PIN. Otherwise the agent's retries would lock the token within seconds.
-  const signing = new WorkQueue();
-  let wrongPin: SwarmkeepError | undefined;
-  return {
-    place,
-    key,
-    sign: (message) =>
-      signing.run(async () => {
-        if (wrongPin !== undefined) throw wrongPin;
-        try {
-          return await sign(message);
-        } catch (error) {
-          if (error instanceof SwarmkeepError && error.code === "wrong-pin") wrongPin = error;
-          throw error;
-        }
-      }),
-  };
+  return { place, key, sign: signerAt(place, key, otherKey) };
 }
 
 function otherKey({ token, key }: TokenKeyLocation): SwarmkeepError {
