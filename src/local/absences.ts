@@ -4,6 +4,8 @@ import { SwarmkeepError } from "../base/runtime/errors.js";
 export class Absences {
   /** Names of the validators that do not run. */
   readonly names = new Set<string>();
+  /** The first error of each validator that has failed. */
+  readonly failures = new Map<string, SwarmkeepError>();
   readonly #limit: number;
   #say: (text: string) => void;
 
@@ -22,6 +24,7 @@ export class Absences {
     if (this.names.has(name)) return;
     if (!(error instanceof SwarmkeepError) || this.names.size >= this.#limit) throw error;
     this.names.add(name);
+    this.failures.set(name, error);
     this.#say(`  Continuing without ${name}: ${error.message}. ${error.advice}`);
   }
 }

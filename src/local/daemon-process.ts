@@ -75,9 +75,10 @@ export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess
       if (stopping) return resolve(undefined);
       // Read no error from the log if a signal killed the process: it wrote none, and the log may end with an earlier
       // process's error.
-      void (signal === null ? lastError(logFile) : Promise.resolve("")).then((line) =>
-        resolve(endedError(options, `ended with ${signal ?? `exit code ${code}`}${line}`)),
-      );
+      void (signal === null ? lastError(logFile) : Promise.resolve(undefined)).then((last) => {
+        const said = last === undefined ? "" : `: ${last.message}`;
+        resolve(endedError(options, `ended with ${signal ?? `exit code ${code}`}${said}`, last));
+      });
     });
   });
   killAtExit(child);
@@ -134,12 +135,11 @@ function endedError({ name, logFile, endCode }: DaemonOptions, how: string, caus
  * Returns the last error that the command wrote to its log file in `--json` format. Ordinary log lines begin
  * differently, and are skipped.
  */
-async function lastError(logFile: string): Promise<string> {
+async function lastError(logFile: string): Promise<{ readonly code: string; readonly message: string } | undefined> {
   const text = await readLimited(logFile, 1 << 26).then(
     (content) => Buffer.from(content).toString("utf8"),
     () => "",
   );
   const line = text.split("\n").findLast((candidate) => candidate.startsWith('{"error":{'));
-  const failure = v.tryJson(v.object({ error: v.object({ message: v.string() }) }), line);
-  return failure === undefined ? "" : `: ${failure.error.message}`;
+  return v.tryJson(v.object({ error: v.object({ code: v.string(), message: v.string() }) }), line)?.error;
 }

@@ -59,6 +59,7 @@ export async function superviseValidators(
       supervise(
         {
           process: running.validators.find(({ name }) => name === validatorName(number)),
+          failure: running.absences.failures.get(validatorName(number)),
           start: (ended) => startLocalValidator(workspace, running, number, ended),
         },
         (text) => say(`\n${text}`),

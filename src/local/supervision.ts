@@ -10,17 +10,27 @@ const STEADY = 60_000;
 export interface Supervised {
   /** Undefined if its first start failed. */
   readonly process: DaemonProcess | undefined;
+  /** Why its first start failed. */
+  readonly failure?: unknown;
   /** Starts the process, replacing the process that ended. */
   readonly start: (ended: DaemonProcess | undefined) => Promise<DaemonProcess>;
 }
 
-/** Resolves when the signal is aborted and the last process has ended. */
+/** Whether a process has failed on its passphrase: by its own error, which is the cause, or before it was started. */
+function isLockedOut(error: unknown): error is Error {
+  const errors = error instanceof Error ? [error, error.cause] : [];
+  return errors.some((one) => (one as { readonly code?: unknown } | undefined)?.code === "wrong-passphrase");
+}
+
+/** Resolves when the signal is aborted and the last process has ended, or when the passphrase is refused. */
 export async function supervise(
-  { process: first, start }: Supervised,
+  { process: first, failure: firstFailure, start }: Supervised,
   say: (text: string) => void,
   signal: AbortSignal,
   clock: Clock = systemClock,
 ): Promise<void> {
+  const giveUp = ({ message }: Error): void => say(`${message}; correct its folder, and start \`swarmkeep up\` again.`);
+  if (first === undefined && isLockedOut(firstFailure)) return giveUp(firstFailure);
   let [current, failures, told] = [first, 0, ""];
   while (!signal.aborted) {
     const [ended, since] = [current, clock.now()];
@@ -36,6 +46,7 @@ export async function supervise(
       try {
         current = await start(ended);
       } catch (error) {
+        if (isLockedOut(error)) return giveUp(error);
         const message = error instanceof Error ? error.message : String(error);
         if (message !== told && !signal.aborted) say(`${message}; trying again until it starts.`);
         told = message;

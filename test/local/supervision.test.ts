@@ -35,6 +35,27 @@ describe("the supervision of a validator", () => {
     ]);
   });
 
+  it("tries no refused passphrase again, whether the first start or a later one has failed on it", async () => {
+    const own = refused("wrong-passphrase", "the passphrase does not open it", "Give another.");
+    const ended = Object.assign(failure("it ended"), { cause: { code: "wrong-passphrase" } });
+    const clock = { ...systemClock, sleep: async () => undefined };
+    for (const [first, expected] of [
+      [own, 0],
+      [ended, 0],
+      [failure("a file is damaged"), 1],
+    ] as const) {
+      const [stop, said] = [new AbortController(), [] as string[]];
+      let starts = 0;
+      const start = async (): Promise<DaemonProcess> => {
+        if (++starts > 1) stop.abort();
+        throw ended;
+      };
+      await supervise({ process: undefined, failure: first, start }, (text) => said.push(text), stop.signal, clock);
+      expect(starts).to.equal(expected);
+      expect(said.join()).to.contain("start `swarmkeep up` again");
+    }
+  });
+
   it("lets a mesh start without as many validators as may be faulty, and no more", () => {
     const absences = new Absences(1);
     for (const _ of [1, 2]) absences.tolerate("validator 2", failure("first"));
