@@ -42,7 +42,7 @@ async function answered(
   try {
     return await endpoint.sendBatch(method, batch);
   } catch (error) {
-    const refused = error instanceof LedgerError && (error.code === "not-json-rpc" || error.code === "too-large");
+    const refused = error instanceof LedgerError && ["not-json-rpc", "access-denied", "too-large"].includes(error.code);
     if (refused) return batch.map(() => undefined);
     throw error;
   }

@@ -33,12 +33,19 @@ const MAYBE_TOO_LARGE: ReadonlySet<LedgerErrorCode> = new Set([
   "refused",
   "timeout",
   "not-json-rpc",
+  "access-denied",
   "rate-limited",
   "rpc",
   "too-large",
 ]);
 /** If even a single block fails with one of these errors, the node or the connection is at fault, and not the size. */
-const NOT_ABOUT_SIZE: ReadonlySet<LedgerErrorCode> = new Set(["bad-answer", "refused", "timeout", "rate-limited"]);
+const NOT_ABOUT_SIZE: ReadonlySet<LedgerErrorCode> = new Set([
+  "access-denied",
+  "bad-answer",
+  "refused",
+  "timeout",
+  "rate-limited",
+]);
 
 export interface Part<T> {
   /** The last block of `result`. */

@@ -10,7 +10,7 @@ import { AnswerTooLarge, RequestTimeout } from "../base/net/http-request.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 import { JsonPoster } from "../base/net/json-poster.js";
 import { BlockRanges } from "./block-ranges.js";
-import { LedgerError } from "./errors.js";
+import { LedgerError, accessDenied } from "./errors.js";
 import { LAG_BLOCKS, blockAskedFor, historyMissing, reportsPruning } from "./pruning.js";
 import { JsonRpcSocket } from "./socket.js";
 
@@ -154,7 +154,7 @@ class NodeEndpoint {
 
   /**
    * Returns the `result` of a JSON-RPC call.
-   * @throws LedgerError `refused`, `timeout`, `not-json-rpc`, `too-large`, `rate-limited`, `wrong-chain`,
+   * @throws LedgerError `refused`, `timeout`, `not-json-rpc`, `access-denied`, `too-large`, `rate-limited`, `wrong-chain`,
    * `history-missing`, `rpc`
    */
   async send(method: string, params: readonly unknown[] = []): Promise<unknown> {
@@ -166,7 +166,7 @@ class NodeEndpoint {
    * Returns the results of one method for several lists of parameters, in one request: a JSON-RPC 2.0 batch (section
    * 6), or consecutive messages on a WebSocket. A result is undefined if the node did not answer that call: some nodes
    * support no batches, or only short ones.
-   * @throws LedgerError `refused`, `timeout`, `not-json-rpc`, `too-large`, `rate-limited`, `wrong-chain`
+   * @throws LedgerError `refused`, `timeout`, `not-json-rpc`, `access-denied`, `too-large`, `rate-limited`, `wrong-chain`
    */
   async sendBatch(method: string, lists: readonly (readonly unknown[])[]): Promise<unknown[]> {
     await this.#checkChain();
@@ -363,6 +363,9 @@ class NodeEndpoint {
     });
     const { status, headers } = answer;
     if (status === 429) throw this.#rateLimited(headers["retry-after"]);
+    // Some providers refuse one method with this status and a JSON-RPC error, which says more.
+    if ((status === 401 || status === 403) && v.tryJson(RPC_REFUSAL, answer.body) === undefined)
+      throw accessDenied(this.label, status);
     return v.readJson(v.unknown(), answer.body, () => this.#notJsonRpc(`HTTP ${status}`));
   }
 
@@ -411,6 +414,8 @@ class NodeEndpoint {
 
 /** Opens the endpoint of one node. */
 export const Endpoint = NodeEndpoint;
+
+const RPC_REFUSAL = v.object({ error: v.object({ message: v.string() }) });
 
 function isRateLimit(code: unknown, said: string): boolean {
   if (code === 429) return true;

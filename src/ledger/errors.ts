@@ -7,6 +7,11 @@ const CODES = {
   timeout: ["network", "Check the load of the node and the network connection to it."],
   /** the server at the endpoint does not speak JSON-RPC */
   "not-json-rpc": ["network", "Check the endpoint's address: another program answers there."],
+  /** the endpoint, or a firewall in front of it, denies access (HTTP 401 or 403) */
+  "access-denied": [
+    "network",
+    "Check the access key in the endpoint's address, and whether its provider or firewall admits this machine.",
+  ],
   /** the endpoint limits the rate of requests (HTTP 429, or an equivalent JSON-RPC error) */
   "rate-limited": ["network", "Use your own node, or a provider plan that allows more requests."],
   /** an answer exceeds this program's limit, or the endpoint refuses even the smallest request */
@@ -108,6 +113,7 @@ const TRANSIENT_ERRORS: ReadonlySet<LedgerErrorCode> = new Set([
   "refused",
   "timeout",
   "not-json-rpc",
+  "access-denied",
   "rate-limited",
   "too-large",
   "rpc",
@@ -121,4 +127,9 @@ const TRANSIENT_ERRORS: ReadonlySet<LedgerErrorCode> = new Set([
 /** Whether waiting and trying again can help. */
 export function isTransientLedgerError(error: unknown): boolean {
   return error instanceof LedgerError && TRANSIENT_ERRORS.has(error.code);
+}
+
+/** Returns the error for an endpoint that has answered with HTTP 401 or 403. */
+export function accessDenied(label: string, status: number): LedgerError {
+  return new LedgerError("access-denied", `the ledger endpoint ${label} refuses access (HTTP ${status})`, { status });
 }

@@ -6,8 +6,9 @@ import { WebSocket } from "ws";
 
 import * as v from "../base/encoding/schema.js";
 import { isJsonObject } from "../base/statements/json.js";
-import { LedgerError } from "./errors.js";
+import { LedgerError, accessDenied } from "./errors.js";
 import { outgoingAgent } from "../base/net/outgoing-agent.js";
+import { USER_AGENT } from "../base/net/user-agent.js";
 
 interface Pending {
   readonly resolve: (answer: unknown) => void;
@@ -41,11 +42,16 @@ export class JsonRpcSocket {
     socket.addEventListener("close", () => this.#end());
   }
 
-  /** @throws LedgerError `refused` or `timeout`. */
+  /** @throws LedgerError `refused`, `access-denied` or `timeout`. */
   static open(url: string, label: string, timeoutMs: number): Promise<JsonRpcSocket> {
     return new Promise((resolve, reject) => {
       const agent = outgoingAgent(new URL(url).protocol, { stopDialling: AbortSignal.timeout(timeoutMs + 1) });
-      const socket = new WebSocket(url, { agent, maxPayload: MAXIMUM_MESSAGE_BYTES, perMessageDeflate: false });
+      const socket = new WebSocket(url, {
+        agent,
+        headers: USER_AGENT,
+        maxPayload: MAXIMUM_MESSAGE_BYTES,
+        perMessageDeflate: false,
+      });
       const timer = setTimeout(() => {
         reject(new LedgerError("timeout", `the ledger endpoint ${label} did not open in ${timeoutMs} ms`));
         socket.terminate();
@@ -53,6 +59,10 @@ export class JsonRpcSocket {
       socket.addEventListener("open", () => {
         clearTimeout(timer);
         resolve(new JsonRpcSocket(label, socket));
+      });
+      socket.once("unexpected-response", (_, { statusCode: status }) => {
+        if (status === 401 || status === 403) reject(accessDenied(label, status));
+        socket.terminate();
       });
       // This listener also fires for errors after the connection has opened; the socket then closes.
       socket.addEventListener("error", () => {

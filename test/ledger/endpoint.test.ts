@@ -210,11 +210,34 @@ describe("ledger endpoint", () => {
     });
   });
 
+  it("names itself over HTTP and WebSocket, and reports a firewall's 403 as a refusal of access", async () => {
+    const agents: unknown[] = [];
+    const firewall = createServer((request, response) => {
+      agents.push(request.headers["user-agent"]);
+      response.writeHead(403).end("<html>blocked</html>");
+    });
+    await new Promise<void>((resolve) => firewall.listen(0, "127.0.0.1", resolve));
+    try {
+      for (const scheme of ["http", "ws"]) {
+        const endpoint = endpointOf(`${scheme}://127.0.0.1:${(firewall.address() as AddressInfo).port}`);
+        const { code, message } = await failure(endpoint.send("eth_blockNumber")).finally(() => endpoint.close());
+        expect(code, scheme).to.equal("access-denied");
+        expect(message).to.contain("refuses access (HTTP 403)");
+      }
+      expect(agents).to.deep.equal(["swarmkeep", "swarmkeep"]);
+    } finally {
+      firewall.close().closeAllConnections();
+    }
+  });
+
   const plain: readonly [LedgerErrorCode, number, string][] = [
     ["not-json-rpc", 200, "<html>hello</html>"],
     ["not-json-rpc", 200, "null"],
     ["not-json-rpc", 200, "{}"],
     ["not-json-rpc", 502, "Bad Gateway"],
+    ["access-denied", 401, "invalid project id"],
+    ["access-denied", 403, '{"message":"Forbidden"}'],
+    ["rpc", 403, '{"jsonrpc":"2.0","id":1,"error":{"code":-32601,"message":"not in your plan"}}'],
     ["rate-limited", 429, "{}"],
     ["rate-limited", 200, '{"jsonrpc":"2.0","id":1,"error":{"code":-32005,"message":"slow down"}}'],
     ["rpc", 200, '{"jsonrpc":"2.0","id":1,"error":{"code":-32601,"message":"no such method"}}'],

@@ -12,6 +12,7 @@ import { proxyRefused } from "./dialling.js";
 import { allowanceFor } from "./link-speed.js";
 import { connectTimeOf, outgoingAgent } from "./outgoing-agent.js";
 import { endpointOfUrl, proxyFor } from "./proxy-settings.js";
+import { USER_AGENT } from "./user-agent.js";
 
 export interface BoundedRequest extends Omit<RequestOptions, "signal" | "timeout"> {
   /**
@@ -53,13 +54,14 @@ export async function httpRequest(url: URL | string, request: BoundedRequest): P
   const asked = {
     ...urlToHttpOptions(target),
     ...options,
+    headers: { ...USER_AGENT, ...(options.headers as object) },
     agent: options.agent ?? outgoingAgent(target.protocol),
     stopDialling: givenUp.signal,
   };
   // Many proxies allow CONNECT only for TLS, so send plain HTTP to the proxy with an absolute URL.
   const forwarded = proxy && {
     path: target.origin + asked.path,
-    headers: { ...(asked.headers as object), ...proxy.headers },
+    headers: { ...asked.headers, ...proxy.headers },
   };
   const outgoing = (isSecure ? requestHttps : requestHttp)({ ...asked, ...forwarded });
   let timer: NodeJS.Timeout | undefined;

@@ -8,6 +8,7 @@ import { type Endpoint, formatEndpoint } from "./endpoint.js";
 import { decodeError } from "./error-body.js";
 import type { ForwardProxy } from "./proxy-settings.js";
 import { TLS_PROFILE } from "./tls-profile.js";
+import { USER_AGENT } from "./user-agent.js";
 
 /**
  * Returns a stream to `target`. The relay is not authenticated: the caller makes a TLS connection through it.
@@ -32,7 +33,7 @@ export function openProxyTunnel(
   signal: AbortSignal,
 ): Promise<Socket> {
   const path = formatEndpoint(target);
-  const headers = { host: path, connection: "keep-alive", ...proxy.headers };
+  const headers = { host: path, connection: "keep-alive", ...USER_AGENT, ...proxy.headers };
   return tunnelOf(requestPlain({ createConnection: () => socket, method: "CONNECT", path, headers }), proxy, signal);
 }
 

@@ -48,6 +48,8 @@ export class Mirror {
         readsBody: (status) => status === 200,
         signal,
       });
+      if (answer.status === 401 || answer.status === 403)
+        throw new Error(`it, or a firewall in front of it, refuses access to ${path} (HTTP ${answer.status})`);
       if (answer.status !== 200) throw new Error(`the status of ${path} is ${answer.status}`);
       onAnswer?.(answer);
       return new Uint8Array(answer.body);

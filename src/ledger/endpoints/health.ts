@@ -28,6 +28,7 @@ export interface EndpointLog {
 const FAULTS: Partial<Record<LedgerErrorCode, Fault>> = {
   refused: "unreachable",
   "not-json-rpc": "unreachable",
+  "access-denied": "unreachable",
   "rate-limited": "unreachable",
   timeout: "slow",
   "wrong-chain": "wrong",
