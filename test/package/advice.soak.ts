@@ -1,8 +1,8 @@
 /**
  * Scenario: a user installs Swarmkeep, lacks pkcs11js, and runs the command of the error, with the oldest and the newest
- * npm. It compiles that package four times, so only `npm run soak -- --npm` runs it.
+ * npm. It compiles that package six times, so only `npm run soak -- --npm` runs it.
  */
-import { mkdir, writeFile } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -13,6 +13,25 @@ import { run } from "../tools.js";
 
 const CHECKOUT = fileURLToPath(new URL("../..", import.meta.url));
 const VERSIONS = ["12.2.3", "10.9.4"];
+const INSTALLATIONS = [
+  {
+    kind: "global",
+    below: "lib/node_modules/swarmkeep",
+    script: "npm install --global --prefix $PREFIX_FOLDER ./package.tgz",
+  },
+  {
+    kind: "project",
+    below: "node_modules/swarmkeep",
+    script: "echo {} > $PREFIX_FOLDER/package.json; npm install --omit=optional --prefix $PREFIX_FOLDER ./package.tgz",
+  },
+  {
+    // A built checkout, without its tools.
+    kind: "checkout",
+    below: ".",
+    script: `tar -xzf package.tgz --strip-components 1 -C $PREFIX_FOLDER; cd $PREFIX_FOLDER
+      npm pkg delete scripts devDependencies optionalDependencies; npm install`,
+  },
+];
 /** Prints the error for a token whose library does not exist. */
 const PROBE = `import(process.argv[1] + "/dist/src/base/runtime/pkcs11.js")
   .then(({ openTokenKey }) => openTokenKey({ module: "/none.so" }))
@@ -46,15 +65,13 @@ describe("the advice to install a package", function () {
   after(removeScratchFolders);
 
   for (const version of VERSIONS) {
-    for (const kind of ["global", "project"]) {
+    for (const { kind, script, below } of INSTALLATIONS) {
       it(`works in a ${kind} installation with npm ${version}`, async () => {
         const prefix = join(folder, `${kind}-${version}`);
         await mkdir(prefix);
-        if (kind === "project") await writeFile(join(prefix, "package.json"), "{}");
-        const [option, below] = kind === "global" ? ["--global", "lib"] : ["--omit=optional", "."];
         expect(await outputOf("npm --version", version)).to.equal(version);
-        await outputOf(`npm install ${option} --prefix ${prefix} ./package.tgz`, version);
-        const installed = join(prefix, below, "node_modules", "swarmkeep");
+        await outputOf(`PREFIX_FOLDER=${prefix}; ${script}`, version);
+        const installed = join(prefix, below);
         const probe = `node -e "$PROBE" ${installed}`;
         const command = /^pkcs11-missing .*?: (npm .*)$/.exec(await outputOf(probe))?.[1];
         expect(command).to.be.a("string");

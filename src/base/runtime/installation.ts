@@ -41,7 +41,8 @@ export function installCommand(packages: readonly string[] | "optional", options
   if (packages === "optional") {
     return `npm install ${place} --include=optional${kind === "global" ? " ./swarmkeep-VERSION.tgz" : ""}`;
   }
-  const install = `npm install ${place} ${kind === "checkout" ? "--no-save " : ""}${packages.join(" ")}`;
+  // In a checkout the packages are optional peers, which npm 11 and 12 skip unless they are given another type.
+  const install = `npm install ${place} ${kind === "checkout" ? "--save-dev --no-save " : ""}${packages.join(" ")}`;
   if (!compiles) return install;
   const names = packages.map((one) => one.slice(0, one.lastIndexOf("@")));
   if (kind === "global") return `${install} --allow-scripts=${names.join(",")}`;

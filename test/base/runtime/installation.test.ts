@@ -30,7 +30,7 @@ describe("the command that installs a package", () => {
 
   it("leaves the files of a checkout unchanged", () => {
     expect(installCommand(["c@2"], { folder: "/srv/swarmkeep" })).to.equal(
-      "npm install --prefix /srv/swarmkeep --no-save c@2",
+      "npm install --prefix /srv/swarmkeep --save-dev --no-save c@2",
     );
     expect(installCommand(["c@2"], { folder: "/srv/swarmkeep", compiles: true })).not.to.contain("npm pkg");
   });
