@@ -7,6 +7,7 @@
  * `npm run soak -- --contracts 500 [--seed 7]`: that many runs of the model of the contracts (test/contracts/system).
  * `npm run soak -- --issuance 200 [--seed 7]`: that many runs of the model of issuance (test/ca/node/model).
  * `npm run soak -- --matrix 5 [--seed 7]`: that many plans of the matrix of features, in its long form (test/matrix).
+ * `npm run soak -- --units`: the units of deploy/systemd in a container. `--npm`: the advice to install, with npm 10 and 12.
  * `npm run soak -- --long`: the tests that CI runs in a short form, at their full length (test/long-run.ts).
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
@@ -31,14 +32,18 @@ const options = {
   issuance: number,
   matrix: number,
   upgrade: { type: "string" },
+  units: { type: "boolean" },
+  npm: { type: "boolean" },
   long: { type: "boolean" },
 };
-const { upgrade, long, ...values } = parseArgs({ options }).values;
+const { upgrade, long, units, npm, ...values } = parseArgs({ options }).values;
 for (const [name, value] of Object.entries(values)) {
   if (/^[1-9][0-9]{0,5}$/.test(value)) continue;
   refuse(`--${name} must be a whole number from 1 to 999999, not ${JSON.stringify(value)}`);
 }
 if (long) longRuns();
+else if (units) runTests("test/deploy/units.soak.ts");
+else if (npm) runTests("test/package/advice.soak.ts");
 else if (upgrade !== undefined) await upgrades(upgrade);
 else if (values.contracts !== undefined) model("contracts", "test/contracts/system/system.test.ts", "SYSTEM");
 else if (values.issuance !== undefined) model("issuance", "test/ca/node/model/model.test.ts", "ISSUANCE");

@@ -10,9 +10,9 @@ import { CHAIN_PARAMETERS, CHAINS } from "../../src/committee/client/chains.js";
 import { headWarningTime } from "../../src/daemon/state-metrics.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { run, withTool } from "../tools.js";
+import { SYSTEMD as systemd, stepsOf, systemdFiles } from "./instructions.js";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const systemd = join(root, "deploy", "systemd");
 const monitoring = join(root, "deploy", "monitoring");
 const read = (...path: string[]): string => readFileSync(join(...path), "utf8");
 
@@ -46,7 +46,7 @@ describe("files for operators", () => {
   it("start commands with existing options, including all required ones", () => {
     const manual = read(root, "docs", "reference", "commands.md");
     const general = manual.slice(0, manual.indexOf("## swarmkeep"));
-    for (const file of readdirSync(systemd).filter((name) => name.endsWith(".service"))) {
+    for (const file of systemdFiles().filter((name) => /(?<!reload@)\.service$/.test(name))) {
       const started = /^ExecStart=\/usr\/bin\/env (?:\w+=\S+ )?(swarmkeep [a-z -]+?) (--.+)$/m.exec(
         read(systemd, file),
       );
@@ -61,15 +61,29 @@ describe("files for operators", () => {
     }
   });
 
+  it("give each role a user, a folder and a passphrase of its own, and say how to start each unit", () => {
+    for (const file of systemdFiles().filter((name) => /(?<!reload@|agent)\.service$/.test(name))) {
+      const unit = read(systemd, file);
+      const role = /--data \$\{STATE_DIRECTORY\}\/(\S+)/.exec(unit)?.[1];
+      const user = `swarmkeep-${role}`;
+      expect(unit, file).to.contain(`User=${user}\nStateDirectory=${user}\n`);
+      expect([undefined, role], file).to.include(/^LoadCredential=.*\/(.*)\.passphrase$/m.exec(unit)?.[1]);
+      expect(read(systemd, "sysusers.conf"), file).to.match(new RegExp(`^u ${user} .* /var/lib/${user}$`, "m"));
+      expect(read(systemd, "tmpfiles.conf"), file).to.match(new RegExp(`^d /var/lib/${user} +0700 ${user} `, "m"));
+      expect(stepsOf(file).join(), file).to.contain("systemctl enable --now");
+      if (/^Restart=/m.test(unit)) expect(unit, file).to.contain("RestartPreventExitStatus=2 4\n");
+    }
+  });
+
   it("let the device agent open the TPM, and no other hardware", () => {
     const lines = read(systemd, "swarmkeep-device.service").match(/^(PrivateDevices|Device\w+)=.*/gm);
     expect(lines).to.deep.equal(["DevicePolicy=closed", "DeviceAllow=/dev/tpmrm0 rw"]);
   });
 
   it("use only specifiers that systemd 249 has", () => {
-    for (const file of readdirSync(systemd)) {
+    for (const file of systemdFiles()) {
       // %d, the folder of credentials, came with 251.
-      expect(["%h", "%i", "%S", "%t"], file).to.include.members(read(systemd, file).match(/%./g) ?? []);
+      expect(["%h", "%i", "%n", "%t"], file).to.include.members(read(systemd, file).match(/%./g) ?? []);
     }
   });
 
@@ -92,7 +106,9 @@ describe("files for operators", () => {
 
   withTool("systemd-analyze", "systemd", () => {
     it("are accepted by systemd", async () => {
-      const units = readdirSync(systemd).map((name) => join(systemd, name));
+      const units = systemdFiles()
+        .filter((name) => /\.(service|timer|path)$/.test(name))
+        .map((name) => join(systemd, name));
       const { code, stderr } = await run("systemd-analyze", ["verify", "--man=no", ...units]);
       // Other units of the machine may cause warnings.
       expect(stderr.split("\n").filter((line) => line.includes("swarmkeep"))).to.deep.equal([]);
