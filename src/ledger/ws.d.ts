@@ -7,6 +7,7 @@ declare module "ws" {
     /** Size limit of messages; the connection closes if one is larger. */
     readonly maxPayload?: number;
     readonly agent?: Agent;
+    readonly headers?: Readonly<Record<string, string>>;
     readonly perMessageDeflate?: boolean;
   }
 
@@ -18,6 +19,8 @@ declare module "ws" {
     constructor(url: string, options?: Options);
     addEventListener(type: "message", listener: (event: { readonly data: unknown }) => void): void;
     addEventListener(type: "open" | "close" | "error", listener: () => void): void;
+    /** Reports an answer other than the switch of protocols. The listener has to close the connection. */
+    once(type: "unexpected-response", listener: (request: unknown, answer: IncomingMessage) => void): void;
     send(text: string): void;
     /** Closes the connection with a closing handshake. */
     close(): void;

@@ -29,7 +29,8 @@ export async function storedTokenKey(folder: DataFolder): Promise<(KeyInToken & 
   if (!/^0[23][0-9a-f]{64}$/.test(name)) throw damaged(folder.file(TOKEN_FILE), "name must be a public key");
   const key: DeviceKey = { type: KEY_TYPE.p256, bytes: hexToBytes(name) };
   const { signerAt } = await import("../roots/root-token.js");
-  return { place, key, sign: signerAt(place, key, otherKey) };
+  const sign = signerAt(place, key, otherKey);
+  return { place, key, sign: async (message) => sign(message) };
 }
 
 function otherKey({ token, key }: TokenKeyLocation): SwarmkeepError {
