@@ -308,14 +308,15 @@ async function publishedRoot(
 
 /**
  * Certifies the current group keys under a renewed or new root, unless already done. Hosts and names are unchanged.
- * @param model the cross-certificate with the names that the founder has confirmed for a new key. It is used after a
- * theft, and if the folder has no record, since a thief of the old key may have published others since
+ * `model` is the cross-certificate with the names that the founder has confirmed for a new key. It is used after a
+ * theft, and if the folder has no record, since a thief of the old key may have published others since.
+ * @throws SwarmkeepError `overlap-would-end` if the keys are new, and the previous root does not certify them
  */
 export async function certifyUnderRoot(
   ledger: MeshLedger,
   given: RootAuthority,
   sender: TransactionSender,
-  model?: X509Certificate,
+  { model, endOverlap }: OverlapChoice & { readonly model?: X509Certificate | undefined } = {},
 ): Promise<void> {
   const [root, facts] = [await publishedRoot(ledger, given, sender), await groupFacts(ledger)];
   const certificate = decodeX509Certificate(root.certificate, "root");
@@ -329,6 +330,5 @@ export async function certifyUnderRoot(
   const source = newest === undefined ? model : (own ?? model ?? newest);
   if (source === undefined) return void (await certifyGroupKeys(ledger, root, sender, { again: true }));
   const { crlUrl, ...names } = namesOf(source);
-  // The names stay, so only a re-key can have ended the overlap. A lost key must not block its own replacement.
-  await postCertificate(ledger, root, sender, { facts: { ...facts, crlUrl }, ...names }, { endOverlap: true });
+  await postCertificate(ledger, root, sender, { facts: { ...facts, crlUrl }, ...names }, { endOverlap });
 }

@@ -39,7 +39,7 @@ export async function certifyByFormerRoot(
       {
         kind: "refused",
         code: "overlap-would-end",
-        advice: `${cause.advice} If the previous key is lost, give all TLS software the new root, and add --end-overlap.`,
+        advice: `${cause.advice} If the previous key is lost, give all TLS software the new root, and add --end-overlap to \`mesh certify\` or \`mesh names\`.`,
         details: { ...cause.details, until: planned.until },
         cause,
       },

@@ -53,7 +53,7 @@ export interface RootWork {
 /**
  * Extends the root to `lifetime` seconds from now, and certifies the group keys for as long.
  * @throws SwarmkeepError `root-not-extended`, `root-not-in-force`, `contracts-too-old`, `root-signature-needed`,
- * `certificate-foreign`
+ * `certificate-foreign`, `overlap-would-end`
  */
 export async function renewRoot({ operator, ledger, sender, now }: RootWork, lifetime?: number): Promise<void> {
   await expectChangeableRoot(ledger);
@@ -243,7 +243,8 @@ export async function replaceRoot(
   const roots = await readRoots(ledger);
   expectInForce(root, roots);
   await selectRoot(operator.folder.path, roots.current.encoded);
-  await certifyUnderRoot(ledger, root, sender, model);
+  // A lost key must not block its own replacement.
+  await certifyUnderRoot(ledger, root, sender, { model, endOverlap: true });
   // The spare key's certificate may have expired in storage.
   if (roots.current.notAfter < now) await renewRoot({ ...work, operator: { ...operator, root } });
   return { root };

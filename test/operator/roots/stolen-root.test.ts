@@ -185,6 +185,21 @@ describe("the founder of a mesh whose root key is stolen", function () {
       expect([await namesUnderOldRoot(), await deadline()]).to.deep.equal([undefined, undefined]);
       await permit(["further.test"]);
     });
+
+    it("does not end the overlap by a renewal that certifies new group keys without the old key", async () => {
+      const founder = await world.folder();
+      const { ledger, operator, sender } = founder;
+      await certify(founder, OWN);
+      await complete(founder, await proposeReplacement(founder, await newKey(founder), false, 20 * 86_400));
+      await install(world.mesh, { ...officeOf(world.mesh), generation: 2n, epoch: 2n });
+      const root = await openRoot(operator.folder.path, operator.sealer);
+      const renewal = renewRoot({ ...founder, operator: { ...operator, root } }, 30 * YEAR);
+      expect(await codeOf(renewal)).to.equal("overlap-would-end");
+      const renewed = await openRoot(operator.folder.path, operator.sealer);
+      const withOldKey = { ...renewed, openOther: async () => operator.root };
+      await renewRoot({ ledger, sender, now: founder.now, operator: { ...operator, root: withOldKey } }, 30 * YEAR);
+      expect(await namesUnderOldRoot()).to.deep.equal(OWN.names);
+    });
   });
 
   /**
