@@ -234,18 +234,26 @@ export class LedgerSource {
 
   async #agreedBlock(number: number, ask: (endpoint: Endpoint) => Promise<ChainHeader>): Promise<ChainHeader> {
     const key = (header: ChainHeader): string => JSON.stringify({ ...header, isUnhashed: undefined });
-    const answers: ChainHeader[] = [];
-    const agreed = await this.endpoint.pool.agreed({
-      what: `the hash of block ${number}`,
-      ask: async (endpoint) => {
-        const header = await ask(endpoint);
-        answers.push(header);
-        return header;
-      },
-      key,
+    const answers = new Map<Endpoint, ChainHeader>();
+    const agree = (): Promise<ChainHeader> =>
+      this.endpoint.pool.agreed({
+        what: `the hash of block ${number}`,
+        ask: async (endpoint) => {
+          const header = await ask(endpoint);
+          answers.set(endpoint, header);
+          return header;
+        },
+        key,
+      });
+    const agreed = await agree().catch((error: unknown) => {
+      // Without the endpoints that a hashed header disproves, the reader's own node may suffice.
+      const disproved = [...answers].filter(([, one]) => [...answers.values()].some((other) => disproves(other, one)));
+      if (disproved.length === 0) throw error;
+      for (const [endpoint] of disproved) this.endpoint.pool.blame(endpoint, `its header of block ${number} is false`);
+      return agree();
     });
     if (agreed.isUnhashed !== true) return agreed;
-    const equal = answers.filter((one) => key(one) === key(agreed));
+    const equal = [...answers.values()].filter((one) => key(one) === key(agreed));
     // No endpoint is trusted alone with such a header, since it could state any state root under the true hash.
     if (equal.length > 1) return equal.find(({ isUnhashed }) => isUnhashed !== true) ?? agreed;
     const message = `the header of block ${number} cannot be hashed, and no second endpoint of ${this.endpoint.label} confirms it`;
@@ -254,6 +262,14 @@ export class LedgerSource {
 }
 
 type HeaderReader = (block: unknown) => ChainHeader;
+
+/** Whether `claimed` states other fields than those that hash to its hash. No hash covers `transactions`. */
+function disproves(hashed: ChainHeader, claimed: ChainHeader): boolean {
+  if (hashed.isUnhashed === true || hashed.hash !== claimed.hash) return false;
+  const fields = (header: ChainHeader): string =>
+    JSON.stringify({ ...header, isUnhashed: undefined, transactions: [] });
+  return fields(hashed) !== fields(claimed);
+}
 
 export function hexNumber(number: number): string {
   return `0x${number.toString(16)}`;

@@ -192,6 +192,13 @@ describe("a header of an unknown form", () => {
     expect(await chainOf({}, forges, honest, honest).outcome()).to.deep.equal([ALL, [], FIRST_WRONG]);
   });
 
+  it("does not stop a reader whose own node disproves it", async () => {
+    const otherTime = on("eth_getBlockByNumber", (block: Block) => ({ ...block, timestamp: "0x99" }));
+    const { source, outcome } = chainOf({}, honest, otherTime);
+    expect(await outcome()).to.deep.equal([ALL, [], ["ok", "wrong"]]);
+    expect((await source.finalised()).timestamp).to.equal(LAST);
+  });
+
   it("is not believed of one node alone, even the reader's own", async () => {
     expect(await codeOf(chainOf({ hasList: true }, honest).read())).to.equal("bad-header");
     expect(await codeOf(chainOf({ hasList: true }, honest, isDown, isDown).read())).to.equal("endpoints-disagree");
