@@ -481,7 +481,9 @@ export class TransactionSender {
     }
     const tip = BigInt(String(suggested));
     const salt = call !== undefined && isPayment(call) ? BigInt(randomInt(FEE_SALT)) : 0n;
-    const maxFeePerGas = smaller(2n * baseFee + tip + salt, this.#maximumFee);
+    // The limit must not cut the salt off, so it is lowered by it, at most to the base fee.
+    const limit = this.#maximumFee - (salt % (this.#maximumFee - baseFee + 1n));
+    const maxFeePerGas = smaller(2n * baseFee + tip + salt, limit);
     return { maxFeePerGas, maxPriorityFeePerGas: smaller(tip, maxFeePerGas) };
   }
 

@@ -28,8 +28,8 @@ const SEED = fc.noShrink(fc.noBias(fc.nat()));
 const runs = (short: number) => ({ numRuns: IS_LONG_RUN ? 8 * short : short, endOnFailure: true });
 const payment = (number: number) => ({ to: toBeHex(number, 20), data: "0x", value: 100n, action: "pay" });
 
-function senderAt(endpoint: Endpoint, journal?: PaymentJournal): TransactionSender {
-  return new TransactionSender({ endpoint, wallet, journal, pollMs: 1, replaceAfterMs: 4 });
+function senderAt(endpoint: Endpoint, journal?: PaymentJournal, maximumFeePerGas?: bigint): TransactionSender {
+  return new TransactionSender({ endpoint, wallet, journal, maximumFeePerGas, pollMs: 1, replaceAfterMs: 4 });
 }
 
 async function outcomeOf(sender: TransactionSender, number: number): Promise<Receipt | LedgerError> {
@@ -147,17 +147,20 @@ describe("a payment", () => {
   });
 
   it("is not confirmed by the receipt of an equal payment, whose nonce a lagging node offers again", async () => {
-    const chain = new UnreliableChain(wallet.address, 1, CALM);
-    const node = chain.endpoint("node");
-    let isStale = false;
-    const send: Endpoint["send"] = async (method, params) => {
-      if (!isStale || params?.[1] !== "pending") return node.send(method, params).finally(() => chain.settle());
-      isStale = false;
-      return "0x0";
-    };
-    await outcomeOf(senderAt({ ...node, send }), 1);
-    isStale = true;
-    await outcomeOf(senderAt({ ...node, send }), 1);
-    expect(chain.settle()).to.have.length(2);
+    // The second limit is below the suggested tip.
+    for (const maximumFeePerGas of [undefined, 500_000_000n]) {
+      const chain = new UnreliableChain(wallet.address, 1, CALM);
+      const node = chain.endpoint("node");
+      let isStale = false;
+      const send: Endpoint["send"] = async (method, params) => {
+        if (!isStale || params?.[1] !== "pending") return node.send(method, params).finally(() => chain.settle());
+        isStale = false;
+        return "0x0";
+      };
+      await outcomeOf(senderAt({ ...node, send }, undefined, maximumFeePerGas), 1);
+      isStale = true;
+      await outcomeOf(senderAt({ ...node, send }, undefined, maximumFeePerGas), 1);
+      expect(chain.settle(), `with the fee limit ${maximumFeePerGas}`).to.have.length(2);
+    }
   });
 });
