@@ -9,17 +9,11 @@ import { seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { silentLogger } from "../base/runtime/log.js";
 import { retry } from "../base/runtime/retry.js";
-import { type GenesisPlan, totalPayment } from "../operator/mesh/founders.js";
+import { type GenesisPlan, operatorCoin, totalPayment } from "../operator/mesh/founders.js";
 import { type ChainFile, readChainFile, writeChainFile } from "./chain-file.js";
 import { type ChainNode, checkedRoster, NODE, readChainData } from "./roster.js";
 
-/**
- * At the lowest price, one ether buys 10^12 gas. The amounts are no larger because an account can raise the price for
- * all others as long as it can pay for full blocks.
- */
-const OPERATOR_WEI = 1_000n * 10n ** 18n;
 const REGISTRAR_WEI = 100n * 10n ** 18n;
-const STAKES = 10n;
 
 export interface ChainPlan extends GenesisPlan {
   readonly founder: string;
@@ -52,7 +46,7 @@ export async function foundChain(path: string, plan: ChainPlan): Promise<ChainFi
       advice: "Give the same member files as before. If no node has started yet, you can remove that file instead.",
     });
   }
-  const forOperator = OPERATOR_WEI + STAKES * parameters.minimumStake;
+  const forOperator = operatorCoin(parameters.minimumStake);
   const amounts = new Map([
     ...registrars.map(({ account }) => [account, REGISTRAR_WEI] as const),
     ...members.map(({ account }) => [account, forOperator] as const),

@@ -44,6 +44,7 @@ export const EXAMPLES: readonly string[] = [
   "mesh transfer --from-grant 1 --grant 2",
   "mesh revoke --fleet 1 --reason keyCompromise",
   "mesh revoke --device 7 256-275",
+  "mesh remove --operator west --mesh mesh.json",
   "mesh remove --member replacement.json",
   "mesh rekey --out rekey.json",
   "mesh resize --seats 7",

@@ -5,6 +5,7 @@
 import type { Command } from "commander";
 
 import { withSigners } from "../../ca/client/signers.js";
+import { describeNodeChange, isPending, localNode } from "../../chain/member-change.js";
 import { type MeshLedger, withLedger, withSender } from "../../committee/client/ledger.js";
 import type { TransactionSender } from "../../ledger/sender.js";
 import { OPERATOR_ROLE } from "../../operator/mesh/operator-folder.js";
@@ -37,6 +38,9 @@ export function registerGovernance(group: Command): void {
   }
 }
 
+const NODE_PENDING =
+  "The ledger's nodes have not changed yet. If `swarmkeep chain status` does not show the change soon, see docs/operate/join-and-leave.md.";
+
 interface GovernOptions {
   readonly mesh?: string;
   readonly out: string;
@@ -51,7 +55,17 @@ async function govern(context: CommandContext, options: GovernOptions, kind: Any
     if (statement !== undefined) return submit(context, ledger, kind, statement, options.yes === true);
     const proposal = await kind.propose(ledger, options, read);
     const mesh = options.mesh === context.globals.named?.mesh ? undefined : options.mesh;
-    return propose(context, kind, proposal, await kind.notes(ledger, proposal), options.out, mesh);
+    const { nodeChange, chainId } = kind.proposed(proposal);
+    const ofNode =
+      nodeChange && describeNodeChange(nodeChange, await localNode(context.dataFolder("validator"), chainId));
+    return propose(
+      context,
+      kind,
+      proposal,
+      [...(await kind.notes(ledger, proposal)), ...(ofNode ?? [])],
+      options.out,
+      mesh,
+    );
   });
 }
 
@@ -62,7 +76,9 @@ async function submit(
   statement: ProposalDomain,
   isAgreed: boolean,
 ): Promise<void> {
-  const { description } = kind.proposed(statement);
+  const { description, nodeChange, chainId } = kind.proposed(statement);
+  const local = nodeChange && (await localNode(context.dataFolder("validator"), chainId));
+  const isNodePending = nodeChange && local && isPending(nodeChange, local);
   const send = async (sender: TransactionSender, root?: RootAuthority): Promise<Submitted> => {
     if (kind.isPermanent) {
       await confirmPermanent(isAgreed, async () => {
@@ -79,7 +95,7 @@ async function submit(
   const transaction = receipt.transactionHash;
   const { grantId } = outcome;
   const done = grantId === undefined ? `transaction ${transaction}` : `grant ${grantId}`;
-  const notes = await kind.notes(ledger, statement);
+  const notes = [...(await kind.notes(ledger, statement)), ...(isNodePending ? [NODE_PENDING] : [])];
   context.print({ ...outcome, transaction, ...listed(notes) }, [description, ...notes, done].join("\n"));
 }
 

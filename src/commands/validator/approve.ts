@@ -18,6 +18,7 @@ import { approvalName } from "../../committee/core/open-transfer.js";
 import { approve, isApproved } from "../../committee/node/signing/approvals.js";
 import { isApprovalCode } from "../../ca/core/issuer/document-kinds.js";
 import { approveP256Root } from "../../ca/node/issuer/chain-admission.js";
+import { localNode, reviewNodeChange } from "../../chain/member-change.js";
 import { numbersOf } from "../../fleet/grants.js";
 import { isMasterCode } from "../../shards/core/master-approval.js";
 import { approveMaster } from "../../shards/node/approved-masters.js";
@@ -52,14 +53,20 @@ export function registerApprove(group: Command): void {
         const changes = await changesBy(kind, proposal, options);
         const digest = proposedDigest(proposed);
         const folder = await approvalsFolder(path);
-        let approved = true;
+        // The node approves first: if it does not run, nothing is approved, and the command can be repeated.
+        const { nodeChange } = proposed;
+        const node =
+          nodeChange &&
+          (await reviewNodeChange(nodeChange, await localNode(path, proposed.chainId), options.yes === true));
+        let approved = node?.isSettled ?? true;
         for (const request of [proposed.request, ...proposed.further]) {
           const name = approvalName(request, proposedDigest(proposed, request), proposed.recipient);
           if (options.yes === true) await approve(folder, name, request);
           approved &&= await isApproved(folder, name);
         }
         const verdict = approved ? "Approved." : "Not approved yet: run the command again with --yes to approve.";
-        context.print({ digest, approved }, [proposed.description, ...changes, verdict].join("\n"));
+        const lines = [proposed.description, ...changes, ...(node?.lines ?? []), verdict];
+        context.print({ digest, approved }, lines.join("\n"));
       }),
     );
 }

@@ -178,7 +178,7 @@ export function register(group: Command): void {
           const value = { folder: folder.path, ...member, ...pin };
           const named = operator !== undefined && {
             name: quotedText(operator),
-            next: `send ${folder.file(MEMBER_FILE)} to the founder; ${context.next("mesh next")} shows your steps`,
+            next: `send ${folder.file(MEMBER_FILE)} to the founder, or to any operator of a running mesh; ${context.next("mesh next")} shows your steps`,
           };
           context.print(value, [describe({ ...value, ...named }), ...news].join("\n"));
         } finally {

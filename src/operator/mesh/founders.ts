@@ -62,6 +62,15 @@ export function operatorName({ name, operator }: Pick<GenesisMember, "name" | "o
   return name === undefined ? `${operator.slice(0, 18)}...` : quotedText(name);
 }
 
+/**
+ * Returns the coin with which an operator starts on a consortium's ledger, in wei: 1,000 ether and ten stakes. At the
+ * lowest price, one ether buys 10^12 gas. The amount is no larger because an account can raise the price for all others
+ * as long as it can pay for full blocks.
+ */
+export function operatorCoin(minimumStake: bigint): bigint {
+  return 1_000n * 10n ** 18n + 10n * minimumStake;
+}
+
 /** Returns the total that `payFounders` sends. @param gas wei for each account, besides a validator's stake */
 export function totalPayment({ members, registrars, parameters }: GenesisPlan, gas: bigint): bigint {
   return BigInt(members.length) * (parameters.minimumStake + gas) + BigInt(registrars.length) * gas;

@@ -34,6 +34,7 @@ import {
 import { expectGoverning } from "../../committee/client/key-standing.js";
 import type { RootAuthority } from "../mesh/root-ca.js";
 import { type Signers, gatherSwarmSignature } from "../../ca/client/swarm-signature.js";
+import type { NodeChange } from "./node-change.js";
 import { ProposalFields, type ProposalDomain, badStatement } from "./proposal-fields.js";
 
 /** A proposal: the mesh, the address of the contract in whose domain it is signed, and the fields of its kind. */
@@ -91,6 +92,8 @@ export interface ProposalDefinition<Name extends ContractStatement, Fields, Opti
   parts?(proposal: Proposal<Name, Fields>): readonly Proposal<Name, Fields>[];
   /** Returns values of the statement that are not fields of the same name. */
   values?(proposal: Proposal<Name, Fields>): StatementValues;
+  /** Returns the change of the operator's ledger node that an approval includes, if any. */
+  nodeChange?(proposal: Proposal<Name, Fields>): NodeChange | undefined;
   /** Returns the effect of an approval, in lines. */
   describe(proposal: Proposal<Name, Fields>): readonly string[];
   /**
@@ -129,8 +132,9 @@ export interface Proposed extends ProposalDomain {
   readonly further: readonly StatementRequest[];
   /** The account that must own the target grant of any transfer that uses `ANY_GRANT`. */
   readonly recipient?: string;
-  /** Effect of an approval. */
+  /** Effect of an approval, apart from `nodeChange`. */
   readonly description: string;
+  readonly nodeChange?: NodeChange | undefined;
 }
 
 /** Returns the EIP-712 digest that the committee signs. */
@@ -253,6 +257,7 @@ export class ProposalKind<
       request: request as StatementRequest,
       further,
       description: this.#definition.describe(proposal).join("\n"),
+      nodeChange: this.#definition.nodeChange?.(proposal),
     };
   }
 

@@ -239,6 +239,34 @@ describe("remedies at the current contracts", () => {
     expect(await codeOf(kind.expectPossible(world.ledger, other))).to.equal("bad-statement");
   });
 
+  it("change an operator's ledger node only on request, and remove none without a check on the ledger", async () => {
+    const [name, node] = ["north", { name: "north" }];
+    const member = { account: FRESH, operator: id(name), name, node };
+    const changeBy = async (kind: AnyProposalKind, options: object, file?: object) => {
+      const proposal = await world.propose(kind, options, file);
+      return [kind.proposed(proposal).nodeChange, kind.needsLedger(proposal)];
+    };
+    const coin = 1_000n * 10n ** 18n + 10n * (await world.mesh.anchor.minimumStake());
+    const joins = { node, coin, account: FRESH };
+    expect(await changeBy(ADMISSION, {}, member)).to.deep.equal([{ name, leaves: false, joins }, false]);
+    expect(await changeBy(ADMISSION, { withoutNode: true }, member)).to.deep.equal([undefined, false]);
+    await world.decide(ADMISSION, {}, member);
+
+    const next = { ...member, account: REGISTRAR.address };
+    expect(await changeBy(REMOVAL, { account: FRESH })).to.deep.equal([undefined, false]);
+    expect(await changeBy(REMOVAL, {}, next)).to.deep.equal([undefined, false]);
+    expect(await changeBy(REMOVAL, { operator: name })).to.deep.equal([{ name, leaves: true, joins: undefined }, true]);
+    expect(await changeBy(REMOVAL, { operator: name }, next)).to.deep.equal([
+      { name, leaves: true, joins: { ...joins, account: next.account } },
+      true,
+    ]);
+    for (const file of [undefined, next]) {
+      expect(await codeOf(world.propose(REMOVAL, { operator: "south" }, file))).to.equal("other-operator");
+    }
+    await world.decide(REMOVAL, { operator: name });
+    expect(await world.mesh.registry.candidateOf(id(name))).to.equal(ZeroAddress);
+  });
+
   it("name no successor while removed members have seats that the move needs", async () => {
     await world.decide(REMOVAL, { account: walletOf(0).address });
     await expectEnoughMembers(world.ledger);

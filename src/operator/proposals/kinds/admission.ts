@@ -4,6 +4,8 @@ import { quotedText } from "../../../base/statements/text.js";
 import { when } from "../../../base/statements/time.js";
 import { operatorOf, parseMember } from "../../mesh/genesis.js";
 import { expectAdmissible } from "../../validators/seats.js";
+import { type JoiningFields, proposeJoining, readJoining, writeJoining } from "../node-change.js";
+import { badStatement } from "../proposal-fields.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 
 interface AdmissionFields {
@@ -13,6 +15,8 @@ interface AdmissionFields {
   readonly operator: string;
   /** The name whose hash is `operator`; missing in files of older versions. */
   readonly name?: string;
+  /** Its node, which needs `name`. */
+  readonly joining?: JoiningFields;
   /** Seconds since 1970; the ledger accepts the admission until then. */
   readonly expiry: bigint;
 }
@@ -21,6 +25,7 @@ export type AdmissionProposal = Proposal<"Admission", AdmissionFields>;
 
 interface AdmitOptions {
   readonly member?: string;
+  readonly withoutNode?: boolean;
   readonly lifetime: string;
 }
 
@@ -29,12 +34,20 @@ export const ADMISSION = new ProposalKind<"Admission", AdmissionFields, AdmitOpt
   statements: ["Admission"],
   command: {
     name: "admit",
-    description: "propose to admit a validator; with --statement, collect the committee's signature and submit it",
-    options: [["--member <file>", "member.json of the candidate, as `swarmkeep validator init` wrote it"], LIFETIME],
+    description:
+      "propose to admit a validator, with its ledger node if it has one; with --statement, collect the committee's signature and submit it",
+    options: [
+      ["--member <file>", "member.json of the candidate, as `swarmkeep validator init` wrote it"],
+      ["--without-node", "admit only the validator, although the member file has a node"],
+      LIFETIME,
+    ],
   },
-  async propose(_, options, read) {
+  async propose(ledger, options, read) {
     if (options.member === undefined) throw optionMissing("admit", "--member");
-    return { ...parseMember(await read(options.member), options.member), expiry: expiryOf(options) };
+    const text = await read(options.member);
+    const member = parseMember(text, options.member);
+    const joining = options.withoutNode === true || member.name === undefined ? {} : await proposeJoining(ledger, text);
+    return { ...member, ...joining, expiry: expiryOf(options) };
   },
   read(file) {
     const [account, operator] = [file.address("account"), file.word("operator")];
@@ -42,8 +55,14 @@ export const ADMISSION = new ProposalKind<"Admission", AdmissionFields, AdmitOpt
       "name",
       v.text("the operator's name", (text) => operatorOf(text) === operator),
     );
-    return { account, operator, ...(name !== undefined && { name }), expiry: file.time("expiry") };
+    const fields = { account, operator, ...readJoining(file), expiry: file.time("expiry") };
+    if (name !== undefined) return { ...fields, name };
+    if (fields.joining !== undefined) throw badStatement("name", name);
+    return fields;
   },
+  write: writeJoining,
+  nodeChange: ({ account, name, joining }) =>
+    name === undefined || joining === undefined ? undefined : { name, leaves: false, joins: { ...joining, account } },
   describe: ({ meshId, chainId, registry, account, operator, name, expiry }) => [
     `The account ${account} may register as a validator`,
     `  of        operator ${name === undefined ? operator : quotedText(name)}`,
