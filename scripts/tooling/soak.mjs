@@ -2,6 +2,7 @@
  * `npm run soak -- --epochs 50 [--seed 7]`: rotations while members are killed.
  * `npm run soak -- --load 600`: rotations while all cores are busy for 600 s, and afterwards.
  * `npm run soak -- --faults 100 [--seed 7]`: the fault campaign on a consortium's ledger (test/e2e/campaign).
+ * `npm run soak -- --consortium current`: organisations join and leave (test/e2e/consortium). With `0.4.0`, that version founds the mesh.
  * `npm run soak -- --upgrade 0.3.0`: a mixed committee with the program of that version (test/e2e/upgrade.test.ts).
  *   `guide` follows the upgrade guide on a stored mesh of `up`, and `all` runs every released version and the guide.
  * `npm run soak -- --contracts 500 [--seed 7]`: that many runs of the model of the contracts (test/contracts/system).
@@ -12,7 +13,7 @@
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { mkdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 
@@ -32,16 +33,18 @@ const options = {
   issuance: number,
   matrix: number,
   upgrade: { type: "string" },
+  consortium: { type: "string" },
   units: { type: "boolean" },
   npm: { type: "boolean" },
   long: { type: "boolean" },
 };
-const { upgrade, long, units, npm, ...values } = parseArgs({ options }).values;
+const { upgrade, consortium, long, units, npm, ...values } = parseArgs({ options }).values;
 for (const [name, value] of Object.entries(values)) {
   if (/^[1-9][0-9]{0,5}$/.test(value)) continue;
   refuse(`--${name} must be a whole number from 1 to 999999, not ${JSON.stringify(value)}`);
 }
-if (long) longRuns();
+if (consortium !== undefined) await consortiumLife(consortium);
+else if (long) longRuns();
 else if (units) runTests("test/deploy/units.soak.ts");
 else if (npm) runTests("test/package/advice.soak.ts");
 else if (upgrade !== undefined) await upgrades(upgrade);
@@ -70,6 +73,23 @@ async function campaign(faults, seed) {
   const report = reportOf(await runCampaign(planOf(seed, faults), folder));
   console.log(JSON.stringify({ seed, ...report }, undefined, 2));
   process.exitCode = report.violations.length === 0 ? 0 : 1;
+}
+
+async function consortiumLife(version) {
+  const [other] = Object.entries({ ...values, upgrade, long, units, npm }).find(([, value]) => value !== undefined) ?? [];
+  if (other !== undefined) refuse(`--consortium excludes --${other}`);
+  if (version !== "current" && version !== "0.4.0")
+    refuse(`--consortium must be current or 0.4.0, not ${JSON.stringify(version)}`);
+  await import("./typescript.mjs");
+  const { campaignObstacle, runIsolated } = await import("../../test/e2e/campaign/launch.ts");
+  const { releasedProgram, releasedVersion } = await import("../../test/e2e/released-program.ts");
+  const obstacle = await campaignObstacle();
+  if (obstacle !== undefined) refuse(`the scenario cannot run: ${obstacle} (see CONTRIBUTING.md)`);
+  const released = version === "current" ? [] : [await releasedProgram(releasedVersion(version))];
+  const folder = resolve("cache", "consortium", `${version}-${Date.now()}`);
+  mkdirSync(folder, { recursive: true });
+  console.log(`The logs are written to ${folder}.`);
+  await runIsolated(resolve("test/e2e/consortium/scenario.ts"), folder, ...released);
 }
 
 async function upgrades(wanted) {

@@ -33,10 +33,16 @@ export async function campaignObstacle(): Promise<string | undefined> {
 export async function runCampaign(rounds: readonly Round[], folder: string): Promise<History> {
   await mkdir(folder, { recursive: true });
   await writeFile(join(folder, "plan.json"), JSON.stringify(rounds));
+  await runIsolated(CONDUCTOR, folder);
+  return readHistory(folder);
+}
+
+/** Runs a script in new namespaces. Its arguments are the folder for its logs, and `words`. */
+export async function runIsolated(script: string, folder: string, ...words: string[]): Promise<void> {
   const scratch = await mkdtemp(join(tmpdir(), "swarmkeep-"));
   // The library warns about each faulty endpoint.
   const node = [process.execPath, "--no-warnings", ...TYPESCRIPT];
-  const child = spawn("unshare", [...NAMESPACES, ...INIT, ...node, CONDUCTOR, folder], {
+  const child = spawn("unshare", [...NAMESPACES, ...INIT, ...node, script, folder, ...words], {
     env: { PATH: process.env["PATH"], SWARMKEEP_LOG: process.env["SWARMKEEP_LOG"], HOME: scratch, TMPDIR: scratch },
     // In its own session, so that its priority applies to nothing else.
     detached: true,
@@ -44,6 +50,5 @@ export async function runCampaign(rounds: readonly Round[], folder: string): Pro
   });
   guarded(child);
   const [code] = await once(child, "exit").finally(() => rm(scratch, { recursive: true, force: true }));
-  if (code !== 0) throw new Error(`the campaign broke off with ${code}; its logs are in ${folder}`);
-  return readHistory(folder);
+  if (code !== 0) throw new Error(`the run broke off with ${code}; its logs are in ${folder}`);
 }
