@@ -35,8 +35,9 @@ export class Devices {
     await registrar.run(`fleet provision ${FLEET.name} --identity-keys ${FLEET.size} --scope ${SCOPE}`);
     await registrar.run(`fleet register ${FLEET.name} --quota 32`);
     const devices = new Devices(registrar);
-    devices.#renewing = (await devices.#enrol()).agent;
-    const { agent } = await devices.#enrol();
+    devices.#renewing = await devices.#open();
+    await eventually("the registration is final", () => devices.#renewing.enrol({ x509: true }));
+    const agent = await devices.#open();
     devices.#crl = decodeCrl(await eventually("a device has a CRL", () => agent.crl()));
     void devices.#watch(agent);
     return devices;
@@ -47,7 +48,8 @@ export class Devices {
     const began = now();
     await this.#renewing.renew({ x509: true });
     const renewal = now() - began;
-    const { agent, serial } = await this.#enrol();
+    const agent = await this.#open();
+    const { serial } = await agent.enrol({ x509: true });
     const isListed = (): boolean => this.#crl.entries.some((entry) => equalBytes(entry.serial, serial));
     if (isListed()) throw new Error("the CRL lists a device that is not revoked");
     const revoked = now();
@@ -58,14 +60,13 @@ export class Devices {
     return { renewal, revocation: now() - revoked };
   }
 
-  async #enrol(): Promise<{ agent: Agent; serial: Uint8Array }> {
+  async #open(): Promise<Agent> {
     const delivery = this.#registrar.data("registrar", "batches", FLEET.name, "devices", String(this.#used++));
     const provisioning = await readProvisioning(join(delivery, "provisioning.json"));
     const secret = await readDelivery((file) => join(delivery, file), this.#registrar.passphrase);
     const path = join(tmpdir(), `device-${provisioning.index}`);
     await initDevice(path, PASSPHRASE, provisioning, secret, { cost: LIGHT_KDF });
-    const { agent } = await openDevice(path, PASSPHRASE);
-    return { agent, serial: (await agent.enrol({ x509: true })).serial };
+    return (await openDevice(path, PASSPHRASE)).agent;
   }
 
   async #watch(agent: Agent): Promise<never> {
