@@ -30,6 +30,7 @@ const PARAMETERS: MeshParameters = {
   ...(released !== undefined && { epochSeconds: 120, probesPerEpoch: 3 }),
 };
 const WAIT_SECONDS = 600;
+const PAUSED = /no ledger endpoint answers|your node does not run/;
 const MESH = "--mesh ~/mesh.json";
 
 interface MeshStatus {
@@ -55,7 +56,7 @@ const founders = [north, east, south, west];
 const lasting = [east, south, west, harbour];
 
 const say = (text: string): void => console.log(`${new Date().toISOString().slice(11, 19)} ${text}`);
-const each = (some: readonly Organisation[], work: (one: Organisation) => Promise<unknown>) =>
+const each = (some: readonly Organisation[], work: (one: Organisation, i: number) => Promise<unknown>) =>
   Promise.all(some.map(work));
 const until = (what: string, holds: () => Promise<boolean>) =>
   eventually(what, async () => (await holds()) || undefined, WAIT_SECONDS);
@@ -88,11 +89,22 @@ async function untilWorking(all: readonly Organisation[], asking = east): Promis
   await eventually(`${names.join(", ")} work`, look, WAIT_SECONDS);
 }
 
-/** Sends a proposal to the operators, who each approve it once, and checks that they all see `shown`. */
-function approve(operators: readonly Organisation[], path: string, shown: RegExp): Promise<unknown> {
-  return each(operators, async (one) => {
-    assert.match(await one.run(`validator approve --statement ${await one.receive(path)} ${MESH} --yes`), shown);
+/** Sends a proposal to the operators, who each have to see `shown`, and then approve it. */
+async function approve(operators: readonly Organisation[], path: string, shown: RegExp): Promise<void> {
+  const lines = await each(operators, async (one) => {
+    const line = `validator approve --statement ${await one.receive(path)} ${MESH}`;
+    assert.match(await one.run(line), shown);
+    return line;
   });
+  await each(operators, async (one, i) => assert.match(await despitePause(one, `${lines[i]} --yes`), /^Approved\.$/m));
+}
+
+/** Repeats a command that finds its node restarting, as all nodes do after a change of the roster. */
+async function despitePause(one: Organisation, line: string): Promise<string> {
+  const attempt = () => one.run(line).catch((error: Error) => (PAUSED.test(error.message) ? undefined : error));
+  const outcome = await eventually(`the node of ${one.name} answers`, attempt);
+  if (outcome instanceof Error) throw outcome;
+  return outcome;
 }
 
 async function requestHandover(proposer: Organisation, operators: readonly Organisation[]): Promise<void> {
@@ -136,7 +148,7 @@ async function join(): Promise<void> {
   await approve(founders, west.file("admission.json"), /operator "harbour"[^]*votes +"harbour"[^]*new coin/);
   await until("the new node votes", async () => /^voting .*"harbour"/m.test(await west.run("chain status")));
   // A registrar can submit too.
-  await south.run(`mesh admit --statement ~/admission.json --data ${south.data("registrar")}`);
+  await despitePause(south, `mesh admit --statement ~/admission.json --data ${south.data("registrar")}`);
   harbour.validator.start();
   await untilWorking([north, ...lasting], harbour);
 }
@@ -148,7 +160,7 @@ async function handRootOn(): Promise<void> {
   await east.run("passphrase change --role founder --new-passphrase-file ~/passphrase", north.passphrase);
   await east.run("mesh root adopt --yes");
   await east.run("mesh root replace --overlap 1h --out ~/root-replacement.json");
-  await approve([north, ...lasting], east.file("root-replacement.json"), /Approved/);
+  await approve([north, ...lasting], east.file("root-replacement.json"), /SHA-256/);
   await east.run("mesh root replace --statement ~/root-replacement.json --yes");
   assert.equal((await west.json<{ number: number }>(`mesh root status ${MESH}`)).number, 1);
   await assert.rejects(north.run("mesh root renew"), /root-not-in-force/);
@@ -164,7 +176,7 @@ async function leave(): Promise<void> {
   await harbour.run(`mesh remove --operator north ${MESH} --out ~/removal.json`);
   await approve(lasting, harbour.file("removal.json"), /operator is "north"[^]*leaves +"north"/);
   await until("the node has left", async () => !(await harbour.run("chain status")).includes('"north"'));
-  await harbour.run(`mesh remove --statement ~/removal.json ${MESH} --yes`);
+  await despitePause(harbour, `mesh remove --statement ~/removal.json ${MESH} --yes`);
   await north.stop();
   await rm(north.home, { recursive: true });
   await untilWorking(lasting);
