@@ -21,6 +21,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   "cometbft-missing": "a usable CometBFT program was not found",
   "geth-missing": "a usable geth program was not found",
   "not-attested": "the machine does not satisfy the appraisal policy",
+  "other-operator": "the operator has no validator, or is not that of the given account or member file",
   "other-device": "the attestation record is for another device",
   "other-policy": "the attestation record was made under another appraisal policy",
   "policy-missing": "the command needs either a policy file or --none",

@@ -4,7 +4,8 @@ import { quotedText } from "../../../base/statements/text.js";
 import { when } from "../../../base/statements/time.js";
 import { operatorOf, parseMember } from "../../mesh/genesis.js";
 import { expectAdmissible } from "../../validators/seats.js";
-import { type JoiningFields, proposeJoining, readJoining, writeJoining } from "../node-change.js";
+import { proposeJoining, readJoining, writeJoining } from "../joining.js";
+import type { JoiningFields } from "../node-change.js";
 import { badStatement } from "../proposal-fields.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 

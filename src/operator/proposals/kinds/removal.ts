@@ -10,7 +10,8 @@ import { when } from "../../../base/statements/time.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { operatorOf, parseMember } from "../../mesh/genesis.js";
 import { expectAdmissible, hasPermanentSeat, seatNotes } from "../../validators/seats.js";
-import { type JoiningFields, proposeJoining, readJoining, writeJoining } from "../node-change.js";
+import { proposeJoining, readJoining, writeJoining } from "../joining.js";
+import type { JoiningFields } from "../node-change.js";
 import { badStatement } from "../proposal-fields.js";
 import { LIFETIME, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 
