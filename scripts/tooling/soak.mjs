@@ -76,7 +76,8 @@ async function campaign(faults, seed) {
 }
 
 async function consortiumLife(version) {
-  const [other] = Object.entries({ ...values, upgrade, long, units, npm }).find(([, value]) => value !== undefined) ?? [];
+  const [other] =
+    Object.entries({ ...values, upgrade, long, units, npm }).find(([, value]) => value !== undefined) ?? [];
   if (other !== undefined) refuse(`--consortium excludes --${other}`);
   if (version !== "current" && version !== "0.4.0")
     refuse(`--consortium must be current or 0.4.0, not ${JSON.stringify(version)}`);
