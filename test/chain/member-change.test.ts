@@ -121,6 +121,14 @@ describe("the node in an admission or a removal", () => {
     expect([await approvedRoster(), await statementApprovals()]).to.deep.equal([undefined, []]);
   });
 
+  it("changes no node by a proposal that has expired", async () => {
+    await startNode();
+    const file = JSON.parse(await readFile(statement, "utf8")) as object;
+    await writeFile(statement, JSON.stringify({ ...file, expiry: 1_000_000_000 }));
+    expect((await approve("--yes")).stderr).to.include("it expired at 2001");
+    expect([await approvedRoster(), await statementApprovals()]).to.deep.equal([undefined, []]);
+  });
+
   it("leaves the node of another chain alone", async () => {
     await know({ ...world.chain.roster, serial: 1, chainId: 5 });
     expect((await approve("--yes")).stdout).to.include("If the ledger is a consortium's");

@@ -8,12 +8,14 @@ import type { Command } from "commander";
 
 import { PROPOSAL_KINDS, kindOf } from "../../operator/proposals/kinds.js";
 import type { ProposalDomain } from "../../operator/proposals/proposal-fields.js";
-import { type AnyProposalKind, proposedDigest } from "../../operator/proposals/proposal-kind.js";
+import { type AnyProposalKind, outdated, proposedDigest } from "../../operator/proposals/proposal-kind.js";
 import { toHex0x } from "../../base/encoding/hex.js";
 import { makeFolder } from "../../base/runtime/atomic-file.js";
+import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { hasDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
+import { when } from "../../base/statements/time.js";
 import { approvalName } from "../../committee/core/open-transfer.js";
 import { approve, isApproved } from "../../committee/node/signing/approvals.js";
 import { isApprovalCode } from "../../ca/core/issuer/document-kinds.js";
@@ -55,6 +57,7 @@ export function registerApprove(group: Command): void {
         const folder = await approvalsFolder(path);
         // The node approves first: if it does not run, nothing is approved, and the command can be repeated.
         const { nodeChange } = proposed;
+        if (nodeChange !== undefined) expectUnexpired(proposal);
         const node =
           nodeChange &&
           (await reviewNodeChange(nodeChange, await localNode(path, proposed.chainId), options.yes === true));
@@ -119,6 +122,14 @@ export function registerApproveShardMaster(group: Command): void {
         context.print({ code, fleets, approved: true }, verdict);
       }),
     );
+}
+
+/**
+ * The nodes know nothing of a proposal's expiry, so an old file could change them although the mesh refuses it.
+ * @throws SwarmkeepError `proposal-outdated`
+ */
+function expectUnexpired({ expiry }: ProposalDomain & { readonly expiry?: bigint }): void {
+  if (expiry !== undefined && expiry < seconds(systemClock)) throw outdated(`it expired at ${when(Number(expiry))}`);
 }
 
 /** @throws SwarmkeepError `no-validator` */
