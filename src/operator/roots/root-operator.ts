@@ -30,13 +30,14 @@ import {
   openRootOf,
   selectRoot,
 } from "../mesh/root-ca.js";
-import { expectChangeableRoot, expectInForce, readRoots, waitingRoot } from "../mesh/root-state.js";
+import { expectChangeableRoot, expectInForce, readCertifiedState, readRoots, waitingRoot } from "../mesh/root-state.js";
 import { ROOT_REPLACEMENT, type ReplacementProposal, proposedRoot } from "../proposals/kinds/root-replacement.js";
 import { withSigners } from "../../ca/client/signers.js";
 import { hasSameKey, isRenewal, successionValues, verifyRootStep } from "../../ca/core/roots/root-steps.js";
 import { extendRoot } from "../mesh/root-renewal.js";
 import { uncertified } from "../issuer/operated-mesh.js";
 import { openSecondRoot } from "../issuer/second-root.js";
+import { crossCertificatesBy } from "../../ca/client/roots/ledger-certificates.js";
 import { type LedgerRoots, ifValid, lastingSeparator } from "../../ca/client/roots/ledger-roots.js";
 
 const NAMING_FILE = "spare-naming.sig";
@@ -213,6 +214,7 @@ export async function proposeReplacement(
  * Takes an approved replacement as far as the ledger allows, and certifies the group keys with the new key.
  * @param confirm called before the submission, with the names that the new key will certify; a rejection prevents it
  * @returns the new root, or the end of the waiting time
+ * @throws SwarmkeepError `overlap-would-end`
  */
 export async function replaceRoot(
   work: RootWork,
@@ -243,8 +245,11 @@ export async function replaceRoot(
   const roots = await readRoots(ledger);
   expectInForce(root, roots);
   await selectRoot(operator.folder.path, roots.current.encoded);
-  // A lost key must not block its own replacement.
-  await certifyUnderRoot(ledger, root, sender, { model, endOverlap: true });
+  // A lost key must not block its own replacement, which is complete with the spare key's first certificate.
+  const endOverlap =
+    proposal.isSpare === 1n &&
+    crossCertificatesBy((await readCertifiedState(ledger)).projection, roots.current).size === 0;
+  await certifyUnderRoot(ledger, root, sender, { model, endOverlap });
   // The spare key's certificate may have expired in storage.
   if (roots.current.notAfter < now) await renewRoot({ ...work, operator: { ...operator, root } });
   return { root };

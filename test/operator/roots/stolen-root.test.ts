@@ -1,7 +1,8 @@
 /** A thief has a copy of the root key, and publishes certificates with the true keys and other names. On real contracts. */
-import { rm, writeFile } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
 import { network } from "hardhat";
 
@@ -126,9 +127,10 @@ describe("the founder of a mesh whose root key is stolen", function () {
   const newKey = ({ operator, now }: RootWork): Promise<Uint8Array> =>
     addLaterRoot(operator.folder.path, (empty) => createRoot(empty, operator.sealer, "Second", now - 100));
 
-  /** Submits a proposal in place of the committee, and returns what the new root and the P-256 issuer then get. */
-  async function complete(work: RootWork, { proposal }: Awaited<ReturnType<typeof proposeReplacement>>) {
-    const { ledger, operator } = work;
+  type Proposed = Awaited<ReturnType<typeof proposeReplacement>>;
+
+  /** Submits a proposal in place of the committee. */
+  async function accept({ ledger, operator }: RootWork, { proposal }: Proposed): Promise<void> {
     const next = decodeX509Certificate(Buffer.from(proposal.certificate.slice(2), "hex"), "root");
     const values = successionValues(1, next, false);
     const old = await operator.root.sign("", statementDigest(ledger.separator("anchor"), "RootSuccession", values));
@@ -138,8 +140,25 @@ describe("the founder of a mesh whose root key is stolen", function () {
     const terms = [next.encoded, proposal.overlapUntil, proposal.expiry] as const;
     const signatures = [consent.slice(0, 32), consent.slice(32), blsSign(GROUP_SECRET, digest)] as const;
     await world.mesh.anchor.replaceRoot(link, ...terms, ...signatures);
+  }
+
+  /** Expects a replacement to stop for the overlap, and signs the requested file. The old key counts as external. */
+  async function signForOverlap(work: RootWork, { proposal }: Proposed): Promise<void> {
+    const { code, details } = await errorOf(replaceRoot(work, proposal, () => Promise.resolve()));
+    expect(code).to.equal("overlap-would-end");
+    const signature = await work.operator.root.sign("", await readFile(String(details["message"])));
+    await writeFile(String(details["signature"]), p256.Signature.fromBytes(signature).toBytes("der"));
+  }
+
+  async function complete(work: RootWork, proposed: Proposed) {
+    await accept(work, proposed);
+    return finish(work, proposed);
+  }
+
+  /** Continues an accepted replacement, and returns what the new root and the P-256 issuer then get. */
+  async function finish(work: RootWork, { proposal }: Proposed) {
     await replaceRoot(work, proposal, () => Promise.resolve());
-    const { hosts, names, crlUrl } = await (await readOperatedMesh(ledger)).keys();
+    const { hosts, names, crlUrl } = await (await readOperatedMesh(work.ledger)).keys();
     const own = hostTexts(hosts).filter((host) => !host.endsWith(".swarm.internal"));
     return { hosts: own, names, shared: hosts.shared, crlUrl };
   }
@@ -199,6 +218,19 @@ describe("the founder of a mesh whose root key is stolen", function () {
       const withOldKey = { ...renewed, openOther: async () => operator.root };
       await renewRoot({ ledger, sender, now: founder.now, operator: { ...operator, root: withOldKey } }, 30 * YEAR);
       expect(await namesUnderOldRoot()).to.deep.equal(OWN.names);
+    });
+
+    it("asks an external old key to certify new group keys in a replacement, and in its repetition", async () => {
+      const founder = await world.folder();
+      await certify(founder, OWN);
+      const proposed = await proposeReplacement(founder, await newKey(founder), false, 20 * 86_400);
+      await accept(founder, proposed);
+      for (const generation of [2n, 3n]) {
+        await install(world.mesh, { ...officeOf(world.mesh), generation, epoch: generation });
+        await signForOverlap(founder, proposed);
+        await finish(founder, proposed);
+        expect(await namesUnderOldRoot()).to.deep.equal(OWN.names);
+      }
     });
   });
 
@@ -300,7 +332,9 @@ describe("the founder of a mesh whose root key is stolen", function () {
     expect(await codeOf(replaceRoot(founder, proposed.proposal, async () => undefined))).to.equal(
       "certificate-foreign",
     );
-    expect(await complete(founder, proposed)).to.deep.equal(OWN);
+    await accept(founder, proposed);
+    await signForOverlap(founder, proposed);
+    expect(await finish(founder, proposed)).to.deep.equal(OWN);
   });
 
   it("does not sign names that the thief publishes at any moment of a certification", async () => {
