@@ -10,6 +10,7 @@ import { type KeyRecord, recordDigest } from "../core/record.js";
 import {
   type CompleteRecord,
   descendsByMandate,
+  isDealtFromKey,
   isSuccessor,
   isWithinMandate,
   repairsFurther,
@@ -64,14 +65,23 @@ export async function findSuccessor(
   for (let i = 0; i < MAXIMUM_STEPS; i++) {
     const before = path.at(-1)?.record ?? known;
     const later = await laterThan(before);
-    // If too few known custodians remain to vouch for the newest record, ask for an intermediate version instead.
-    const isLost = later.length > 0 && !later.some((one) => isValidSuccessor(one, before));
-    // That version may have the same number, if it repairs further.
-    const numbers = [before.plan.version, before.plan.version - 1].filter((number) => number > 0);
-    const found = isLost ? (await Promise.all(numbers.map((number) => laterThan(before, number)))).flat() : later;
-    const next =
-      bestOf(found.filter((one) => isValidSuccessor(one, before))) ??
-      (isLost ? await afterRival(before, [...found, ...later]) : undefined);
+    const valid = (all: CompleteRecord[]): CompleteRecord[] => all.filter((one) => isValidSuccessor(one, before));
+    const proven = (all: CompleteRecord[]): CompleteRecord[] =>
+      valid(all.filter(({ record }) => isDealtFromKey(record.plan, before)));
+    if (later.length === 0) break;
+    let next = bestOf(proven(later));
+    if (next === undefined) {
+      // Too few known custodians remain to vouch for the newest record, so ask for an intermediate version instead.
+      // That version may have the same number, if it repairs further.
+      const numbers = [before.plan.version, before.plan.version - 1].filter((number) => number > 0);
+      const steps = (await Promise.all(numbers.map((number) => laterThan(before, number)))).flat();
+      // An unproven successor comes last: it has a raised threshold, or a thief has dealt it to replaced custodians.
+      next =
+        bestOf(proven(steps)) ??
+        (await afterRival(before, [...steps, ...later])) ??
+        bestOf(valid(later)) ??
+        bestOf(valid(steps));
+    }
     if (next === undefined) break;
     path.push(next);
   }

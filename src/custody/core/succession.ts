@@ -10,7 +10,7 @@ import { bytesToNumberBE, equalBytes } from "../../base/crypto/bytes.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { checkReceipts } from "./ceremony.js";
 import type { Mandate, Target } from "./mandate.js";
-import { type KeyPlan, encodePlan, hasCustomerNonce, needsApproval, positionOf } from "./plan.js";
+import { type KeyPlan, encodePlan, hasCustomerNonce, needsApproval, positionOf, shareCount } from "./plan.js";
 import { type KeyRecord, decodeRecord, encodeRecord, haveSameKeys, recordDigest } from "./record.js";
 
 /**
@@ -211,4 +211,14 @@ export function isSuccessor(
     return false;
   checkReceipts(record, receipts, signatures);
   return true;
+}
+
+/**
+ * Whether receipts of the custodians of `known` show that a version has shares of the real key. Before they joined,
+ * anybody could deal them fewer than a threshold of shares of any public key, from an invented record.
+ */
+export function isDealtFromKey(plan: KeyPlan, known: KeyRecord): boolean {
+  if (plan.previous !== null && equalBytes(plan.previous, recordDigest(known))) return true;
+  const custodians = plan.custodians.filter(({ pin }) => positionOf(known.plan, pin) !== undefined);
+  return shareCount({ custodians }) >= plan.threshold;
 }

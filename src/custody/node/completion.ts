@@ -16,6 +16,7 @@ import type { HeldKey } from "../core/run.js";
 import {
   type CompleteRecord,
   descendsByMandate,
+  isDealtFromKey,
   isSuccessor,
   isWithinMandate,
   supersedes,
@@ -209,16 +210,6 @@ async function contestOf(
     parentOf(plan, kept) === undefined && plan.mandate?.standby.some(({ pin }) => equalBytes(pin, identity.pin));
   const isLeaving = versionOf(kept, recordDigest(next)) === undefined && !mayUndoRepair;
   return { next, witnesses, endangered, held, isLeaving };
-}
-
-/**
- * Whether receipts of the custodians of `known` show that a version has shares of the real key. Before they joined,
- * anybody could deal them fewer than a threshold of shares of any public key, from an invented record.
- */
-function isDealtFromKey(plan: KeyPlan, known: KeyRecord): boolean {
-  if (plan.previous !== null && equalBytes(plan.previous, recordDigest(known))) return true;
-  const custodians = plan.custodians.filter(({ pin }) => positionOf(known.plan, pin) !== undefined);
-  return shareCount({ custodians }) >= plan.threshold;
 }
 
 /**
