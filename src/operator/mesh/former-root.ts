@@ -49,7 +49,7 @@ export async function certifyByFormerRoot(
 
 /**
  * Checks that another replacement may be proposed: only the last replaced root has an overlap.
- * @returns a sentence for the proposal if it ends a running overlap
+ * @returns a sentence for the proposal if it comes before the planned end of an overlap
  * @throws SwarmkeepError `overlap-would-end`
  */
 export async function expectOverlapMayEnd(
@@ -57,7 +57,8 @@ export async function expectOverlapMayEnd(
   { endOverlap = false }: OverlapChoice,
 ): Promise<string[]> {
   const { projection } = await readCertifiedState(ledger);
-  const until = runningOverlap(projection, projection.time)?.until;
+  // The planned end counts, since the P-256 root's overlap continues even if the first root's has ended early.
+  const until = ifRunning(plannedOverlap(projection), projection.time)?.until;
   if (until === undefined) return [];
   if (endOverlap) return [`This ends the overlap of the last replacement, which would last until ${when(until)}.`];
   throw new SwarmkeepError(`another replacement would end the overlap with the previous root before ${when(until)}`, {

@@ -203,6 +203,10 @@ describe("the founder of a mesh whose root key is stolen", function () {
       await permit(["more.test"], true);
       expect([await namesUnderOldRoot(), await deadline()]).to.deep.equal([undefined, undefined]);
       await permit(["further.test"]);
+      // The P-256 root's overlap may still be running.
+      expect(await codeOf(expectOverlapMayEnd(world.ledger, {}))).to.equal("overlap-would-end");
+      await world.mesh.on.networkHelpers.time.increaseTo((await readRoots(world.ledger)).overlapUntil);
+      expect(await expectOverlapMayEnd(world.ledger, {})).to.deep.equal([]);
     });
 
     it("does not end the overlap by a renewal that certifies new group keys without the old key", async () => {
