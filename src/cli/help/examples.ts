@@ -95,7 +95,7 @@ export const EXAMPLES: readonly string[] = [
 
   'validator init --operator "North plant" --listen 0.0.0.0:7400 --endpoint north.example.com:7400',
   "validator run --mesh mesh.json",
-  "validator apply --mesh mesh.json --device-folder /var/lib/swarmkeep/device",
+  "validator apply --mesh mesh.json --device-folder /var/lib/swarmkeep-device/device",
   "validator approve --statement grant.json --yes",
   'validator approve-p256-root "$CODE"',
   'validator approve-shard-master "$CODE" --fleet 1',
