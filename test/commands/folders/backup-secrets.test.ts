@@ -44,7 +44,7 @@ async function writeEngineKeys(data: string): Promise<void> {
   const { signal } = new AbortController();
   await mkdir(node.file("data"));
   // Only geth itself could make its genesis.
-  await writeFile(node.file("data", "geth.json"), "{}");
+  await writeFile(node.file("data", "geth.json"), JSON.stringify({ config: { blobSchedule: {} } }));
   process.env["PATH"] = data;
   await Promise.allSettled([startGeth(node, chain, data, signal), startComet(node, chain, data, undefined, signal)]);
   process.env["PATH"] = path;
