@@ -2,6 +2,7 @@
 import { expect } from "chai";
 
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
+import { IS_LONG_RUN } from "../../../long-run.js";
 import { type Ledger, startLedger } from "./ledger.js";
 import { run } from "./run.js";
 import { sequenceOf } from "./sequence.js";
@@ -73,6 +74,8 @@ const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: s
 ];
 /** The last two add the remaining events. */
 const FIXED_SEEDS = [...REGRESSIONS.map(([seed]) => seed), 346, 84];
+/** A short run takes every other one. */
+const RUN_SEEDS = FIXED_SEEDS.filter((_, i) => IS_LONG_RUN || i % 2 === 0);
 const FIXED_LENGTH = 10;
 
 /** @param text such as `7,100-199` */
@@ -117,7 +120,7 @@ describe("the life of a custody key", () => {
     }
   });
 
-  for (const seed of seedsIn(process.env["SWARMKEEP_MODEL_SEEDS"] ?? FIXED_SEEDS.join())) {
+  for (const seed of seedsIn(process.env["SWARMKEEP_MODEL_SEEDS"] ?? RUN_SEEDS.join())) {
     it(`follows the table and its rules with seed ${seed}`, function () {
       this.timeout(60_000 * length + 600_000);
       return run(sequenceOf(seed, length), ledger);
