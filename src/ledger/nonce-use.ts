@@ -6,6 +6,7 @@ import { transactionsIn } from "./block-transactions.js";
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError } from "./errors.js";
 import { timedBlock } from "./finality.js";
+import { NO_FINAL_TAG } from "./refusal-words.js";
 import { hexNumber } from "./source.js";
 
 /** Depth at which a block counts as final on a chain without the tag `finalized`. */
@@ -46,7 +47,10 @@ export async function finalNumber(endpoint: Endpoint): Promise<number> {
   try {
     return (await timedBlock(endpoint, "finalized")).number;
   } catch (error) {
-    if (!(error instanceof LedgerError) || (error.code !== "rpc" && error.code !== "behind")) throw error;
+    if (!(error instanceof LedgerError)) throw error;
+    // Other refusals, such as a rate limit, say nothing about the chain, whose final block may be far deeper.
+    const lacksTag = error.code === "rpc" && NO_FINAL_TAG.test(String(error.details["message"]));
+    if (!lacksTag && error.code !== "behind") throw error;
     return (await endpoint.newestBlock()) - FINAL_DEPTH;
   }
 }

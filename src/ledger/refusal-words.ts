@@ -3,5 +3,7 @@ export const ALREADY_KNOWN = /already ?known|already imported|\bknown transactio
 export const NO_FUNDS = /insufficient ?funds|enough funds|up-?front cost.* exceeds/i;
 export const WRONG_NONCE = /nonce.{0,20}too (low|high)|invalid nonce/i;
 export const NONCE_AHEAD = /nonce.{0,20}too high/i;
+/** The refusals of the block tag `finalized` by a node that does not know it, or has no such block. */
+export const NO_FINAL_TAG = /finali[sz]ed|block ?tag|unknown block|invalid (argument|param|block)|hex string/i;
 /** Hardhat's answer to a transaction that it has mined at once, and that failed without revert data. */
 export const MINED_AND_FAILED = /Transaction (ran out of gas|reverted without a reason)/;

@@ -10,6 +10,7 @@ import { withSender } from "../../src/committee/client/ledger.js";
 import type { Endpoint } from "../../src/ledger/endpoint.js";
 import { groupOf } from "../../src/ledger/endpoints/group.js";
 import { LedgerError } from "../../src/ledger/errors.js";
+import { finalNumber } from "../../src/ledger/nonce-use.js";
 import { PaymentJournal } from "../../src/ledger/payment-journal.js";
 import { type Receipt, TransactionSender } from "../../src/ledger/sender.js";
 import { IS_LONG_RUN } from "../long-run.js";
@@ -144,6 +145,16 @@ describe("a payment", () => {
     expect(warnings.join()).to.include(continued.transactionHash);
     const further = await Promise.all([pay(), pay()]);
     expect([further.map((one) => one.isContinued), chain.settle().length]).to.deep.equal([[undefined, undefined], 3]);
+  });
+
+  it("takes a depth for finality only at a node that lacks the tag", async () => {
+    const refusing = (message: string) =>
+      ({
+        send: () => Promise.reject(new LedgerError("rpc", message, { message })),
+        newestBlock: async () => 100,
+      }) as unknown as Endpoint;
+    expect(await finalNumber(refusing("finalized block not found"))).to.equal(36);
+    expect(await failure(finalNumber(refusing("too many requests")))).to.have.property("code", "rpc");
   });
 
   it("is not confirmed by the receipt of an equal payment, whose nonce a lagging node offers again", async () => {
