@@ -99,6 +99,8 @@ interface Sent {
   problem?: unknown;
   /** The block in which another transaction has used the nonce. */
   lostIn?: number | undefined;
+  /** The block in which it has reverted. */
+  revertedIn?: number;
 }
 
 /** The result of a check: another transaction has the nonce for good, waiting will decide, or nothing is known. */
@@ -165,7 +167,10 @@ export class TransactionSender {
       )
         .catch(async (error: unknown) => {
           if (!(error instanceof LedgerError) || error.code !== "reverted") throw unknownOutcome(call, sent, error);
-          await entry?.remove();
+          // A reorganisation may still make the payment, which a repeated command then has to find.
+          if (entry === undefined || !(await this.#isFinal(sent.revertedIn))) throw error;
+          if (earlier !== undefined) return undefined;
+          await entry.remove();
           throw error;
         })
         .finally(() => this.#underWay.delete(Number(sent.request.nonce)));
@@ -410,9 +415,17 @@ export class TransactionSender {
       };
       this.#minedNonces = Math.max(this.#minedNonces, Number(sent.request.nonce) + 1);
       if (status === "0x1") return receipt;
+      sent.revertedIn = receipt.blockNumber;
       throw await this.#whyReverted(sent, receipt, action);
     }
     return undefined;
+  }
+
+  #isFinal(block = Infinity): Promise<boolean> {
+    return finalNumber(this.#endpoint).then(
+      (final) => final >= block,
+      () => false,
+    );
   }
 
   /** Repeats a failed transaction as a call, which returns the reason unless the state has changed too much. */

@@ -147,6 +147,25 @@ describe("a payment", () => {
     expect([further.map((one) => one.isContinued), chain.settle().length]).to.deep.equal([[undefined, undefined], 3]);
   });
 
+  it("is continued after a revert that a reorganisation undoes, and made anew after a final one", async () => {
+    for (const isFinal of [false, true]) {
+      const chain = new UnreliableChain(wallet.address, 1, CALM);
+      const node = chain.endpoint("node");
+      let isReverted = true;
+      const send: Endpoint["send"] = async (method, params) => {
+        if (params?.[0] === "finalized") return { number: isFinal ? "0xffff" : "0x0", timestamp: "0x1" };
+        const answer = await node.send(method, params).finally(() => chain.settle());
+        const isChanged = isReverted && method === "eth_getTransactionReceipt" && answer !== null;
+        return isChanged ? { ...(answer as object), status: "0x0" } : answer;
+      };
+      const pay = () => withSender({ ...node, send }, { wallet, payments: folder }, (one) => one.send(payment(1)));
+      expect(await failure(pay())).to.have.property("code", "reverted");
+      isReverted = false;
+      await pay();
+      expect(chain.settle(), `transactions if final is ${isFinal}`).to.have.length(isFinal ? 2 : 1);
+    }
+  });
+
   it("takes a depth for finality only at a node that lacks the tag", async () => {
     const refusing = (message: string) =>
       ({
