@@ -1,4 +1,4 @@
-/** Tells the user of a command when its transaction waits for a chain that makes no blocks. */
+/** Warns the user of a command when its transaction waits for a chain that makes no blocks. */
 import { delayObserver } from "../base/runtime/activity.js";
 import { type Clock, pause, steadySeconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/statements/errors.js";

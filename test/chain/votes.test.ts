@@ -87,7 +87,7 @@ describe("the votes on a consortium's ledger", () => {
     expect((await votesIn({ unreachable: "abcd" })).count).to.include({ isHalted: true, voting: 0 });
   });
 
-  it("tells a halt from a wrong clock", async () => {
+  it("distinguishes a halt from a wrong clock", async () => {
     for (const ageSeconds of [86_400, -86_400]) {
       expect((await votesIn({ ageSeconds })).count).to.include({ isHalted: false, voting: 4 });
       expect((await votesIn({ ageSeconds, isHalted: true })).count.isHalted).to.equal(true);

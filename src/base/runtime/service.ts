@@ -1,4 +1,4 @@
-/** What systemd tells the process of a service (systemd.exec(5), since systemd 248). */
+/** The environment that systemd gives the process of a service (systemd.exec(5), since systemd 248). */
 
 /** Whether systemd started this very process. Shells and other children of a service only inherit the variable. */
 export function isService(): boolean {

@@ -61,7 +61,7 @@ describe("a PKCS#11 token", function () {
     expect(await outcomeOf(atTerminal)).to.equal("opened, 0 refused, exit 0");
   });
 
-  it("has key pairs that OpenSSL tells apart", async function () {
+  it("has key pairs that OpenSSL distinguishes", async function () {
     const environment = `export PKCS11_PROVIDER_MODULE=${MODULE} PKCS11_MODULE_PATH=${MODULE}`;
     const has = async (probe: string): Promise<boolean> =>
       (await outcomeOf(`${environment}; openssl ${probe}`)).endsWith("exit 0");
