@@ -4,9 +4,7 @@
  * transaction has used it (docs/operate/chains.md, "Payments"). After a crash, callers decide whether a call is still
  * needed; a payment continues from its journal.
  */
-import { randomInt } from "node:crypto";
-
-import { Transaction, getAddress, type TransactionRequest } from "ethers";
+import { Transaction, getAddress, toQuantity, type TransactionRequest } from "ethers";
 
 import * as v from "../base/encoding/schema.js";
 import type { Account } from "./account.js";
@@ -24,10 +22,9 @@ import type { JournalEntry, PaymentJournal, StoredPayment } from "./payment-jour
 import { revertError } from "./reverts.js";
 import { hexNumber } from "./source.js";
 import type { Allowance, Ration } from "./spending/allowance.js";
-import { ALREADY_KNOWN, MINED_AND_FAILED, NONCE_AHEAD, NO_FUNDS, WRONG_NONCE } from "./refusal-words.js";
+import { ALREADY_KNOWN, MINED_AND_FAILED, NONCE_AHEAD, NO_FUNDS, WRONG_NONCE, rpcError } from "./refusal-words.js";
+import { type Fees, feesOf, gasLimitOf, noFunds } from "./transaction-cost.js";
 
-/** The gas limit of one transaction (EIP-7825). Chains with the Amsterdam fork allow more: see `#mostGas`. */
-const MAXIMUM_GAS = 1n << 24n;
 const TRANSFER_GAS = 21_000n;
 /** Nodes require a fee that is 10% higher to replace a transaction; 12.5% satisfies that after rounding. */
 const bumped = (fee: bigint): bigint => fee + fee / 8n + 1n;
@@ -35,11 +32,6 @@ const bumped = (fee: bigint): bigint => fee + fee / 8n + 1n;
 const MAXIMUM_DOUBTS = 10;
 /** Nonces that one call may lose to other transactions of the account. */
 const MAXIMUM_NONCES = 8;
-/**
- * A payment's maximum fee has a random part below this, in wei. Otherwise two equal payments could have one hash, and
- * one receipt would confirm both.
- */
-const FEE_SALT = 1 << 24;
 
 export interface SenderOptions {
   readonly endpoint: Endpoint;
@@ -78,11 +70,6 @@ export interface Receipt {
   readonly created?: string;
   /** Present if an earlier command began this payment. */
   readonly isContinued?: true;
-}
-
-interface Fees {
-  readonly maxFeePerGas: bigint;
-  readonly maxPriorityFeePerGas: bigint;
 }
 
 /** All versions of a transaction with one nonce. */
@@ -196,12 +183,12 @@ export class TransactionSender {
   async #broadcastFirst(call: Call, entry: JournalEntry | undefined): Promise<Sent> {
     const { value = 0n } = call;
     await this.#allowance?.expectAllowed(call, this.#endpoint);
-    const gasLimit = await this.#estimate(call);
-    const fees = await this.#fees(call);
+    const gasLimit = await gasLimitOf(this.#endpoint, this.address, call);
+    const fees = await feesOf(this.#endpoint, this.#maximumFee, isPayment(call));
     // Check the balance first, because a node's refusal does not decide a payment that has been sent.
     if (value > 0n) {
       const balance = BigInt(String(await this.#endpoint.send("eth_getBalance", [this.address, "latest"])));
-      if (balance < value + gasLimit * fees.maxFeePerGas) throw this.#noFunds(call.action, undefined);
+      if (balance < value + gasLimit * fees.maxFeePerGas) throw noFunds(this.address, call.action, undefined);
     }
     for (;;) {
       const pending = Number(await this.#endpoint.send("eth_getTransactionCount", [this.address, "pending"]));
@@ -219,7 +206,7 @@ export class TransactionSender {
       const refusal = await this.#broadcast(sent, fees, call.action);
       const { said } = rpcError(refusal);
       if (said !== undefined && value === 0n) {
-        if (NO_FUNDS.test(said)) throw this.#noFunds(call.action, refusal);
+        if (NO_FUNDS.test(said)) throw noFunds(this.address, call.action, refusal);
         // "Too low" is also the answer to a request that a gateway has repeated after the block.
         if (!WRONG_NONCE.test(said)) throw refusal;
         // A development chain was set back.
@@ -336,7 +323,7 @@ export class TransactionSender {
       type: 2,
     };
     try {
-      let fees = this.#cancelled.get(nonce) ?? (await this.#fees());
+      let fees = this.#cancelled.get(nonce) ?? (await feesOf(this.#endpoint, this.#maximumFee, false));
       for (;;) {
         fees = { maxFeePerGas: bumped(fees.maxFeePerGas), maxPriorityFeePerGas: bumped(fees.maxPriorityFeePerGas) };
         if (fees.maxFeePerGas > this.#maximumFee) return;
@@ -353,7 +340,7 @@ export class TransactionSender {
 
   /** Repeats the transaction with the same nonce and a higher fee; unchanged once the fee reaches a limit. */
   async #replace(call: Call, sent: Sent): Promise<void> {
-    const current = await this.#fees(call).catch(() => sent.fees);
+    const current = await feesOf(this.#endpoint, this.#maximumFee, isPayment(call)).catch(() => sent.fees);
     const maxFeePerGas = larger(bumped(sent.fees.maxFeePerGas), current.maxFeePerGas);
     const maxPriorityFeePerGas = larger(bumped(sent.fees.maxPriorityFeePerGas), current.maxPriorityFeePerGas);
     const raised = maxFeePerGas > this.#maximumFee ? [] : [{ maxFeePerGas, maxPriorityFeePerGas }];
@@ -389,7 +376,7 @@ export class TransactionSender {
       await this.#endpoint.send("eth_sendRawTransaction", [raw]);
     } catch (error) {
       const { said = "", data } = rpcError(error);
-      if (NO_FUNDS.test(said)) this.#allowance?.report(transaction.data, this.#noFunds(action, error));
+      if (NO_FUNDS.test(said)) this.#allowance?.report(transaction.data, noFunds(this.address, action, error));
       // Development nodes execute at once and answer with the revert, although the transaction is mined.
       if (data === undefined && !ALREADY_KNOWN.test(said) && !MINED_AND_FAILED.test(said)) {
         sent.problem = error;
@@ -437,72 +424,13 @@ export class TransactionSender {
       const advice = "Repeat the command: another transaction has probably raised its cost since the estimate.";
       return new LedgerError("reverted", message, { receipt, isOutOfGas: true }, undefined, advice);
     }
-    const call = { from: this.address, to, data, value: hexBig(BigInt(value ?? 0)) };
+    const call = { from: this.address, to, data, value: toQuantity(BigInt(value ?? 0)) };
     try {
       await this.#endpoint.send("eth_call", [call, hexNumber(receipt.blockNumber)]);
     } catch (error) {
       return revertError(rpcError(error).data, action, error);
     }
     return revertError(undefined, action);
-  }
-
-  /** Adds 20% to the estimate, since earlier transactions may change the cost. */
-  async #estimate(call: Call): Promise<bigint> {
-    const request = { from: this.address, to: call.to, data: call.data, value: hexBig(call.value ?? 0n) };
-    let estimate: bigint;
-    try {
-      estimate = BigInt(String(await this.#endpoint.send("eth_estimateGas", [request])));
-    } catch (error) {
-      const { said, data } = rpcError(error);
-      if (said === undefined) throw error;
-      if (data === undefined && NO_FUNDS.test(said)) throw this.#noFunds(call.action, error);
-      if (data === undefined && !/revert/i.test(said)) throw error;
-      throw revertError(data, call.action, error);
-    }
-    const limit = estimate + estimate / 5n + (call.extraGas ?? 0n);
-    if (limit <= MAXIMUM_GAS) return limit;
-    const most = await this.#mostGas();
-    if (estimate <= most) return smaller(limit, most);
-    const message = `to ${call.action} needs ${estimate} gas, above the limit of ${most} for a transaction`;
-    throw new LedgerError("unsendable", message, { estimate });
-  }
-
-  /**
-   * Returns the most gas that a transaction may have. Since the Amsterdam fork, gas for new state is exempt from
-   * `MAXIMUM_GAS`, so the block's limit applies (EIP-8037). That fork is recognised by the header field `slotNumber`.
-   */
-  async #mostGas(): Promise<bigint> {
-    const block = v.fieldsOf(await this.#endpoint.send("eth_getBlockByNumber", ["latest", false]));
-    return typeof block["slotNumber"] === "string" ? BigInt(String(block["gasLimit"])) : MAXIMUM_GAS;
-  }
-
-  /** EIP-1559: the tip suggested by the node, plus twice the base fee. */
-  async #fees(call?: Call): Promise<Fees> {
-    const [block, suggested] = await Promise.all([
-      this.#endpoint.send("eth_getBlockByNumber", ["latest", false]),
-      this.#endpoint.send("eth_maxPriorityFeePerGas").catch(() => "0x3b9aca00"),
-    ]);
-    const { baseFeePerGas: baseFee } = readAnswer(
-      v.object({ baseFeePerGas: v.optional(QUANTITY, 0) }),
-      block ?? {},
-      this.#endpoint.label,
-    );
-    if (baseFee > this.#maximumFee) {
-      const message = `the ledger's base fee of ${baseFee} wei per gas is above the limit of ${this.#maximumFee}`;
-      const advice = "Wait until the fee falls. `swarmkeep validator init --max-fee` raises the limit of a validator.";
-      throw new LedgerError("unsendable", message, { baseFee, limit: this.#maximumFee }, undefined, advice);
-    }
-    const tip = BigInt(String(suggested));
-    const salt = call !== undefined && isPayment(call) ? BigInt(randomInt(FEE_SALT)) : 0n;
-    // The limit must not cut the salt off, so it is lowered by it, at most to the base fee.
-    const limit = this.#maximumFee - (salt % (this.#maximumFee - baseFee + 1n));
-    const maxFeePerGas = smaller(2n * baseFee + tip + salt, limit);
-    return { maxFeePerGas, maxPriorityFeePerGas: smaller(tip, maxFeePerGas) };
-  }
-
-  #noFunds(action: string, cause: unknown): LedgerError {
-    const message = `the account ${this.address} lacks funds to ${action}`;
-    return new LedgerError("unsendable", message, { account: this.address }, cause);
   }
 
   async #announceHeads(): Promise<void> {
@@ -541,15 +469,4 @@ function unknownOutcome({ action }: Call, { hashes, request, entry }: Sent, caus
   return new LedgerError("outcome-unknown", message, { hashes, nonce: request.nonce }, cause, advice);
 }
 
-function rpcError(error: unknown): { said: string | undefined; data: string | undefined } {
-  if (!(error instanceof LedgerError) || error.code !== "rpc") return { said: undefined, data: undefined };
-  const { message, data } = error.details;
-  return { said: String(message), data: typeof data === "string" && data !== "0x" ? data : undefined };
-}
-
-function hexBig(value: bigint): string {
-  return `0x${value.toString(16)}`;
-}
-
 const larger = (a: bigint, b: bigint): bigint => (a > b ? a : b);
-const smaller = (a: bigint, b: bigint): bigint => (a < b ? a : b);
