@@ -2,9 +2,10 @@
 import type { Command } from "commander";
 
 import * as v from "../base/encoding/schema.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
 import { quotedText } from "../base/statements/text.js";
 import { when } from "../base/statements/time.js";
-import { type ChangeRequest, badChange } from "../chain/change-request.js";
+import type { ChangeRequest } from "../chain/change-request.js";
 import { openNodeFolder } from "../chain/node-folder.js";
 import { type Progress, approveChange, approveReplacement } from "../chain/operation.js";
 import { type ChainNode, NODE, readChainData } from "../chain/roster.js";
@@ -113,5 +114,9 @@ function parseForkTime(text: string): number | null {
   if (text === "never") return null;
   const time = Date.parse(text) / 1000;
   if (Number.isInteger(time) && when(time) === text) return time;
-  throw badChange(`${quotedText(text)} is not a time in UTC`, "Give a time such as 2031-05-31T12:00:00Z, or `never`.");
+  throw new SwarmkeepError(`${quotedText(text)} is not a time in UTC`, {
+    kind: "usage",
+    code: "bad-time",
+    advice: "Give a time such as 2031-05-31T12:00:00Z, or `never`.",
+  });
 }

@@ -81,6 +81,7 @@ describe("the commands of a consortium's ledger", function () {
     })) {
       expect((await run("a", `chain ${line}`)).stderr, line).to.contain(message);
     }
+    expect((await run("a", "chain fork bpo1 tomorrow")).code).to.equal(2);
     expect((await run("a", "chain add --member", member("b"))).stdout).to.contain("has this change already");
   });
 
