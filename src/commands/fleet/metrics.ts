@@ -1,0 +1,45 @@
+/** Reads a registrar's metrics, and serves them in `fleet run`. */
+import { parseEndpoint } from "../../base/net/endpoint.js";
+import { startSideServer } from "../../base/net/side-server.js";
+import { pause } from "../../base/runtime/clock.js";
+import { asSwarmkeepError } from "../../terminal/command.js";
+import type { FleetMetrics } from "../../fleet/answers/fleet-metrics.js";
+import { checkKeys, keyFolderOf } from "../../fleet/channel-keys/service.js";
+import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
+import type { DaemonTask } from "./daemon-task.js";
+import { warn } from "./named-devices.js";
+import { withFleetAnswers } from "./sources.js";
+
+export async function readMetrics(registrar: RegistrarFolder, gauges: FleetMetrics): Promise<void> {
+  await withFleetAnswers(registrar, async (answers) => {
+    gauges.readKeys(
+      await checkKeys(keyFolderOf(registrar)).catch((error: unknown) => ({
+        holdings: [],
+        shortages: [],
+        unread: [error],
+      })),
+    );
+    await gauges.read(answers);
+  });
+}
+
+/** Serves /metrics and /health at `listen`. @throws SwarmkeepError `bad-endpoint` */
+export function metricsTask(listen: string, intervalSeconds: number): DaemonTask {
+  const address = parseEndpoint(listen);
+  return async ({ context, registrar, gauges, signal }) => {
+    let problem: string | undefined = "the first reading is under way";
+    const health = () => ({ ok: problem === undefined, problem });
+    const server = await startSideServer({ ...address, metrics: gauges.metrics, health });
+    const url = `http://${listen}/metrics`;
+    context.print({ url }, `metrics      ${url}`);
+    while (!signal.aborted) {
+      problem = await readMetrics(registrar, gauges).then(
+        () => undefined,
+        (error: unknown) => asSwarmkeepError(error).message,
+      );
+      if (problem !== undefined) warn(context, problem);
+      await pause(1_000 * intervalSeconds, signal);
+    }
+    await server.close();
+  };
+}
