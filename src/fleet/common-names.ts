@@ -9,6 +9,7 @@ import type { RightsBesideHosts } from "../ca/core/names/name-grants.js";
 import { certaintyOf, isSameHeading } from "./inventory/headings.js";
 import { type BatchSelection, type InventoryDevice, openInventory } from "./inventory/inventory.js";
 import { LABELS } from "./inventory/labels.js";
+import type { IsRevoked } from "./revocation.js";
 import { storedSerials } from "./serial-file.js";
 
 function badNames(problem: string): SwarmkeepError {
@@ -37,12 +38,13 @@ function cellOf(device: InventoryDevice, heading: string): string {
 export interface CommonNames {
   /** Common names by device index. */
   readonly names: ReadonlyMap<number, string>;
-  /** The earliest expiry of the grants that cover these names, in seconds since 1970. */
+  /** The earliest expiry of the grants that cover these names, in seconds since 1970; infinite without names. */
   readonly until: number;
 }
 
 /**
- * Returns the names of some devices. None equals the name of another device in the registrar's folder.
+ * Returns the names of some devices. None equals the name of another device in the registrar's folder. Revoked devices
+ * get no name, and others may take theirs.
  * @param pattern text with headings in braces
  * @throws SwarmkeepError `bad-common-name`; Refusal `name-not-allowed`
  */
@@ -51,20 +53,25 @@ export async function commonNamesOf(
   selection: BatchSelection,
   pattern: string,
   rights: RightsBesideHosts,
+  isRevoked: IsRevoked,
 ): Promise<CommonNames> {
   const inventory = await openInventory(folder);
   const names = new Map<number, string>();
-  let until = Infinity;
+  let [until, devices] = [Infinity, 0];
   for await (const device of inventory.devices(selection)) {
+    devices++;
+    // The index in an unregistered batch may be that of another device.
+    if (device.fleetId !== undefined && isRevoked(device.index)) continue;
     const name = pattern.replace(/\{([^{}]+)\}/g, (_, heading: string) => cellOf(device, heading));
     until = Math.min(until, commonNameUntil(name, rights));
     names.set(device.index, name);
   }
-  if (names.size === 0) throw badNames("this folder has no batch of that fleet");
+  if (devices === 0) throw badNames("this folder has no batch of that fleet");
   const holders = new Map<string, number>();
   for (const fleetId of new Set(inventory.batches.flatMap(({ facts }) => facts.registered?.fleetId ?? []))) {
     const { serials: given } = await storedSerials(folder, fleetId, COMMON_NAMES);
-    for (const [index, name] of given) if (!names.has(index)) holders.set(name.toLowerCase(), index);
+    for (const [index, name] of given)
+      if (!names.has(index) && !isRevoked(index)) holders.set(name.toLowerCase(), index);
   }
   for (const [index, name] of names) {
     const other = holders.get(name.toLowerCase());

@@ -14,6 +14,7 @@ import { signatureStruct } from "../ledger/points.js";
 import type { Receipt, TransactionSender } from "../ledger/sender.js";
 import { type MeshLedger, assertNotMoving } from "../committee/client/ledger.js";
 import { expectGoverning } from "../committee/client/key-standing.js";
+import { type StateLedger, readMeshState } from "../committee/client/mesh-state.js";
 import { sendRestriction } from "../committee/client/restrictions.js";
 import { batchesOfDevices, expectRegistrar, signByAccount } from "./registrar.js";
 import { type Validators, askPatiently, gatherSwarmSignature } from "../ca/client/swarm-signature.js";
@@ -45,6 +46,15 @@ export async function revokedAlready(
     const { words: own, masks } = revocationEntries([index]);
     return ((revoked.get(own[0] as number) ?? 0n) & toBigInt(masks[0] as Uint8Array)) !== 0n;
   });
+}
+
+/** Whether a device is revoked for good, and so has given up its names. A held device keeps them. */
+export type IsRevoked = (index: number) => boolean;
+
+/** Reads the revocations of all fleets up to the newest block. @throws LedgerError */
+export async function readRevoked(ledger: StateLedger): Promise<IsRevoked> {
+  const { bitmap } = (await readMeshState(ledger, { contracts: ["revocations"] })).projection;
+  return (index) => bitmap.isRevoked(index);
 }
 
 /** Splits devices into groups that each fit one revocation statement, within the members' and the ledger's limits. */

@@ -14,6 +14,7 @@ import { type PageChange, givePages } from "../../fleet/device-pages.js";
 import { policyOf } from "../../fleet/fleet-policy.js";
 import { type BatchSelection, openInventory } from "../../fleet/inventory/inventory.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
+import { readRevoked } from "../../fleet/revocation.js";
 import { storedSerials } from "../../fleet/serial-file.js";
 import { COMMON_NAMES } from "../../ca/core/names/device-page.js";
 import { warn } from "./named-devices.js";
@@ -72,8 +73,9 @@ async function changeOf(
   selection: BatchSelection = { fleetId },
 ): Promise<PageChange & { readonly until?: number }> {
   if (pattern !== false) {
-    const { names, until } = await commonNamesOf(folder.path, selection, pattern, await rightsOf(ledger, address));
-    return { kind: COMMON_NAMES, fleetId, changed: names, pattern, until };
+    const [rights, isRevoked] = await Promise.all([rightsOf(ledger, address), readRevoked(ledger)]);
+    const { names, until } = await commonNamesOf(folder.path, selection, pattern, rights, isRevoked);
+    return { kind: COMMON_NAMES, fleetId, changed: names, pattern, ...(names.size > 0 && { until }) };
   }
   // Mark every device as changed. The stored names are no guide, since an interrupted run may already have removed
   // them.

@@ -8,6 +8,8 @@ import type { Terminal } from "../../operator/mesh/key-holders.js";
 import { type FoundDevice, deviceInWords, isPadded, openDeviceFinder } from "../../fleet/answers/device-finder.js";
 import { deviceOfCertificate } from "../../fleet/answers/validators-record.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
+import { revokedAlready } from "../../fleet/revocation.js";
+import { withLedger } from "../../committee/client/ledger.js";
 import { safeJson } from "./listing.js";
 
 /** Help text that lists the ways to name a device. */
@@ -41,7 +43,11 @@ export async function namedDevices(
   batch?: string,
 ): Promise<FoundDevice[]> {
   try {
-    const finder = await openDeviceFinder(registrar.folder.path, (serial) => deviceOfCertificate(registrar, serial));
+    const finder = await openDeviceFinder(
+      registrar.folder.path,
+      (serial) => deviceOfCertificate(registrar, serial),
+      (indexes) => withLedger(registrar.mesh, (ledger) => revokedAlready(ledger, indexes)),
+    );
     const devices: FoundDevice[] = [];
     for (const text of texts) {
       const found = await finder.find(text, batch);

@@ -42,7 +42,11 @@ export function withFleetAnswers<T>(
           now,
           ledger,
           record,
-          finder: await openDeviceFinder(registrar.folder.path, (serial) => record.deviceOf(serial)),
+          finder: await openDeviceFinder(
+            registrar.folder.path,
+            (serial) => record.deviceOf(serial),
+            async (indexes) => ledger.revokedAmong(indexes),
+          ),
           attestation: (device) => attestationStanding(meshLedger, () => deadlineSources(meshLedger), device, now),
           shards: (device, scope) => shardStanding(ledger.projection.stateOf(ShardMapState), { ...device, scope }, now),
         }),

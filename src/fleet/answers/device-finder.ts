@@ -1,12 +1,13 @@
 /**
  * Finds the device that a person means by a text: an index, a serial number, a MAC address, a name, or the serial of a
- * certificate. A text that fits two devices is refused, since a revocation cannot be undone.
+ * certificate. A text that fits two devices is refused, since a revocation cannot be undone. A revoked device
+ * is found by a label only while no other device has that label.
  */
 import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quotedText, visibleText } from "../../base/statements/text.js";
-import { type Inventory, type InventoryDevice, openInventory } from "../inventory/inventory.js";
+import { type Inventory, type InventoryDevice, MAXIMUM_MATCHES, openInventory } from "../inventory/inventory.js";
 import { LABELS, comparable } from "../inventory/labels.js";
 import { storedSerials } from "../serial-file.js";
 import { MAXIMUM_INDEXES } from "../../ca/core/drl-tree.js";
@@ -36,13 +37,23 @@ export interface FoundDevice {
 /** Returns the index of the device that got a certificate; undefined if the record has none with this serial. */
 export type CertificateLookup = (serial: Uint8Array) => Promise<number | undefined>;
 
+/** Returns those of the devices that are revoked for good. It is called only if a label fits several devices. */
+export type RevocationLookup = (indexes: readonly number[]) => Promise<readonly number[]>;
+
 export class DeviceFinder {
   readonly inventory: Inventory;
   /** Whether any device has a serial number, MAC address or name. If not, digits can only be an index. */
   readonly #hasLabels: boolean;
   readonly #ofCertificate: CertificateLookup;
+  readonly #revokedAmong: RevocationLookup;
 
-  constructor(inventory: Inventory, hasLabels: boolean, ofCertificate: CertificateLookup) {
+  constructor(
+    inventory: Inventory,
+    hasLabels: boolean,
+    ofCertificate: CertificateLookup,
+    revokedAmong: RevocationLookup,
+  ) {
+    this.#revokedAmong = revokedAmong;
     this.inventory = inventory;
     this.#hasLabels = hasLabels;
     this.#ofCertificate = ofCertificate;
@@ -51,7 +62,7 @@ export class DeviceFinder {
   /**
    * @param batch searches only this batch, which need not be registered. By default only registered batches are
    *   searched, since the indexes of an unregistered batch may belong to other devices
-   * @throws SwarmkeepError `no-such-device`, `ambiguous-device`; errors of the certificate lookup
+   * @throws SwarmkeepError `no-such-device`, `ambiguous-device`; errors of the two lookups
    */
   async find(given: string, batch?: string): Promise<FoundDevice> {
     const [, only, text = given.trim()] = PREFIXED.exec(given.trim()) ?? [];
@@ -63,7 +74,7 @@ export class DeviceFinder {
     };
 
     const labelled = this.#hasLabels && only !== "index" ? await this.#labelled(text, batch, may) : [];
-    const found = labelled.filter(({ device }) => isUsable(device)) as FoundDevice[];
+    const found = await this.#holders(labelled.filter(({ device }) => isUsable(device)));
     const isDigits = may("index") && /^[0-9]{1,16}$/.test(text);
     const mayBeSerial = only === undefined && this.#hasLabels && isPadded(text);
     if (isDigits && !mayBeSerial && Number(text) < MAXIMUM_INDEXES) {
@@ -82,6 +93,16 @@ export class DeviceFinder {
     throw noSuchDevice(given, batch);
   }
 
+  /** Leaves out the revoked devices, unless all are revoked. */
+  async #holders(labelled: readonly FoundDevice[]): Promise<FoundDevice[]> {
+    // A search that has reached its limit may have missed further holders.
+    if (labelled.length < 2 || labelled.length >= MAXIMUM_MATCHES) return [...labelled];
+    const registered = labelled.filter(({ device }) => device?.fleetId !== undefined);
+    const revoked = registered.length === 0 ? [] : await this.#revokedAmong(registered.map(({ index }) => index));
+    const living = labelled.filter(({ index }) => !revoked.includes(index));
+    return living.length > 0 ? living : [...labelled];
+  }
+
   async #labelled(text: string, batch: string | undefined, may: (reading: Reading) => boolean) {
     const matches = await this.inventory.find(text, { batch });
     return matches.flatMap(({ device }) => {
@@ -95,13 +116,17 @@ export class DeviceFinder {
 }
 
 /** @param path the registrar's data folder */
-export async function openDeviceFinder(path: string, ofCertificate: CertificateLookup): Promise<DeviceFinder> {
+export async function openDeviceFinder(
+  path: string,
+  ofCertificate: CertificateLookup,
+  revokedAmong: RevocationLookup,
+): Promise<DeviceFinder> {
   const inventory = await openInventory(path);
   let hasLabels = inventory.batches.some(({ hasInventory }) => hasInventory);
   for (const fleetId of new Set(inventory.batches.flatMap(({ facts }) => facts.registered?.fleetId ?? []))) {
     hasLabels ||= (await storedSerials(path, fleetId)).serials.size > 0;
   }
-  return new DeviceFinder(inventory, hasLabels, ofCertificate);
+  return new DeviceFinder(inventory, hasLabels, ofCertificate, revokedAmong);
 }
 
 /** Whether a text is a number with leading zeros, which serial numbers have and indexes do not. */

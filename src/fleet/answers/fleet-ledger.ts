@@ -62,6 +62,11 @@ export class FleetLedger {
     return bitmap.isBarred(index) ? "held" : "held-for-attestation";
   }
 
+  /** Returns those of the devices that are revoked for good. */
+  revokedAmong(indexes: readonly number[]): readonly number[] {
+    return indexes.filter((index) => this.projection.bitmap.isRevoked(index));
+  }
+
   async revocation(index: number): Promise<Revocation | null> {
     const kind = this.listing(index);
     if (kind === undefined) return null;

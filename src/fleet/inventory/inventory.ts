@@ -95,7 +95,7 @@ function fileOf(folder: BatchFolder): Promise<InventoryFile | undefined> {
 class FolderInventory implements Inventory {
   readonly #path: string;
   readonly #serials = new Map<number, SerialNumbers>();
-  readonly #indexes = new Map<SerialNumbers, ReadonlyMap<string | undefined, number>>();
+  readonly #indexes = new Map<SerialNumbers, Map<string | undefined, readonly number[]>>();
   readonly batches: readonly Batch[];
 
   constructor(path: string, batches: readonly Batch[]) {
@@ -144,9 +144,8 @@ class FolderInventory implements Inventory {
   async *#labelled(batch: Batch, by: Label, value: string): AsyncGenerator<InventoryDevice> {
     const file = await fileOf(batch.folder);
     try {
-      const index = by === "serial" ? await this.#indexOfRegistered(batch, value) : undefined;
-      if (index !== undefined && contains(batch, index)) {
-        yield* await this.#read(batch, file, index - batch.facts.base, 1);
+      for (const index of by === "serial" ? await this.#indexesOfRegistered(batch, value) : []) {
+        if (contains(batch, index)) yield* await this.#read(batch, file, index - batch.facts.base, 1);
       }
       for await (const position of file?.candidates(by, value) ?? []) {
         yield* (await this.#read(batch, file, position, 1)).filter((device) => comparable(by, device[by]) === value);
@@ -171,15 +170,19 @@ class FolderInventory implements Inventory {
     return serials;
   }
 
-  /** Finds a device by a serial number that was sent to validators. These numbers are unique within a fleet. */
-  async #indexOfRegistered(batch: Batch, value: string): Promise<number | undefined> {
+  /** Finds devices by a serial number that was sent to validators. Within a fleet, all but one of them are revoked. */
+  async #indexesOfRegistered(batch: Batch, value: string): Promise<readonly number[]> {
     const serials = await this.#registered(batch);
-    if (serials.size === 0) return undefined;
-    const indexes =
-      this.#indexes.get(serials) ??
-      new Map([...serials].map(([index, serial]) => [comparable("serial", serial), index]));
-    this.#indexes.set(serials, indexes);
-    return indexes.get(value);
+    if (serials.size === 0) return [];
+    let indexes = this.#indexes.get(serials);
+    if (indexes === undefined) {
+      this.#indexes.set(serials, (indexes = new Map()));
+      for (const [index, serial] of serials) {
+        const label = comparable("serial", serial);
+        indexes.set(label, [...(indexes.get(label) ?? []), index]);
+      }
+    }
+    return indexes.get(value) ?? [];
   }
 
   /** Returns up to `count` devices of one block. */

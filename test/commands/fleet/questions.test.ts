@@ -162,7 +162,11 @@ describe("a device on the command line", () => {
   });
 
   it("is shown before a permanent change, which only a terminal has to confirm", async () => {
-    const finder = await openDeviceFinder(path, async () => undefined);
+    const finder = await openDeviceFinder(
+      path,
+      async () => undefined,
+      async () => [],
+    );
     async function confirm(text: string, answer?: string, { isAgreed = false, json = false } = {}) {
       let seen = "";
       const write = (part: string): void => void (seen += part);

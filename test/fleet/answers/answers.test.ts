@@ -8,6 +8,7 @@ import { type DeviceFilter, STOPPED } from "../../../src/fleet/answers/answers.j
 import { openDeviceFinder } from "../../../src/fleet/answers/device-finder.js";
 import { FleetMetrics } from "../../../src/fleet/answers/fleet-metrics.js";
 import { storeSerials } from "../../../src/fleet/serial-file.js";
+import type { LedgerEvent } from "../../../src/ledger/events.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { codeOf, errorOf } from "../../errors.js";
 import { NOW, type World, answersOf, entryOf, event, issued, makeRegistrar, refusal } from "./registrar.js";
@@ -41,7 +42,12 @@ describe("a registrar's answers", () => {
 
   describe("find a device", () => {
     const find = async (text: string): Promise<number> => (await (await answersOf(path, WORLD)).find(text)).index;
-    const finderOf = (folder: string) => openDeviceFinder(folder, async () => undefined);
+    const finderOf = (folder: string) =>
+      openDeviceFinder(
+        folder,
+        async () => undefined,
+        async () => [],
+      );
 
     it("by index, serial number, name, and MAC address in each spelling", async () => {
       const spellings = ["02:00:5E:00:00:0A", "02-00-5e-00-00-0a", "0200.5e00.000a", "02005E00000A", "2:0:5e:0:0:a"];
@@ -80,6 +86,22 @@ describe("a registrar's answers", () => {
       expect(advice).to.contain("index:4 or serial:4");
       expect([await find("index:4"), await find("serial:4")]).to.deep.equal([4, 3]);
       expect((await errorOf(find("twin"))).advice).to.contain("index:1 or index:2");
+    });
+
+    it("by a label that a revoked device has given up, but not by one that a held device keeps", async () => {
+      const listing = (name: "Revoked" | "Held", index: number) =>
+        event("revocations", name, { reason: 1n, fleetId: 1n, entries: entryOf(index) }, 7);
+      const found = async (text: string, events: readonly LedgerEvent[], folder = path) =>
+        (await (await answersOf(folder, { events })).find(text)).index;
+      const [first, second] = [listing("Revoked", 1), listing("Revoked", 2)];
+      expect([await found("twin", [first]), await found("twin", [second])]).to.deep.equal([2, 1]);
+      expect([await found("1", [first]), await found("002", [first])]).to.deep.equal([1, 1]);
+      expect(await codeOf(found("twin", [listing("Held", 1)]))).to.equal("ambiguous-device");
+      expect(await codeOf(found("twin", [first, second]))).to.equal("ambiguous-device");
+
+      const bare = await makeRegistrar(false);
+      await storeSerials(bare, 1, { issued: 1, serials: new Map([1, 2].map((index) => [index, "SN-7"])) });
+      expect([await found("SN-7", [first], bare), await found("SN-7", [second], bare)]).to.deep.equal([2, 1]);
     });
 
     it("but none of a batch that is not registered, whose index is another registrar's", async () => {

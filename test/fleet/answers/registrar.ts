@@ -145,7 +145,11 @@ export async function answersOf(path: string, world: World = {}): Promise<Regist
     now: NOW,
     ledger,
     record,
-    finder: await openDeviceFinder(path, (serial) => record.deviceOf(serial)),
+    finder: await openDeviceFinder(
+      path,
+      (serial) => record.deviceOf(serial),
+      async (indexes) => ledger.revokedAmong(indexes),
+    ),
     attestation: async () => ({ state: "not-required", attested: null, deadline: null }),
     shards: (device, scope) => shardStanding(ledger.projection.stateOf(ShardMapState), { ...device, scope }, NOW),
   });

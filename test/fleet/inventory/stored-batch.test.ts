@@ -22,7 +22,14 @@ describe("a batch that Swarmkeep 0.2.0 stored", () => {
     const [registrar, list] = [join(folder, "up", "registrar"), join(folder, "list.csv")];
     const file = (name: string): string => join(registrar, "batches", "lamps", name);
     const stored = () => Promise.all([readFile(file("devices.bin")), readFile(file("batch.json"))]);
-    const find = async (text: string) => (await openDeviceFinder(registrar, async () => undefined)).find(text);
+    const find = async (text: string) =>
+      (
+        await openDeviceFinder(
+          registrar,
+          async () => undefined,
+          async () => [],
+        )
+      ).find(text);
     const before = await stored();
     expect(await find("002")).to.include({ index: 2, by: "index" });
 
