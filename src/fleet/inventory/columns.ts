@@ -2,9 +2,21 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { quotedText } from "../../base/statements/text.js";
-import { filled, looksLikeMac } from "./heading-row.js";
-import { ROLES, type Role, cellularColumn, certaintyOf, isSameHeading, namesNoKey, namesSecret } from "./headings.js";
+import { filled, looksLikeMac, noRoles } from "./heading-row.js";
+import {
+  ROLES,
+  type Role,
+  cellularColumn,
+  certaintyOf,
+  isSameHeading,
+  mentionsKey,
+  namesIdentifier,
+  namesNoKey,
+  namesOther,
+  namesSecret,
+} from "./headings.js";
 import { keyIn, looksDamaged, looksLikeKey } from "./key-cell.js";
+import { type KeyEvidence, isKeyObject, keyEvidenceOf } from "./key-evidence.js";
 import { ListProblem, type Row } from "./list-source.js";
 
 /** The user's column choices, each a heading or a 1-based number. `none` assigns no column to that role. */
@@ -16,8 +28,6 @@ export interface ColumnChoices extends Partial<Readonly<Record<Role, string>>> {
 }
 
 export const NONE = "none";
-/** Number of rows whose keys are parsed to identify the key column. */
-const KEY_SAMPLE = 32;
 /** Maximum number of columns named in a message. */
 const NAMED_COLUMNS = 20;
 
@@ -80,15 +90,21 @@ export function chooseColumns(
   const free = (): number[] => [...headings.keys()].filter((column) => !taken.has(column));
   for (const role of wanted.filter((one) => choices[one] === undefined)) {
     const column =
-      role === "key" ? keyColumn(headings, rows, free(), place) : labelColumn(role, headings, rows, free());
+      role === "key"
+        ? keyColumn(headings, rows, free(), wanted.length === 1, place)
+        : labelColumn(role, headings, rows, free());
     if (column !== undefined) taken.add((roles[role] = column));
   }
   if (!wanted.includes("serial")) return { roles, skipped, chosen };
   if (Object.keys(roles).length === 0 && choices.serial === undefined) {
     const isBareList = headings.every((heading) => heading === "") && rows.every(({ cells }) => filled(cells) === 1);
     const freeHeadings = headings.map((heading, column) => (taken.has(column) ? "" : heading));
-    const column = isBareList ? free().find((one) => rows[0]?.cells[one]) : cellularColumn(freeHeadings);
+    const column = isBareList
+      ? free().find((one) => rows[0]?.cells[one] && !isKeyObject(rows[0].cells[one]))
+      : (cellularColumn(freeHeadings) ?? free().find((one) => namesIdentifier(headings[one] as string)));
+    const isUnguided = chosen.length === 0 && wanted.every((role) => choices[role] === undefined);
     if (column !== undefined) taken.add((roles.serial = column));
+    else if (isUnguided && rows[0] !== undefined) throw noRoles(place(rows[0]));
   }
   const secrets = free()
     .filter((column) => namesSecret(headings[column] as string))
@@ -123,59 +139,104 @@ function labelColumn(
   const best = Math.max(0, ...certainties);
   if (best > 0) return free[certainties.indexOf(best)];
   if (role !== "mac" || rows.length === 0) return undefined;
-  return free.find((column) => rows.every(({ cells }) => looksLikeMac(cells[column] ?? "")));
+  return free
+    .filter((column) => !namesOther(role, headings[column] as string) && !namesNoKey(headings[column] as string))
+    .find((column) => rows.every(({ cells }) => looksLikeMac(cells[column] ?? "")));
 }
 
+/** Whether only the content of a column can tell if it has keys. */
+export const mayHaveKeys = (heading: string): boolean => !namesNoKey(heading) && !namesOther("key", heading);
+
 /**
- * Selects the key column. Headings take precedence over content, since one hash in 16 is a valid Ed25519 key. A column
- * of damaged keys is selected too, so that its rows are rejected instead of imported without keys.
+ * Selects the key column. Headings take precedence over content. A column of damaged keys is selected too, so that its
+ * rows are rejected instead of imported without keys.
+ * @param isKeysOnly whether the user has said that the list has keys, so that weaker evidence suffices
  */
 function keyColumn(
   headings: readonly string[],
   rows: readonly Row[],
   free: readonly number[],
+  isKeysOnly: boolean,
   place: (row: Row) => string,
 ): number | undefined {
-  const possible = free.filter((column) => !namesNoKey(headings[column] as string));
-  const named = possible.filter((column) => certaintyOf("key", headings[column] as string) > 0);
-  const shaped = (column: number): Row[] => rows.filter(({ cells }) => looksLikeKey(cells[column] ?? ""));
+  const headingOf = (column: number): string => headings[column] as string;
+  const cellsOf = (column: number): string[] => rows.map(({ cells }) => cells[column] ?? "");
+  const evidence = new Map(free.map((column) => [column, keyEvidenceOf(cellsOf(column))]));
+  const having = (kind: KeyEvidence, columns: readonly number[]): number[] =>
+    columns.filter((column) => evidence.get(column) === kind);
+  const isShaped = (column: number): boolean => cellsOf(column).some(looksLikeKey);
+  const possible = free.filter((column) => mayHaveKeys(headingOf(column)));
+  const named = possible.filter((column) => certaintyOf("key", headingOf(column)) > 0);
   const hasKeys = (column: number): boolean =>
-    shaped(column)
-      .slice(0, KEY_SAMPLE)
-      .some(({ cells }) => keyIn(cells[column] as string) !== undefined);
+    evidence.get(column) === "keys" ||
+    (evidence.get(column) === "few keys" && (isKeysOnly || named.includes(column) || mentionsKey(headingOf(column))));
   const namedWithKeys = named.filter(hasKeys);
-  const valid = namedWithKeys.length > 0 ? namedWithKeys : possible.filter(hasKeys);
-  const keysOf = ({ cells }: Row): string[] =>
-    valid.flatMap((column) => keyIn(cells[column] ?? "") ?? []).map(({ key }) => bytesToHex(key.bytes));
-  const all = valid.length > 1 ? rows.map(keysOf) : [];
-  const row = rows[all.findIndex((keys) => new Set(keys).size > 1)];
-  // A factory may list the same key in several forms, such as a point and a certificate.
-  const isOneKey = all.every((keys) => keys.length === 0 || keys.length === valid.length);
-  if (row !== undefined || (namedWithKeys.length > 1 && !isOneKey)) {
-    const names = valid.map((column) => columnName(headings, column)).join(" and ");
-    throw new ListProblem(
-      `${place(row ?? (rows[0] as Row))} has several columns that could be the key, which is ambiguous: ${names}`,
-      "Choose one with `--inventory FILE --column key=NUMBER`.",
-    );
-  }
-  const byFirstKey = (column: number): number => shaped(column)[0]?.line ?? Infinity;
+  const unnamed = named.some(isShaped) ? [] : possible.filter(hasKeys);
+  // A column with few keys counts as a rival, since it may be the intended one.
+  const rivals = possible.filter((column) => unnamed.includes(column) || evidence.get(column) === "few keys");
+  expectOneKey(
+    headings,
+    rows,
+    namedWithKeys.length > 0 ? namedWithKeys : unnamed.length > 0 ? rivals : [],
+    namedWithKeys.length > 0,
+    place,
+  );
+  const firstShaped = (column: number): number => cellsOf(column).findIndex(looksLikeKey);
   const chosen =
     namedWithKeys[0] ??
-    named.find((column) => shaped(column).length > 0) ??
-    valid.sort((one, other) => byFirstKey(one) - byFirstKey(other))[0] ??
+    named.find(isShaped) ??
+    unnamed.sort((one, other) => firstShaped(one) - firstShaped(other))[0] ??
     named[0] ??
-    possible.find((column) => shaped(column).length > 0) ??
-    possible.find((column) => headings[column] === "" && rows.some(({ cells }) => looksDamaged(cells[column] ?? "")));
+    having("unusable keys", possible)[0] ??
+    possible.find((column) => mentionsKey(headingOf(column)) && isShaped(column));
   if (chosen !== undefined) return chosen;
-  const disguised = free.find(
-    (column) =>
-      !namesSecret(headings[column] as string) &&
-      rows.length > 0 &&
-      rows.every(({ cells }) => keyIn(cells[column] ?? "") !== undefined),
+  const choice = (column: number): string =>
+    `Choose with \`--inventory FILE --column key=${column + 1}\`, or key=none.`;
+  const [doubtful] = having("few keys", possible);
+  if (doubtful !== undefined) {
+    throw new ListProblem(
+      `${columnName(headings, doubtful)} is ambiguous: it has too few values to tell Ed25519 keys from identifiers`,
+      choice(doubtful),
+    );
+  }
+  const open = free.filter((column) => !namesSecret(headingOf(column)));
+  const labelled = open.filter((column) => !namesNoKey(headingOf(column)));
+  if (isKeysOnly) {
+    const last =
+      having("keys", labelled)[0] ??
+      possible.find(isShaped) ??
+      possible.find((column) => headingOf(column) === "" && cellsOf(column).some(looksDamaged));
+    if (last !== undefined) return last;
+  }
+  const disguised = open.find((column) =>
+    labelled.includes(column)
+      ? cellsOf(column).some(isKeyObject)
+      : evidence.get(column) === "keys" && cellsOf(column).every((cell) => keyIn(cell) !== undefined),
   );
   if (disguised === undefined) return undefined;
   throw new ListProblem(
     `${columnName(headings, disguised)} is ambiguous: its values are valid keys, but its heading names something else`,
-    `Choose with \`--inventory FILE --column key=${disguised + 1}\`, or key=none.`,
+    choice(disguised),
+  );
+}
+
+/** A factory may list the same key in several forms, such as a point and a certificate. */
+function expectOneKey(
+  headings: readonly string[],
+  rows: readonly Row[],
+  columns: readonly number[],
+  areNamed: boolean,
+  place: (row: Row) => string,
+): void {
+  if (columns.length < 2) return;
+  const all = rows.map(({ cells }) =>
+    columns.flatMap((column) => keyIn(cells[column] ?? "") ?? []).map(({ key }) => bytesToHex(key.bytes)),
+  );
+  const row = rows[all.findIndex((keys) => new Set(keys).size > 1)];
+  if (row === undefined && (!areNamed || all.every(({ length }) => length === 0 || length === columns.length))) return;
+  const names = columns.map((column) => columnName(headings, column)).join(" and ");
+  throw new ListProblem(
+    `${place(row ?? (rows[0] as Row))} has several columns that could be the key, which is ambiguous: ${names}`,
+    "Choose one with `--inventory FILE --column key=NUMBER`.",
   );
 }

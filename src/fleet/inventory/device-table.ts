@@ -7,10 +7,11 @@ import {
   chooseColumns,
   columnName,
   givenHeadings,
+  mayHaveKeys,
   numberedLabel,
 } from "./columns.js";
 import { findStart, hasDigit, isComment, looksLikeHeading, looksLikeMac } from "./heading-row.js";
-import { type Role, certaintyOf, namesNoKey } from "./headings.js";
+import { type Role, certaintyOf } from "./headings.js";
 import type { InventoryRow } from "./inventory-file.js";
 import { type FoundKey, ROUNDED, keyIn, looksLikeKey, readKeyCell, subjectLabel } from "./key-cell.js";
 import { LABELS, type Label, macAddressOf } from "./labels.js";
@@ -55,7 +56,11 @@ export class DeviceTable {
   readonly #model: Row;
   /** The row below the heading, if it seems to have translations or units. */
   readonly #secondHeading: Row | undefined;
+  /** Columns in which a key would contradict the first rows, which have nothing of that form there. */
+  readonly #keyless: readonly number[];
   readonly #isKeysOnly: boolean;
+  /** Whether the user ignores the keys of PEM blocks, which then supply only the names of their subjects. */
+  readonly #isSubjectsOnly: boolean;
   readonly #fromSubject = new Set<keyof typeof SUBJECT>();
 
   /** @param rows the first rows, at least one @throws ListProblem */
@@ -81,7 +86,16 @@ export class DeviceTable {
       throw new ListProblem(`it has ${width} columns, above the limit of ${MAXIMUM_COLUMNS}`);
     this.#headings = Array.from({ length: width }, (_, column) => heading?.cells[column] ?? "");
     const sample = devices.filter((row) => !isComment(row, this.#model));
-    this.#columns = chooseColumns(this.#headings, sample, wanted, choices, place);
+    this.#isSubjectsOnly = format.kind === "pem" && choices.key === NONE;
+    const forColumns = this.#isSubjectsOnly ? { ...choices, key: "1" } : choices;
+    this.#columns = chooseColumns(this.#headings, sample, wanted, forColumns, place);
+    this.#keyless = [...this.#headings.keys()].filter(
+      (column) =>
+        choices.key !== NONE &&
+        !this.#columns.chosen.includes(column) &&
+        mayHaveKeys(this.#headings[column] as string) &&
+        !sample.some(({ cells }) => looksLikeKey(cells[column] ?? "")),
+    );
     const { serial } = this.#columns.roles;
     this.#secondHeading = serial !== undefined && looksLikeHeading(sample, serial) ? sample[0] : undefined;
     this.from = from;
@@ -109,7 +123,9 @@ export class DeviceTable {
       cell: cellOf(use, column),
     });
     const columns = [
-      ...Object.entries(this.#columns.roles).map(([role, column]) => of(role as Role, column)),
+      ...Object.entries(this.#columns.roles).map(([role, column]) =>
+        of(this.#isSubjectsOnly ? "skipped" : (role as Role), column),
+      ),
       ...this.#keptColumns.map((column) => of("kept", column)),
       ...this.#columns.skipped.map((column) => of("skipped", column)),
     ].sort((one, other) => (one.column as number) - (other.column as number));
@@ -166,8 +182,10 @@ export class DeviceTable {
       throw new ListProblem(`has ${problem} in ${columnName(this.#headings, column)}`, advice);
     }
     const { index } = this.#columns.roles;
+    if (this.#isSubjectsOnly && labels.every((label) => label === ""))
+      throw new ListProblem("has no serial number or name beside its key", "Leave out --column key=none.");
     return {
-      found,
+      found: this.#isSubjectsOnly ? undefined : found,
       index: index === undefined ? undefined : (cells[index] ?? ""),
       row: [...labels, ...this.#keptColumns.map((column) => cells[column] ?? "")],
     };
@@ -226,7 +244,7 @@ export class DeviceTable {
     if (!looksLikeKey(cell)) {
       const other = cells.findIndex((one) => keyIn(one) !== undefined);
       // A stray separator in an earlier cell shifts the key. That is harmless if only keys are imported.
-      const isMoved = other !== -1 && cells.length - other === this.#model.cells.length - column;
+      const isMoved = other > column && cells.length - other === this.#model.cells.length - column;
       if (isMoved && this.#isKeysOnly) return readKeyCell(cells[other] as string);
       if (other !== -1)
         throw new ListProblem(`has a key in column ${other + 1}, but other rows in column ${column + 1}`);
@@ -255,12 +273,8 @@ export class DeviceTable {
     const isNote = cells.length === 1 && this.#headings.length > 1 && /\s/.test(first);
     if (TOTAL.test(first) || isHeading || isNote)
       throw new ListProblem(`seems to be a total, a heading or a note: ${quotedText(first)}`, remove);
-    if (this.#choices.key === NONE) return;
-    const keyed = cells.findIndex(
-      (cell, at) =>
-        keyIn(cell) !== undefined && !this.#columns.chosen.includes(at) && !namesNoKey(this.#headings[at] ?? ""),
-    );
-    if (keyed === -1) return;
+    const keyed = this.#keyless.find((at) => keyIn(cells[at] ?? "") !== undefined);
+    if (keyed === undefined) return;
     throw new ListProblem(
       `has a key in column ${keyed + 1}, but the first rows have none`,
       "Choose with --column key=NUMBER or key=none.",

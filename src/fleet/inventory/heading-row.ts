@@ -2,12 +2,12 @@
  * Finds the first device row of a table. A row's position determines its device's index, so a device must never be
  * skipped as a title or heading. An ambiguous row is treated as a device, and rejected if it is invalid.
  */
-import { ROLES, cellularColumn, certaintyOf, isSameHeading } from "./headings.js";
+import { ROLES, cellularColumn, certaintyOf, isSameHeading, mentionsKey, namesOther } from "./headings.js";
 import { keyIn, looksDamaged, looksLikeKey } from "./key-cell.js";
+import { keyEvidenceOf } from "./key-evidence.js";
 import { macAddressOf } from "./labels.js";
 import { ListProblem, type Row, patternOf } from "./list-source.js";
 
-const NAMES_KEY = /key|pub|ed25519|p-?256|schl(ü|ue)ssel|clé|clave|chiave|chave|sleutel|\bcsr\b|\bpem\b|ключ|鍵|钥/iu;
 /** Stand-ins for a missing key: only punctuation, an error of a spreadsheet, or a remark such as `no key yet`. */
 const STANDS_IN = /^[^\p{L}]*$|^#\S|\b(n\/?a|no|not|none|null|missing|unknown|pending|lost|later|todo|tb[ad]|kein)\b/iu;
 /** Number of rows that are searched for known column headings. */
@@ -20,6 +20,8 @@ export interface TableStart {
 }
 
 export const hasDigit = (cell: string): boolean => /\d/.test(cell);
+
+const isWords = ({ cells }: Row): boolean => !cells.some(hasDigit);
 
 export const filled = (cells: readonly string[]): number => cells.filter((cell) => cell !== "").length;
 
@@ -76,9 +78,8 @@ export function findStart(
 ): TableStart {
   const named = namedHeading(rows, given);
   const heading = rows[named.at];
-  const at = rows.findIndex(({ cells }) => cells.some((cell) => keyIn(cell) !== undefined));
+  const { at, column } = firstKey(rows, heading);
   const first = rows[at];
-  const column = first?.cells.findIndex((cell) => keyIn(cell) !== undefined) ?? -1;
   if (
     heading !== undefined &&
     (first === undefined || named.names > 1 || certaintyOf("key", heading.cells[column] ?? "") > 0)
@@ -89,19 +90,39 @@ export function findStart(
   const device = rows.findIndex((row) => looksLikeDevice(row) || row.cells.some(looksDamaged));
   const above = rows[device - 1];
   if (device === 0) return { heading: undefined, from: 0 };
-  if (
-    device === 1 &&
-    above?.cells.every((cell) => !/\d/.test(cell)) &&
-    filled(above.cells) >= filled(rows[1]?.cells ?? [])
-  ) {
+  if (device === 1 && above !== undefined && isWords(above) && filled(above.cells) >= filled(rows[1]?.cells ?? [])) {
     return { heading: above, from: 1 };
   }
   const start = device === -1 ? startOfLabels(rows, numbered) : undefined;
   if (start !== undefined) return start;
-  throw new ListProblem(
-    `${place(rows[0] as Row)} has no key, and no heading names a column of keys, serial numbers, MAC addresses or names`,
+  throw noRoles(place(rows[0] as Row));
+}
+
+export function noRoles(place: string): ListProblem {
+  return new ListProblem(
+    `${place} has no key, and no heading names a column of keys, serial numbers, MAC addresses or names`,
     "Begin the list with a heading such as `serial,mac,name,key`, or name its headings: --column serial=HEADING. Without a heading, give the number: --column serial=1.",
   );
+}
+
+/** Finds the first key, outside the columns of identifiers that are valid keys by chance. Both are -1 without one. */
+function firstKey(rows: readonly Row[], heading: Row | undefined): { at: number; column: number } {
+  const ofIdentifiers = new Set<number>();
+  for (const [at, { cells }] of rows.entries()) {
+    for (const [column, cell] of cells.entries()) {
+      if (ofIdentifiers.has(column) || keyIn(cell) === undefined) continue;
+      const isNamedOtherwise = rows
+        .slice(0, at)
+        .some(
+          (row) =>
+            (row === heading || (row === rows[at - 1] && isWords(row))) && namesOther("key", row.cells[column] ?? ""),
+        );
+      if (!isNamedOtherwise && keyEvidenceOf(rows.map((row) => row.cells[column] ?? "")) !== "none")
+        return { at, column };
+      ofIdentifiers.add(column);
+    }
+  }
+  return { at: -1, column: -1 };
 }
 
 /**
@@ -148,7 +169,7 @@ function startAbove(above: readonly Row[], first: Row, column: number): TableSta
   // A serial number or address has digits, and the name of its column has none.
   const numbered = first.cells.flatMap((cell, i) => (i !== column && /\d/.test(cell) ? [i] : []));
   const namesNumbers = ({ cells }: Row): boolean => numbered.every((i) => !/\d/.test(cells[i] ?? ""));
-  const isHeading = (row: Row): boolean => isName(row) && NAMES_KEY.test(row.cells[column] ?? "") && namesNumbers(row);
+  const isHeading = (row: Row): boolean => isName(row) && mentionsKey(row.cells[column] ?? "") && namesNumbers(row);
   const damaged = rows.findIndex(({ cells }) => cells.some(looksDamaged));
   const heading = rows.findIndex((row) => !isTitle(row) && isHeading(row));
   if (heading !== -1 && (damaged === -1 || heading < damaged)) return start(rows[heading], rows[heading + 1]);

@@ -33,6 +33,7 @@ const SIM_SECRET =
   /\bpuk\d?\b|^((e? ?sim|card|device|default|admin|user|pairing|wps|setup|initial|ble|bluetooth|code) )*(pin|adm|ki|kic|opc|o pc|pass ?code) ?\d?( ?(code|key|number|no|sim))?$/;
 /** Numbers of cellular devices. The modem's number comes first, because a SIM card can move to another device. */
 const CELLULAR = [/^((device|modem) )?imei ?1?( (number|no))?$/, /^(sim )?icc ?id( (number|no))?$/];
+const IDENTIFIER = /\b(id|uid|uuid|guid|identifier|kennung)$/;
 const DIGEST =
   /\b(hash|sha ?\d*|digest|checksum|fingerprint|thumbprint|signature(?!.* (pub)?key)|token|key id|url|file|path)\b/;
 
@@ -67,6 +68,19 @@ export function cellularColumn(headings: readonly string[]): number | undefined 
   const words = headings.map(wordsOf);
   return CELLULAR.map((pattern) => words.findIndex((one) => pattern.test(one))).find((column) => column !== -1);
 }
+
+/** Whether a heading names an identifier without a role, such as `certificateId`. */
+export const namesIdentifier = (heading: string): boolean => IDENTIFIER.test(wordsOf(heading));
+
+/** Whether a heading names another role or an identifier. The column's content then never gives it this role. */
+export function namesOther(role: Role, heading: string): boolean {
+  if (certaintyOf(role, heading) > 0) return false;
+  return namesIdentifier(heading) || ROLES.some((other) => certaintyOf(other, heading) > 0);
+}
+
+/** Whether a heading has a word for keys anywhere, such as `Ed25519 (hex)`. */
+export const mentionsKey = (heading: string): boolean =>
+  /key|pub|ed25519|p-?256|schl(ü|ue)ssel|clé|clave|chiave|chave|sleutel|\bcsr\b|\bpem\b|ключ|鍵|钥/iu.test(heading);
 
 /** Whether a heading names values that only resemble public keys. */
 export const namesNoKey = (heading: string): boolean => namesSecret(heading) || DIGEST.test(wordsOf(heading));

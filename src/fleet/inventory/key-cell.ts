@@ -57,6 +57,16 @@ function withoutSpaces(cell: string): string {
   return /^\S{43,}\s/.test(cell) ? cell.replace(/\s/g, "") : cell;
 }
 
+/** Decodes a cell that has the form of a key, in hexadecimal digits or base64. */
+export function bytesIn(cell: string): Uint8Array {
+  const text = withoutSpaces(cell);
+  const digits = HEX.exec(text)?.[1];
+  return digits === undefined ? Buffer.from(text, "base64") : Buffer.from(digits, "hex");
+}
+
+export const isP256X = (bytes: Uint8Array): boolean =>
+  bytes.length === 32 && p256Key(Uint8Array.of(2, ...bytes)) !== undefined;
+
 /** Returns undefined if the cell has no valid key. */
 export function keyIn(cell: string): FoundKey | undefined {
   try {
@@ -101,7 +111,7 @@ function keyOfBytes(bytes: Uint8Array, size: string): FoundKey | undefined {
   if (bytes.length === 32) {
     if (isEd25519Key(bytes)) return { key: { type: KEY_TYPE.ed25519, bytes }, form: "point" };
     const problem = `has ${size} that are not a point of Ed25519`;
-    if (p256Key(Uint8Array.of(2, ...bytes)) === undefined) throw new ListProblem(problem);
+    if (!isP256X(bytes)) throw new ListProblem(problem);
     throw new ListProblem(
       `${problem}; as the x of a P-256 key they are ambiguous, since two keys have that x`,
       "Ask the factory for whole P-256 keys: with their first byte 02 or 03, or with y.",

@@ -1,16 +1,21 @@
-/** Reads a text of PEM blocks as rows of one cell. Other text is ignored, as RFC 7468 asks, unless it has a key. */
+/** Reads a text of PEM blocks as rows of one cell. Other text is ignored, as RFC 7468 asks, unless it has keys. */
 import { parsePem } from "../../base/encoding/pem.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { keyIn } from "./key-cell.js";
+import { keyEvidenceOf } from "./key-evidence.js";
 import { ListProblem, MAXIMUM_ROW_LENGTH, type Row } from "./list-source.js";
 import { countOf } from "./list-text.js";
 
 const END = /-----END [^\n]*?-----/g;
+const HEXADECIMAL = /^(0x)?[0-9a-f]{64,}$/i;
 /** Maximum number of characters between the ends of two consecutive PEM blocks. */
 const MAXIMUM_STRETCH = 16 * MAXIMUM_ROW_LENGTH;
+/** Number of hexadecimal values between blocks that show whether they are keys, or identifiers such as fingerprints. */
+const STRAY_SAMPLE = 32;
 
 export async function readPemRows(texts: AsyncIterable<string>, visit: (row: Row) => void): Promise<void> {
   let [held, lines, blocks] = ["", 0, 0];
+  const strays: { readonly line: number; readonly cell: string }[] = [];
   /** Reads text with at most one block, at its end. */
   const read = (text: string): void => {
     try {
@@ -23,11 +28,9 @@ export async function readPemRows(texts: AsyncIterable<string>, visit: (row: Row
     }
     const begin = text.includes("-----BEGIN ") ? text.indexOf("-----BEGIN ") : text.length;
     const outside = text.slice(0, begin).split("\n");
-    const stray = outside.findIndex((line) => line.split(/[;\t,"]/).some(isHexadecimalKey));
-    if (stray !== -1) {
-      throw new ListProblem(
-        `line ${lines + stray + 1} has a key in hexadecimal digits between PEM blocks: use a file for each form`,
-      );
+    for (const [at, line] of outside.entries()) {
+      for (const cell of line.split(/[;\t,"]/).map((one) => one.trim()))
+        if (strays.length < STRAY_SAMPLE && HEXADECIMAL.test(cell)) strays.push({ line: lines + at + 1, cell });
     }
     if (begin < text.length) {
       blocks++;
@@ -44,8 +47,9 @@ export async function readPemRows(texts: AsyncIterable<string>, visit: (row: Row
       throw new ListProblem(`line ${lines + 1} begins ${MAXIMUM_STRETCH} characters in which no block ends`);
   }
   read(held);
-}
-
-function isHexadecimalKey(cell: string): boolean {
-  return /^(0x)?[0-9a-f]{64,}$/i.test(cell.trim()) && keyIn(cell.trim()) !== undefined;
+  const stray = strays.find(({ cell }) => keyIn(cell) !== undefined);
+  if (stray === undefined || keyEvidenceOf(strays.map(({ cell }) => cell)) === "none") return;
+  throw new ListProblem(
+    `line ${stray.line} has a key in hexadecimal digits between PEM blocks: use a file for each form`,
+  );
 }

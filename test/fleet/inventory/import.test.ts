@@ -144,8 +144,10 @@ describe("a factory's list", () => {
           return [text, `"${text}"`, text.replaceAll("\n", " "), text.replaceAll("\n", "\\n")];
         }),
       ];
-      for (const cell of cells) {
-        const { keys, examples } = await importInventory(sourceOf(`serial;data;name\nA-1;${cell};gate`));
+      for (const [i, cell] of cells.entries()) {
+        // The first five cells have the point alone. One point of Ed25519 could be an identifier.
+        const heading = i < 5 && whole === undefined ? "key" : "data";
+        const { keys, examples } = await importInventory(sourceOf(`serial;${heading};name\nA-1;${cell};gate`));
         expect([keys.length && keys.at(0), examples], cell).to.deep.equal([key, [["A-1", "", "gate"]]]);
       }
     }
@@ -156,6 +158,10 @@ describe("a factory's list", () => {
     expect(await read(blocks.join(""))).to.deep.include({
       keys: KEYS,
       rows: [0, 1, 2].map((i) => [`SN-${i}`, "", `lamp-${i}`]),
+    });
+    expect(await read(blocks[0] as string, { columns: { key: "none" } })).to.deep.include({
+      keys: [],
+      rows: [["SN-0", "", "lamp-0"]],
     });
     const authority = pem("CERTIFICATE", certificate(HOLDERS[2].key, "Factory", ""));
     await expectRefused(blocks[0] + authority, "is the certificate of the authority that issued block 1");
