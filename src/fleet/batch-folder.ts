@@ -31,7 +31,8 @@ import { JOIN_METHOD, KEY_TYPE, type KeyType } from "../base/statements/cose.js"
 import { isScope } from "../base/statements/scope.js";
 
 const FORMAT = 1;
-const FILE = { facts: "batch.json", devices: "devices.bin", deliveries: "devices" } as const;
+export const FACTS_FILE = "batch.json";
+const FILE = { facts: FACTS_FILE, devices: "devices.bin", deliveries: "devices" } as const;
 export const CHANNEL_KEYS_FOLDER = "psk";
 /** File with the derivation parameters of the key that seals all deliveries of a batch. */
 export const DEVICE_SEAL_FILE = "device-seal.json";

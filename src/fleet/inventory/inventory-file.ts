@@ -37,7 +37,7 @@ const SUMMARY = v.object({
 });
 const ROWS = v.array(v.strings);
 
-function hashOf(label: Label, value: string): number {
+export function hashOf(label: Label, value: string): number {
   return createHash("sha256").update(`${label} ${value}`).digest().readUInt32BE();
 }
 
@@ -99,6 +99,8 @@ export interface InventoryFile {
   rows(block: number): Promise<readonly InventoryRow[]>;
   /** Yields the positions, ascending, whose label has the same hash as this comparable value. */
   candidates(label: Label, value: string): AsyncIterable<number>;
+  /** Returns `hashOf` of every label. */
+  labelHashes(): Promise<Uint32Array>;
   close(): Promise<void>;
 }
 
@@ -164,6 +166,10 @@ async function opened(handle: FileHandle, path: string, count: number): Promise<
         if (found.readUInt32BE(4) >= count) throw damaged(path, `its label ${low} belongs to no device`);
         yield found.readUInt32BE(4);
       }
+    },
+    async labelHashes() {
+      const entries = await bytes(search, search + 8 * labels);
+      return Uint32Array.from({ length: labels }, (_, at) => entries.readUInt32BE(8 * at));
     },
     close: () => handle.close(),
   };

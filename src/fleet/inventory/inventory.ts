@@ -6,9 +6,10 @@
 import { join } from "node:path";
 
 import type { DeviceKey } from "../../base/encoding/cose-key.js";
-import { type BatchFacts, type BatchFolder, batchNames, decodeRecord, openBatchFolder } from "../batch-folder.js";
+import { type BatchFacts, type BatchFolder, decodeRecord } from "../batch-folder.js";
 import { type SerialNumbers, storedSerials } from "../serial-file.js";
-import { BLOCK_ROWS, INVENTORY_FILE, type InventoryFile, openInventoryFile } from "./inventory-file.js";
+import { BLOCK_ROWS, INVENTORY_FILE, type InventoryFile, hashOf, openInventoryFile } from "./inventory-file.js";
+import { type KnownBatch, knownBatches } from "./known-batches.js";
 import { LABELS, type Label, comparable } from "./labels.js";
 
 export interface InventoryDevice {
@@ -70,19 +71,11 @@ export interface Inventory {
 
 export const MAXIMUM_MATCHES = 100;
 
-interface Batch extends InventoryBatch {
-  readonly folder: BatchFolder;
-}
+type Batch = InventoryBatch & KnownBatch;
 
 /** @param path the registrar's data folder */
 export async function openInventory(path: string): Promise<Inventory> {
-  const batches: Batch[] = [];
-  for (const name of await batchNames(join(path, "batches"))) {
-    const folder = await openBatchFolder(join(path, "batches", name));
-    const file = await fileOf(folder);
-    await file?.close();
-    batches.push({ name, folder, facts: folder.facts, hasInventory: file !== undefined, columns: file?.columns ?? [] });
-  }
+  const batches = (await knownBatches(join(path, "batches"))).map((one) => ({ ...one, facts: one.folder.facts }));
   const rank = ({ facts }: Batch): number => (facts.registered === undefined ? 1 : 0);
   batches.sort((one, other) => rank(one) - rank(other) || one.facts.base - other.facts.base);
   return new FolderInventory(path, batches);
@@ -130,8 +123,12 @@ class FolderInventory implements Inventory {
     for (const by of LABELS) {
       const value = comparable(by, text);
       if (value === undefined) continue;
+      const hash = hashOf(by, value);
       for (const batch of this.#selected(selection)) {
-        for await (const device of this.#labelled(batch, by, value)) {
+        const sent = by === "serial" ? await this.#indexesOfRegistered(batch, value) : [];
+        const indexes = sent.filter((index) => contains(batch, index));
+        if (indexes.length === 0 && batch.labelHashes?.includes(hash) === false) continue;
+        for await (const device of this.#labelled(batch, by, value, indexes)) {
           if (matches.some(({ device: { batch: name, index } }) => name === device.batch && index === device.index))
             continue;
           if (matches.push({ device, by }) === MAXIMUM_MATCHES) return matches;
@@ -141,12 +138,16 @@ class FolderInventory implements Inventory {
     return matches;
   }
 
-  async *#labelled(batch: Batch, by: Label, value: string): AsyncGenerator<InventoryDevice> {
+  /** @param indexes devices that have the label because it was sent to validators */
+  async *#labelled(
+    batch: Batch,
+    by: Label,
+    value: string,
+    indexes: readonly number[],
+  ): AsyncGenerator<InventoryDevice> {
     const file = await fileOf(batch.folder);
     try {
-      for (const index of by === "serial" ? await this.#indexesOfRegistered(batch, value) : []) {
-        if (contains(batch, index)) yield* await this.#read(batch, file, index - batch.facts.base, 1);
-      }
+      for (const index of indexes) yield* await this.#read(batch, file, index - batch.facts.base, 1);
       for await (const position of file?.candidates(by, value) ?? []) {
         yield* (await this.#read(batch, file, position, 1)).filter((device) => comparable(by, device[by]) === value);
       }
