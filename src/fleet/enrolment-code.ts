@@ -23,7 +23,7 @@ import { SwarmkeepError } from "../base/runtime/errors.js";
 import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
 import { scopeContains } from "../base/statements/scope.js";
 import { type BatchFolder, decodeRecord } from "./batch-folder.js";
-import { type Delivery, deliver, deliverPatiently } from "./deliveries.js";
+import { type Delivery, deliverPatiently } from "./deliveries.js";
 import { expectCsrPermitted, expectX509, policyOf } from "./fleet-policy.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { registrarSince } from "../committee/client/mesh-state.js";
@@ -134,15 +134,39 @@ export async function giveCodes(
   batch: BatchFolder,
   order: Omit<CodeRequest, "index"> & { readonly index?: number },
 ): Promise<GivenCode[]> {
-  const { base, count, deviceClass, firstBoot } = batch.facts;
+  const { base, count, firstBoot } = batch.facts;
   if (order.lifetimeSeconds > MAXIMUM_CODE_LIFETIME) {
     throw usage("bad-expiry", "a one-time code is valid for at most 30 days", "Choose a shorter --lifetime.");
   }
-  const client = order.key === undefined ? firstBoot : undefined;
-  const isForEst = client !== "agent";
+  const isForEst = order.key !== undefined || firstBoot !== "agent";
   const { fleetId, scope, policy } = await expectDevices(ledger, batch, order, isForEst);
   if (isForEst) expectCsrPermitted(policy, "codes for EST clients");
   const since = await registrarSince(ledger, fleetId);
+  const indexes = order.index === undefined ? Array.from({ length: count }, (_, i) => base + i) : [order.index];
+  return sendCodes(ledger, validators, wallet, batch, { ...order, fleetId, scope, since, indexes });
+}
+
+/** Devices of one batch that may have codes, and the ledger's facts about their fleet. */
+export interface CheckedCodeRequest extends Pick<CodeRequest, "key" | "lifetimeSeconds"> {
+  readonly fleetId: number;
+  readonly scope: string;
+  /** The result of `registrarSince`. */
+  readonly since: number | undefined;
+  /** Ascending. */
+  readonly indexes: readonly number[];
+}
+
+/** Creates and uploads codes after the checks of `giveCodes`. @throws SwarmkeepError `too-few-validators` */
+export async function sendCodes(
+  ledger: MeshLedger,
+  validators: Validators,
+  wallet: Account,
+  batch: BatchFolder,
+  order: CheckedCodeRequest,
+): Promise<GivenCode[]> {
+  const { fleetId, scope, since } = order;
+  const { base, deviceClass, firstBoot } = batch.facts;
+  const client = order.key === undefined ? firstBoot : undefined;
   const records = await batch.records();
   const now = Math.floor(Date.now() / 1000);
   // A new first-boot code cancels the device's earlier codes only while its signed message lasts. The message therefore
@@ -159,16 +183,14 @@ export async function giveCodes(
       client === "est" ? firstBootKeyHash(validUntil) : hashOfKey(order.key ?? decodeRecord(records, index - base).key);
     return { code, codeHash: hashOfCode(code), keyHash };
   };
-  const [first, end] = order.index === undefined ? [base, base + count] : [order.index, order.index + 1];
-  const send = order.index === undefined || client !== undefined ? deliverPatiently : deliver;
   const given: GivenCode[] = [];
-  for (let from = first; from < end; from += MAXIMUM_CODES) {
-    const indexes = Array.from({ length: Math.min(MAXIMUM_CODES, end - from) }, (_, i) => from + i);
+  for (let from = 0; from < order.indexes.length; from += MAXIMUM_CODES) {
+    const indexes = order.indexes.slice(from, from + MAXIMUM_CODES);
     const codes = indexes.map((index) => ({ index, deviceClass, scope, ...codeFor(index) }));
     const values = { fleetId, codesHash: hashOfCodeList(codes, since), expiry };
     const signature = await signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
     const body = encodeEnrolmentCodes({ fleetId, expiry, codes, signature });
-    const deliveries = await send(ledger, validators, CA_PATH.enrolmentCodes, body, "code");
+    const deliveries = await deliverPatiently(ledger, validators, CA_PATH.enrolmentCodes, body, "code");
     given.push(...codes.map(({ index, code }) => ({ index, code, expiry: validUntil, validators: deliveries })));
   }
   return given;

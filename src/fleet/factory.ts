@@ -314,6 +314,16 @@ export async function writeProvisioning(
   );
 }
 
+/** Returns the content of a provisioning file by the device's position, without writing it. */
+export function provisioningTexts(
+  records: Uint8Array,
+  facts: BatchFacts,
+  context: ProvisioningContext,
+): (position: number) => string {
+  const listed = { records, facts, tree: manifestOf(records, facts.base, facts.deviceClass) };
+  return (position) => provisioningFile(listed, context, position).content;
+}
+
 function provisioningFile(
   { records, facts, tree }: Listed,
   context: ProvisioningContext,
