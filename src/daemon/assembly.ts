@@ -229,7 +229,7 @@ async function openCore(
       nowSeconds,
     },
     term: () => committee.term,
-    limited: (exchange) => void countForAddress(costly, exchange),
+    limited: (exchange) => countForAddress(costly, exchange),
   };
   const ca = await openCa(host, member, { stores, settings, own, inheritance, replication, signal });
   const committee = await openCommittee(host, member, others);

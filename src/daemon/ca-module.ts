@@ -146,7 +146,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
         operatorName: await readOperatorName(folder.path),
         newsFor: (index) => policyHeaders(policyNewsFor(projection, index, nowSeconds())),
       }),
-      ...estRegistrarRoutes(est, member.limited),
+      ...estRegistrarRoutes(est, { projection, limited: member.limited }),
       ...acmeMemberRoutes(acme),
       ...inTerm.routes,
       ...pskRoutes({ ...issuing, psk: stores.psk, account: member.account, limited: member.limited }),

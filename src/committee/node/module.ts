@@ -84,9 +84,10 @@ export interface MemberHost extends LedgerHost {
   readonly metrics: Metrics;
   /**
    * Limits requests that cost a transaction or a signature that an operator has to approve.
+   * @returns a function that refunds the request
    * @throws SwarmkeepError `too-many-requests`
    */
-  readonly limited: (exchange: Exchange) => void;
+  readonly limited: (exchange: Exchange) => (() => void) | void;
 }
 
 export type ValidatorHost = DaemonHost<MemberHost>;

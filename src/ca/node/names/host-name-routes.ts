@@ -4,11 +4,11 @@
  */
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import { HttpError } from "../../../base/net/error-body.js";
-import type { Exchange } from "../../../base/net/server.js";
 import { CA_PATH } from "../../core/paths.js";
 import type { HostNameRule } from "../../core/names/host-name-rule.js";
 import {
   MAXIMUM_DEVICE_PAGES_LENGTH,
+  PAGE_DEVICES,
   type DevicePage,
   decodeDevicePages,
   type PageKind,
@@ -16,16 +16,15 @@ import {
 } from "../../core/names/device-page.js";
 import type { CalledRoute } from "../../../committee/node/published.js";
 import { serialsListing } from "../compat/record-listings.js";
+import { type UploadOptions, type Uploaded, batchUploads } from "./batch-uploads.js";
 import type { RuleStore } from "./rule-store.js";
 
-export interface HostNameRouteOptions {
+export interface HostNameRouteOptions extends UploadOptions {
   readonly book: RuleStore<HostNameRule>;
   readonly pages: ReadonlyMap<PageKind, RuleStore<DevicePage>>;
-  /** @throws HttpError 429 for too many requests */
-  readonly limited: (exchange: Exchange) => void;
 }
 
-export function hostNameRoutes({ book, pages, limited }: HostNameRouteOptions): CalledRoute[] {
+export function hostNameRoutes({ book, pages, projection, limited }: HostNameRouteOptions): CalledRoute[] {
   return [
     {
       method: "POST",
@@ -51,19 +50,29 @@ export function hostNameRoutes({ book, pages, limited }: HostNameRouteOptions): 
         });
       },
     },
-    ...[...pages].map(([{ path }, ofKind]): CalledRoute => ({
-      method: "POST",
-      path,
-      bodyBytes: MAXIMUM_DEVICE_PAGES_LENGTH,
-      handle: async (exchange) => {
-        limited(exchange);
-        for (const page of decodeDevicePages(exchange.body)) {
-          await ofKind.take(page);
-          ofKind.store.expectEffective(page);
-        }
-        return { body: encodeCbor(null) };
-      },
-    })),
+    ...[...pages].map(([{ path }, ofKind]) => pageRoute(path, ofKind, { projection, limited })),
     serialsListing(pages.get(SERIALS)),
   ];
+}
+
+function pageRoute(path: string, pages: RuleStore<DevicePage>, options: UploadOptions): CalledRoute {
+  const admit = batchUploads(options);
+  const take = async (body: Uint8Array): Promise<Uploaded | undefined> => {
+    let first: DevicePage | undefined;
+    for (const encoded of decodeDevicePages(body)) {
+      const page = await pages.take(encoded);
+      pages.store.expectEffective(encoded);
+      first ??= page;
+    }
+    return first && { fleetId: first.fleetId, index: first.page * PAGE_DEVICES };
+  };
+  return {
+    method: "POST",
+    path,
+    bodyBytes: MAXIMUM_DEVICE_PAGES_LENGTH,
+    handle: async (exchange) => {
+      await admit(exchange, () => take(exchange.body));
+      return { body: encodeCbor(null) };
+    },
+  };
 }

@@ -56,6 +56,7 @@ export function expectOfRegistrar(projection: Projection, message: RegistrarMess
         "unknown-device",
         `device ${index} does not belong to fleet ${fleetId}`,
         "Register the batch first.",
+        { index },
       );
     }
   }

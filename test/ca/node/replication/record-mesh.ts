@@ -149,7 +149,7 @@ export class RecordMesh {
       ...revoked.routes,
       ...issuers.routes(limited),
       ...documents.routes,
-      ...estRegistrarRoutes(est, limited),
+      ...estRegistrarRoutes(est, { projection, limited }),
       ...(further?.routes ?? []),
     ] as CalledRoute[];
     const request = (target: string, body?: Uint8Array) => callRoute(routes, body ? "POST" : "GET", target, body);
