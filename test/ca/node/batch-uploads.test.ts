@@ -19,7 +19,7 @@ function route(batchCount: number) {
   const upload = (index: number, fleetId = 1): Promise<void> =>
     admit(EXCHANGE, async () => {
       if (batchOf(BigInt(index)) !== undefined) return { fleetId, index };
-      throw refused("unknown-device", "unknown", "Register the batch first.", { index });
+      throw refused("unknown-device", `device ${index} is unknown`, "Register the batch first.", { index });
     });
   return { batches, upload };
 }
