@@ -8,6 +8,7 @@ import { expect } from "chai";
 import * as contracts from "../src/api/contracts.js";
 import * as device from "../src/api/device.js";
 import * as keys from "../src/api/keys.js";
+import * as registrar from "../src/api/registrar.js";
 import * as sealing from "../src/api/sealing.js";
 import * as shards from "../src/api/shards.js";
 import * as verify from "../src/api/verify.js";
@@ -76,7 +77,7 @@ describe("the exports of the package", () => {
   });
 
   it("have the base class of their errors, and the constants of their options, as values", () => {
-    for (const { SwarmkeepError } of [contracts, device, keys, sealing, shards, verify]) {
+    for (const { SwarmkeepError } of [contracts, device, keys, registrar, sealing, shards, verify]) {
       expect(verify.malformed("field", "is wrong")).to.be.instanceOf(SwarmkeepError);
     }
     for (const { COSE_ALG, KEY_TYPE, REVOCATION_REASON } of [device, verify]) {

@@ -16,7 +16,7 @@ const LAYERS = [
   ["shards", "custody", "attestation"],
   ["sealing"],
   ["device", "chain"],
-  ["daemon", "explorer", "terminal"],
+  ["daemon", "explorer", "registrar", "terminal"],
   ["commands"],
   ["local", "testing"],
   ["api"],

@@ -3,7 +3,8 @@ import type { Command } from "commander";
 
 import type { SwarmkeepError } from "../base/runtime/errors.js";
 import { type GlobalOptions, contextOf, warningsOf } from "../terminal/command.js";
-import { givenOptions, unusedOption, warned } from "../terminal/unread-options.js";
+import { unusedOption } from "../base/runtime/option-values.js";
+import { givenOptions, warned } from "../terminal/unread-options.js";
 import { ARGUMENT, OPTION_RULES, type OptionRule, SECOND_ARGUMENT } from "./option-rules.js";
 
 /** Returns the rules of the command with these words. */

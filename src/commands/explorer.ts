@@ -13,11 +13,11 @@ import { parseEndpoint } from "../base/net/endpoint.js";
 import { type DataFolder, openDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { type CompanionAddresses, type MeshFile, companionsOf, readMeshFile } from "../base/runtime/mesh-file.js";
-import { withFleetAnswers } from "./fleet/sources.js";
-import { type RegistrarFolder, openSharedRegistrar } from "../fleet/registrar-folder.js";
+import { withFleetAnswers } from "../registrar/answers.js";
+import type { RegistrarFolder } from "../fleet/registrar-folder.js";
 import { type CommandContext, action } from "../terminal/command.js";
 import { checkedRpc } from "./shared/options.js";
-import { withRegistrar } from "./shared/sessions.js";
+import { withSharedRegistrar } from "./shared/sessions.js";
 import { USUAL_RETAINED } from "../explorer/retention.js";
 import { parseCount } from "../base/runtime/option-values.js";
 import type { Trust } from "../ledger/endpoints/group.js";
@@ -141,7 +141,7 @@ async function explore(context: CommandContext, options: ExplorerCommandOptions)
   expectLoopback(parseEndpoint(listen).host);
   // Open the folder without its lock, so that the registrar's commands can run beside the explorer.
   const inFolder = { ...context, dataFolder: () => data };
-  await withRegistrar(inFolder, (registrar) => serve(context, options, registrar), openSharedRegistrar);
+  await withSharedRegistrar(inFolder, (registrar) => serve(context, options, registrar));
 }
 
 /** Rejects a registrar from another mesh, whose device indexes would refer to different devices. */

@@ -210,14 +210,18 @@ export async function openBatchFolder(path: string): Promise<BatchFolder> {
     return batchAt(path, parseFacts(await readLimited(join(path, FILE.facts), 65_536)));
   } catch (error) {
     if (!(error instanceof SwarmkeepError) || error.code !== "file-missing") throw error;
-    throw new SwarmkeepError(`there is no batch of devices at ${path}`, {
-      kind: "usage",
-      code: "no-batch",
-      advice: "Run `swarmkeep fleet provision` first, or correct the name of the batch.",
-      details: { path },
-      cause: error,
-    });
+    throw noBatch(path, error);
   }
+}
+
+export function noBatch(path: string, cause?: unknown): SwarmkeepError {
+  return new SwarmkeepError(`there is no batch of devices at ${path}`, {
+    kind: "usage",
+    code: "no-batch",
+    advice: "Run `swarmkeep fleet provision` first, or correct the name of the batch.",
+    details: { path },
+    cause,
+  });
 }
 
 function batchAt(path: string, facts: BatchFacts): BatchFolder {

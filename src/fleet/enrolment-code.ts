@@ -28,6 +28,7 @@ import { expectCsrPermitted, expectX509, policyOf } from "./fleet-policy.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { registrarSince } from "../committee/client/mesh-state.js";
 import { type FleetPolicy, signByAccount } from "./registrar.js";
+import { revokedAlready } from "./revocation.js";
 import type { Validators } from "../ca/client/swarm-signature.js";
 
 /** Digits and letters that are not easily confused (Crockford's base 32), five bits each. */
@@ -124,8 +125,7 @@ export async function giveCode(
 }
 
 /**
- * Creates and uploads a code for one device, or for the whole batch if no index is given. A revoked device's code is
- * unusable.
+ * Creates and uploads a code for one device, or for all devices of the batch that are not revoked.
  */
 export async function giveCodes(
   ledger: MeshLedger,
@@ -142,8 +142,16 @@ export async function giveCodes(
   const { fleetId, scope, policy } = await expectDevices(ledger, batch, order, isForEst);
   if (isForEst) expectCsrPermitted(policy, "codes for EST clients");
   const since = await registrarSince(ledger, fleetId);
-  const indexes = order.index === undefined ? Array.from({ length: count }, (_, i) => base + i) : [order.index];
+  const indexes = order.index === undefined ? await unrevoked(ledger, base, count) : [order.index];
   return sendCodes(ledger, validators, wallet, batch, { ...order, fleetId, scope, since, indexes });
+}
+
+/** @throws SwarmkeepError `revoked` if none is left */
+async function unrevoked(ledger: MeshLedger, base: number, count: number): Promise<number[]> {
+  const all = Array.from({ length: count }, (_, i) => base + i);
+  const revoked = new Set(await revokedAlready(ledger, all));
+  if (revoked.size < count) return all.filter((index) => !revoked.has(index));
+  throw usage("revoked", "all devices of the batch are revoked", "A revocation is permanent: provision a new batch.");
 }
 
 /** Devices of one batch that may have codes, and the ledger's facts about their fleet. */

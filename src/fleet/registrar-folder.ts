@@ -11,7 +11,7 @@
  * restored.json    the time of the last restore, or of the copy from another folder
  * batches/NAME/    a batch of devices (batch-folder.ts)
  * shards/          the generator of shards (src/shards/client/registrar/shard-folder.ts)
- * locks/           the turn to send a transaction of the account
+ * locks/           the turn to send a transaction of the account; in `revocations`, that to revoke, hold or release
  * ```
  *
  * The folder's lock covers batches and the master. The shards of each fleet have a lock of their own, and the other
@@ -217,12 +217,27 @@ export async function openRegistrarFolder(
   pin: () => Promise<string> = readPin,
   custody?: Custody,
 ): Promise<RegistrarFolder> {
-  if (!(await hasDataFolder(path))) throw noRegistrar(path);
-  const folder = await openDataFolder(path, REGISTRAR_ROLE, isUnderFolderLock);
+  const folder = await lockRegistrarFolder(path);
   try {
     if (!(await hasAccount(folder))) throw noRegistrar(path);
-    await removeUnfinishedBatches(batchesFolder({ folder }));
     return await opened(folder, passphrase, await openSealer(folder.file(FILE.seal), passphrase), pin, custody);
+  } catch (error) {
+    await folder.close();
+    throw error;
+  }
+}
+
+/**
+ * Takes the folder's lock, and removes what a killed process has left unfinished.
+ * @param sweeps whether to search for temporary files too
+ * @throws SwarmkeepError `no-registrar`, `folder-locked`, and those of data folders
+ */
+export async function lockRegistrarFolder(path: string, sweeps = true): Promise<DataFolder> {
+  if (!(await hasDataFolder(path))) throw noRegistrar(path);
+  const folder = await openDataFolder(path, REGISTRAR_ROLE, sweeps ? isUnderFolderLock : () => false);
+  try {
+    await removeUnfinishedBatches(batchesFolder({ folder }));
+    return folder;
   } catch (error) {
     await folder.close();
     throw error;

@@ -32,19 +32,35 @@ export interface Revoked {
 }
 
 /** Returns the devices that are already revoked on the ledger: revoking them again would only cost gas. */
-export async function revokedAlready(
+export function revokedAlready(
   { contracts }: Pick<MeshLedger, "contracts">,
   indexes: readonly number[],
 ): Promise<readonly number[]> {
+  return setIn((word) => contracts.revocations.revoked(word), indexes);
+}
+
+/** Returns the devices that their registrar holds on the ledger. */
+export function heldAlready(
+  { contracts }: Pick<MeshLedger, "contracts">,
+  indexes: readonly number[],
+): Promise<readonly number[]> {
+  return setIn((word) => contracts.revocations.held(word), indexes);
+}
+
+/** Returns the devices whose bit is set in a bitmap of the revocation list. */
+async function setIn(
+  bitsOf: (word: number) => Promise<bigint>,
+  indexes: readonly number[],
+): Promise<readonly number[]> {
   const { words } = revocationEntries(indexes);
-  const revoked = new Map<number, bigint>();
+  const bits = new Map<number, bigint>();
   for (let first = 0; first < words.length; first += WORDS_AT_ONCE) {
-    const read = async (word: number): Promise<unknown> => revoked.set(word, await contracts.revocations.revoked(word));
+    const read = async (word: number): Promise<unknown> => bits.set(word, await bitsOf(word));
     await Promise.all(words.slice(first, first + WORDS_AT_ONCE).map(read));
   }
   return indexes.filter((index) => {
     const { words: own, masks } = revocationEntries([index]);
-    return ((revoked.get(own[0] as number) ?? 0n) & toBigInt(masks[0] as Uint8Array)) !== 0n;
+    return ((bits.get(own[0] as number) ?? 0n) & toBigInt(masks[0] as Uint8Array)) !== 0n;
   });
 }
 

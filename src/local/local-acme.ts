@@ -11,7 +11,7 @@ import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../base/statements/cose.js";
 import { type Deadline, deadlineOf } from "../base/statements/deadlines.js";
 import { shellWord } from "../base/statements/shell.js";
-import { provisioningContext } from "../commands/fleet/batches.js";
+import { provisioningContext } from "../registrar/batches.js";
 import { JOIN_METHOD_BITS } from "../ca/client/provisioning/provisioning.js";
 import { type AcmeCredential, makeAcmeCredential } from "../fleet/acme-credential.js";
 import { type BatchFolder, openBatchFolder } from "../fleet/batch-folder.js";

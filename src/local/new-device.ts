@@ -6,7 +6,7 @@ import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { checkedScope, parseCount } from "../base/runtime/option-values.js";
 import { register as deviceCommands } from "../commands/device/device.js";
-import { batchPath } from "../commands/fleet/batches.js";
+import { batchPath } from "../registrar/batches.js";
 import { register as fleetCommands } from "../commands/fleet/fleet.js";
 import { isSameDevice } from "../ca/client/provisioning/early-delivery.js";
 import { readDeviceFiles, readProvisioning } from "../device/store.js";

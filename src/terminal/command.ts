@@ -12,7 +12,6 @@ import { readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { installCommand } from "../base/runtime/installation.js";
 import { readStream } from "../base/runtime/limited-stream.js";
-import type { DurationLimits } from "../base/runtime/option-values.js";
 import { isStandardOutput } from "../base/runtime/output.js";
 import {
   type GivenPassphrase,
@@ -332,9 +331,6 @@ export function usageError(error: CommanderError): SwarmkeepError {
     cause: error,
   });
 }
-
-/** Certificate lifetimes that a fleet's policy can allow (contracts/interfaces/IFleetRegistry.sol). */
-export const LIFETIMES: DurationLimits = { minimum: 60, maximum: 366 * 86_400 };
 
 /** Parses a positive amount with its unit to wei. @throws SwarmkeepError `bad-amount` */
 export function parseAmount(text: string, what: string): bigint {

@@ -35,13 +35,3 @@ export function watchedOptions(command: Command): { options: OptionValues; unrea
     });
   return { options, unread: () => [...unread].map(warningOf) };
 }
-
-/** @param reason such as `beside --once` */
-export function unusedOption(option: string, reason: string): SwarmkeepError {
-  return new SwarmkeepError(`${option} has no effect ${reason}`, {
-    kind: "usage",
-    code: "option-unused",
-    advice: "Leave it out, or see in the command's --help when it applies.",
-    details: { option },
-  });
-}

@@ -15,7 +15,7 @@ Errors are grouped by the part that reports them. A code can have several causes
 const PARTS: Readonly<Record<string, readonly string[]>> = {
   Certificates: ["ca/", "commands/certificates/"],
   Devices: ["device/", "commands/device/"],
-  Fleets: ["fleet/", "commands/fleet/"],
+  Fleets: ["fleet/", "registrar/", "commands/fleet/"],
   EST: ["est/"],
   ACME: ["acme/"],
   CoAP: ["coap/"],

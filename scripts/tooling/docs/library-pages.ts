@@ -27,6 +27,13 @@ export const TASKS: Readonly<Record<string, Readonly<Record<string, string>>>> =
     "sign Ethereum transactions with ethers": "DigestSigner",
     "use a smart account": "CustodyAccountSigner",
   },
+  registrar: {
+    "open a registrar's folder in a backend": "openRegistrar",
+    "create a batch of devices": "provision",
+    "put it on the ledger": "register",
+    "give a device its one-time code": "code",
+    "revoke devices": "revoke",
+  },
   sealing: {
     "open devices' sealed data with the registrar's folder": "openSealingMaster",
     "open sealed data with a delegated key": "openWithFleetKey",
@@ -56,7 +63,7 @@ export const TASKS: Readonly<Record<string, Readonly<Record<string, string>>>> =
 };
 
 /** The index opens with the tasks of these entry points, which most applications need. */
-const FOR_APPLICATIONS = ["verify", "device", "keys", "sealing", "testing"];
+const FOR_APPLICATIONS = ["verify", "device", "keys", "registrar", "sealing", "testing"];
 
 const GENERATED = "<!-- Generated from the declarations in src/api: do not edit. -->";
 

@@ -70,3 +70,16 @@ export function checkedScope(scope: string): string {
     details: { scope },
   });
 }
+
+/** Certificate lifetimes that a fleet's policy can allow (contracts/interfaces/IFleetRegistry.sol). */
+export const LIFETIMES: DurationLimits = { minimum: 60, maximum: 366 * 86_400 };
+
+/** @param reason such as `beside --once` */
+export function unusedOption(option: string, reason: string): SwarmkeepError {
+  return new SwarmkeepError(`${option} has no effect ${reason}`, {
+    kind: "usage",
+    code: "option-unused",
+    advice: "Leave it out, or see in the command's --help when it applies.",
+    details: { option },
+  });
+}

@@ -5,16 +5,12 @@
 import type { Command } from "commander";
 
 import { isRefusedWith } from "../../attestation/ledger/attestation-holds.js";
-import { type DeadlineSource, type Enforcement, dueEnforcement } from "../../attestation/client/attestation-holds.js";
+import { type Enforcement, dueEnforcement } from "../../attestation/client/attestation-holds.js";
+import { deadlineSources } from "../../attestation/client/deadline-sources.js";
 import { type MeshLedger, withLedger, withSender } from "../../committee/client/ledger.js";
-import { askPatiently, contactsOf } from "../../ca/client/swarm-signature.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { type CommandContext, action, describe } from "../../terminal/command.js";
 import { meshFileOf, withSharedRegistrar } from "../shared/sessions.js";
-import { fetchFrom } from "../shared/trust.js";
-
-/** Milliseconds to fetch one page of attestation deadlines, including waits that a validator demands. */
-const PAGE_TIMEOUT = 60_000;
 
 interface EnforceOptions {
   readonly mesh?: string;
@@ -32,21 +28,6 @@ export function registerEnforce(group: Command): void {
     .option("--validator <host:port...>", "validators to ask for the deadlines; by default the committee")
     .option("--dry-run", "send nothing; with --json print the transactions, which any account may send")
     .action(action(enforce));
-}
-
-/**
- * Returns a function for each validator, which fetches the times by which devices have to attest again.
- * @param given the validators' endpoints; by default those of the committee
- */
-export async function deadlineSources(ledger: MeshLedger, given?: readonly string[]): Promise<DeadlineSource[]> {
-  const endpoints = given ?? (await contactsOf(ledger)).map(({ endpoint }) => endpoint);
-  return endpoints.map(
-    (endpoint) => (path) =>
-      askPatiently(
-        () => fetchFrom(endpoint, { path, isPatient: endpoints.length === 1 }),
-        AbortSignal.timeout(PAGE_TIMEOUT),
-      ),
-  );
 }
 
 async function dueOn(ledger: MeshLedger, { validator }: EnforceOptions): Promise<Enforcement> {

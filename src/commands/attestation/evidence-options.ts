@@ -10,11 +10,10 @@ import { malformed } from "../../base/encoding/refusal.js";
 import { isServiceAddress } from "../../attestation/client/collectors/collateral.js";
 import type { EvidenceSettings } from "../../attestation/client/collectors/settings.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { parseCount } from "../../base/runtime/option-values.js";
+import { parseCount, unusedOption } from "../../base/runtime/option-values.js";
 import { decodeText } from "../../base/statements/text.js";
 import { readInput } from "../../terminal/command.js";
 import { choose } from "../shared/options.js";
-import { unusedOption } from "../../terminal/unread-options.js";
 
 export interface EvidenceOptions {
   readonly evidence?: string;

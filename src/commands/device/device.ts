@@ -27,12 +27,11 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { limitYoungGeneration } from "../../base/runtime/memory.js";
 import { decodeText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
-import { parseCount, parseDuration, checkedScope } from "../../base/runtime/option-values.js";
+import { LIFETIMES, parseCount, parseDuration, checkedScope } from "../../base/runtime/option-values.js";
 import { derOfPem } from "../../device/certificates/x509-files.js";
 import { decodeDrlProof } from "../../ca/core/drl.js";
 import {
   type CommandContext,
-  LIFETIMES,
   action,
   asSwarmkeepError,
   describe,

@@ -12,7 +12,8 @@ import { WHOLE_BUNDLE } from "../../ca/core/paths.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount } from "../../base/runtime/option-values.js";
 import { type CommandContext, action, asSwarmkeepError, renderError } from "../../terminal/command.js";
-import { fetchFrom, nowSeconds } from "../shared/trust.js";
+import { fetchFrom } from "../../base/net/unverified.js";
+import { nowSeconds } from "../shared/trust.js";
 
 export interface DiscoverOptions {
   readonly discover?: string;

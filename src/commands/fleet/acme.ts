@@ -9,7 +9,7 @@ import { checkedScope, parseDuration } from "../../base/runtime/option-values.js
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { withRegistrar } from "../shared/sessions.js";
-import { batchPath } from "./batches.js";
+import { batchPath } from "../../registrar/batches.js";
 import { DEVICE, namedDevice } from "./named-devices.js";
 import { rightsOf } from "../../operator/names/mesh-names.js";
 import { serverNameSpaces } from "../../ca/core/names/name-grants.js";

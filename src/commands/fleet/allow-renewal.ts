@@ -2,10 +2,10 @@
 import { type Command, Option } from "commander";
 
 import { seconds, systemClock } from "../../base/runtime/clock.js";
-import { parseDuration } from "../../base/runtime/option-values.js";
+import { LIFETIMES, parseDuration } from "../../base/runtime/option-values.js";
 import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
-import { type CommandContext, LIFETIMES, action } from "../../terminal/command.js";
+import { type CommandContext, action } from "../../terminal/command.js";
 import { withRegistrar, withValidators } from "../shared/sessions.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";

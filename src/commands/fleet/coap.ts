@@ -12,7 +12,7 @@ import { shellWord } from "../../base/statements/shell.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { type KeystoreOptions, fastKeystore, keystoreCost } from "../shared/options.js";
 import { withRegistrar } from "../shared/sessions.js";
-import { batchPath } from "./batches.js";
+import { batchPath } from "../../registrar/batches.js";
 import { DEVICE, namedDevices } from "./named-devices.js";
 
 interface CoapOptions extends KeystoreOptions {

@@ -1,4 +1,6 @@
 /** `swarmkeep fleet code`: one-time codes for EST clients, and for devices that make their key at first boot. */
+import { join } from "node:path";
+
 import { type Command, Option } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -7,18 +9,15 @@ import { readReplaced, writeOutput } from "../../base/runtime/output.js";
 import { keyFileExists } from "../../base/runtime/key-material.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
-import { withRegistrar, withValidators } from "../shared/sessions.js";
-import { withLedger } from "../../committee/client/ledger.js";
-import { FIRST_BOOT_FILE, openBatchFolder } from "../../fleet/batch-folder.js";
-import { type GivenCode, giveCodes } from "../../fleet/enrolment-code.js";
+import { withSession } from "../shared/sessions.js";
+import { FIRST_BOOT_FILE } from "../../fleet/batch-folder.js";
 import { type InventoryDevice, openInventory } from "../../fleet/inventory/inventory.js";
 import { readKeyToCertify } from "../../fleet/public-keys.js";
-import { batchPath } from "./batches.js";
+import { ANY_KEY_WARNING } from "../../registrar/batch-plan.js";
+import { type CodeResult, code } from "../../registrar/operations/code.js";
+import { batchPath } from "../../registrar/batches.js";
 import { type Cell, listingText } from "./listing.js";
-import { DEVICE, namedDevice, warn } from "./named-devices.js";
-
-export const ANY_KEY_WARNING =
-  "with --first-boot est, a code enrols any key: the validator that a device contacts, or another that sees the request, could enrol its own key instead. --first-boot agent prevents that";
+import { DEVICE, warn } from "./named-devices.js";
 
 interface CodeOptions {
   readonly device?: string;
@@ -37,7 +36,12 @@ export function registerCode(group: Command): void {
     )
     .argument("<name>", "name of the batch")
     .option("--device <device>", DEVICE)
-    .addOption(new Option("--all", "a code for each device of the batch, as CSV in --out").conflicts(["device", "csr"]))
+    .addOption(
+      new Option("--all", "a code for each device of the batch that is not revoked, as CSV in --out").conflicts([
+        "device",
+        "csr",
+      ]),
+    )
     .option(
       "--csr <file>",
       "certificate request (PKCS#10) or public key that the code is for; by default the manifest's key",
@@ -45,10 +49,10 @@ export function registerCode(group: Command): void {
     .option("--scope <scope>", "scope of the device's certificate; by default that of the batch")
     .option("--lifetime <time>", "validity of the code", "24h")
     .option("--out <file>", "write the code to this file, readable by its owner only, instead of the standard output")
-    .action(action(code));
+    .action(action(issueCodes));
 }
 
-async function code(context: CommandContext, options: CodeOptions, name = ""): Promise<void> {
+async function issueCodes(context: CommandContext, options: CodeOptions, name = ""): Promise<void> {
   const { device, all = false, csr, scope, out } = options;
   if ((all ? out : device) === undefined) {
     throw new SwarmkeepError("codes need either --device, or both --all and --out", {
@@ -64,23 +68,21 @@ async function code(context: CommandContext, options: CodeOptions, name = ""): P
     ...(scope !== undefined && { scope: checkedScope(scope) }),
     ...(csr !== undefined && { key: await readKeyToCertify(await readInput(csr, 1 << 16), csr) }),
   };
-  await withRegistrar(context, async (registrar) => {
-    const batch = await openBatchFolder(batchPath(registrar, name));
-    const chosen = device !== undefined && { index: (await namedDevice(context, registrar, device, name)).index };
-    const given = await withLedger(registrar.mesh, (ledger) =>
-      withValidators(ledger, (validators) =>
-        giveCodes(ledger, validators, registrar.wallet, batch, { ...order, ...chosen }),
-      ),
-    );
-    const { index, code: characters, expiry } = given[0] as GivenCode;
-    const devices = all ? (await openInventory(registrar.folder.path)).devices({ batch: name }) : undefined;
+  await withSession(context, async (session) => {
+    const {
+      codes: given,
+      expires,
+      missed,
+      firstBoot,
+      warnings,
+    } = await code(session, { ...order, batch: name, device });
+    for (const warning of warnings) warn(context, warning);
+    const { index, code: characters } = given[0] as CodeResult["codes"][number];
+    const devices = all ? (await openInventory(session.folder)).devices({ batch: name }) : undefined;
     if (out !== undefined) await writeOutput(out, devices ? codeTable(devices, given) : `${characters}\n`);
-    const firstBoot = order.key === undefined ? batch.facts.firstBoot : undefined;
     if (firstBoot === "est") warn(context, ANY_KEY_WARNING);
-    const failed = given.flatMap(({ validators }) => validators.filter(({ error }) => error !== undefined));
-    const missed = [...new Set(failed.map(({ account }) => account))];
     const usage = {
-      agent: `on a device  swarmkeep device init --provisioning ${batch.file(FIRST_BOOT_FILE)} --code-file <file>`,
+      agent: `on a device  swarmkeep device init --provisioning ${join(batchPath(session.registrar, name), FIRST_BOOT_FILE)} --code-file <file>`,
       est: "user name    any, such as the serial number",
       listed: `user name    ${all ? "the device's index" : index}`,
     };
@@ -88,28 +90,30 @@ async function code(context: CommandContext, options: CodeOptions, name = ""): P
       {
         ...(all ? { devices: given.length } : { device: index }),
         ...(out === undefined ? { code: characters } : { file: out }),
-        expires: expiry,
+        expires,
         missed,
         ...(firstBoot && { firstBoot }),
       },
       [
         `code         ${out === undefined ? characters : `in ${out}`}`,
         usage[firstBoot ?? "listed"],
-        `valid until  ${when(expiry)}, once, for one key${firstBoot ? "; earlier codes are cancelled" : ""}`,
+        `valid until  ${when(expires)}, once, for one key${firstBoot ? "; earlier codes are cancelled" : ""}`,
         ...missed.map((account) => `not there    ${account} does not have it`),
       ].join("\n"),
     );
   });
 }
 
-/** @param given in the order of `devices` */
+/** @param given in the order of `devices`, without the revoked ones */
 async function* codeTable(
   devices: AsyncIterable<InventoryDevice>,
-  given: readonly GivenCode[],
+  given: CodeResult["codes"],
 ): AsyncGenerator<Uint8Array> {
   async function* rows() {
     let position = 0;
-    for await (const { index, serial } of devices) yield { serial, index, code: given[position++]?.code };
+    for await (const { index, serial } of devices) {
+      if (given[position]?.index === index) yield { serial, index, code: given[position++]?.code };
+    }
   }
   const columns = (["serial", "index", "code"] as const).map((heading) => ({
     heading,

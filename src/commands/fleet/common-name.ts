@@ -1,7 +1,6 @@
 /** `swarmkeep fleet common-name`: chooses the common names in the certificates of a fleet's devices. */
 import { type Command, Option } from "commander";
 
-import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseFleet } from "../../base/runtime/option-values.js";
 import { visibleText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
@@ -17,7 +16,6 @@ import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import { readRevoked } from "../../fleet/revocation.js";
 import { storedSerials } from "../../fleet/serial-file.js";
 import { COMMON_NAMES } from "../../ca/core/names/device-page.js";
-import { warn } from "./named-devices.js";
 
 interface CommonNameOptions {
   readonly fromColumn?: string;
@@ -86,22 +84,3 @@ async function changeOf(
 
 const send = (ledger: MeshLedger, registrar: RegistrarFolder, change: PageChange): Promise<string[]> =>
   withValidators(ledger, (validators) => givePages(ledger, validators, registrar, change));
-
-/** Checks the names that a fleet's pattern gives to a new batch, calls `append`, and then sends the names. */
-export async function withCommonNames<T>(
-  context: CommandContext,
-  ledger: MeshLedger,
-  registrar: RegistrarFolder,
-  { fleetId, batch }: { readonly fleetId: number; readonly batch: string },
-  append: () => Promise<T>,
-): Promise<T> {
-  const { pattern } = await storedSerials(registrar.folder.path, fleetId, COMMON_NAMES);
-  if (pattern === undefined) return append();
-  const change = await changeOf(ledger, registrar, fleetId, pattern, { batch });
-  const appended = await append();
-  await send(ledger, registrar, change).catch((error: unknown) => {
-    if (!(error instanceof SwarmkeepError)) throw error;
-    warn(context, `${error.message}. Run this command again before the devices enrol`);
-  });
-  return appended;
-}

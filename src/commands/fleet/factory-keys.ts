@@ -5,18 +5,16 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { decodeText, visibleText } from "../../base/statements/text.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { withRegistrar, withValidators } from "../shared/sessions.js";
-import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
+import { withLedger } from "../../committee/client/ledger.js";
 import { type BatchFolder, openBatchFolder } from "../../fleet/batch-folder.js";
 import { type FactoryKeyOf, giveFactoryKeys, keysOfCertificates, keysOfManifest } from "../../fleet/factory-keys.js";
-import { expectCsrPermitted, permitsCsr, policyOf } from "../../fleet/fleet-policy.js";
+import { expectCsrPermitted, policyOf } from "../../fleet/fleet-policy.js";
 import { openInventory } from "../../fleet/inventory/inventory.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
-import type { Registered } from "../../fleet/registrar.js";
-import { batchPath } from "./batches.js";
+import type { RegisterResult } from "../../registrar/operations/register.js";
+import { batchPath } from "../../registrar/batches.js";
 
 const MAXIMUM_FILE_BYTES = 256 << 20;
-/** The largest batch whose keys are sent automatically. Larger batches take minutes, and much validator memory. */
-const LARGEST_UNASKED = 50_000;
 const NEW_KEYS = {
   allowed:
     "new keys     allowed: a dishonest validator that a device contacts can get its own key certified as that device",
@@ -105,32 +103,12 @@ async function chosenKeys(
 const listedLine = (keys: number): string =>
   `factory keys ${keys} devices can enrol by EST with their factory certificate`;
 
-/**
- * Sends the keys of a batch that was just registered, if they came from its factory. A failure does not fail the registration.
- * @returns the number of keys that validators have, and the lines to print
- */
-export async function sendAfterRegistration(
-  context: CommandContext,
-  {
-    ledger,
-    registrar,
-    name,
-  }: { readonly ledger: MeshLedger; readonly registrar: RegistrarFolder; readonly name: string },
-  { batch, fleetId, receipt }: Registered,
-): Promise<{ readonly keys?: number; readonly lines: readonly string[] }> {
-  if (batch.facts.hasFactoryKeys !== true || !permitsCsr(await policyOf(ledger, fleetId))) return { lines: [] };
-  const later = `factory keys for EST with factory certificates, run: ${context.next(`fleet factory-keys ${name}`)}`;
-  // Without a receipt, the batch was registered earlier. Sending its keys again could undo options that the user has
-  // set with `fleet factory-keys` since.
-  if (receipt === undefined || batch.facts.count > LARGEST_UNASKED) return { lines: [later] };
-  const order = { batch, fleetId, keyOf: await keysOfManifest(batch) };
-  try {
-    const keys = await withValidators(ledger, (validators) =>
-      giveFactoryKeys(ledger, validators, registrar.wallet, order),
-    );
-    return { keys, lines: [listedLine(keys), NEW_KEYS.refused] };
-  } catch (error) {
-    if (!(error instanceof SwarmkeepError)) throw error;
-    return { keys: 0, lines: [`factory keys not sent: ${visibleText(error.message)}`, later] };
-  }
+/** Returns the lines about the factory keys of a batch that was just registered. */
+export function factoryKeyLines(context: CommandContext, name: string, sent: RegisterResult["factoryKeys"]): string[] {
+  if (sent === null) return [];
+  if (sent.keys !== null) return [listedLine(sent.keys), NEW_KEYS.refused];
+  return [
+    ...(sent.problem === null ? [] : [`factory keys not sent: ${visibleText(sent.problem)}`]),
+    `factory keys for EST with factory certificates, run: ${context.next(`fleet factory-keys ${name}`)}`,
+  ];
 }

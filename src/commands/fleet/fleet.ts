@@ -26,7 +26,7 @@ import {
 } from "../shared/options.js";
 import { withRegistrar } from "../shared/sessions.js";
 import { registerAcme } from "./acme.js";
-import { batchPath, provisioningContext } from "./batches.js";
+import { batchPath, provisioningContext } from "../../registrar/batches.js";
 import { registerCode } from "./code.js";
 import { registerCoap } from "./coap.js";
 import { registerGrants } from "./grants.js";

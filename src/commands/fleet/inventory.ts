@@ -12,7 +12,7 @@ import { ROLES } from "../../fleet/inventory/headings.js";
 import { matchInventory, saveInventory } from "../../fleet/inventory/import.js";
 import { INVENTORY_FILE } from "../../fleet/inventory/inventory-file.js";
 import { storedSerials } from "../../fleet/serial-file.js";
-import { batchPath, expectName } from "./batches.js";
+import { batchPath, expectName } from "../../registrar/batches.js";
 import { type ListFlags, describeList, listOptionsOf, listSourceOf, withListOptions } from "./list-options.js";
 
 const MATCHES = { key: "by their keys", index: "by their indexes", order: "in the order of the rows" } as const;

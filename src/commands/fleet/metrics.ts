@@ -8,7 +8,7 @@ import { checkKeys, keyFolderOf } from "../../fleet/channel-keys/service.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import type { DaemonTask } from "./daemon-task.js";
 import { warn } from "./named-devices.js";
-import { withFleetAnswers } from "./sources.js";
+import { withFleetAnswers } from "../../registrar/answers.js";
 
 export async function readMetrics(registrar: RegistrarFolder, gauges: FleetMetrics): Promise<void> {
   await withFleetAnswers(registrar, async (answers) => {

@@ -1,15 +1,12 @@
 /** Resolves the devices that a registrar names on the command line, and asks for confirmation of permanent changes. */
-import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { visibleText } from "../../base/statements/text.js";
 import type { CommandContext } from "../../terminal/command.js";
 import { withSharedRegistrar } from "../shared/sessions.js";
 import { confirmPermanent, ownTerminal } from "../shared/terminal.js";
 import type { Terminal } from "../../operator/mesh/key-holders.js";
-import { type FoundDevice, deviceInWords, isPadded, openDeviceFinder } from "../../fleet/answers/device-finder.js";
-import { deviceOfCertificate } from "../../fleet/answers/validators-record.js";
+import { type FoundDevice, deviceInWords } from "../../fleet/answers/device-finder.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
-import { revokedAlready } from "../../fleet/revocation.js";
-import { withLedger } from "../../committee/client/ledger.js";
+import { findDevices } from "../../registrar/devices.js";
 import { safeJson } from "./listing.js";
 
 /** Help text that lists the ways to name a device. */
@@ -23,15 +20,6 @@ export function warn({ globals }: CommandContext, warning: string): void {
 }
 
 /**
- * Warns that a padded number such as `002` was read as an index. That happens only in folders without serial numbers,
- * such as those from older versions.
- */
-export function warnIfPadded(context: CommandContext, text: string, index: number): void {
-  if (!isPadded(text) || Number(text) !== index) return;
-  warn(context, `${text} is read as the index ${index}, since this folder has no serial numbers`);
-}
-
-/**
  * Returns the device for each text.
  * @param batch only devices of this batch
  * @throws SwarmkeepError `no-such-device`, `ambiguous-device`
@@ -42,28 +30,9 @@ export async function namedDevices(
   texts: readonly string[],
   batch?: string,
 ): Promise<FoundDevice[]> {
-  try {
-    const finder = await openDeviceFinder(
-      registrar.folder.path,
-      (serial) => deviceOfCertificate(registrar, serial),
-      (indexes) => withLedger(registrar.mesh, (ledger) => revokedAlready(ledger, indexes)),
-    );
-    const devices: FoundDevice[] = [];
-    for (const text of texts) {
-      const found = await finder.find(text, batch);
-      if (found.by === "index") warnIfPadded(context, text, found.index);
-      devices.push(found);
-    }
-    return devices;
-  } catch (error) {
-    // If the inventory is damaged, still accept devices given as `index:N`, so that a stolen device can be revoked at
-    // once.
-    const indexes = texts.map((text) => Number(/^index:([0-9]{1,9})$/.exec(text)?.[1]));
-    const isDamage = error instanceof SyntaxError || (error instanceof SwarmkeepError && error.kind === "environment");
-    if (!isDamage || indexes.some(Number.isNaN)) throw error;
-    warn(context, error.message);
-    return indexes.map((index) => ({ index, by: "index", device: undefined }));
-  }
+  const { devices, warnings } = await findDevices(registrar, texts, { batch });
+  for (const warning of warnings) warn(context, warning);
+  return [...devices];
 }
 
 /** Resolves a single device; see `namedDevices`. */

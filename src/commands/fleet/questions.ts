@@ -6,7 +6,7 @@ import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { quotedText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action } from "../../terminal/command.js";
-import { withSharedRegistrar } from "../shared/sessions.js";
+import { withSession } from "../shared/sessions.js";
 import {
   DEVICE_STATES,
   type DeviceFilter,
@@ -31,8 +31,9 @@ import {
   withFormats,
   writeAll,
 } from "./listing.js";
-import { DEVICE, warn, warnIfPadded } from "./named-devices.js";
-import { withFleetAnswers } from "./sources.js";
+import { DEVICE, warn } from "./named-devices.js";
+import { withAnswers } from "../../registrar/answers.js";
+import { show } from "../../registrar/operations/show.js";
 
 export interface FilterOptions {
   readonly fleet?: string;
@@ -67,16 +68,16 @@ export function registerQuestions(group: Command): void {
   withFormats(group.command("show"))
     .description("show a device: certificates, last renewal and refusal, revocation, attestation and shards")
     .argument("<device>", DEVICE)
-    .action(action(show));
+    .action(action(showDevice));
 }
 
 function answering(
   context: CommandContext,
   work: (answers: RegistrarAnswers, registrar: RegistrarFolder) => Promise<void>,
 ): Promise<void> {
-  return withSharedRegistrar(context, (registrar) =>
-    withFleetAnswers(registrar, async (answers) => {
-      await work(answers, registrar);
+  return withSession(context, (session) =>
+    withAnswers(session, {}, async (answers) => {
+      await work(answers, session.registrar);
       for (const warning of answers.warnings()) warn(context, warning);
     }),
   );
@@ -174,17 +175,14 @@ export function devicesText(answers: RegistrarAnswers, filter: DeviceFilter, for
   return listingText(format, { name, columns: withInventory(CSV_COLUMNS, headings), rows: withRevocations() });
 }
 
-async function show(context: CommandContext, options: FormatOptions, text = ""): Promise<void> {
+async function showDevice(context: CommandContext, options: FormatOptions, device = ""): Promise<void> {
   const format = formatOf(context, options);
-  await answering(context, async (answers) => {
-    const report = await answers.report((await answers.find(text)).index);
-    if (report.serialNumber === null && report.name === null) warnIfPadded(context, text, report.index);
-    if (isCsv(format)) {
-      const columns = withInventory(REPORT_COLUMNS, Object.keys(report.columns));
-      return writeAll(listingText(format, { name: "devices", columns, rows: [report] }));
-    }
-    process.stdout.write(`${format === "json" ? safeJson(report) : deviceScreen(report, answers.now)}\n`);
-  });
+  const { device: report, now, warnings } = await withSession(context, (session) => show(session, { device }));
+  if (isCsv(format)) {
+    const columns = withInventory(REPORT_COLUMNS, Object.keys(report.columns));
+    await writeAll(listingText(format, { name: "devices", columns, rows: [report] }));
+  } else process.stdout.write(`${format === "json" ? safeJson(report) : deviceScreen(report, now)}\n`);
+  for (const warning of warnings) warn(context, warning);
 }
 
 /** @throws SwarmkeepError `bad-filter`, `bad-number`, `bad-duration` */

@@ -1,41 +1,24 @@
 /** `swarmkeep fleet register | append | keys`: puts batches on the ledger, and their channel keys on the validators. */
 import type { Command } from "commander";
 
-import { JOIN_METHOD_BITS } from "../../ca/client/provisioning/provisioning.js";
-import { type BatchFolder, openBatchFolder } from "../../fleet/batch-folder.js";
-import { endWithholding, keyedPositions, release, withhold } from "../../fleet/channel-keys/keyed-batch.js";
-import { range, rebaseBatch, writeProvisioning } from "../../fleet/factory.js";
-import {
-  expectX509,
-  permitsCsr,
-  policyOf,
-  expectBatchFits,
-  expectX509BeforeRegistration,
-  quotaPeriodOf,
-} from "../../fleet/fleet-policy.js";
-import {
-  type FleetPolicy,
-  type Registered,
-  appendBatch,
-  nextBase,
-  placeOf,
-  registerFleet,
-  uploadChannelKeys,
-} from "../../fleet/registrar.js";
-import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
-import { type MeshLedger, withLedger, withSender } from "../../committee/client/ledger.js";
+import { openBatchFolder } from "../../fleet/batch-folder.js";
+import { endWithholding, release, withhold } from "../../fleet/channel-keys/keyed-batch.js";
+import { policyOf, quotaPeriodOf } from "../../fleet/fleet-policy.js";
+import { placeOf } from "../../fleet/registrar.js";
+import type { MeshLedger } from "../../committee/client/ledger.js";
 import { GRANT_COUNTING } from "../../ledger/compat/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { checkedScope, parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { LIFETIMES, checkedScope, parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { visibleText } from "../../base/statements/text.js";
-import { type CommandContext, LIFETIMES, action } from "../../terminal/command.js";
-import { withRegistrar, withValidators } from "../shared/sessions.js";
-import { batchPath, provisioningContext } from "./batches.js";
+import { type CommandContext, action } from "../../terminal/command.js";
+import { withRegistrar, withSession } from "../shared/sessions.js";
+import { batchPath } from "../../registrar/batches.js";
+import { type KeyUpload, type RegisterRequest, register } from "../../registrar/operations/register.js";
+import { sendChannelKeys } from "../../registrar/registration.js";
 import { type DeliveryOptions, devicePassphraseOption, passphrasesOf } from "./channel-keys.js";
-import { sendAfterRegistration } from "./factory-keys.js";
-import { withCommonNames } from "./common-name.js";
+import { factoryKeyLines } from "./factory-keys.js";
+import { warn } from "./named-devices.js";
 import { ISSUER_LIFETIME } from "../../ca/core/issuer/issuer-certificate.js";
-import { unusedOption } from "../../terminal/unread-options.js";
 
 const U32 = 0xffff_ffff;
 const DAY = 86_400;
@@ -94,131 +77,61 @@ interface RegisterOptions {
   readonly csr: boolean;
 }
 
-async function registerFirst(context: CommandContext, options: RegisterOptions, name = ""): Promise<void> {
-  const grantId = options.grant === undefined ? undefined : BigInt(parseCount(options.grant, "--grant", U32));
-  options.scope?.forEach(checkedScope);
-  const longest =
-    options.maximumLifetime === undefined
-      ? undefined
-      : parseDuration(options.maximumLifetime, "--maximum-lifetime", LIFETIMES);
+async function registerFirst(context: CommandContext, options: RegisterOptions, batch = ""): Promise<void> {
+  const { grant, maximumLifetime, quota, grace, compactOnly, csr, rebase } = options;
   const terms = {
-    quota: parseCount(options.quota ?? "4", "--quota", 0xffff),
-    joinMethods: Object.values(JOIN_METHOD_BITS)
-      .filter((bit) => options.csr || bit !== JOIN_METHOD_BITS.csr)
-      .reduce((all, bit) => all | bit, 0),
-    graceSeconds: parseDuration(options.grace ?? "24h", "--grace", { ...LIFETIMES, minimum: 1 }),
+    scopes: options.scope?.map(checkedScope),
+    ...(grant !== undefined && { grant: parseCount(grant, "--grant", U32) }),
+    ...(maximumLifetime !== undefined && {
+      maximumLifetimeSeconds: parseDuration(maximumLifetime, "--maximum-lifetime", LIFETIMES),
+    }),
+    ...(quota !== undefined && { quota: parseCount(quota, "--quota", 0xffff) }),
+    ...(grace !== undefined && { graceSeconds: parseDuration(grace, "--grace", { ...LIFETIMES, minimum: 1 }) }),
+    compactOnly,
+    csr,
   };
-  await onLedger(context, name, options.rebase === true, async (ledger, registrar, batch) => {
-    const { scope, lifetimeSeconds } = batch.facts;
-    const policy: FleetPolicy = {
-      ...terms,
-      // Default to the longest grace, because first-boot devices have no manifest key with which to enrol again.
-      ...(options.grace === undefined && batch.facts.firstBoot === "agent" && { graceSeconds: LIFETIMES.maximum }),
-      maximumLifetime: longest ?? lifetimeSeconds,
-      scopes: options.scope ?? [scope],
-    };
-    await expectBatchFits(batch, policy);
-    const known = await placeOf(ledger, batch);
-    if (known === undefined && options.compactOnly !== true) await expectX509BeforeRegistration(ledger, policy);
-    if (known !== undefined && !options.csr && permitsCsr(await policyOf(ledger, known.fleetId))) {
-      throw new SwarmkeepError(
-        `the batch ${name} is already in fleet ${known.fleetId}, which permits the join method csr`,
-        {
-          kind: "usage",
-          code: "option-conflict",
-          advice: "A fleet's policy cannot be changed. Give --no-csr when you register a new batch.",
-        },
-      );
-    }
-    if (known !== undefined) expectSamePolicy(options, policy, await policyOf(ledger, known.fleetId));
-    return withSender(ledger.endpoint, registrar, (sender) =>
-      registerFleet(ledger, sender, batch, { grantId, policy }),
-    );
-  });
-}
-
-/** A repeated registration only completes the first one. @throws SwarmkeepError `option-unused` */
-function expectSamePolicy(options: RegisterOptions, wanted: FleetPolicy, registered: FleetPolicy): void {
-  const given = [
-    ["--scope", "scopes", options.scope !== undefined],
-    ["--maximum-lifetime", "maximumLifetime", options.maximumLifetime !== undefined],
-    ["--quota", "quota", options.quota !== undefined],
-    ["--grace", "graceSeconds", options.grace !== undefined],
-  ] as const;
-  for (const [flag, field, isGiven] of given) {
-    if (!isGiven || String(wanted[field]) === String(registered[field])) continue;
-    throw unusedOption(flag, `on a registered batch, whose fleet keeps the value ${String(registered[field])}`);
-  }
+  await registerAndPrint(context, { batch, terms, rebase });
 }
 
 async function append(
   context: CommandContext,
   options: { readonly fleet: string; readonly rebase?: boolean },
-  name = "",
+  batch = "",
 ): Promise<void> {
-  const fleetId = parseCount(options.fleet, "--fleet");
-  await onLedger(context, name, options.rebase === true, async (ledger, registrar, batch) => {
-    const known = await placeOf(ledger, batch);
-    if (known === undefined) await expectBatchFits(batch, await policyOf(ledger, fleetId));
-    else if (known.fleetId !== fleetId) throw unusedOption("--fleet", `on a batch that is in fleet ${known.fleetId}`);
-    return withCommonNames(context, ledger, registrar, { fleetId, batch: name }, () =>
-      withSender(ledger.endpoint, registrar, (sender) => appendBatch(ledger, sender, batch, fleetId)),
-    );
-  });
+  await registerAndPrint(context, { batch, fleet: parseCount(options.fleet, "--fleet"), rebase: options.rebase });
 }
 
-/** Registers a batch with `work`, then completes the devices' files and sends the channel keys to the validators. */
-async function onLedger(
-  context: CommandContext,
-  name: string,
-  rebase: boolean,
-  work: (ledger: MeshLedger, registrar: RegistrarFolder, batch: BatchFolder) => Promise<Registered>,
-): Promise<void> {
-  await withRegistrar(context, (registrar) =>
-    withLedger(registrar.mesh, async (ledger) => {
-      const provisioning = await provisioningContext(ledger);
-      const found = await openBatchFolder(batchPath(registrar, name));
-      const base = await nextBase(ledger);
-      const moves = rebase && found.facts.registered === undefined && found.facts.base !== base;
-      // Ask the ledger before renumbering: after a crash or a restore, the folder may not show that the batch is
-      // registered.
-      const batch =
-        moves && (await placeOf(ledger, found)) === undefined ? await rebaseBatch(found, base, provisioning) : found;
-      const registered = await work(ledger, registrar, batch);
-      const { facts, file } = registered.batch;
-      await writeProvisioning(file, await batch.records(), facts, provisioning, range(facts.deliveries));
-      const uploads = await handOver(ledger, registrar, registered, await passphrasesOf(context, registrar, {}));
-      const withoutX509 = await x509Problem(ledger, registered.fleetId);
-      const factory =
-        withoutX509 === undefined
-          ? await sendAfterRegistration(context, { ledger, registrar, name }, registered)
-          : undefined;
-      const { grantId } = await ledger.contracts.fleets.fleetOf(registered.fleetId);
-      const { remaining } = await ledger.contracts.fleets.grantOf(grantId);
-      context.print(
-        {
-          fleet: registered.fleetId,
-          batch: facts.registered?.batch,
-          base: facts.base,
-          count: facts.count,
-          grant: Number(grantId),
-          left: Number(remaining),
-          x509: withoutX509 === undefined,
-          uploads,
-          factoryKeys: factory?.keys,
-        },
-        [
-          `fleet        ${registered.fleetId}, batch ${facts.registered?.batch}, devices ${facts.base} to ${facts.base + facts.count - 1}`,
-          `grant        ${grantId}, ${remaining} devices left; ${GRANT_COUNTING[await ledger.release()]}`,
-          `gas          ${registered.receipt?.gasUsed ?? "none: it was already on the ledger"}`,
-          `X.509        ${withoutX509 ?? "available to its devices"}`,
-          ...(await longLifetimeLines(ledger, registered.fleetId)),
-          ...uploadLines(context, uploads),
-          ...(factory?.lines ?? []),
-        ].join("\n"),
-      );
-    }),
-  );
+function registerAndPrint(context: CommandContext, request: RegisterRequest): Promise<void> {
+  return withSession(context, async (session) => {
+    const result = await register(session, request);
+    const { fleet, batchNumber, base, count, grant, left, x509Problem, uploads, factoryKeys } = result;
+    for (const warning of result.warnings) warn(context, warning);
+    const [counting, lifetimeLines] = await session.connected(
+      async ({ ledger }) => [GRANT_COUNTING[await ledger.release()], await longLifetimeLines(ledger, fleet)] as const,
+    );
+    context.print(
+      {
+        fleet,
+        batch: batchNumber,
+        base,
+        count,
+        grant,
+        left,
+        x509: x509Problem === null,
+        uploads,
+        factoryKeys: factoryKeys?.problem ? 0 : (factoryKeys?.keys ?? undefined),
+      },
+      [
+        `fleet        ${fleet}, batch ${batchNumber}, devices ${base} to ${base + count - 1}`,
+        `grant        ${grant}, ${left} devices left; ${counting}`,
+        `gas          ${result.gasUsed ?? "none: it was already on the ledger"}`,
+        `X.509        ${x509Problem === null ? "available to its devices" : `not available: ${x509Problem}`}`,
+        ...lifetimeLines,
+        ...uploadLines(context, uploads),
+        ...factoryKeyLines(context, request.batch, factoryKeys),
+      ].join("\n"),
+    );
+  });
 }
 
 /** Returns output lines that explain the consequences if the fleet's certificates can last longer than a day. */
@@ -232,42 +145,7 @@ async function longLifetimeLines(ledger: MeshLedger, fleetId: number): Promise<s
   ];
 }
 
-/** The reason why the fleet is not eligible for X.509 certificates; undefined if it is. */
-async function x509Problem(ledger: MeshLedger, fleetId: number): Promise<string | undefined> {
-  try {
-    await expectX509(ledger, await policyOf(ledger, fleetId));
-    return undefined;
-  } catch (error) {
-    if (!(error instanceof SwarmkeepError) || error.code !== "x509-not-offered") throw error;
-    return `not available: ${error.message}`;
-  }
-}
-
-interface UploadLine {
-  readonly account: string;
-  readonly keys: number;
-  readonly problem: string | undefined;
-  readonly [key: string]: string | number | undefined;
-}
-
-async function handOver(
-  ledger: MeshLedger,
-  registrar: RegistrarFolder,
-  registered: Registered,
-  passphrases: readonly string[],
-): Promise<UploadLine[]> {
-  if ((await keyedPositions(registered.batch)).length === 0) return [];
-  const uploads = await withValidators(ledger, (validators) =>
-    uploadChannelKeys(ledger, validators, { ...registrar, passphrases }, registered),
-  );
-  return uploads.map(({ account, keys, error }) => ({
-    account,
-    keys,
-    problem: error === undefined ? undefined : error instanceof Error ? error.message : String(error),
-  }));
-}
-
-function uploadLines(context: CommandContext, uploads: readonly UploadLine[]): string[] {
+function uploadLines(context: CommandContext, uploads: readonly KeyUpload[]): string[] {
   const lines = uploads.map(
     ({ account, keys, problem }) => `channel keys ${account} ${visibleText(problem ?? String(keys))}`,
   );
@@ -287,26 +165,29 @@ async function sendKeys(
       `withheld     the channel keys of batch ${name} are not sent any more`,
     );
   }
-  await withRegistrar(context, (registrar) =>
-    withLedger(registrar.mesh, async (ledger) => {
-      const batch = await openBatchFolder(batchPath(registrar, name));
-      const fleetId = (batch.facts.registered ?? (await placeOf(ledger, batch)))?.fleetId;
-      if (fleetId === undefined) {
-        throw new SwarmkeepError(`the batch ${name} is not registered yet`, {
-          kind: "usage",
-          code: "not-registered",
-          advice: `Run \`swarmkeep fleet register ${name}\` first.`,
-        });
-      }
-      await release(batch, registrar.address);
-      await endWithholding(batch);
-      const uploads = await handOver(
-        ledger,
-        registrar,
-        { batch, fleetId, receipt: undefined },
-        await passphrasesOf(context, registrar, options),
-      );
-      context.print({ uploads }, uploadLines(context, uploads).join("\n"));
-    }),
+  await withSession(context, (session) =>
+    session.inTurn((turn) =>
+      turn.connected(async (connection) => {
+        const [{ registrar }, { ledger }] = [turn, connection];
+        const batch = await openBatchFolder(batchPath(registrar, name));
+        const fleetId = (batch.facts.registered ?? (await placeOf(ledger, batch)))?.fleetId;
+        if (fleetId === undefined) {
+          throw new SwarmkeepError(`the batch ${name} is not registered yet`, {
+            kind: "usage",
+            code: "not-registered",
+            advice: `Run \`swarmkeep fleet register ${name}\` first.`,
+          });
+        }
+        await release(batch, registrar.address);
+        await endWithholding(batch);
+        const uploads = await sendChannelKeys(
+          turn,
+          connection,
+          { batch, fleetId, receipt: undefined },
+          await passphrasesOf(context, registrar, options),
+        );
+        context.print({ uploads }, uploadLines(context, uploads).join("\n"));
+      }),
+    ),
   );
 }

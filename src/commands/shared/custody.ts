@@ -8,7 +8,7 @@ import { type Command, Option } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { Custody, CustodyKeyLocation } from "../../committee/client/custody-link.js";
-import type { CustodyKeys } from "../../custody/client/library.js";
+import { linkedKeys } from "../../custody/client/linked-keys.js";
 import type { CommandContext } from "../../terminal/command.js";
 
 export interface CustodyOptions {
@@ -47,18 +47,6 @@ export function custodyLocations({ custody, accountKey, rootKey }: CustodyOption
 
 /** Runs `work`, and then closes the folders of keys that it has used. */
 export async function withCustody<T>(context: CommandContext, work: (custody: Custody) => Promise<T>): Promise<T> {
-  const opened = new Map<string, Promise<CustodyKeys>>();
-  const open = async (folder: string): Promise<CustodyKeys> => {
-    const { openCustodyKeys } = await import("../../custody/client/library.js");
-    return openCustodyKeys(folder, await context.passphrase(folder));
-  };
-  try {
-    return await work(async ({ folder, key }, curve) => {
-      const keys = opened.get(folder) ?? open(folder);
-      opened.set(folder, keys);
-      return (await keys).digestKey(key, curve);
-    });
-  } finally {
-    await Promise.allSettled([...opened.values()].map(async (keys) => (await keys).close()));
-  }
+  const keys = linkedKeys((folder) => context.passphrase(folder));
+  return work(keys.custody).finally(() => keys.close());
 }

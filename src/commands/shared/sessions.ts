@@ -14,7 +14,8 @@ import {
   withSender,
 } from "../../committee/client/ledger.js";
 import { type OperatorFolder, expectOperatorFolder, openOperatorFolder } from "../../operator/mesh/operator-folder.js";
-import { type RegistrarFolder, openRegistrarFolder, openSharedRegistrar } from "../../fleet/registrar-folder.js";
+import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
+import { type RegistrarSession, openRegistrar } from "../../registrar/session.js";
 import { type Validators, openValidators } from "../../ca/client/swarm-signature.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type MeshFile, readMeshFile } from "../../base/runtime/mesh-file.js";
@@ -64,28 +65,35 @@ export async function withOperator<T>(
   });
 }
 
+/** Opens the registrar's folder for the operations of `src/registrar`, each of which takes its own turn. */
+export async function withSession<T>(
+  context: CommandContext,
+  work: (session: RegistrarSession) => Promise<T>,
+): Promise<T> {
+  const folder = context.dataFolder("registrar");
+  const custodyPassphrase = (keys: string): Promise<string> => context.passphrase(keys);
+  const session = await openRegistrar(folder, await context.passphrase(folder), { custodyPassphrase });
+  try {
+    return await work(session);
+  } finally {
+    await session.close();
+  }
+}
+
 /** Opens the registrar's folder for concurrent use. The command must not change a batch or create a shard master. */
 export function withSharedRegistrar<T>(
   context: CommandContext,
   work: (registrar: RegistrarFolder) => Promise<T>,
 ): Promise<T> {
-  return withRegistrar(context, work, openSharedRegistrar);
+  return withSession(context, ({ registrar }) => work(registrar));
 }
 
-export async function withRegistrar<T>(
+/** Runs the whole command in one turn on the registrar's folder. */
+export function withRegistrar<T>(
   context: CommandContext,
   work: (registrar: RegistrarFolder) => Promise<T>,
-  open: typeof openRegistrarFolder = openRegistrarFolder,
 ): Promise<T> {
-  const folder = context.dataFolder("registrar");
-  return withCustody(context, async (custody) => {
-    const registrar = await open(folder, await context.passphrase(folder), undefined, custody);
-    try {
-      return await work(registrar);
-    } finally {
-      await registrar.close();
-    }
-  });
+  return withSession(context, (session) => session.inTurn(({ registrar }) => work(registrar)));
 }
 
 export const FORMER = "use the mesh's previous contracts, which still hold earlier stake and rewards";

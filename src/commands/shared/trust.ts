@@ -3,8 +3,7 @@
 import { Option } from "commander";
 
 import { readHex } from "../../base/encoding/hex.js";
-import { parseEndpoint } from "../../base/net/endpoint.js";
-import { type ClientRequest, createClient } from "../../base/net/client.js";
+import { fetchFrom } from "../../base/net/unverified.js";
 import { type MeshTrust, hasRoot, newestFactsIn } from "../../ca/core/bundle.js";
 import type { HeadMemory } from "../../ca/core/head-memory.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -176,17 +175,4 @@ export async function fetchFromAny<T>(
     }
   }
   throw problem;
-}
-
-/** Returns the unverified answer of one server. @throws as `Client.request` */
-export async function fetchFrom(
-  endpoint: string,
-  { isDirect = false, ...request }: Omit<ClientRequest, "method"> & { readonly isDirect?: boolean },
-): Promise<Uint8Array> {
-  const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "unverified" }, isDirect });
-  try {
-    return (await client.request({ method: "GET", maximumAnswerBytes: MAXIMUM_BYTES, ...request })).body;
-  } finally {
-    client.close();
-  }
 }

@@ -115,13 +115,14 @@ export class DeviceFinder {
   }
 }
 
-/** @param path the registrar's data folder */
+/** @param path the registrar's data folder @param fleets searches only these */
 export async function openDeviceFinder(
   path: string,
   ofCertificate: CertificateLookup,
   revokedAmong: RevocationLookup,
+  fleets?: readonly number[],
 ): Promise<DeviceFinder> {
-  const inventory = await openInventory(path);
+  const inventory = await openInventory(path, fleets);
   let hasLabels = inventory.batches.some(({ hasInventory }) => hasInventory);
   for (const fleetId of new Set(inventory.batches.flatMap(({ facts }) => facts.registered?.fleetId ?? []))) {
     hasLabels ||= (await storedSerials(path, fleetId)).serials.size > 0;
@@ -176,7 +177,7 @@ function notRegistered(text: string, { batch }: InventoryDevice): SwarmkeepError
   });
 }
 
-function noSuchDevice(text: string, batch: string | undefined): SwarmkeepError {
+export function noSuchDevice(text: string, batch: string | undefined): SwarmkeepError {
   const which = batch === undefined ? "of this registrar" : `of the batch ${batch}`;
   return new SwarmkeepError(`no device ${which} is known as ${quotedText(text)}`, {
     kind: "usage",

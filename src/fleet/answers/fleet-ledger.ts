@@ -31,15 +31,20 @@ export class FleetLedger {
   readonly #listed = new Map<number, readonly ListedBit[]>();
   #byWord: ReadonlyMap<number, readonly ListingInWord[]> | undefined;
 
-  /** @param timeOf returns the time of a block in which a device was listed */
+  /**
+   * @param timeOf returns the time of a block in which a device was listed
+   * @param only leaves out the registrar's other fleets
+   */
   constructor(
     registrar: string,
     { projection, events }: Pick<MeshState, "projection" | "events">,
     timeOf: (block: number) => Promise<number>,
+    only?: readonly number[],
   ) {
     this.projection = projection;
     this.fleets = [...this.projection.fleets.values()]
       .filter((fleet) => fleet.registrar.toLowerCase() === registrar.toLowerCase())
+      .filter(({ fleetId }) => only?.includes(Number(fleetId)) ?? true)
       .toSorted((a, b) => Number(a.fleetId - b.fleetId));
     this.#events = events;
     this.#timeOf = timeOf;
@@ -120,11 +125,13 @@ export async function readFleetLedger(
   ledger: MeshLedger,
   registrar: string,
   parts: readonly (new () => PartState)[] = [],
+  only?: readonly number[],
 ): Promise<FleetLedger> {
   const state = await readMeshState(ledger, { contracts: ["revocations", "attestations", "shards"], parts });
   return new FleetLedger(
     registrar,
     state,
     async (block) => state.projection.times.get(block) ?? blockTime(ledger.endpoint, block),
+    only,
   );
 }

@@ -150,9 +150,10 @@ export function openValidatorsRecord(
 export function deviceOfCertificate(
   { mesh, wallet, address }: RegistrarFolder,
   serial: Uint8Array,
+  fleets?: readonly number[],
 ): Promise<number | undefined> {
   return withLedger(mesh, async (ledger) => {
-    const record = openValidatorsRecord(ledger, wallet, await readFleetLedger(ledger, address));
+    const record = openValidatorsRecord(ledger, wallet, await readFleetLedger(ledger, address, [], fleets));
     return record.deviceOf(serial).finally(() => record.close());
   });
 }

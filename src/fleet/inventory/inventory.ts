@@ -73,9 +73,14 @@ export const MAXIMUM_MATCHES = 100;
 
 type Batch = InventoryBatch & KnownBatch;
 
-/** @param path the registrar's data folder */
-export async function openInventory(path: string): Promise<Inventory> {
-  const batches = (await knownBatches(join(path, "batches"))).map((one) => ({ ...one, facts: one.folder.facts }));
+/**
+ * @param path the registrar's data folder
+ * @param fleets reads only the batches that are registered in these
+ */
+export async function openInventory(path: string, fleets?: readonly number[]): Promise<Inventory> {
+  const batches = (await knownBatches(join(path, "batches")))
+    .filter(({ folder }) => fleets?.some((one) => one === folder.facts.registered?.fleetId) ?? true)
+    .map((one) => ({ ...one, facts: one.folder.facts }));
   const rank = ({ facts }: Batch): number => (facts.registered === undefined ? 1 : 0);
   batches.sort((one, other) => rank(one) - rank(other) || one.facts.base - other.facts.base);
   return new FolderInventory(path, batches);

@@ -1,0 +1,185 @@
+/** The two steps of provisioning: reading a request, which needs no registrar, and writing the batch. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { parseEndpoint } from "../base/net/endpoint.js";
+import { during } from "../base/runtime/activity.js";
+import { checkedScope } from "../base/runtime/option-values.js";
+import { KEY_TYPE, type KeyType } from "../base/statements/cose.js";
+import { scopeContains } from "../base/statements/scope.js";
+import { JOIN_METHOD_BITS, type JoinMethod } from "../ca/client/provisioning/provisioning.js";
+import { FIRST_BOOT_CLIENTS, type FirstBootClient, NO_KEY } from "../ca/core/first-boot.js";
+import { MAXIMUM_LASTING_NAMES } from "../fleet/batch-folder.js";
+import { type BatchOptions, type DeviceLot, expectBatchSize, provisionBatch } from "../fleet/factory.js";
+import { grantedScopes } from "../fleet/grants.js";
+import { RowLocations } from "../fleet/inventory/device-list.js";
+import { importRows } from "../fleet/inventory/given-rows.js";
+import { type ImportedList, importInventory } from "../fleet/inventory/import.js";
+import type { ListSource } from "../fleet/inventory/list-source.js";
+import { PackedKeys } from "../fleet/inventory/packed.js";
+import { addPublicKeys } from "../fleet/public-keys.js";
+import { nextBase } from "../fleet/registrar.js";
+import { findMaster } from "../shards/client/registrar/shard-master.js";
+import { deviceRoot } from "../shards/keys/derivation.js";
+import { batchPath, expectName, provisioningContext } from "./batches.js";
+import type { ProvisionRequest, ProvisionResult } from "./operations/provision.js";
+import { conflict, expectChoice, expectLifetime, expectWhole } from "./requests.js";
+import type { RegistrarSession } from "./session.js";
+
+export const ANY_KEY_WARNING =
+  "with --first-boot est, a code enrols any key: the validator that a device contacts, or another that sees the request, could enrol its own key instead. --first-boot agent prevents that";
+
+type Devices = Pick<BatchOptions, "lots" | "inventory">;
+
+/** A checked request, whose lists are read. */
+export interface BatchPlan {
+  readonly name: string;
+  readonly count: number;
+  readonly order: Devices &
+    Pick<BatchOptions, "firstBoot" | "lastingNames" | "deviceClass" | "scope" | "lifetimeSeconds">;
+  /** How `inventory` was read. */
+  readonly list: ImportedList | undefined;
+  readonly warnings: readonly string[];
+}
+
+/** @throws SwarmkeepError for every error in the request */
+export async function planBatch(request: ProvisionRequest): Promise<BatchPlan> {
+  const { batch: name, firstBoot, lastingNames } = request;
+  const terms = {
+    deviceClass: expectWhole(request.deviceClass ?? 0, "deviceClass", 0xff),
+    lifetimeSeconds: expectLifetime(request.lifetimeSeconds ?? 86_400, "lifetimeSeconds"),
+    scope: checkedScope(request.scope),
+    ...(firstBoot !== undefined && { firstBoot: expectChoice(firstBoot, "firstBoot", FIRST_BOOT_CLIENTS) }),
+  };
+  expectName(name);
+  if (lastingNames !== undefined) expectLastingNames(lastingNames);
+  const keyType = KEY_TYPE[expectChoice(request.keyType ?? "ed25519", "keyType", ["ed25519", "p256"])];
+  const { list, ...devices } = await during("reading the list", (report) =>
+    devicesOf(request, keyType, (share) => report("", share)),
+  );
+  const count = expectBatchSize(devices.lots);
+  const isTypeUnused = keyType !== KEY_TYPE.ed25519 && !devices.lots.some((lot) => "keyType" in lot);
+  const warnings = [
+    ...(isTypeUnused && devices.inventory !== undefined && firstBoot === undefined
+      ? ["--key-type has no effect, since no identity key is generated for this list"]
+      : []),
+    ...(firstBoot === "est" ? [ANY_KEY_WARNING] : []),
+  ];
+  return { name, count, order: { ...terms, ...devices, ...(lastingNames && { lastingNames }) }, list, warnings };
+}
+
+/** Writes the batch, in a turn. @param devicePassphrase by default the folder's */
+export function provisionPlanned(
+  session: RegistrarSession,
+  { name, order, warnings }: BatchPlan,
+  devicePassphrase: string = session.passphrase,
+): Promise<ProvisionResult> {
+  return session.inTurn(async (turn) => {
+    const { registrar } = turn;
+    const master = order.firstBoot ? undefined : await findMaster(registrar);
+    const written = turn.connected(async ({ ledger }) => {
+      const granted = await grantedScopes(ledger, registrar.address);
+      const options: BatchOptions = {
+        ...(await provisioningContext(ledger)),
+        ...order,
+        base: await nextBase(ledger),
+        accounts: await ledger.contracts.registry.candidates(),
+        devicePassphrase,
+        sealer: registrar.sealer,
+        shardRoot: master && ((meshId, device) => deviceRoot(master, meshId, device)),
+      };
+      const { facts, path } = await during("provisioning", (onProgress) =>
+        provisionBatch(batchPath(registrar, name), { ...options, onProgress }),
+      );
+      return {
+        batch: name,
+        base: facts.base,
+        count: facts.count,
+        manifestRoot: bytesToHex(facts.manifestRoot),
+        folder: path,
+        shardRoots: master !== undefined,
+        isGranted: granted.some((scope) => scopeContains(scope, order.scope)),
+        warnings,
+      };
+    });
+    return written.finally(() => master?.close());
+  });
+}
+
+function expectLastingNames(names: readonly string[]): void {
+  for (const name of names) parseEndpoint(name);
+  if (names.length <= MAXIMUM_LASTING_NAMES) return;
+  throw conflict(
+    `--lasting-name takes up to ${MAXIMUM_LASTING_NAMES} names, not ${names.length}`,
+    "Give one name several addresses instead.",
+  );
+}
+
+async function devicesOf(
+  request: ProvisionRequest,
+  keyType: KeyType,
+  onProgress: (share: number) => void,
+): Promise<Devices & { readonly list?: ImportedList }> {
+  const { devices, inventory, identityKeys, preSharedKeys, publicKeys, csr, join, firstBoot } = request;
+  if (
+    [devices, inventory, identityKeys ?? preSharedKeys ?? publicKeys ?? csr].filter((one) => one !== undefined).length >
+    1
+  )
+    throw conflict("a batch takes its devices from one source", "Give either rows, or an inventory, or keys.");
+  if (join !== undefined && firstBoot !== undefined)
+    throw conflict("join and firstBoot exclude each other", "Leave out one of them.");
+  if (join !== undefined) expectChoice(join, "join", Object.keys(JOIN_METHOD_BITS) as JoinMethod[]);
+  const listOptions = { columns: request.columns, sheet: request.sheet, encoding: request.encoding, onProgress };
+  const listedLot = (keys: PackedKeys, count: number): DeviceLot =>
+    firstBoot === undefined
+      ? lotOf(keys, count, join ?? "identity-key", keyType)
+      : firstBootLot(keys, count, firstBoot);
+  if (inventory !== undefined) {
+    const list = await importInventory(inventory, listOptions);
+    return { lots: [listedLot(list.keys, list.reading.devices)], inventory: list.inventory, list };
+  }
+  if (devices !== undefined && request.columns === undefined) {
+    const rows = importRows(devices);
+    return { lots: [listedLot(rows.keys, devices.length)], inventory: rows.inventory };
+  }
+  if (firstBoot !== undefined)
+    throw conflict("--first-boot needs --inventory", "Give the list of serial numbers with --inventory.");
+  if (join !== undefined || request.columns !== undefined)
+    throw conflict("--join and --column need --inventory", "Give the list with --inventory, or leave them out.");
+  const places = new RowLocations();
+  const keysOf = async (sources: readonly ListSource[] = []): Promise<PackedKeys> => {
+    const keys = new PackedKeys();
+    for (const source of sources) await addPublicKeys(keys, source, places, listOptions);
+    return keys;
+  };
+  const lots: DeviceLot[] = [
+    { join: "identity-key", keyType, count: expectWhole(identityKeys ?? 0, "identityKeys") },
+    { join: "pre-shared-key", count: expectWhole(preSharedKeys ?? 0, "preSharedKeys") },
+    { join: "identity-key", publicKeys: await keysOf(publicKeys) },
+    { join: "csr", publicKeys: await keysOf(csr) },
+  ];
+  return { lots: lots.filter((lot) => ("publicKeys" in lot ? lot.publicKeys.length : lot.count) > 0) };
+}
+
+function firstBootLot(keys: PackedKeys, length: number, client: FirstBootClient): DeviceLot {
+  if (keys.length > 0)
+    throw conflict(
+      "--first-boot needs a list without keys",
+      "Leave out --first-boot, or ignore the keys with --column key=none.",
+    );
+  return { join: client === "est" ? "csr" : "identity-key", publicKeys: { length, at: () => NO_KEY } };
+}
+
+function lotOf(publicKeys: PackedKeys, count: number, join: JoinMethod, keyType: KeyType): DeviceLot {
+  if (publicKeys.length > 0) {
+    if (join !== "pre-shared-key") return { join, publicKeys };
+    throw conflict(
+      "--join pre-shared-key needs a list without keys",
+      "Leave out --join, or ignore the keys with --column key=none.",
+    );
+  }
+  if (join !== "csr") return join === "identity-key" ? { join, keyType, count } : { join, count };
+  throw conflict(
+    "--join csr needs a list with keys",
+    "Leave out --join, or name their column with --column key=HEADING. Devices that have no key yet need --first-boot.",
+  );
+}

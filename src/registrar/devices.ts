@@ -1,0 +1,98 @@
+/** Finds the devices that a request names. */
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { MAXIMUM_INDEXES } from "../ca/core/drl-tree.js";
+import { withLedger } from "../committee/client/ledger.js";
+import { readMeshState } from "../committee/client/mesh-state.js";
+import { type FoundDevice, isPadded, noSuchDevice, openDeviceFinder } from "../fleet/answers/device-finder.js";
+import { deviceOfCertificate } from "../fleet/answers/validators-record.js";
+import type { RegistrarFolder } from "../fleet/registrar-folder.js";
+import { revokedAlready } from "../fleet/revocation.js";
+import { type Confined, type DeviceName, expectWhole, isWithin } from "./requests.js";
+
+export interface DeviceSearch extends Confined {
+  /** Searches only this batch, which need not be registered. */
+  readonly batch?: string | undefined;
+}
+
+export interface NamedDevices {
+  /** One for each name, in their order. */
+  readonly devices: readonly FoundDevice[];
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Returns a warning if a padded number such as `002` was read as an index. That happens only in folders without serial
+ * numbers, such as those from older versions.
+ */
+export function paddingWarnings(text: string, index: number): string[] {
+  if (!isPadded(text) || Number(text) !== index) return [];
+  return [`${text} is read as the index ${index}, since this folder has no serial numbers`];
+}
+
+/** Returns the text with which a `DeviceFinder` finds a device. @throws SwarmkeepError `bad-number` */
+export function textOfName(name: DeviceName): string {
+  return typeof name === "string" ? name : `index:${expectIndex(name)}`;
+}
+
+function expectIndex(index: number): number {
+  return expectWhole(index, "the index of a device", MAXIMUM_INDEXES - 1);
+}
+
+/**
+ * Returns the device for each name. Without `withinFleets`, an index that the folder lacks is returned as it is, and
+ * the ledger decides later.
+ * @throws SwarmkeepError `no-such-device`, `ambiguous-device`
+ */
+export async function findDevices(
+  registrar: RegistrarFolder,
+  names: readonly DeviceName[],
+  search: DeviceSearch = {},
+): Promise<NamedDevices> {
+  const named = await findInFolder(registrar, names, search).catch((error: unknown) => despiteDamage(error, names));
+  if (search.withinFleets === undefined || named.devices.every(({ device }) => device !== undefined)) return named;
+  const { projection } = await withLedger(registrar.mesh, readMeshState);
+  const outside = named.devices.findIndex(({ index }) => !isWithin(search, projection.batchOf(BigInt(index))?.fleetId));
+  if (outside === -1) return named;
+  throw noSuchDevice(String(names[outside]), search.batch);
+}
+
+async function findInFolder(
+  registrar: RegistrarFolder,
+  names: readonly DeviceName[],
+  { batch, withinFleets }: DeviceSearch,
+): Promise<NamedDevices> {
+  const finder = await openDeviceFinder(
+    registrar.folder.path,
+    (serial) => deviceOfCertificate(registrar, serial, withinFleets),
+    (indexes) => withLedger(registrar.mesh, (ledger) => revokedAlready(ledger, indexes)),
+    withinFleets,
+  );
+  const [devices, warnings]: [FoundDevice[], string[]] = [[], []];
+  for (const text of names.map(textOfName)) {
+    const found = await finder.find(text, batch);
+    if (found.by === "index") warnings.push(...paddingWarnings(text, found.index));
+    devices.push(found);
+  }
+  return { devices, warnings };
+}
+
+/** Accepts indexes even if the inventory is damaged, so that a stolen device can be revoked at once. */
+function despiteDamage(error: unknown, names: readonly DeviceName[]): NamedDevices {
+  const isDamage = error instanceof SyntaxError || (error instanceof SwarmkeepError && error.kind === "environment");
+  if (!isDamage) throw error;
+  const indexes = names.map((name) => Number(/^index:([0-9]{1,9})$/.exec(textOfName(name))?.[1]));
+  if (indexes.some(Number.isNaN)) throw error;
+  return { devices: indexes.map((index) => ({ index, by: "index", device: undefined })), warnings: [error.message] };
+}
+
+/** Returns the indexes of the named devices, each once. A list of indexes needs no search. */
+export async function findIndexes(
+  registrar: RegistrarFolder,
+  names: readonly DeviceName[],
+  { withinFleets }: Confined,
+): Promise<{ readonly indexes: readonly number[]; readonly warnings: readonly string[] }> {
+  if (withinFleets === undefined && names.every((name) => typeof name === "number"))
+    return { indexes: [...new Set(names.map(expectIndex))], warnings: [] };
+  const { devices, warnings } = await findDevices(registrar, names, { withinFleets });
+  return { indexes: [...new Set(devices.map(({ index }) => index))], warnings };
+}

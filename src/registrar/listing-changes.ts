@@ -1,0 +1,107 @@
+/** The steps that `revoke`, `hold` and `release` share. */
+import { makeFolder } from "../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { waitForLock } from "../base/runtime/lock.js";
+import type { MeshLedger } from "../committee/client/ledger.js";
+import { batchesOfDevices, expectRegistrar } from "../fleet/registrar.js";
+import { heldAlready, holdDevices, partsToHold, revokedAlready } from "../fleet/revocation.js";
+import type { Receipt } from "../ledger/sender.js";
+import type { Connection } from "./connections.js";
+import { findIndexes } from "./devices.js";
+import type { ChangeResult, DevicesRequest, PartRunner, SentTransaction } from "./operations/changes.js";
+import { expectWhole } from "./requests.js";
+import type { RegistrarSession } from "./session.js";
+
+const MAXIMUM_DEVICES = 1_000_000;
+/** Time after which a change goes ahead without the lock, so that a hung process cannot block a revocation. */
+const PATIENCE_MILLISECONDS = 60_000;
+/** Maximum number of devices named in an error. */
+const NAMED = 10;
+
+/**
+ * Finds the devices, and runs `work` while no other revocation or hold of this folder is under way, so that the states
+ * which it reads stay true. It does not wait for the folder's turn: a revocation must not queue behind a large batch.
+ */
+export function changeListing<T extends object>(
+  session: RegistrarSession,
+  request: DevicesRequest,
+  work: (connection: Connection, indexes: readonly number[]) => Promise<T>,
+): Promise<T & Pick<ChangeResult, "warnings">> {
+  return session.connected(async (connection) => {
+    expectWhole(request.devices.length, "the number of devices", MAXIMUM_DEVICES, 1);
+    const { indexes, warnings } = await findIndexes(session.registrar, request.devices, request);
+    const folder = session.registrar.folder.file("locks", "revocations");
+    await makeFolder(folder);
+    const lock = await waitForLock(folder, PATIENCE_MILLISECONDS).catch((error: unknown) => {
+      if (!(error instanceof SwarmkeepError && error.code === "folder-locked")) throw error;
+    });
+    try {
+      return { ...(await work(connection, indexes)), warnings };
+    } finally {
+      await lock?.release();
+    }
+  });
+}
+
+/**
+ * Processes groups of devices in sequence, one transaction each. Completed groups stay valid if a later one fails, and
+ * are skipped when the request is repeated.
+ */
+export async function inParts<T>(
+  { account }: RegistrarSession,
+  ledger: MeshLedger,
+  { parts, runPart }: { readonly parts: readonly (readonly number[])[]; readonly runPart: PartRunner | undefined },
+  work: (part: readonly number[]) => Promise<T>,
+): Promise<T[]> {
+  // A single transaction fails as a whole. With several, a foreign device has to be found before the first.
+  if (parts.length > 1) await expectRegistrar(ledger, parts.flat(), account);
+  const done: T[] = [];
+  for (const [i, devices] of parts.entries()) {
+    const send = (): Promise<T> => work(devices);
+    done.push(await (runPart?.({ number: i + 1, parts: parts.length, devices }, send) ?? send()));
+  }
+  return done;
+}
+
+/** Holds or releases those devices whose state it changes. @throws SwarmkeepError `revoked`, `no-such-device` */
+export async function changeHolds(
+  session: RegistrarSession,
+  { ledger }: Connection,
+  { kind, indexes, runPart }: { kind: "hold" | "release"; indexes: readonly number[]; runPart: PartRunner | undefined },
+): Promise<Omit<ChangeResult, "warnings"> & { readonly changed: readonly number[] }> {
+  const [revoked, held] = await Promise.all([
+    revokedAlready(ledger, indexes),
+    heldAlready(ledger, indexes),
+    batchesOfDevices(ledger, indexes),
+  ]);
+  if (revoked.length > 0) throw revokedForGood(revoked, kind === "hold" ? "held" : "released");
+  const [changed, already] = kind === "hold" ? [without(indexes, held), held] : [held, without(indexes, held)];
+  if (changed.length === 0) return { changed, already, transactions: [] };
+  const parts = await partsToHold(ledger, changed);
+  const receipts = await session.sending({ ledger }, (sender) =>
+    inParts(session, ledger, { parts, runPart }, (part) => holdDevices(ledger, sender, kind, part)),
+  );
+  return { changed, already, transactions: receipts.map(transactionOf) };
+}
+
+/** @param change completes "cannot be" */
+export function revokedForGood(devices: readonly number[], change: string): SwarmkeepError {
+  const more = devices.length > NAMED ? ` and ${devices.length - NAMED} more` : "";
+  const named =
+    devices.length === 1 ? `device ${devices[0]} is` : `devices ${devices.slice(0, NAMED).join(", ")}${more} are`;
+  return new SwarmkeepError(`${named} revoked, and cannot be ${change}`, {
+    kind: "refused",
+    code: "revoked",
+    advice: "Nothing was changed. A revocation is permanent: leave the device out, or register a replacement.",
+    details: { devices },
+  });
+}
+
+export function without(indexes: readonly number[], others: readonly number[]): number[] {
+  const left = new Set(others);
+  return indexes.filter((index) => !left.has(index));
+}
+
+export function transactionOf({ transactionHash, blockNumber, gasUsed }: Receipt): SentTransaction {
+  return { hash: transactionHash, block: blockNumber, gasUsed: Number(gasUsed) };
+}

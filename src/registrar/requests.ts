@@ -1,0 +1,51 @@
+/** Fields that the requests of several operations share, and checks of the values that programs give. */
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { LIFETIMES } from "../base/runtime/option-values.js";
+import { quotedText } from "../base/statements/text.js";
+
+/**
+ * A number is an index. A text is an index, a serial number, a MAC address, a name or a certificate's serial, and is
+ * refused if it fits two devices; a prefix such as `serial:` or `index:` selects one meaning.
+ */
+export type DeviceName = string | number;
+
+export interface Confined {
+  /** Limits the operation to these fleets. Other fleets, with their batches and devices, appear not to exist. */
+  readonly withinFleets?: readonly number[] | undefined;
+}
+
+export function isWithin({ withinFleets }: Confined, fleet: number | bigint | undefined): boolean {
+  return withinFleets === undefined || (fleet !== undefined && withinFleets.includes(Number(fleet)));
+}
+
+/** @param field the name of the request's field @throws SwarmkeepError `bad-number` */
+export function expectWhole(value: number, field: string, maximum = Number.MAX_SAFE_INTEGER, minimum = 0): number {
+  if (Number.isInteger(value) && value >= minimum && value <= maximum) return value;
+  const given = typeof value === "number" ? value : quotedText(String(value));
+  throw new SwarmkeepError(`${field} must be a whole number from ${minimum} to ${maximum}, not ${given}`, {
+    kind: "usage",
+    code: "bad-number",
+    advice: "Give a number within this range.",
+    details: { field },
+  });
+}
+
+/** Checks the lifetime of certificates. @throws SwarmkeepError `bad-number` */
+export function expectLifetime(seconds: number, field: string): number {
+  return expectWhole(seconds, field, LIFETIMES.maximum, LIFETIMES.minimum);
+}
+
+/** @throws SwarmkeepError `bad-choice` */
+export function expectChoice<T extends string>(value: T, field: string, choices: readonly T[]): T {
+  if (choices.includes(value)) return value;
+  throw new SwarmkeepError(`${field} must be one of ${choices.join(", ")}, not ${quotedText(String(value))}`, {
+    kind: "usage",
+    code: "bad-choice",
+    advice: "Give one of these values.",
+    details: { field },
+  });
+}
+
+export function conflict(problem: string, advice: string): SwarmkeepError {
+  return new SwarmkeepError(problem, { kind: "usage", code: "conflicting-option", advice });
+}
