@@ -1,0 +1,49 @@
+/**
+ * The registrar's operations for backends: the package export `swarmkeep/registrar`. The `fleet` commands and `revoke`
+ * call the same functions, and can run at the same time.
+ *
+ * In the examples, `data` is the folder of a registrar with its `passphrase` and a grant for `grp:plant`, and `session` is
+ * a result of `openRegistrar`. Its fleet number `fleet` has the devices with the serial numbers `SN-1` to `SN-4`.
+ */
+export { type RegistrarOptions, type RegistrarSession, openRegistrar } from "../registrar/session.js";
+export { type CodeRequest, type CodeResult, code } from "../registrar/operations/code.js";
+export { type HoldResult, hold } from "../registrar/operations/hold.js";
+export { type ListRequest, type ListResult, list } from "../registrar/operations/list.js";
+export { type ProvisionRequest, type ProvisionResult, provision } from "../registrar/operations/provision.js";
+export {
+  type FleetTerms,
+  type KeyUpload,
+  type RegisterRequest,
+  type RegisterResult,
+  register,
+} from "../registrar/operations/register.js";
+export { type ReleaseResult, release } from "../registrar/operations/release.js";
+export { type RevokeRequest, type RevokeResult, revoke } from "../registrar/operations/revoke.js";
+export { type ShowRequest, type ShowResult, show } from "../registrar/operations/show.js";
+export { SwarmkeepError } from "../base/statements/errors.js";
+
+// Types and constants that the exports above refer to. test/api.test.ts finds missing ones.
+export type { CertifiedKey } from "../base/encoding/certified-key.js";
+export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
+export type { JoinMethod } from "../ca/client/provisioning/provisioning.js";
+export { FIRST_BOOT_CLIENTS, type FirstBootClient } from "../ca/core/first-boot.js";
+export {
+  type AttestationStanding,
+  type CertificateEntry,
+  DEVICE_STATES,
+  type DeviceFilter,
+  type DeviceReport,
+  type DeviceState,
+  type DeviceStatus,
+  type KnownDevice,
+  type RefusalEntry,
+  type Revocation,
+  type ShardStanding,
+} from "../fleet/answers/answers.js";
+export type { ColumnChoices } from "../fleet/inventory/columns.js";
+export type { DeviceRow } from "../fleet/inventory/given-rows.js";
+export type { Role } from "../fleet/inventory/headings.js";
+export { LABELS, type Label } from "../fleet/inventory/labels.js";
+export type { ListSource } from "../fleet/inventory/list-source.js";
+export type { ChangeResult, DevicesRequest, PartRunner, SentTransaction } from "../registrar/operations/changes.js";
+export type { Confined, DeviceName } from "../registrar/requests.js";
