@@ -9,14 +9,8 @@ export { type RegistrarOptions, type RegistrarSession, openRegistrar } from "../
 export { type CodeRequest, type CodeResult, code } from "../registrar/operations/code.js";
 export { type HoldResult, hold } from "../registrar/operations/hold.js";
 export { type ListRequest, type ListResult, list } from "../registrar/operations/list.js";
-export { type ProvisionRequest, type ProvisionResult, provision } from "../registrar/operations/provision.js";
-export {
-  type FleetTerms,
-  type KeyUpload,
-  type RegisterRequest,
-  type RegisterResult,
-  register,
-} from "../registrar/operations/register.js";
+export { provision } from "../registrar/operations/provision.js";
+export { register } from "../registrar/operations/register.js";
 export { type ReleaseResult, release } from "../registrar/operations/release.js";
 export { type RevokeRequest, type RevokeResult, revoke } from "../registrar/operations/revoke.js";
 export { type ShowRequest, type ShowResult, show } from "../registrar/operations/show.js";
@@ -46,4 +40,6 @@ export type { Role } from "../fleet/inventory/headings.js";
 export { LABELS, type Label } from "../fleet/inventory/labels.js";
 export type { ListSource } from "../fleet/inventory/list-source.js";
 export type { ChangeResult, DevicesRequest, PartRunner, SentTransaction } from "../registrar/operations/changes.js";
+export type { ProvisionRequest, ProvisionResult } from "../registrar/operations/provision-types.js";
+export type { FleetTerms, KeyUpload, RegisterRequest, RegisterResult } from "../registrar/operations/register-types.js";
 export type { Confined, DeviceName } from "../registrar/requests.js";

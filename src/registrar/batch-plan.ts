@@ -21,7 +21,7 @@ import { nextBase } from "../fleet/registrar.js";
 import { findMaster } from "../shards/client/registrar/shard-master.js";
 import { deviceRoot } from "../shards/keys/derivation.js";
 import { batchPath, expectName, provisioningContext } from "./batches.js";
-import type { ProvisionRequest, ProvisionResult } from "./operations/provision.js";
+import type { ProvisionRequest, ProvisionResult } from "./operations/provision-types.js";
 import { conflict, expectChoice, expectLifetime, expectWhole } from "./requests.js";
 import type { RegistrarSession } from "./session.js";
 

@@ -27,7 +27,7 @@ import { readRevoked } from "../fleet/revocation.js";
 import { storedSerials } from "../fleet/serial-file.js";
 import { rightsOf } from "../operator/names/mesh-names.js";
 import type { Connection } from "./connections.js";
-import type { FleetTerms, KeyUpload, RegisterResult } from "./operations/register.js";
+import type { FleetTerms, KeyUpload, RegisterResult } from "./operations/register-types.js";
 import { expectLifetime, expectWhole } from "./requests.js";
 import type { RegistrarSession } from "./session.js";
 

@@ -11,7 +11,7 @@ import { type FactoryKeyOf, giveFactoryKeys, keysOfCertificates, keysOfManifest 
 import { expectCsrPermitted, policyOf } from "../../fleet/fleet-policy.js";
 import { openInventory } from "../../fleet/inventory/inventory.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
-import type { RegisterResult } from "../../registrar/operations/register.js";
+import type { RegisterResult } from "../../registrar/operations/register-types.js";
 import { batchPath } from "../../registrar/batches.js";
 
 const MAXIMUM_FILE_BYTES = 256 << 20;

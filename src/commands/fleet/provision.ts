@@ -12,7 +12,7 @@ import { withSession } from "../shared/sessions.js";
 import { JOIN_METHOD_BITS, type JoinMethod } from "../../ca/client/provisioning/provisioning.js";
 import { NEW_BATCH_ROLES } from "../../fleet/inventory/import.js";
 import { planBatch, provisionPlanned } from "../../registrar/batch-plan.js";
-import type { ProvisionRequest } from "../../registrar/operations/provision.js";
+import type { ProvisionRequest } from "../../registrar/operations/provision-types.js";
 import { type ListFlags, describeList, listOptionsOf, listSourceOf, withListOptions } from "./list-options.js";
 
 const LARGE_BATCH = 100_000;
