@@ -20,32 +20,45 @@ import { deliverPagesToCandidates } from "./compat/candidate-deliveries.js";
 import { deliverPatiently } from "./deliveries.js";
 import type { RegistrarFolder } from "./registrar-folder.js";
 import { signByAccount } from "./registrar.js";
-import { storeSerials, storedSerials } from "./serial-file.js";
+import { type ValueSource, storeSerials, storeUnsentPages, storedSerials, unsentPages } from "./serial-file.js";
 
 export interface PageChange {
   readonly kind: PageKind;
   readonly fleetId: number;
   /** New values by device index. An empty string removes a value; devices that are not listed are unchanged. */
   readonly changed: ReadonlyMap<number, string>;
-  /** The template that generated the values. It is stored for later batches. */
-  readonly pattern?: string | undefined;
+  /** Stored for later batches. */
+  readonly source?: ValueSource;
+  /** Pages to send even if none of their values has changed. */
+  readonly resent?: Iterable<number>;
 }
 
 /**
- * Stores a change, and sends the pages of the changed devices.
+ * Stores a change, and sends the pages of the changed devices and those that an earlier call has left unsent.
+ * @param committee called once the change is stored, if there is a page to send
  * @returns the accounts of members that lack a page, which they will fetch from the others
  * @throws SwarmkeepError `too-few-validators`
  */
 export async function givePages(
   ledger: MeshLedger,
-  validators: Validators,
+  committee: () => Validators | Promise<Validators>,
   { folder, wallet }: Pick<RegistrarFolder, "folder" | "wallet">,
-  { kind, fleetId, changed, pattern }: PageChange,
+  { kind, fleetId, changed, source, resent = [] }: PageChange,
 ): Promise<string[]> {
   const stored = await storedSerials(folder.path, fleetId, kind);
   const merged = new Map([...new Map([...stored.serials, ...changed])].filter(([, value]) => value !== ""));
-  const issued = Math.max(Math.floor(Date.now() / 1000), stored.issued + 1);
-  await storeSerials(folder.path, fleetId, { ...stored, issued, serials: merged, pattern }, kind);
+  const unsent = await unsentPages(folder.path, fleetId, kind);
+  const pages = [...new Set([...unsent, ...resent, ...[...changed.keys()].map(pageOf)])].sort((a, b) => a - b);
+  const signedUpTo =
+    stored.lastPage ?? [...stored.serials.keys()].reduce((last, one) => Math.max(last, pageOf(one)), -1);
+  // Only a page that was signed before needs a later time. Several new batches in each second would otherwise push the
+  // time ahead of the validators' clocks.
+  const isReplacing = (pages[0] ?? Infinity) <= signedUpTo;
+  const issued =
+    pages.length === 0 ? stored.issued : Math.max(Math.floor(Date.now() / 1000), stored.issued + Number(isReplacing));
+  const lastPage = Math.max(signedUpTo, pages.at(-1) ?? -1);
+  await storeUnsentPages(folder.path, fleetId, kind, pages);
+  await storeSerials(folder.path, fleetId, { ...stored, ...source, issued, lastPage, serials: merged }, kind);
 
   const signed = async (page: number): Promise<Uint8Array> => {
     const values = Array.from({ length: PAGE_DEVICES }, (_, i) => merged.get(page * PAGE_DEVICES + i) ?? "");
@@ -53,15 +66,15 @@ export async function givePages(
     const signature = await signByAccount(ledger, wallet, "fleets", "HostNameRule", statement);
     return encodeDevicePage({ fleetId, issued, page, values, signature });
   };
-  const pages = [...new Set([...changed.keys()].map(pageOf))];
   const missed = new Set<string>();
   for (let first = 0; first < pages.length; first += PAGES_AT_ONCE) {
     const part: Uint8Array[] = [];
     for (const page of pages.slice(first, first + PAGES_AT_ONCE)) part.push(await signed(page));
     const body = encodeCbor(part);
-    const given = await deliverPatiently(ledger, validators, kind.path, body, kind.what);
+    const given = await deliverPatiently(ledger, await committee(), kind.path, body, kind.what);
     await deliverPagesToCandidates(ledger, given, kind, body);
     for (const { account, error } of given) if (error !== undefined) missed.add(account);
   }
+  await storeUnsentPages(folder.path, fleetId, kind, []);
   return [...missed];
 }

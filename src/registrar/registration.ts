@@ -2,12 +2,10 @@
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { LIFETIMES, checkedScope, unusedOption } from "../base/runtime/option-values.js";
 import { JOIN_METHOD_BITS } from "../ca/client/provisioning/provisioning.js";
-import { COMMON_NAMES } from "../ca/core/names/device-page.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import type { BatchFolder } from "../fleet/batch-folder.js";
 import { keyedPositions } from "../fleet/channel-keys/keyed-batch.js";
-import { commonNamesOf } from "../fleet/common-names.js";
-import { givePages } from "../fleet/device-pages.js";
+import { checkDeviceSettings, updateDeviceSettings } from "../fleet/device-settings.js";
 import { giveFactoryKeys, keysOfManifest } from "../fleet/factory-keys.js";
 import {
   expectBatchFits,
@@ -23,13 +21,11 @@ import {
   registerFleet,
   uploadChannelKeys,
 } from "../fleet/registrar.js";
-import { readRevoked } from "../fleet/revocation.js";
-import { storedSerials } from "../fleet/serial-file.js";
-import { rightsOf } from "../operator/names/mesh-names.js";
 import type { Connection } from "./connections.js";
 import type { FleetTerms, KeyUpload, RegisterResult } from "./operations/register-types.js";
 import { expectLifetime, expectWhole } from "./requests.js";
 import type { RegistrarSession } from "./session.js";
+import { settingWarnings, settingsContext } from "./settings.js";
 
 const DAY = 86_400;
 /** The largest batch whose factory keys are sent automatically. Larger batches take minutes, and much validator memory. */
@@ -112,26 +108,16 @@ function expectSamePolicy(terms: FleetTerms, wanted: FleetPolicy, registered: Fl
   }
 }
 
-/** Checks the names that the fleet's pattern gives to the batch, appends the batch, and then sends the names. */
+/** Checks the names and other settings that the fleet gives to the batch's devices, appends the batch, and sends them. */
 export async function appendToFleet(step: RegistrationStep, fleetId: number): Promise<Outcome> {
   const { turn, connection, name, batch, known } = step;
-  const { ledger, validators } = connection;
+  const { ledger } = connection;
   if (known === undefined) await expectBatchFits(batch, await policyOf(ledger, fleetId));
   else if (known.fleetId !== fleetId) throw unusedOption("--fleet", `on a batch that is in fleet ${known.fleetId}`);
-  const append = (): Promise<Registered> =>
-    turn.sending(connection, (sender) => appendBatch(ledger, sender, batch, fleetId));
-  const { pattern } = await storedSerials(turn.folder, fleetId, COMMON_NAMES);
-  if (pattern === undefined) return { registered: await append(), warnings: [] };
-  const [rights, isRevoked] = await Promise.all([rightsOf(ledger, turn.account), readRevoked(ledger)]);
-  const { names: changed } = await commonNamesOf(turn.folder, { batch: name }, pattern, rights, isRevoked);
-  const registered = await append();
-  try {
-    await givePages(ledger, await validators(), turn.registrar, { kind: COMMON_NAMES, fleetId, changed, pattern });
-    return { registered, warnings: [] };
-  } catch (error) {
-    if (!(error instanceof SwarmkeepError)) throw error;
-    return { registered, warnings: [`${error.message}. Run this command again before the devices enrol`] };
-  }
+  const [settings, request] = [settingsContext(ledger, turn.registrar), { fleetId, batch: name }];
+  if (known === undefined) await checkDeviceSettings(settings, request);
+  const registered = await turn.sending(connection, (sender) => appendBatch(ledger, sender, batch, fleetId));
+  return { registered, warnings: settingWarnings(await updateDeviceSettings(settings, request)) };
 }
 
 /** Sends the keys of a registered batch to the validators, and describes the registration. */

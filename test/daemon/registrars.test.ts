@@ -16,7 +16,11 @@ import {
   encodeDevicePage,
   encodePageValues,
   COMMON_NAMES,
+  DNS_NAMES,
+  IP_ADDRESSES,
   LATE_RENEWALS,
+  type PageKind,
+  SERIALS,
 } from "../../src/ca/core/names/device-page.js";
 import { preSharedKeyIdentity } from "../../src/ca/core/pre-shared-key.js";
 import { encodeRecordQuery } from "../../src/ca/record/pages.js";
@@ -44,18 +48,19 @@ function requestsBy(wallet: Wallet, { context, parts }: AssembledValidator): Rec
     issued,
     signature: sign(fleets, "HostNameRule", { fleetId, ruleHash: keccak_256(rule), issued }),
   });
+  const pageWith = (value: string, kind: PageKind): Uint8Array => {
+    const page = { page: 0, values: [value] };
+    return encodeCbor([encodeDevicePage({ ...page, ...ofRule(encodePageValues(page, kind)) })]);
+  };
   const ofShards = (content: Uint8Array): Uint8Array => {
     const signature = sign(shards, "ShardDelivery", { fleetId, contentHash: contentHash(content), expiry });
     return encodeSignedContent({ content, expiry, signature });
   };
   const keys = [{ index, key: KEY }];
   const codes = [{ index, codeHash: KEY, keyHash: KEY, deviceClass: 0, scope: "grp:a" }];
-  const [names, serials] = [
-    { allowed: [], dropsOthers: true },
-    { page: 0, values: ["17"] },
-  ];
+  const names = { allowed: [], dropsOthers: true };
   const factory = {
-    page: serials.page,
+    page: 0,
     deviceClass: 0,
     scope: "grp:city",
     certifies: 0,
@@ -79,13 +84,11 @@ function requestsBy(wallet: Wallet, { context, parts }: AssembledValidator): Rec
       signature: sign(fleets, "EnrolmentCodes", { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry }),
     }),
     "/v1/host-names": encodeHostNameRule({ ...names, ...ofRule(encodeHostNames(names)) }),
-    "/v1/serials": encodeCbor([encodeDevicePage({ ...serials, ...ofRule(encodePageValues(serials)) })]),
-    "/v1/common-names": encodeCbor([
-      encodeDevicePage({ ...serials, ...ofRule(encodePageValues(serials, COMMON_NAMES)) }),
-    ]),
-    "/v1/late-renewals": encodeCbor([
-      encodeDevicePage({ ...serials, ...ofRule(encodePageValues(serials, LATE_RENEWALS)) }),
-    ]),
+    "/v1/serials": pageWith("17", SERIALS),
+    "/v1/common-names": pageWith("17", COMMON_NAMES),
+    "/v1/dns-names": pageWith("pump.example.test", DNS_NAMES),
+    "/v1/ip-addresses": pageWith("10.0.0.1", IP_ADDRESSES),
+    "/v1/late-renewals": pageWith("17", LATE_RENEWALS),
     "/v1/factory-keys": encodeCbor([encodeFactoryPage({ ...factory, ...ofRule(encodeFactoryKeys(factory)) })]),
     "/v1/fleet-issuers": encodeFleetIssuer({ ...choice, signature: signed(fleetIssuerDigest(fleets, choice)) }),
     "/v1/issued": encodeRecordQuery({

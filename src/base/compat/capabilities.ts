@@ -25,6 +25,7 @@ export const REPORTED = {
   "key-types": { since: "0.3.0", what: "requests with RSA, P-384 or another hash than SHA-256" },
   "any-key": { since: "0.4.0", what: "codes for a key that is made at first boot" },
   "issuer-end": { since: "0.5.0", what: "certificates that end with their issuer" },
+  "listed-names": { since: "0.5.0", what: "host names and IP addresses from an inventory" },
   "not-after": { since: "0.3.0", what: "orders with notAfter" },
   "own-names": { since: "0.3.0", what: "names outside swarm.internal, more than 8 names, or serial numbers" },
   "factory-keys": { since: "0.4.0", what: "an enrolment with a factory certificate" },
@@ -87,6 +88,7 @@ interface AnnouncedRow extends Row {
  */
 export const ANNOUNCED = {
   "chosen-name": { since: "0.4.0", what: "a retry after the refusal `common-name-differs`", parameter: "common-name" },
+  "own-address": { since: "0.5.0", what: "an IP address among the offered names", parameter: "address=1" },
   condition: { since: "0.4.0", what: "a status with the validator's condition", parameter: "condition=1" },
   "ledger-nodes": { since: "0.5.0", what: "a status with the votes on the ledger", parameter: "nodes=1" },
   "issuer-overlap": { since: "0.5.0", what: "issuer chains with a replaced P-256 root", parameter: "overlap=1" },

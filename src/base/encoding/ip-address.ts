@@ -27,3 +27,9 @@ export function addressText(address: Uint8Array): string {
   const view = new DataView(address.buffer, address.byteOffset, address.length);
   return canonicalIpv6(Array.from({ length: 8 }, (_, i) => view.getUint16(2 * i).toString(16)).join(":"));
 }
+
+/** Whether a text is the canonical form of an address. */
+export function isAddressText(text: string): boolean {
+  const address = addressBytes(text);
+  return address !== undefined && addressText(address) === text;
+}

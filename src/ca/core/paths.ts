@@ -27,6 +27,8 @@ export const CA_PATH = {
   serials: "/v1/serials",
   factoryKeys: "/v1/factory-keys",
   commonNames: "/v1/common-names",
+  dnsNames: "/v1/dns-names",
+  ipAddresses: "/v1/ip-addresses",
   lateRenewals: "/v1/late-renewals",
   names: "/v1/names",
   log: "/v1/log",

@@ -19,7 +19,7 @@ import type { IssuerName } from "./issuer/issuer-name.js";
 export interface DeviceSettings {
   /** The default issuer of the device's fleet. */
   readonly issuer: IssuerName;
-  /** The DNS names that the registrar's patterns give the device; empty if it requests no X.509 form. */
+  /** The own names and the address that the registrar gives the device; empty if it requests no X.509 form. */
   readonly names: readonly string[];
   /** The sequence number of the root history; undefined if the root has never changed. */
   readonly rootSequence: number | undefined;

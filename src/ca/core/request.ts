@@ -23,6 +23,7 @@ import { type CertificateFields, MAXIMUM_CERTIFICATE_LENGTH, certificateSerial }
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type SignedObject, type Signer, decodeSignedObject, signObject } from "../../base/encoding/cose.js";
 import { type DeviceKey, algorithmOf, coseKey, readCoseKey } from "../../base/encoding/cose-key.js";
+import { isAddressText } from "../../base/encoding/ip-address.js";
 import type { ManifestEntry, ManifestProof } from "./manifest.js";
 import { MAXIMUM_CSR_LENGTH } from "./x509/pkcs10.js";
 import {
@@ -178,7 +179,14 @@ const readFields = map({
   joinMethod: optional(KEY.joinMethod, oneOf(...Object.values(JOIN_METHOD))),
   csr: optional(KEY.csr, bytes(1, MAXIMUM_CSR_LENGTH)),
   keyProof: optional(KEY.keyProof, bytes(64)),
-  x509Names: optional(KEY.x509Names, list(text("a DNS name in lower case", isDnsName), 0, MAXIMUM_REQUESTED_NAMES)),
+  x509Names: optional(
+    KEY.x509Names,
+    list(
+      text("a DNS name in lower case, or an IP address", (name) => isDnsName(name) || isAddressText(name)),
+      0,
+      MAXIMUM_REQUESTED_NAMES,
+    ),
+  ),
   commonName: optional(KEY.commonName, text("a common name", isCommonName)),
   ticket: optional(
     KEY.ticket,

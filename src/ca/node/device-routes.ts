@@ -140,7 +140,11 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
         if (device === undefined) countFor?.(`device ${decodeRequest(body).request.index}`);
         return {
           body: answer,
-          headers: { ...fleetIssuers.headersFor(body), ...naming.headersFor(body), ...rootHeaders(roots) },
+          headers: {
+            ...fleetIssuers.headersFor(body),
+            ...naming.headersFor(body, announces("own-address", query)),
+            ...rootHeaders(roots),
+          },
         };
       },
     },

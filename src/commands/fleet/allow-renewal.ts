@@ -38,7 +38,11 @@ async function allowRenewal(context: CommandContext, options: RenewalOptions, te
       withValidators(ledger, async (validators) => {
         for (const [fleetId, indexes] of await byFleet(ledger, registrar.address, devices)) {
           const changed = new Map(indexes.map((index) => [index, String(until ?? "")]));
-          const lacking = await givePages(ledger, validators, registrar, { kind: LATE_RENEWALS, fleetId, changed });
+          const lacking = await givePages(ledger, () => validators, registrar, {
+            kind: LATE_RENEWALS,
+            fleetId,
+            changed,
+          });
           for (const account of lacking) missed.add(account);
         }
       }),

@@ -5,17 +5,14 @@ import { parseFleet } from "../../base/runtime/option-values.js";
 import { visibleText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action } from "../../terminal/command.js";
-import { withRegistrar, withValidators } from "../shared/sessions.js";
-import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
-import { rightsOf } from "../../operator/names/mesh-names.js";
-import { commonNamesOf } from "../../fleet/common-names.js";
-import { type PageChange, givePages } from "../../fleet/device-pages.js";
+import { withRegistrar } from "../shared/sessions.js";
+import { withLedger } from "../../committee/client/ledger.js";
+import { updateDeviceSettings } from "../../fleet/device-settings.js";
 import { policyOf } from "../../fleet/fleet-policy.js";
-import { type BatchSelection, openInventory } from "../../fleet/inventory/inventory.js";
-import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
-import { readRevoked } from "../../fleet/revocation.js";
 import { storedSerials } from "../../fleet/serial-file.js";
 import { COMMON_NAMES } from "../../ca/core/names/device-page.js";
+import { settingsContext } from "../../registrar/settings.js";
+import { reportSettings } from "./settings-report.js";
 
 interface CommonNameOptions {
   readonly fromColumn?: string;
@@ -41,13 +38,18 @@ async function commonName(context: CommandContext, options: CommonNameOptions, f
   await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, async (ledger) => {
       await policyOf(ledger, fleetId);
-      const change = wanted === undefined ? undefined : await changeOf(ledger, registrar, fleetId, wanted);
-      const missed = change === undefined ? [] : await send(ledger, registrar, change);
+      const settings =
+        wanted === undefined
+          ? undefined
+          : await updateDeviceSettings(settingsContext(ledger, registrar), {
+              fleetId,
+              choices: { commonNames: wanted },
+            });
       const { pattern = null, serials: names } = await storedSerials(registrar.folder.path, fleetId, COMMON_NAMES);
       const [first] = names;
-      const until = change?.until;
+      const until = settings?.until.commonNames;
       context.print(
-        { fleet: fleetId, pattern, devices: names.size, until, missed },
+        { fleet: fleetId, pattern, devices: names.size, until, missed: settings?.missed ?? [], settings },
         [
           `common name  ${visibleText(pattern ?? "the default, below swarm.internal")}`,
           ...(first === undefined
@@ -56,31 +58,9 @@ async function commonName(context: CommandContext, options: CommonNameOptions, f
           ...(until === undefined
             ? []
             : [`granted      until ${when(until)}; certificates with these names end by then`]),
-          ...missed.map((account) => `not there    ${account} does not have them yet, and will fetch them`),
+          ...(settings === undefined ? [] : reportSettings(context, settings)),
         ].join("\n"),
       );
     }),
   );
 }
-
-async function changeOf(
-  ledger: MeshLedger,
-  { folder, address }: RegistrarFolder,
-  fleetId: number,
-  pattern: string | false,
-  selection: BatchSelection = { fleetId },
-): Promise<PageChange & { readonly until?: number }> {
-  if (pattern !== false) {
-    const [rights, isRevoked] = await Promise.all([rightsOf(ledger, address), readRevoked(ledger)]);
-    const { names, until } = await commonNamesOf(folder.path, selection, pattern, rights, isRevoked);
-    return { kind: COMMON_NAMES, fleetId, changed: names, pattern, ...(names.size > 0 && { until }) };
-  }
-  // Mark every device as changed. The stored names are no guide, since an interrupted run may already have removed
-  // them.
-  const changed = new Map<number, string>();
-  for await (const { index } of (await openInventory(folder.path)).devices(selection)) changed.set(index, "");
-  return { kind: COMMON_NAMES, fleetId, changed };
-}
-
-const send = (ledger: MeshLedger, registrar: RegistrarFolder, change: PageChange): Promise<string[]> =>
-  withValidators(ledger, (validators) => givePages(ledger, validators, registrar, change));

@@ -8,12 +8,19 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { withRegistrar } from "../shared/sessions.js";
 import { openBatchFolder } from "../../fleet/batch-folder.js";
+import { withLedger } from "../../committee/client/ledger.js";
+import { type SettingsReport, updateDeviceSettings } from "../../fleet/device-settings.js";
+import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
+import { hasDeviceSettings } from "../../fleet/settings-plan.js";
 import { ROLES } from "../../fleet/inventory/headings.js";
 import { matchInventory, saveInventory } from "../../fleet/inventory/import.js";
 import { INVENTORY_FILE } from "../../fleet/inventory/inventory-file.js";
 import { storedSerials } from "../../fleet/serial-file.js";
 import { batchPath, expectName } from "../../registrar/batches.js";
 import { type ListFlags, describeList, listOptionsOf, listSourceOf, withListOptions } from "./list-options.js";
+import { warn } from "./named-devices.js";
+import { settingsContext } from "../../registrar/settings.js";
+import { reportSettings } from "./settings-report.js";
 
 const MATCHES = { key: "by their keys", index: "by their indexes", order: "in the order of the rows" } as const;
 
@@ -60,14 +67,34 @@ async function inventory(
       matchInventory(batch, serials, source, { ...listOptions, onProgress: (share) => report("", share) }),
     );
     if (isStored) await saveInventory(batch, list.inventory);
+    const settings = isStored && registered ? await followInventory(context, registrar, registered.fleetId) : undefined;
     const { value, lines } = describeList(list);
     context.print(
-      { batch: name, base, count, matchedBy: list.matchedBy, isStored, inventory: value },
+      { batch: name, base, count, matchedBy: list.matchedBy, isStored, inventory: value, settings },
       [
         ...lines,
         `matched      ${list.reading.devices} of the devices ${base} to ${base + count - 1}, ${MATCHES[list.matchedBy]}`,
         isStored ? `stored       ${batch.file(INVENTORY_FILE)}` : "stored       nothing (--dry-run)",
+        ...(settings === undefined ? [] : reportSettings(context, settings)),
       ].join("\n"),
     );
+  });
+}
+
+/** Updates the whole fleet, since a device of another batch may be waiting for a name that this list has freed. */
+async function followInventory(
+  context: CommandContext,
+  registrar: RegistrarFolder,
+  fleetId: number,
+): Promise<SettingsReport | undefined> {
+  if (!(await hasDeviceSettings(registrar.folder.path, fleetId))) return undefined;
+  return withLedger(registrar.mesh, (ledger) =>
+    updateDeviceSettings(settingsContext(ledger, registrar), { fleetId }),
+  ).catch((error: unknown) => {
+    warn(
+      context,
+      "the inventory is stored, but certificates do not follow it yet. Run this command again with --replace",
+    );
+    throw error;
   });
 }

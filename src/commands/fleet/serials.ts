@@ -3,11 +3,13 @@ import type { Command } from "commander";
 
 import { parseFleet } from "../../base/runtime/option-values.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
-import { withRegistrar, withValidators } from "../shared/sessions.js";
+import { withRegistrar } from "../shared/sessions.js";
 import { withLedger } from "../../committee/client/ledger.js";
-import { openInventory } from "../../fleet/inventory/inventory.js";
-import { MAXIMUM_SERIAL_TABLE } from "../../fleet/serial-file.js";
-import { giveSerials, readSerialTable, serialsOfInventory } from "../../fleet/serial-numbers.js";
+import { updateDeviceSettings } from "../../fleet/device-settings.js";
+import { MAXIMUM_SERIAL_TABLE, storedSerials } from "../../fleet/serial-file.js";
+import { expectOfFleet, readSerialTable } from "../../fleet/serial-numbers.js";
+import { settingsContext } from "../../registrar/settings.js";
+import { reportSettings } from "./settings-report.js";
 
 export function registerSerials(group: Command): void {
   group
@@ -23,20 +25,24 @@ export function registerSerials(group: Command): void {
 
 async function serials(context: CommandContext, _: unknown, fleet = "", file?: string): Promise<void> {
   const fleetId = parseFleet(fleet);
-  const changed =
+  const table =
     file === undefined
-      ? await serialsOfInventory(await openInventory(context.dataFolder("registrar")), fleetId)
+      ? undefined
       : await readSerialTable({ path: file, content: await readInput(file, MAXIMUM_SERIAL_TABLE) });
-  const { devices, missed } = await withRegistrar(context, (registrar) =>
-    withLedger(registrar.mesh, (ledger) =>
-      withValidators(ledger, (validators) => giveSerials(ledger, validators, registrar, fleetId, changed)),
-    ),
-  );
-  context.print(
-    { fleet: fleetId, changed: changed.size, devices, missed },
-    [
-      `registered   ${changed.size}; ${devices} devices of fleet ${fleetId} have a serial number`,
-      ...missed.map((account) => `not there    ${account} does not have them yet, and will fetch them when needed`),
-    ].join("\n"),
+  await withRegistrar(context, (registrar) =>
+    withLedger(registrar.mesh, async (ledger) => {
+      if (table !== undefined) await expectOfFleet(ledger, fleetId, table);
+      const choices = { serialNumbers: table ?? "inventory" } as const;
+      const settings = await updateDeviceSettings(settingsContext(ledger, registrar), { fleetId, choices });
+      const devices = (await storedSerials(registrar.folder.path, fleetId)).serials.size;
+      const changed = table?.size ?? devices;
+      context.print(
+        { fleet: fleetId, changed, devices, missed: settings.missed, settings },
+        [
+          `registered   ${changed}; ${devices} devices of fleet ${fleetId} have a serial number`,
+          ...reportSettings(context, settings),
+        ].join("\n"),
+      );
+    }),
   );
 }

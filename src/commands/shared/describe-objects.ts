@@ -64,12 +64,12 @@ export function describeX509(encoded: Uint8Array): Fields {
   const common = { serial, notBefore: when(notBefore), notAfter: when(notAfter), key: describeKey(key) };
   const has = (oid: string): boolean => extensions.has(bytesToHex(derOid(oid)));
   if (has(X509_OID.device)) {
-    const { index, scope, generation, deviceClass, names } = decodeDeviceCertificate(encoded);
+    const { index, scope, generation, deviceClass, names, ownNames = [] } = decodeDeviceCertificate(encoded);
     return {
       index,
       class: CLASSES[deviceClass] ?? `${deviceClass}`,
       scope,
-      names: names.join(", "),
+      names: [...new Set([...names, ...ownNames])].join(", "),
       generation,
       ...common,
     };

@@ -3,6 +3,7 @@
  * issuance, so that they cost no request. A device needs the same offer from f + 1 members: a false one would make its
  * next request fail.
  */
+import { isAddressText } from "../../base/encoding/ip-address.js";
 import { isDnsName } from "../../base/encoding/x509/x509-names.js";
 import type { ClientAnswer } from "../../base/net/client.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
@@ -14,7 +15,8 @@ import { agreedByMoreThan } from "../../base/statements/quorum.js";
 
 function namesOf(offer: string): string[] {
   const names = offer.split(" ");
-  return names.length <= MAXIMUM_OWN_NAMES && names.every(isDnsName) ? names : [];
+  const hosts = names.filter((name) => !isAddressText(name));
+  return hosts.length <= MAXIMUM_OWN_NAMES && names.length <= hosts.length + 1 && hosts.every(isDnsName) ? names : [];
 }
 
 export class OfferedNames {
@@ -78,7 +80,8 @@ export async function obtainWithOwnNames(
   };
   let sent = withNames(await offered.begin());
   const certificate = await obtain({ ...terms, x509: sent }).catch((error: unknown) => {
-    const isRefused = error instanceof SwarmkeepError && error.code === "name-not-allowed";
+    // Members without the capability `listed-names` cannot decode a request with an IPv6 address.
+    const isRefused = error instanceof SwarmkeepError && ["name-not-allowed", "malformed"].includes(error.code);
     if (!isRefused || sent.names.length === x509.names.length) throw error;
     sent = withNames([]);
     return obtain(terms);

@@ -1,5 +1,6 @@
 /** Stores a device's X.509 certificate and the certificates above it, in PEM, for TLS software. */
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { addressText } from "../../base/encoding/ip-address.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { decodeBundle } from "../../ca/core/bundle.js";
@@ -190,7 +191,7 @@ export async function storedNames(store: DeviceStore, scope: string): Promise<st
 }
 
 /**
- * Returns the additional names in a CSR. Names outside the meshes' own domain are left for the members to validate.
+ * Returns the additional names in a CSR. Addresses and names outside the meshes' own domain are left for the members to validate.
  * @throws Refusal `malformed`, `name-not-allowed`
  */
 export function namesIn(
@@ -200,7 +201,11 @@ export function namesIn(
   const device = { label: meshLabel(meshId), index, scope, names: [] };
   const asked = readRequestedNames(decodeCertificateRequest(csr));
   const { requested, ownNames } = splitNames(asked.dns);
-  return [...certifiedNames({ ...asked, dns: requested }, device, () => REFUSED), ...ownNames];
+  return [
+    ...certifiedNames({ ...asked, dns: requested, ip: [] }, device, () => REFUSED),
+    ...ownNames,
+    ...asked.ip.map(addressText),
+  ];
 }
 
 /**

@@ -111,7 +111,10 @@ export async function askIssue(
   checks: SignatureChecks,
 ): Promise<IssuePart> {
   const { body, compact, x509, signed, plan, as, signal } = request;
-  const path = announcing("chosen-name", `${CA_PATH.issue}?${AHEAD}=${plan?.parameterFor(member.seat) ?? ""}`);
+  const path = announcing(
+    "own-address",
+    announcing("chosen-name", `${CA_PATH.issue}?${AHEAD}=${plan?.parameterFor(member.seat) ?? ""}`),
+  );
   const reply = await mesh.request(member, { method: "POST", path, body, signal }, as);
   const { answer, shares: given, next } = decodeAheadAnswer(reply.body, x509 !== undefined);
   const shares = given.map((one, which) => {

@@ -16,6 +16,7 @@ import {
   deviceCertificateToSign,
   splitNames,
 } from "../../ca/core/x509/x509-leaf.js";
+import { addressText } from "../../base/encoding/ip-address.js";
 import { meshLabel } from "../../base/encoding/x509/x509-names.js";
 import { isSameKey } from "../../base/encoding/same-key.js";
 import { SwarmkeepError, refused } from "../../base/statements/errors.js";
@@ -97,12 +98,13 @@ function orderFor<Code extends EnrolmentCode>(
 
   const [asked, current] = [readRequestedNames(csr), splitNames(names)];
   // A renewal request repeats its certificate's names, so tolerate names that the device is no longer entitled to.
-  const dns = asked.dns.filter((name) => !granted.has(name) && !current.ownNames.includes(name));
-  const [refusal] = dns.flatMap((name) => withheld.get(name) ?? []);
+  const isOther = (name: string): boolean => !granted.has(name) && renewed?.ownNames?.includes(name) !== true;
+  const [dns, ip] = [asked.dns.filter(isOther), asked.ip.filter((address) => isOther(addressText(address)))];
+  const [refusal] = [...dns, ...ip.map(addressText)].flatMap((name) => withheld.get(name) ?? []);
   const hostNames = (): HostNames => hostNamesOf(context.device.fleetId);
   if (refusal !== undefined && !hostNames().dropsOthers) throw refusal;
   const device = { label: meshLabel(meshId), index, scope, names: current.requested };
-  const wanted = certifiedNames({ ...asked, dns }, device, hostNames);
+  const wanted = certifiedNames({ ...asked, dns, ip }, device, hostNames);
   const message = deviceCertificateToSign(fields, wanted, meshAuthority(trust));
   const proof = { code, handshake, renewed, isKeyAgreed };
   return { serial: { index, period, k }, fields, message, context, ...proof, identity: requestIdentity(csr), csr };

@@ -1,11 +1,11 @@
 /** A certificate request of an EST client as forwarded between members (docs/protocol/est.md, section 4). */
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { MAXIMUM_CSR_LENGTH } from "../../ca/core/x509/pkcs10.js";
-import { bytes, entry, map, optional, text, tuple, uint } from "../../base/encoding/reader.js";
+import { bytes, entry, list, map, optional, text, tuple, uint } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { MAXIMUM_HANDSHAKE_LENGTH } from "../../base/encoding/tls-handshake.js";
 import { MAXIMUM_X509_LENGTH } from "../../base/encoding/x509/x509.js";
-import { MAXIMUM_DEVICE_PAGE_LENGTH } from "../../ca/core/names/device-page.js";
+import { DNS_NAMES, IP_ADDRESSES, MAXIMUM_DEVICE_PAGE_LENGTH } from "../../ca/core/names/device-page.js";
 import { MAXIMUM_HOST_NAME_RULE_LENGTH } from "../../ca/core/names/host-name-rule.js";
 import { isCommonName } from "../../ca/core/x509/subject.js";
 import type { ForwardedNames } from "../../ca/core/names/device-names.js";
@@ -58,6 +58,14 @@ const readRequest = map({
   handshake: optional(8, bytes(1, MAXIMUM_HANDSHAKE_LENGTH)),
   commonName: optional(14, text("a common name", isCommonName)),
   issuerEnd: optional(15, uint()),
+  listed: optional(
+    16,
+    list(
+      text("a host name or an IP address", (name) => DNS_NAMES.isValue(name) || IP_ADDRESSES.isValue(name)),
+      1,
+      2,
+    ),
+  ),
   serials: optional(9, bytes(1, MAXIMUM_DEVICE_PAGE_LENGTH)),
 });
 
@@ -76,6 +84,7 @@ export function encodeEstRequest(request: EstRequest): Uint8Array {
     [12, request.factory && [request.factory.index, request.factory.key]],
     [14, request.commonName],
     [15, request.issuerEnd],
+    [16, request.listed && [...request.listed]],
   ];
   return encodeCbor(new Map(fields.filter((field): field is [number, CborValue] => field[1] !== undefined)));
 }

@@ -358,6 +358,7 @@ export class EstEnrolment {
       ...needsOf(order, proof),
       ...(isNamed ? (["own-names"] as const) : []),
       ...(forwarded.commonName === undefined ? [] : (["common-names"] as const)),
+      ...(forwarded.listed === undefined ? [] : (["listed-names"] as const)),
     ];
     const wanted: CollectionRequest = {
       kind: FROST_KIND.est,

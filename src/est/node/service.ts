@@ -39,7 +39,7 @@ import { RuleStore } from "../../ca/node/names/rule-store.js";
 import { UseStore } from "./use-store.js";
 import type { RootStore } from "../../ca/node/issuing/root-store.js";
 import { trustedRoots } from "../../ca/core/roots/root-history.js";
-import { COMMON_NAMES, LATE_RENEWALS, SERIALS } from "../../ca/core/names/device-page.js";
+import { COMMON_NAMES, DNS_NAMES, IP_ADDRESSES, LATE_RENEWALS, SERIALS } from "../../ca/core/names/device-page.js";
 import { enrolWithTwin, type Enrol } from "./twin-enrolment.js";
 import { IssuerEnds } from "./issuer-ends.js";
 
@@ -136,8 +136,10 @@ export class EstService {
     const uses = await UseStore.open(options.issued.store, folder.file("uses"), options);
     const commonNames = await RuleStore.ofPages(COMMON_NAMES, ofRules);
     const lateRenewals = await RuleStore.ofPages(LATE_RENEWALS, ofRules);
-    replication.add(commonNames.store, lateRenewals.store);
-    const naming = new Naming({ ...options, hostNames, serials, commonNames, lateRenewals });
+    const dnsNames = await RuleStore.ofPages(DNS_NAMES, ofRules);
+    const addresses = await RuleStore.ofPages(IP_ADDRESSES, ofRules);
+    replication.add(commonNames.store, lateRenewals.store, dnsNames.store, addresses.store);
+    const naming = new Naming({ ...options, hostNames, serials, commonNames, lateRenewals, dnsNames, addresses });
     const proofs = rememberingValid(options.checks.device);
     return new EstService({
       ...options,

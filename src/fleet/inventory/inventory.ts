@@ -76,9 +76,14 @@ type Batch = InventoryBatch & KnownBatch;
 /**
  * @param path the registrar's data folder
  * @param fleets reads only the batches that are registered in these
+ * @param names reads only these batches
  */
-export async function openInventory(path: string, fleets?: readonly number[]): Promise<Inventory> {
-  const batches = (await knownBatches(join(path, "batches")))
+export async function openInventory(
+  path: string,
+  fleets?: readonly number[],
+  names?: readonly string[],
+): Promise<Inventory> {
+  const batches = (await knownBatches(join(path, "batches"), names))
     .filter(({ folder }) => fleets?.some((one) => one === folder.facts.registered?.fleetId) ?? true)
     .map((one) => ({ ...one, facts: one.folder.facts }));
   const rank = ({ facts }: Batch): number => (facts.registered === undefined ? 1 : 0);

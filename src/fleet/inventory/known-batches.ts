@@ -23,10 +23,14 @@ export interface KnownBatch {
 const CAPACITY = 65_536;
 const cache = new BoundedMap<string, { readonly stamp: string; readonly batch: KnownBatch }>(CAPACITY);
 
-/** Returns the complete batches in a folder, by name. @throws SwarmkeepError `batch-damaged`, `inventory-damaged` */
-export async function knownBatches(path: string): Promise<KnownBatch[]> {
+/**
+ * Returns the complete batches in a folder, by name.
+ * @param names limits the result to these batches
+ * @throws SwarmkeepError `batch-damaged`, `inventory-damaged`
+ */
+export async function knownBatches(path: string, names?: readonly string[]): Promise<KnownBatch[]> {
   const batches: KnownBatch[] = [];
-  for (const name of ifPresent(path, () => readdirSync(path))?.sort() ?? []) {
+  for (const name of names ?? ifPresent(path, () => readdirSync(path))?.sort() ?? []) {
     const own = join(path, name);
     const facts = name.startsWith(".") ? undefined : stampOf(join(own, FACTS_FILE));
     if (facts === undefined) continue;

@@ -11,7 +11,6 @@ import { importInventory, matchInventory, saveInventory } from "../../../src/fle
 import { type InventoryDevice, openInventory } from "../../../src/fleet/inventory/inventory.js";
 import { createRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
 import { storeSerials } from "../../../src/fleet/serial-file.js";
-import { serialsOfInventory } from "../../../src/fleet/serial-numbers.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 import { PASSPHRASE, swarmkeep } from "../../cli/command-line.js";
@@ -164,15 +163,6 @@ describe("the inventory of a registrar", () => {
     const { stdout, stderr } = await swarmkeepInProcess([...command, "--replace"]);
     expect(stdout, stderr).to.match(/column 1 +"Nr" +serial number +"A-1", "B-2", "C-3"\n[^]*in the order of the rows/);
     expect([await find("z"), await find("roof")]).to.deep.equal([[], ["name 1026"]]);
-  });
-
-  it("offers its serial numbers for certificates, if these can contain them", async () => {
-    await saveInventory(old, (await matchInventory(old, new Map(), sourceOf("index,serial\n1026,#3"))).inventory);
-    const inventory = await openInventory(folder);
-    const serials = await serialsOfInventory(inventory, 1);
-    expect([serials.size, serials.get(259), serials.get(260)]).to.deep.equal([COUNT, "SN-3", "Corrected"]);
-    expect((await errorOf(serialsOfInventory(inventory, 2))).message).to.contain('cannot contain "#3" of device 1026');
-    expect(await codeOf(serialsOfInventory(inventory, 3))).to.equal("bad-serials");
   });
 
   it("shows what `fleet provision` would take from a list, and refuses options that contradict it", async () => {

@@ -113,7 +113,7 @@ export function decodeOriginal(encoded: Uint8Array): MeshLeaf {
 /** Names that a twin keeps only on request: wolfSSL 5.5 refuses a chain with any other name than a DNS name. */
 export interface TwinOptions {
   readonly uriName: boolean;
-  /** Whether a member's twin keeps its IP addresses. A server's twin always does, because the server ordered them. */
+  /** Whether the twin of a member or a device keeps its IP addresses. A server's twin always does, because the server ordered them. */
   readonly addresses: boolean;
   /** Ends the twin with its issuer if the original lasts longer. Its client needs the capability `short-twins`. */
   readonly isShort?: boolean;

@@ -1,6 +1,6 @@
 /**
  * Own names of devices (docs/protocol/est.md, section 6). A device proves no control of a name, so it has exactly
- * those that follow from its registrar's patterns, its index and its registered serial number.
+ * those that its registrar has listed for it, or that follow from its patterns, index and registered serial number.
  */
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { isHostName } from "../../../base/encoding/x509/name-spaces.js";
@@ -29,32 +29,51 @@ export function patternName(pattern: string, index: number, serial: string | und
   return value !== "" && isHostName(name) ? name : undefined;
 }
 
+/** Returns the text that stands for the placeholder if a name fits a pattern. */
+export function patternValue(pattern: string, name: string): string | undefined {
+  const [start = "", , end = ""] = pattern.split(PLACEHOLDER);
+  const fits = name.length > start.length + end.length && name.startsWith(start) && name.endsWith(end);
+  return fits ? name.slice(start.length, -end.length) : undefined;
+}
+
 /** A registrar's statements about one device, and the rights of that registrar. */
 export interface DeviceNaming {
   readonly patterns: readonly string[];
   readonly serialNumber: string | undefined;
   /** The common name that the registrar has chosen, whether or not it has a grant for it. */
   readonly commonName?: string | undefined;
+  /** The DNS name and the IP address from the inventory, whether or not the registrar has a grant for them. */
+  readonly listed?: readonly string[] | undefined;
   /** Returns the registrar's name grants. Called only if the device has a name to check. */
   readonly rights: () => RightsBesideHosts;
 }
 
 export interface OwnNames {
-  /** The names that the device may use, sorted, each with its grant's expiry in seconds since 1970. */
+  /** The names and the address that the device may use, sorted, each with its grant's expiry in seconds since 1970. */
   readonly granted: ReadonlyMap<string, number>;
-  /** Names that the patterns produce, but for which the registrar has no valid grant. */
+  /** Names that the registrar has given the device, but for which it has no valid grant. */
   readonly refused: ReadonlyMap<string, Refusal>;
+}
+
+/**
+ * Returns when a registrar's right to a device's DNS name or address expires, in seconds since 1970.
+ * @throws Refusal `name-not-allowed`
+ */
+export function ownNameUntil(name: string, rights: RightsBesideHosts): number {
+  if (rights.hosts.includes(name)) throw nameRefused(name, "it is the host of a validator", OTHER_PATTERN);
+  return grantedUntil(name, rights);
 }
 
 export function ownNamesOf(index: number, naming: DeviceNaming | undefined): OwnNames {
   const own = { granted: new Map<string, number>(), refused: new Map<string, Refusal>() };
-  const names = naming?.patterns.flatMap((pattern) => patternName(pattern, index, naming.serialNumber) ?? []) ?? [];
-  if (naming === undefined || names.length === 0) return own;
+  if (naming === undefined) return own;
+  const { patterns, serialNumber, listed = [] } = naming;
+  const names = [...patterns.flatMap((pattern) => patternName(pattern, index, serialNumber) ?? []), ...listed];
+  if (names.length === 0) return own;
   const rights = naming.rights();
   for (const name of names.sort()) {
     try {
-      if (rights.hosts.includes(name)) throw nameRefused(name, "it is the host of a validator", OTHER_PATTERN);
-      own.granted.set(name, grantedUntil(name, rights));
+      own.granted.set(name, ownNameUntil(name, rights));
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       own.refused.set(name, error);
@@ -63,7 +82,7 @@ export function ownNamesOf(index: number, naming: DeviceNaming | undefined): Own
   return own;
 }
 
-const OTHER_PATTERN = "The fleet's registrar sets the patterns with `swarmkeep fleet host-names --pattern`.";
+const OTHER_PATTERN = "The fleet's registrar sets the patterns and columns with `swarmkeep fleet host-names`.";
 
 /**
  * Checks that a device may use the own names that its agent requests, until the requested expiry.
@@ -74,7 +93,7 @@ export function expectOwnNames(names: readonly string[], expires: number, { gran
     const until = granted.get(name);
     if (until === undefined) {
       const own = [...granted.keys()].join(", ") || "none";
-      const rule = `outside ${NAME_SUFFIX} a device has only the names of its fleet's patterns (${own})`;
+      const rule = `outside ${NAME_SUFFIX} a device has only the names of its fleet's patterns and inventory (${own})`;
       throw refused.get(name) ?? nameRefused(name, rule, OTHER_PATTERN);
     }
     if (expires <= until) continue;
@@ -115,4 +134,6 @@ export interface ForwardedNames {
   readonly serials?: Uint8Array | undefined;
   /** The device's common name as the contacted member knows it. Each signer compares it with its own page. */
   readonly commonName?: string | undefined;
+  /** The device's DNS name and IP address from the inventory, if it has either. Signers compare them likewise. */
+  readonly listed?: readonly string[] | undefined;
 }

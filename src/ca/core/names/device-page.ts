@@ -3,6 +3,10 @@
  * small enough to be sent with a request.
  */
 import { type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
+import { isAddressText } from "../../../base/encoding/ip-address.js";
+import { isHostName } from "../../../base/encoding/x509/name-spaces.js";
+import { isWithin } from "../../../base/encoding/x509/x509-names.js";
+import { NAME_SUFFIX } from "../../../base/statements/x509.js";
 import { bytes, list, text, tuple, uint } from "../../../base/encoding/reader.js";
 import { CA_PATH } from "../paths.js";
 import { isCommonName } from "../x509/subject.js";
@@ -43,6 +47,24 @@ export const COMMON_NAMES: PageKind = {
   what: "common names",
   path: CA_PATH.commonNames,
   isValue: isCommonName,
+};
+
+/** Limit of a host name from the inventory in characters, at which a full page still fits its limit. */
+export const MAXIMUM_LISTED_NAME = 64;
+
+export const DNS_NAMES: PageKind = {
+  name: "dns-names",
+  what: "host names",
+  path: CA_PATH.dnsNames,
+  isValue: (value) => value.length <= MAXIMUM_LISTED_NAME && isHostName(value) && !isWithin(value, NAME_SUFFIX),
+};
+
+/** Each value is the canonical text of one address. */
+export const IP_ADDRESSES: PageKind = {
+  name: "ip-addresses",
+  what: "IP addresses",
+  path: CA_PATH.ipAddresses,
+  isValue: isAddressText,
 };
 
 /** Each value is a time in seconds since 1970, until which the device may renew a certificate after its grace. */

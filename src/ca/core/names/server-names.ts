@@ -2,7 +2,7 @@
  * The names of a server's certificate (docs/protocol/acme.md, section 3). Each is a text: a DNS name in lower case,
  * a wildcard such as `*.example.com`, or an IP address in its canonical form.
  */
-import { addressBytes, addressText } from "../../../base/encoding/ip-address.js";
+import { addressBytes, isAddressText } from "../../../base/encoding/ip-address.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { isHostName, isWildcard, withoutWildcard } from "../../../base/encoding/x509/name-spaces.js";
 import type { AlternativeNames } from "../../../base/encoding/x509/x509-extensions.js";
@@ -65,8 +65,7 @@ export function expectServerNames(names: readonly string[], server: NamedServer)
   }
   let rights: RightsBesideHosts | undefined;
   const ends = names.map((name) => {
-    const address = addressBytes(name);
-    if (address === undefined || addressText(address) !== name) expectDnsName(name);
+    if (!isAddressText(name)) expectDnsName(name);
     if (!isWithin(name, NAME_SUFFIX)) {
       rights ??= server.rights();
       const until = grantedUntil(name, rights);

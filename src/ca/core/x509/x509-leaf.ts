@@ -7,6 +7,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { equalBytes, toBytes } from "../../../base/crypto/bytes.js";
+import { addressBytes, addressText } from "../../../base/encoding/ip-address.js";
 import { toHex0x } from "../../../base/encoding/hex.js";
 import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
 import { isScope } from "../../../base/statements/scope.js";
@@ -58,7 +59,7 @@ const MEMBER = derOid(X509_OID.member);
 /** The fields of the compact form, with any key that EST certifies. */
 export interface LeafFields extends Omit<CertificateFields, "key"> {
   readonly key: CertifiedKey;
-  /** Names outside the mesh's domain, strictly ascending. The signers decide whether the device has them. */
+  /** DNS names outside the mesh's domain and the text of an IP address, strictly ascending. The signers decide whether the device has them. */
   readonly ownNames?: readonly string[];
   /** The subject's serialNumber attribute, as registered by the registrar. */
   readonly serialNumber?: string | undefined;
@@ -106,14 +107,16 @@ export function deviceCertificateToSign(
     derNumber(deviceClass),
     der(DER.utf8String, utf8ToBytes(scope)),
   );
-  const isAscending = ownNames.every((name, i) => isDnsName(name) && (ownNames[i - 1] ?? "") < name);
-  if (!isAscending || ownNames.length > MAXIMUM_OWN_NAMES) {
-    const limit = `outside ${NAME_SUFFIX} a device has up to ${MAXIMUM_OWN_NAMES} DNS names, ascending`;
+  const hosts = ownNames.filter((name) => addressBytes(name) === undefined);
+  const ip = ownNames.flatMap((name) => addressBytes(name) ?? []);
+  const isAscending = ownNames.every((name, i) => (ownNames[i - 1] ?? "") < name);
+  if (!isAscending || !hosts.every(isDnsName) || hosts.length > MAXIMUM_OWN_NAMES || ip.length > 1) {
+    const limit = `outside ${NAME_SUFFIX} a device has up to ${MAXIMUM_OWN_NAMES} DNS names and one address, ascending`;
     throw new Refusal("name-not-allowed", `${limit}, not ${ownNames.join(", ").slice(0, 200)}`, { field: "names" });
   }
   const names = {
-    dns: [...deviceNames(label, index, scope, requested), ...ownNames],
-    ip: [],
+    dns: [...deviceNames(label, index, scope, requested), ...hosts],
+    ip,
     uri: [deviceUri(label, index, scope)],
   };
   const subject = distinguishedName(fields.commonName ?? deviceName(label, index), {
@@ -149,7 +152,8 @@ export function decodeDeviceCertificate(encoded: Uint8Array): DeviceCertificate 
   own.end();
   if (deviceClass > 0xff) throw malformed(`${field}.class`, `${deviceClass} is above 255`);
   const { authority, names } = surroundings(x509, field);
-  const { requested, ownNames } = splitNames(names.dns.slice(2));
+  const { requested, ownNames: hosts } = splitNames(names.dns.slice(2));
+  const ownNames = [...hosts, ...names.ip.map(addressText)].sort();
   const [serialNumber] = readSubjectValues(x509, "serialNumber");
   const commonName = readSubjectValues(x509, "commonName").find((name) => name !== deviceName(authority.label, index));
   const named = {

@@ -1,6 +1,6 @@
 /**
- * Looks up what registrars have signed about single devices: host name rules, serial numbers, common names and
- * permissions for late renewal (docs/protocol/est.md, section 6).
+ * Looks up what registrars have signed about single devices: host name rules, serial numbers, common names, host
+ * names, addresses and permissions for late renewal (docs/protocol/est.md, section 6).
  */
 import type { HostNameRule } from "../../core/names/host-name-rule.js";
 import { type DeviceNaming, ownNamesOf, type ForwardedNames } from "../../core/names/device-names.js";
@@ -10,12 +10,15 @@ import {
   pageOf,
   valueIn,
   COMMON_NAMES,
+  DNS_NAMES,
+  IP_ADDRESSES,
   LATE_RENEWALS,
   type PageKind,
   SERIALS,
 } from "../../core/names/device-page.js";
 import { decodeRequest } from "../../core/request.js";
 import { nameGrantsOf } from "../../core/names/name-grants.js";
+import { isAddress } from "../../core/names/server-names.js";
 import { isRefusal } from "../issuing/collecting.js";
 import { nameRightsOf } from "../issuing/authority.js";
 import type { IssuingOptions } from "../issuing/issuing.js";
@@ -28,6 +31,8 @@ export interface NamingOptions extends Pick<IssuingOptions, "signingStatus" | "r
   readonly serials: RuleStore<DevicePage>;
   readonly commonNames: RuleStore<DevicePage>;
   readonly lateRenewals: RuleStore<DevicePage>;
+  readonly dnsNames: RuleStore<DevicePage>;
+  readonly addresses: RuleStore<DevicePage>;
 }
 
 export class Naming {
@@ -41,11 +46,13 @@ export class Naming {
 
   /** The store for each kind of page. */
   get pages(): ReadonlyMap<PageKind, RuleStore<DevicePage>> {
-    const { serials, commonNames, lateRenewals } = this.#options;
+    const { serials, commonNames, lateRenewals, dnsNames, addresses } = this.#options;
     return new Map([
       [SERIALS, serials],
       [COMMON_NAMES, commonNames],
       [LATE_RENEWALS, lateRenewals],
+      [DNS_NAMES, dnsNames],
+      [IP_ADDRESSES, addresses],
     ]);
   }
 
@@ -55,6 +62,13 @@ export class Naming {
 
   #commonName(index: number): string | undefined {
     return valueIn(this.#options.commonNames.find(pageOf(index))?.rule, index);
+  }
+
+  /** Returns a device's DNS name and address from the inventory; undefined if it has neither. */
+  #listed(index: number): string[] | undefined {
+    const { dnsNames, addresses } = this.#options;
+    const listed = [dnsNames, addresses].flatMap((book) => valueIn(book.find(pageOf(index))?.rule, index) ?? []);
+    return listed.length === 0 ? undefined : listed;
   }
 
   #fleetOf(index: number): number {
@@ -80,6 +94,7 @@ export class Naming {
       patterns: rule?.patterns ?? [],
       serialNumber: valueIn(page, index),
       commonName: this.#commonName(index),
+      listed: this.#listed(index),
       rights,
     };
   }
@@ -93,7 +108,12 @@ export class Naming {
   /** Returns the statements to forward with a request, so that the other members derive the same names. */
   forwarded(index: number): ForwardedNames {
     const { rule, page } = this.#known(index);
-    return { hostNames: rule?.encoded, serials: page?.encoded, commonName: this.#commonName(index) };
+    return {
+      hostNames: rule?.encoded,
+      serials: page?.encoded,
+      commonName: this.#commonName(index),
+      listed: this.#listed(index),
+    };
   }
 
   /**
@@ -103,10 +123,11 @@ export class Naming {
   ofForwarded(index: number, sent: ForwardedNames): DeviceNaming {
     const { hostNames, serials } = this.#options;
     const known = this.#known(index);
-    if (sent.commonName !== this.#commonName(index)) {
+    const hasOtherHosts = sent.listed?.join() !== this.#listed(index)?.join();
+    if (hasOtherHosts || sent.commonName !== this.#commonName(index)) {
       // Either member may have missed a page, so fetch updates in the background.
       this.learn(index).catch(() => undefined);
-      throw this.#options.commonNames.changed({ fleetId: this.#fleetOf(index) });
+      throw this.#options[hasOtherHosts ? "dnsNames" : "commonNames"].changed({ fleetId: this.#fleetOf(index) });
     }
     if (sent.hostNames === undefined && known.rule !== undefined) throw hostNames.changed(known.rule.rule);
     if (sent.serials === undefined && known.page !== undefined) throw serials.changed(known.page.rule);
@@ -168,17 +189,25 @@ export class Naming {
     return known().some((one, i) => one !== before[i]);
   }
 
-  /** Returns the header that lists, for an agent, the names that the requested certificate may have. */
-  headersFor(request: Uint8Array): Record<string, string> {
-    if (this.#options.hostNames.isEmpty) return {};
-    const names = this.offeredNames(decodeRequest(request).request);
+  /**
+   * Returns the header that lists, for an agent, the names that the requested certificate may have.
+   * @param takesAddress whether the agent knows addresses. Another agent would take one for a DNS name
+   */
+  headersFor(request: Uint8Array, takesAddress: boolean): Record<string, string> {
+    if (!this.#hasOwnNames) return {};
+    const names = this.offeredNames(decodeRequest(request).request).filter((name) => takesAddress || !isAddress(name));
     return names.length === 0 ? {} : { [NAMES_HEADER]: names.join(" ") };
   }
 
-  /** Returns the names that a device's patterns give it, and that are granted until its certificate expires. */
+  /** Returns a device's own names and address, as far as they are granted until its certificate expires. */
   offeredNames({ index, expires }: { readonly index: number; readonly expires: number }): string[] {
-    if (this.#options.hostNames.isEmpty) return [];
+    if (!this.#hasOwnNames) return [];
     const { granted } = ownNamesOf(index, this.of(index));
     return [...granted].flatMap(([name, until]) => (until >= expires ? [name] : []));
+  }
+
+  get #hasOwnNames(): boolean {
+    const { hostNames, dnsNames, addresses } = this.#options;
+    return !hostNames.isEmpty || !dnsNames.isEmpty || !addresses.isEmpty;
   }
 }

@@ -81,6 +81,8 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/host-names": by("registrar"),
   "POST /v1/serials": by("registrar"),
   "POST /v1/common-names": by("registrar"),
+  "POST /v1/dns-names": by("registrar"),
+  "POST /v1/ip-addresses": by("registrar"),
   "POST /v1/late-renewals": by("registrar"),
   "POST /v1/factory-keys": by("registrar"),
   "POST /v1/issued": by("registrar"),

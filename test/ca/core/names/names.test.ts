@@ -10,7 +10,8 @@ import { endpointHosts } from "../../../../src/base/net/endpoint.js";
 import { isScope } from "../../../../src/base/statements/scope.js";
 import { expectRangesRead } from "../../../../src/operator/compat/name-support.js";
 import { changedNameSpaces } from "../../../../src/operator/names/permitting.js";
-import { mergeSerials, readSerialTable } from "../../../../src/fleet/serial-numbers.js";
+import { readSerialTable } from "../../../../src/fleet/serial-numbers.js";
+import { SETTINGS } from "../../../../src/fleet/setting-kinds.js";
 import {
   expectOwnNames,
   expectSerialNumber,
@@ -288,7 +289,7 @@ describe("own names of a device", () => {
     const verdict = (name: string, expires = 200) => outcome(() => expectOwnNames([name], expires, names));
     expect(verdict("lamp-7.example.test")).to.equal(undefined);
     expect(verdict("lamp-7.example.test", 201)).to.include("ends before the certificate");
-    expect(verdict("lamp-8.example.test")).to.match(/lamp-8.*patterns \(lamp-7.example.test\).*registrar/);
+    expect(verdict("lamp-8.example.test")).to.match(/lamp-8.*inventory \(lamp-7.example.test\).*registrar/);
     expect(verdict("v1.example.test")).to.include("host of a validator");
     expect([...own(undefined, "{index}.other.test").refused.keys()]).to.deep.equal(["7.other.test"]);
   });
@@ -300,18 +301,17 @@ describe("own names of a device", () => {
         serial,
       ).to.equal("name-not-allowed");
       expect(
-        codeOfCall(() => mergeSerials(new Map(), new Map([[7, serial]]))),
+        codeOfCall(() => SETTINGS.serialNumbers.valueOf(serial, 7)),
         serial,
       ).to.equal("bad-serials");
     }
     for (const serial of ["PID=C9200,SN=17", "bm9OU=="]) expectSerialNumber([serial], 7, serial);
   });
 
-  it("imports a table of serial numbers only if it is well-formed and yields distinct names", async () => {
+  it("imports a table of serial numbers only if it is well-formed", async () => {
     const read = (text: string) => readSerialTable({ path: "serials", content: Buffer.from(text) });
     const table = await read('\ufeffindex;serial\r\n7;"A,1"\r\n8; B 2\r\n9;\r\n');
-    expect([...mergeSerials(new Map([[9, "C"]]), table)].join(" ")).to.equal("7,A,1 8,B 2");
-    expect(codeOfCall(() => mergeSerials(new Map([[10, "b-2"]]), table))).to.equal("bad-serials");
+    expect([...table].join(" ")).to.equal("7,A,1 8,B 2 9,");
     for (const text of ["7,a\n7,b", "7,a_b", "7,a,b", "7,a\nx,b", `7,${"a".repeat(65)}`, '7,"a', "7,--", "7,a\n8"]) {
       expect(await codeOf(read(text)), text).to.equal("bad-serials");
     }

@@ -17,6 +17,8 @@ function newMember(scope = scopeOfNameSpace("CN=*")) {
     serials: book,
     commonNames: book,
     lateRenewals: book,
+    dnsNames: book,
+    addresses: book,
     nowSeconds: () => NOW,
     signingStatus: { projection: { grants, batchOf: () => undefined } },
     replication: { isPending: true, expectReady: () => calls.push("wait"), refresh: () => calls.push("read") },

@@ -1,7 +1,7 @@
 /**
  * The checks that each member makes before it signs the twin of a certificate (docs/protocol/issuer.md, section 5).
  * Each member verifies the Ed25519 original itself. The coordinating member ("owner") decides only whether the twin of
- * a member's certificate keeps its IP addresses.
+ * a member's or a device's certificate keeps its IP addresses.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 

@@ -114,16 +114,17 @@ export class LeafTwins {
 
   /**
    * Returns a certificate's twin. The certificate is validated again on every request.
-   * @param addresses whether a member's twin keeps its IP addresses
+   * @param ofMember whether a member's twin keeps its IP addresses. That of a device always does
    * @param mayBeShort whether the client can read a twin that ends before its original
    * @throws the errors of `expectIssuer`, `Originals.judge` and `IssuerSigning.sign`; HttpError `too-many-requests`,
    * `overloaded`, `twin-late`
    */
-  async twinOf(certificate: Uint8Array, addresses = false, mayBeShort = true): Promise<Twin> {
+  async twinOf(certificate: Uint8Array, ofMember = false, mayBeShort = true): Promise<Twin> {
     const { issuer } = this.expectIssuer();
     const { number } = issuer;
     const original = await this.#originals.judge(certificate);
-    const { holder, x509 } = original;
+    const { holder, x509, leaf } = original;
+    const addresses = holder.kind === "device" ? leaf.names.ip.length > 0 : ofMember;
     const uriName = this.#originals.keepsUriName(original);
     const isShort = mayBeShort && outlasts(original, issuer) && (await this.#options.canShorten());
     // The original's signature has been verified, so it can stand for the whole certificate in the cache key.

@@ -1,0 +1,175 @@
+/**
+ * Brings a fleet's per-device settings at the validators up to date with its inventory: serial numbers, common names,
+ * host names and IP addresses (docs/other-software/names.md). The caller holds the folder's lock.
+ */
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { type Validators, openValidators } from "../ca/client/swarm-signature.js";
+import type { MeshLedger } from "../committee/client/ledger.js";
+import { expectMembersAble } from "./compat/able-members.js";
+import { givePages } from "./device-pages.js";
+import type { RegistrarFolder } from "./registrar-folder.js";
+import { type IsRevoked, readRevoked } from "./revocation.js";
+import { unsentPages } from "./serial-file.js";
+import { SETTINGS, type SettingName, TEMPLATED } from "./setting-kinds.js";
+import {
+  type PlanInputs,
+  type PlanProblem,
+  type SettingPlan,
+  type SettingsPlan,
+  type SettingsRequest,
+  planSettings,
+} from "./settings-plan.js";
+
+export const MAXIMUM_PROBLEMS = 100;
+
+export interface SettingsContext extends Pick<PlanInputs, "rights"> {
+  readonly ledger: MeshLedger;
+  readonly registrar: Pick<RegistrarFolder, "folder" | "wallet">;
+  /** By default, the committee is contacted only if there is something to send. */
+  readonly validators?: Validators | undefined;
+  /** By default, the ledger's revocations are read when they are needed. */
+  readonly isRevoked?: IsRevoked | undefined;
+}
+
+/** A value that a device has not got. The device keeps its previous value, unless its cell is empty. */
+export type SettingProblem = {
+  readonly setting: PlanProblem["setting"];
+  /** The device's index; null if the validators have not accepted the setting's changes. */
+  readonly device: number | null;
+  readonly code: string;
+  readonly message: string;
+  readonly advice: string;
+};
+
+export type SettingsReport = {
+  /** The number of devices whose value has changed, by setting. */
+  readonly changed: Readonly<Record<SettingName, number>>;
+  /** The earliest expiry of the grants that cover these devices' values, in seconds since 1970. */
+  readonly until: Readonly<Partial<Record<SettingName, number>>>;
+  /** The first `MAXIMUM_PROBLEMS` of `problemCount`. */
+  readonly problems: readonly SettingProblem[];
+  readonly problemCount: number;
+  /** Accounts of the members that lack a page. They fetch it from the others. */
+  readonly missed: readonly string[];
+};
+
+/**
+ * Checks a new batch before it is appended, or choices before the caller acts on them. Changes nothing.
+ * @throws SwarmkeepError `bad-serials`, `bad-common-name`, `bad-host-name`, `members-outdated`; Refusal `name-not-allowed`
+ */
+export async function checkDeviceSettings(context: SettingsContext, request: SettingsRequest): Promise<void> {
+  const { problems } = await plan(context, request);
+  expectNoFatal(request.choices === undefined ? problems : ofChoices(problems, request));
+  const committee = new Committee(context);
+  await committee.expectAble(request).finally(() => committee.close());
+}
+
+/**
+ * Stores and sends the values that differ from the inventory, and the pages that an earlier call could not send. A
+ * chosen setting is sent as a whole, as a fleet's new registrar needs it. Signatures and uploads are in proportion to
+ * the changed pages. The result has the problems of all other settings.
+ * @throws LedgerError; for a chosen setting the errors of `checkDeviceSettings`, and `too-few-validators`
+ */
+export async function updateDeviceSettings(
+  context: SettingsContext,
+  request: SettingsRequest,
+): Promise<SettingsReport> {
+  const { settings, problems } = await plan(context, request);
+  expectNoFatal(ofChoices(problems, request));
+  const plans = Object.entries(settings) as [SettingName, SettingPlan][];
+  const [failures, missed] = [[] as SettingProblem[], new Set<string>()];
+  const committee = new Committee(context);
+  try {
+    await committee.expectAble(request);
+    for (const [name, one] of plans) {
+      const isChosen = request.choices?.[name] !== undefined;
+      try {
+        for (const account of await send(context, committee, one, isChosen)) missed.add(account);
+      } catch (error) {
+        if (isChosen || !(error instanceof SwarmkeepError)) throw error;
+        failures.push(reported({ setting: name, device: null, error }));
+      }
+    }
+  } finally {
+    await committee.close();
+  }
+  return {
+    changed: Object.fromEntries(
+      plans.map(([name, { table }]) => [name, table.changed.size]),
+    ) as SettingsReport["changed"],
+    until: Object.fromEntries(plans.flatMap(([name, { until }]) => (until === Infinity ? [] : [[name, until]]))),
+    problems: [...failures, ...problems.slice(0, MAXIMUM_PROBLEMS - failures.length).map(reported)],
+    problemCount: failures.length + problems.length,
+    missed: [...missed],
+  };
+}
+
+async function plan(
+  { ledger, registrar, rights, isRevoked }: SettingsContext,
+  request: SettingsRequest,
+): Promise<SettingsPlan> {
+  let known: ReturnType<typeof rights> | undefined;
+  const inputs = { folder: registrar.folder.path, rights: () => (known ??= rights()) };
+  // Revocations matter to a new batch only if it has a problem, and reading them takes longer with every batch.
+  if (isRevoked === undefined && request.batch !== undefined) {
+    const first = await planSettings({ ...inputs, isRevoked: () => false }, request);
+    if (!first.problems.some(({ isFatal }) => isFatal)) return first;
+  }
+  return planSettings({ ...inputs, isRevoked: isRevoked ?? (await readRevoked(ledger)) }, request);
+}
+
+const ofChoices = (problems: readonly PlanProblem[], { choices }: SettingsRequest): PlanProblem[] =>
+  problems.filter(({ setting }) => choices?.[setting] !== undefined);
+
+function expectNoFatal(problems: readonly PlanProblem[]): void {
+  const fatal = problems.find(({ isFatal }) => isFatal);
+  if (fatal !== undefined) throw fatal.error;
+}
+
+type Failure = Pick<SettingProblem, "setting" | "device"> & Pick<PlanProblem, "error">;
+
+function reported({ setting, device, error: { code, message, advice } }: Failure): SettingProblem {
+  return { setting, device, code, message, advice };
+}
+
+/** @returns the accounts of members that lack a page */
+async function send(
+  { ledger, registrar }: SettingsContext,
+  committee: Committee,
+  { table, source }: SettingPlan,
+  isChosen: boolean,
+): Promise<readonly string[]> {
+  const { setting, fleetId, changed, stored, pages } = table;
+  const { kind } = setting;
+  const isNewSource = Object.entries(source).some(
+    ([field, value]) => String(value) !== String(stored[field as keyof typeof source]),
+  );
+  const isDue = isChosen || isNewSource || changed.size > 0;
+  if (!isDue && (await unsentPages(registrar.folder.path, fleetId, kind)).length === 0) return [];
+  const resent = isChosen ? pages : [];
+  return givePages(ledger, () => committee.open(), registrar, { kind, fleetId, changed, source, resent });
+}
+
+/** Opens the committee when it is first needed. */
+class Committee {
+  readonly #context: SettingsContext;
+  #opened: Promise<Validators> | undefined;
+
+  constructor(context: SettingsContext) {
+    this.#context = context;
+  }
+
+  async open(): Promise<Validators> {
+    return this.#context.validators ?? (this.#opened ??= openValidators(this.#context.ledger));
+  }
+
+  /** @throws SwarmkeepError `members-outdated` */
+  async expectAble({ choices = {} }: SettingsRequest): Promise<void> {
+    const needs = TEMPLATED.flatMap((name) => (choices[name] === undefined ? [] : (SETTINGS[name].needs ?? [])));
+    for (const need of new Set(needs)) await expectMembersAble(await this.open(), need);
+  }
+
+  async close(): Promise<void> {
+    (await this.#opened?.catch(() => undefined))?.close();
+  }
+}

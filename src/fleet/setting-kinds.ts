@@ -1,0 +1,127 @@
+/** The settings that a registrar derives from the inventory for each device, and checks as validators will. */
+import type { ReportedCapability } from "../base/compat/capabilities.js";
+import { addressBytes, addressText } from "../base/encoding/ip-address.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { quotedText } from "../base/statements/text.js";
+import { commonNameUntil } from "../ca/core/names/common-name.js";
+import { imitatesAttribute, labelOfSerial, ownNameUntil } from "../ca/core/names/device-names.js";
+import {
+  COMMON_NAMES,
+  DNS_NAMES,
+  IP_ADDRESSES,
+  MAXIMUM_LISTED_NAME,
+  type PageKind,
+  SERIALS,
+} from "../ca/core/names/device-page.js";
+import type { RightsBesideHosts } from "../ca/core/names/name-grants.js";
+import { certaintyOf, isSameHeading } from "./inventory/headings.js";
+import type { InventoryDevice } from "./inventory/inventory.js";
+import { LABELS } from "./inventory/labels.js";
+import { badSerials } from "./serial-numbers.js";
+
+/** The settings whose values come from a template: text with headings of the inventory in braces. */
+export const TEMPLATED = ["commonNames", "dnsNames", "addresses"] as const;
+export type SettingName = "serialNumbers" | (typeof TEMPLATED)[number];
+
+export interface Setting {
+  readonly kind: PageKind;
+  /** What t members have to support before the setting is chosen, if their refusal would come too late. */
+  readonly needs?: ReportedCapability;
+  /** Whether every device must have a value. Otherwise an empty cell removes the device's value. */
+  readonly isRequired: boolean;
+  /** Returns the error for a problem with this setting. */
+  bad(problem: string): SwarmkeepError;
+  /** Returns the value for a device's text. @throws the error of `bad` */
+  valueOf(text: string, index: number): string;
+  /** Returns the form in which values are compared. */
+  keyOf(value: string): string;
+  /** Returns when the grant of a value expires. @throws Refusal `name-not-allowed` */
+  until?(value: string, rights: RightsBesideHosts): number;
+}
+
+function badCommonNames(problem: string): SwarmkeepError {
+  return new SwarmkeepError(`the common names cannot be used: ${problem}`, {
+    kind: "usage",
+    code: "bad-common-name",
+    advice:
+      "Choose a column or a pattern that gives each device a name of its own, or correct the inventory with `swarmkeep fleet inventory`.",
+  });
+}
+
+function badHosts(problem: string): SwarmkeepError {
+  return new SwarmkeepError(`the host names or addresses cannot be used: ${problem}`, {
+    kind: "usage",
+    code: "bad-host-name",
+    advice:
+      "Choose another column or pattern with `swarmkeep fleet host-names`, or correct the inventory with `swarmkeep fleet inventory`.",
+  });
+}
+
+const HOSTS = { needs: "listed-names", isRequired: false, bad: badHosts, until: ownNameUntil } as const;
+
+export const SETTINGS: Readonly<Record<SettingName, Setting>> = {
+  serialNumbers: {
+    kind: SERIALS,
+    isRequired: false,
+    bad: badSerials,
+    valueOf(text, index) {
+      if (!SERIALS.isValue(text))
+        throw badSerials(`a certificate cannot contain ${quotedText(text)} of device ${index}`);
+      if (imitatesAttribute(text)) throw badSerials(`${quotedText(text)} of device ${index} contains OU= or CN=`);
+      return text;
+    },
+    keyOf: labelOfSerial,
+  },
+  commonNames: {
+    kind: COMMON_NAMES,
+    isRequired: true,
+    bad: badCommonNames,
+    valueOf: (text) => text,
+    keyOf: (value) => value.toLowerCase(),
+    until: commonNameUntil,
+  },
+  dnsNames: {
+    ...HOSTS,
+    kind: DNS_NAMES,
+    valueOf(text, index) {
+      // Convert only ASCII letters: `toLowerCase` would turn the Kelvin sign (U+212A) into "k".
+      const name = text.replace(/[A-Z]/g, (letter) => letter.toLowerCase()).replace(/\.$/, "");
+      if (DNS_NAMES.isValue(name)) return name;
+      throw badHosts(
+        `${quotedText(text)} of device ${index} is not a DNS name of up to ${MAXIMUM_LISTED_NAME} characters in a domain of your own`,
+      );
+    },
+    keyOf: (value) => value,
+  },
+  addresses: {
+    ...HOSTS,
+    kind: IP_ADDRESSES,
+    valueOf(text, index) {
+      const address = addressBytes(text);
+      if (address !== undefined) return addressText(address);
+      throw badHosts(`${quotedText(text)} of device ${index} is not one IPv4 or IPv6 address`);
+    },
+    keyOf: (value) => value,
+  },
+};
+
+function cellOf(device: InventoryDevice, heading: string): string | undefined {
+  if (heading === "index") return String(device.index);
+  const column = Object.keys(device.columns).find((one) => isSameHeading(one, heading));
+  // Serial number, MAC address and name are stored without their original headings, so match them by meaning.
+  const label = column === undefined ? LABELS.find((one) => certaintyOf(one, heading) > 0) : undefined;
+  return (column === undefined ? label && device[label] : device.columns[column]) || undefined;
+}
+
+/** Fills in a template for a device, or describes the value that the device lacks. */
+export function filled(template: string, device: InventoryDevice): { text: string } | { lack: string } {
+  let missing: string | undefined;
+  const text = template.replace(
+    /\{([^{}]+)\}/g,
+    (_, heading: string) => cellOf(device, heading) ?? (missing ??= heading),
+  );
+  if (missing === undefined) return { text };
+  const headings = Object.keys(device.columns).filter((one) => device.columns[one]);
+  const present = ["index", ...LABELS.filter((one) => device[one]), ...headings].map((one) => quotedText(one));
+  return { lack: `device ${device.index} has no value for ${quotedText(missing)}, only for ${present.join(", ")}` };
+}

@@ -1,0 +1,78 @@
+/** The values of one setting in one fleet: those that the registrar has stored, and the planned changes. */
+import { pageOf } from "../ca/core/names/device-page.js";
+import { type SerialNumbers, type StoredSerials, storedSerials } from "./serial-file.js";
+import type { Setting } from "./setting-kinds.js";
+
+function byKey(values: SerialNumbers, { keyOf }: Setting): Map<string, number[]> {
+  const indexes = new Map<string, number[]>();
+  for (const [index, value] of values) {
+    const key = keyOf(value);
+    if (indexes.get(key)?.push(index) === undefined) indexes.set(key, [index]);
+  }
+  return indexes;
+}
+
+export class SettingTable {
+  readonly setting: Setting;
+  readonly fleetId: number;
+  readonly stored: StoredSerials;
+  /** New values by device index; an empty text removes a value. */
+  readonly changed = new Map<number, string>();
+  /** The pages of all devices that were passed to `set`, changed or not. */
+  readonly pages = new Set<number>();
+  #holders: ReadonlyMap<string, readonly number[]> | undefined;
+  #claimants: ReadonlyMap<string, readonly number[]> | undefined;
+
+  constructor(setting: Setting, fleetId: number, stored: StoredSerials) {
+    [this.setting, this.fleetId, this.stored] = [setting, fleetId, stored];
+  }
+
+  static async open(folder: string, setting: Setting, fleetId: number): Promise<SettingTable> {
+    return new SettingTable(setting, fleetId, await storedSerials(folder, fleetId, setting.kind));
+  }
+
+  set(index: number, value: string): void {
+    this.pages.add(pageOf(index));
+    this.#claimants = undefined;
+    if (value === (this.stored.serials.get(index) ?? "")) this.changed.delete(index);
+    else this.changed.set(index, value);
+  }
+
+  /** Returns a device's value after the changes. */
+  valueOf(index: number): string | undefined {
+    return (this.changed.get(index) ?? this.stored.serials.get(index)) || undefined;
+  }
+
+  /** Yields the devices that have a value after the changes: first those that have had it before. */
+  *holdersOf(key: string): Generator<number> {
+    this.#holders ??= byKey(this.stored.serials, this.setting);
+    for (const index of this.#holders.get(key) ?? []) if (!this.changed.has(index)) yield index;
+    yield* this.#claimantsOf(key);
+  }
+
+  *#claimantsOf(key: string): Generator<number> {
+    this.#claimants ??= byKey(this.changed, this.setting);
+    for (const index of this.#claimants.get(key) ?? []) if (this.changed.has(index)) yield index;
+  }
+
+  /**
+   * Drops each change that would give a device the value of another. Such a device keeps its stored value, which a
+   * third device may in turn have wanted. Devices can exchange their values.
+   * @param holderOf returns the device that is entitled to a value
+   * @returns the problem of each dropped change, by device index
+   */
+  dropConflicts(holderOf: (key: string) => number | undefined): Map<number, string> {
+    const problems = new Map<number, string>();
+    const waiting = [...this.changed.keys()];
+    for (const index of waiting) {
+      const value = this.changed.get(index);
+      const holder = value ? holderOf(this.setting.keyOf(value)) : undefined;
+      if (holder === undefined || holder === index) continue;
+      problems.set(index, `devices ${holder} and ${index} would both be ${value}`);
+      this.changed.delete(index);
+      const kept = this.stored.serials.get(index);
+      for (const other of kept === undefined ? [] : this.#claimantsOf(this.setting.keyOf(kept))) waiting.push(other);
+    }
+    return problems;
+  }
+}

@@ -1,0 +1,322 @@
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { Wallet, getBytes, toBeHex } from "ethers";
+
+import { encodeOwnCapabilities } from "../../src/base/compat/peer.js";
+import { encodeCbor } from "../../src/base/encoding/cbor.js";
+import { refused } from "../../src/base/statements/errors.js";
+import { quorumOf } from "../../src/base/statements/quorum.js";
+import {
+  COMMON_NAMES,
+  DNS_NAMES,
+  type DevicePage,
+  IP_ADDRESSES,
+  PAGE_DEVICES,
+  type PageKind,
+  SERIALS,
+  decodeDevicePage,
+  decodeDevicePages,
+} from "../../src/ca/core/names/device-page.js";
+import type { RightsBesideHosts } from "../../src/ca/core/names/name-grants.js";
+import { type BatchFolder, openBatchFolder } from "../../src/fleet/batch-folder.js";
+import {
+  MAXIMUM_PROBLEMS,
+  type SettingsContext,
+  type SettingsReport,
+  checkDeviceSettings,
+  updateDeviceSettings,
+} from "../../src/fleet/device-settings.js";
+import { provisionBatch } from "../../src/fleet/factory.js";
+import { saveInventory } from "../../src/fleet/inventory/import.js";
+import { InventoryWriter } from "../../src/fleet/inventory/inventory-file.js";
+import { storeSerials } from "../../src/fleet/serial-file.js";
+import type { SettingChoices } from "../../src/fleet/settings-plan.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { TEST_MESH } from "../base/runtime/test-mesh-file.js";
+import { ed25519Holder } from "../ca/core/fixtures.js";
+import { codeOf, errorOf } from "../errors.js";
+
+const KINDS = [SERIALS, COMMON_NAMES, DNS_NAMES, IP_ADDRESSES];
+const OWN = ["CN=*", "example.test", "10.0.0.0/16", "fd00::/32"];
+const RIGHTS: RightsBesideHosts = {
+  registrar: "own",
+  permitted: [...OWN, "other.test", "10.1.0.0/16"],
+  hosts: ["10.0.0.200"],
+  grants: [
+    ...OWN.map((space) => ({ grantId: 1, registrar: "own", space, expiry: 2 ** 32 })),
+    ...["other.test", "10.1.0.0/16"].map((space) => ({ grantId: 2, registrar: "other", space, expiry: 2 ** 32 })),
+  ],
+};
+const ALL = { serialNumbers: "inventory", commonNames: "{name}", dnsNames: "{Host}", addresses: "{IP}" } as const;
+const WALLET = new Wallet(`0x${"11".repeat(32)}`);
+const ACCOUNTS = [1, 2, 3, 4].map((seat) => toBeHex(seat, 20));
+const { key } = ed25519Holder("settings");
+
+/** @param rows `serial,name,Host,IP` */
+function inventoryOf(rows: readonly string[]): Uint8Array {
+  const writer = new InventoryWriter();
+  for (const [serial = "", ...others] of rows.map((row) => row.split(","))) writer.add([serial, "", ...others]);
+  return writer.finish(["Host", "IP"]);
+}
+
+/** A registrar's folder, and a committee whose first member keeps the pages that it gets. */
+class Site {
+  readonly revoked = new Set<number>();
+  readonly uploads: (DevicePage & { readonly kind: PageKind })[] = [];
+  member: "current" | "outdated" | "failing" = "current";
+  readonly path: string;
+  #base = 0;
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  get #context(): SettingsContext {
+    const requestTo =
+      (seat: number) =>
+      async ({ path, body }: { path: string; body?: Uint8Array }) => {
+        if (body === undefined) return { body: this.member === "outdated" ? encodeCbor([]) : encodeOwnCapabilities() };
+        if (this.member === "failing") throw refused("overloaded", "it is busy", "Wait.");
+        const kind = KINDS.find((one) => one.path === path) as PageKind;
+        if (seat === 1)
+          this.uploads.push(...decodeDevicePages(body).map((page) => ({ ...decodeDevicePage(page, kind), kind })));
+        return {};
+      };
+    const contracts = { groupKeys: { committee: async () => ACCOUNTS }, registry: { candidates: async () => [] } };
+    return {
+      ledger: { contracts, separator: () => new Uint8Array(32) },
+      registrar: { folder: { path: this.path }, wallet: WALLET },
+      validators: {
+        members: ACCOUNTS.map((account, i) => ({ seat: i + 1, account: getBytes(account) })),
+        quorum: quorumOf(4),
+        client: ({ seat }: { seat: number }) => ({ request: requestTo(seat) }),
+      },
+      rights: async () => RIGHTS,
+      isRevoked: (index: number) => this.revoked.has(index),
+    } as never;
+  }
+
+  /** Returns the values that the member has, as `index=value`. */
+  values(kind: PageKind): string {
+    const pages = new Map(this.uploads.filter((one) => one.kind === kind).map((one) => [one.page, one.values]));
+    const all = [...pages].flatMap(([page, values]) =>
+      values.flatMap((value, i) => (value === "" ? [] : `${page * PAGE_DEVICES + i}=${value}`)),
+    );
+    return all.join(" ");
+  }
+
+  /** Checks, registers and names a batch, whose name is its first index. */
+  async append(rows: readonly string[], fleetId = 1): Promise<SettingsReport> {
+    const base = this.#base;
+    this.#base += 256;
+    const batch = await provisionBatch(join(this.path, "batches", String(base)), {
+      mesh: TEST_MESH,
+      lots: [{ join: "csr", publicKeys: rows.map(() => key) }],
+      base,
+      deviceClass: 0,
+      scope: "grp:city",
+      lifetimeSeconds: 3_600,
+      periodSeconds: 3_600,
+      validators: [],
+      accounts: [],
+      deliveries: 0,
+      inventory: inventoryOf(rows),
+    } as never);
+    const request = { fleetId, batch: String(base) };
+    await checkDeviceSettings(this.#context, request);
+    await batch.save({ ...batch.facts, registered: { fleetId, batch: 0 } });
+    return updateDeviceSettings(this.#context, request);
+  }
+
+  update(choices?: SettingChoices, fleetId = 1): Promise<SettingsReport> {
+    return updateDeviceSettings(this.#context, { fleetId, ...(choices && { choices }) });
+  }
+
+  /** Replaces the inventory of the first batch. */
+  async edit(rows: readonly string[]): Promise<SettingsReport> {
+    const batch: BatchFolder = await openBatchFolder(join(this.path, "batches", "0"));
+    await saveInventory(batch, inventoryOf(rows));
+    return this.update();
+  }
+}
+
+const [A, B] = ["A1,pump,Pump.Example.Test.,10.0.0.1", "B2,valve,valve.example.test,FD00:0::2"];
+
+async function siteWith(choices?: SettingChoices, rows = [A, B]): Promise<Site> {
+  const site = new Site(await scratchFolder());
+  await site.append(rows);
+  if (choices !== undefined) await site.update(choices);
+  return site;
+}
+
+const problemsOf = ({ problems }: SettingsReport): string[] =>
+  problems.map(({ setting, device }) => `${setting} ${device}`);
+
+describe("the settings of a fleet's devices", () => {
+  after(removeScratchFolders);
+
+  it("sends every setting of a later batch, and no page of an earlier one", async () => {
+    const site = await siteWith(ALL);
+    const before = site.uploads.length;
+    const report = await site.append(["C3,fan,fan.example.test,10.0.0.3"]);
+    expect(report).to.deep.include({
+      changed: { serialNumbers: 1, commonNames: 1, dnsNames: 1, addresses: 1 },
+      problems: [],
+    });
+    expect(site.uploads.slice(before).map(({ page }) => page)).to.deep.equal([2, 2, 2, 2]);
+    expect(KINDS.map((kind) => site.values(kind))).to.deep.equal([
+      "0=A1 1=B2 256=C3",
+      "0=pump 1=valve 256=fan",
+      "0=pump.example.test 1=valve.example.test 256=fan.example.test",
+      "0=10.0.0.1 1=fd00::2 256=10.0.0.3",
+    ]);
+    await site.update();
+    expect(site.uploads).to.have.length(before + 4);
+  });
+
+  it("sends nothing for a fleet without settings", async () => {
+    const site = await siteWith();
+    await site.update();
+    expect(site.uploads).to.deep.equal([]);
+  });
+
+  it("registers the serial numbers that a pattern needs, and reports a device without one", async () => {
+    const site = await siteWith(undefined, [A, ",valve"]);
+    const report = await site.update({ hostPatterns: ["{serial}.example.test"] });
+    expect(problemsOf(report)).to.deep.equal(["serialNumbers 1", "hostPatterns 1"]);
+    expect(problemsOf(await site.append(["C3", "D#4"]))).to.deep.equal(["serialNumbers 257", "hostPatterns 257"]);
+    expect(site.values(SERIALS)).to.equal("0=A1 256=C3");
+    expect(await codeOf(site.update({ serialNumbers: "inventory" }))).to.equal("bad-serials");
+  });
+
+  it("continues the serial numbers that an earlier version has stored", async () => {
+    const site = await siteWith(undefined, [A]);
+    await storeSerials(site.path, 1, { issued: 1, serials: new Map([[0, "A1"]]) });
+    await site.append([B]);
+    expect(site.values(SERIALS)).to.equal("256=B2");
+  });
+
+  it("changes only the listed devices for a table of serial numbers, and keeps a removal", async () => {
+    const site = await siteWith({ serialNumbers: new Map([[0, "X9"]]), commonNames: "cn-{serial}" });
+    await site.append(["C3", "D4"]);
+    await site.update({ serialNumbers: new Map([[256, ""]]) });
+    await site.update();
+    expect(site.values(SERIALS)).to.equal("0=X9 257=D4");
+    expect(site.values(COMMON_NAMES)).to.equal("0=cn-X9 1=cn-B2 256=cn-C3 257=cn-D4");
+    expect(await codeOf(site.update({ serialNumbers: new Map([[1, "x9"]]) }))).to.equal("bad-serials");
+  });
+
+  it("refuses a batch that repeats a value of a device, until that device is revoked", async () => {
+    const site = await siteWith(ALL);
+    const rows = ["a1,x,x.example.test", "X,PUMP,x.example.test", "X,x,pump.example.test", "X,x,,10.0.0.1"];
+    for (const row of rows)
+      expect((await errorOf(site.append([row]))).message, row).to.match(/devices 0 and \d+ would/);
+    site.revoked.add(0);
+    expect((await site.append([A])).problems).to.deep.equal([]);
+    expect(KINDS.map((kind) => site.values(kind))).to.satisfy((all: string[]) =>
+      all.every((one) => one.includes("1280=")),
+    );
+    expect((await site.update(ALL)).problems).to.deep.equal([]);
+    expect((await errorOf(site.append([A]))).message).to.contain("devices 1280 and 1536");
+  });
+
+  it("keeps names and addresses apart across fleets, and from the names of patterns", async () => {
+    const site = await siteWith({
+      hostPatterns: ["{serial}.example.test", "d{index}.example.test"],
+      addresses: "{IP}",
+    });
+    const others = async (row: string, choices: SettingChoices, fleetId: number): Promise<string> => {
+      await site.append([row], fleetId);
+      return codeOf(site.update(choices, fleetId));
+    };
+    expect(await others("X,x,a1.example.test", { dnsNames: "{Host}" }, 2)).to.equal("bad-host-name");
+    expect(await others("X,x,d1.example.test", { dnsNames: "{Host}" }, 3)).to.equal("bad-host-name");
+    expect(await others("X,x,,10.0.0.1", { addresses: "{IP}" }, 4)).to.equal("bad-host-name");
+    expect(await others("B2", { hostPatterns: ["{serial}.example.test"] }, 5)).to.equal("bad-host-name");
+    expect(await others("X,x,d9.example.test", { dnsNames: "{Host}" }, 6)).to.equal("done");
+    expect((await errorOf(site.append(["D9"]))).message).to.contain("devices 1280 and 1536 would both be d9.example");
+    expect((await errorOf(site.update({ dnsNames: "{Host}" }))).message).to.contain("2 patterns and a column");
+  });
+
+  it("refuses what validators would not certify, and names the value", async () => {
+    const site = await siteWith({ dnsNames: "{Host}", addresses: "{IP}" });
+    const long = `${"a".repeat(52)}.example.test`;
+    const cases = {
+      "bad-host-name": [
+        "*.example.test,",
+        "10.0.0.9,",
+        "\u212a.example.test,",
+        `${long},`,
+        "a.swarm.internal,",
+        ",10.0.0.0/24",
+        ",010.0.0.9",
+      ],
+      "name-not-allowed": ["a.other.test,", "a.example.org,", ",10.1.0.9", ",10.0.0.200"],
+    };
+    for (const [code, rows] of Object.entries(cases)) {
+      for (const cells of rows) {
+        const error = await errorOf(site.append([`X,x,${cells}`]));
+        expect([error.code, error.message.includes(cells.replace(",", "").slice(0, 30))], cells).to.deep.equal([
+          code,
+          true,
+        ]);
+      }
+    }
+    expect((await errorOf(site.update({ addresses: "{Adress}" }))).message).to.contain('no value for "Adress"');
+  });
+
+  it("follows a changed inventory, in which devices may exchange or lose their values", async () => {
+    const site = await siteWith(ALL);
+    const report = await site.edit(["A1,valve,valve.example.test,", "B2,pump,pump.example.test,10.0.0.1"]);
+    expect(problemsOf(report)).to.deep.equal(["addresses 0"]);
+    expect(site.values(DNS_NAMES)).to.equal("0=valve.example.test 1=pump.example.test");
+    expect([site.values(COMMON_NAMES), site.values(IP_ADDRESSES)]).to.deep.equal(["0=valve 1=pump", "1=10.0.0.1"]);
+    await site.update({ dnsNames: false });
+    await site.append(["C3,fan,fan.example.test"]);
+    expect(site.values(DNS_NAMES)).to.equal("");
+  });
+
+  it("leaves a device its value if the new one is taken, and gives that value to no other", async () => {
+    const rows = (...last: number[]): string[] => last.map((one) => `,,,10.0.0.${one}`);
+    const site = await siteWith({ addresses: "{IP}" }, rows(1, 2, 3, 4));
+    expect(problemsOf(await site.edit(rows(2, 3, 3, 5)))).to.deep.equal(["addresses 1", "addresses 0"]);
+    expect(site.values(IP_ADDRESSES)).to.equal("0=10.0.0.1 1=10.0.0.2 2=10.0.0.3 3=10.0.0.5");
+  });
+
+  it("reports pages that the validators have not accepted, and sends them with the next update", async () => {
+    const site = await siteWith({ commonNames: "{name}" });
+    site.member = "failing";
+    const { problems } = await site.append(["C3,fan"]);
+    expect(problems.map(({ device, code }) => [device, code])).to.deep.equal([[null, "too-few-validators"]]);
+    expect(await codeOf(site.update({ serialNumbers: "inventory" }))).to.equal("too-few-validators");
+    site.member = "current";
+    await site.append(["D4,door"]);
+    expect(site.values(COMMON_NAMES)).to.equal("0=pump 1=valve 256=fan 512=door");
+    expect(site.values(SERIALS)).to.equal("0=A1 1=B2 256=C3 512=D4");
+  });
+
+  it("dates a page later than its previous version, and new pages not ahead of the clock", async () => {
+    const site = await siteWith({ commonNames: "n{index}" });
+    for (let i = 0; i < 8; i++) await site.append([A]);
+    expect(site.uploads.at(-1)?.issued).to.be.at.most(Date.now() / 1000);
+    await site.update({ commonNames: false });
+    await site.update({ commonNames: "m{index}" });
+    const times = site.uploads.filter(({ page }) => page === 2).map(({ issued }) => issued);
+    expect(new Set(times).size).to.equal(3);
+  });
+
+  it("stores no choice of a column while the committee is too old for it", async () => {
+    const site = await siteWith();
+    site.member = "outdated";
+    expect(await codeOf(site.update({ addresses: "{IP}" }))).to.equal("members-outdated");
+    await site.append(["C3,fan,,10.0.0.3"]);
+    expect(site.uploads).to.deep.equal([]);
+  });
+
+  it("counts all problems, and lists the first", async () => {
+    const site = await siteWith({ addresses: "{IP}" });
+    const { problems, problemCount } = await site.append(Array.from({ length: 150 }, () => "X"));
+    expect([problems.length, problemCount]).to.deep.equal([MAXIMUM_PROBLEMS, 150]);
+  });
+});
