@@ -31,7 +31,7 @@ export async function makeAcmeCredential(
   ledger: MeshLedger,
   wallet: Account,
   batch: BatchFolder,
-  order: Pick<CodeRequest, "index" | "scope" | "lifetimeSeconds">,
+  order: Pick<CodeRequest, "index" | "scope" | "lifetimeSeconds" | "note">,
 ): Promise<AcmeCredential> {
   const { fleetId, scope } = await expectX509Device(ledger, batch, order);
   const since = await registrarSince(ledger, fleetId);
@@ -50,6 +50,7 @@ export async function makeAcmeCredential(
   // cannot also be used as an EST code.
   const code = { codeHash: publicKeyOf(secret), keyHash: new Uint8Array(32) };
   const codes: readonly EnrolmentCode[] = [{ index: order.index, ...code, deviceClass: CREDENTIAL_FORM.bound, scope }];
+  await order.note?.(codes);
   const values = { fleetId, codesHash: hashOfCodeList(codes, since), expiry };
   const signature = await signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
   const credential = encodeEnrolmentCodes({ fleetId, expiry, codes, signature });

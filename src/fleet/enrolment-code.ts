@@ -52,6 +52,8 @@ export interface CodeRequest {
   /** Defaults to the batch's scope. */
   readonly scope?: string;
   readonly lifetimeSeconds: number;
+  /** Gets the hashes before they leave this process. */
+  readonly note?: (codes: readonly Pick<EnrolmentCode, "index" | "codeHash">[]) => Promise<void>;
 }
 
 export interface GivenCode {
@@ -155,7 +157,7 @@ async function unrevoked(ledger: MeshLedger, base: number, count: number): Promi
 }
 
 /** Devices of one batch that may have codes, and the ledger's facts about their fleet. */
-export interface CheckedCodeRequest extends Pick<CodeRequest, "key" | "lifetimeSeconds"> {
+export interface CheckedCodeRequest extends Pick<CodeRequest, "key" | "lifetimeSeconds" | "note"> {
   readonly fleetId: number;
   readonly scope: string;
   /** The result of `registrarSince`. */
@@ -195,6 +197,7 @@ export async function sendCodes(
   for (let from = 0; from < order.indexes.length; from += MAXIMUM_CODES) {
     const indexes = order.indexes.slice(from, from + MAXIMUM_CODES);
     const codes = indexes.map((index) => ({ index, deviceClass, scope, ...codeFor(index) }));
+    await order.note?.(codes);
     const values = { fleetId, codesHash: hashOfCodeList(codes, since), expiry };
     const signature = await signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
     const body = encodeEnrolmentCodes({ fleetId, expiry, codes, signature });

@@ -12,6 +12,7 @@
  * batches/NAME/    a batch of devices (batch-folder.ts)
  * shards/          the generator of shards (src/shards/client/registrar/shard-folder.ts)
  * locks/           the turn to send a transaction of the account; in `revocations`, that to revoke, hold or release
+ * audit/           the audit record, with a lock of its own (src/registrar/audit/store.ts)
  * ```
  *
  * The folder's lock covers batches and the master. The shards of each fleet have a lock of their own, and the other
@@ -261,7 +262,7 @@ export async function openSharedRegistrar(
 }
 
 function isUnderFolderLock([first, second = ""]: readonly string[]): boolean {
-  if (first !== "shards") return first !== "locks" && first !== "spending" && first !== "payments";
+  if (first !== "shards") return !["locks", "spending", "payments", "audit"].includes(first ?? "");
   return second !== "locks" && fleetOfFile(second) === undefined;
 }
 

@@ -6,6 +6,7 @@ import type { MeshLedger } from "../committee/client/ledger.js";
 import { batchesOfDevices, expectRegistrar } from "../fleet/registrar.js";
 import { heldAlready, holdDevices, partsToHold, revokedAlready } from "../fleet/revocation.js";
 import type { Receipt } from "../ledger/sender.js";
+import { authorOf, noteOrder } from "./audit/orders.js";
 import type { Connection } from "./connections.js";
 import { findIndexes } from "./devices.js";
 import type { ChangeResult, DevicesRequest, PartRunner, SentTransaction } from "./operations/changes.js";
@@ -18,6 +19,13 @@ const PATIENCE_MILLISECONDS = 60_000;
 /** Maximum number of devices named in an error. */
 const NAMED = 10;
 
+interface Change<Kind> {
+  readonly kind: Kind;
+  /** Who orders it, for the audit record. */
+  readonly author: string;
+  readonly runPart: PartRunner | undefined;
+}
+
 /**
  * Finds the devices, and runs `work` while no other revocation or hold of this folder is under way, so that the states
  * which it reads stay true. It does not wait for the folder's turn: a revocation must not queue behind a large batch.
@@ -25,10 +33,11 @@ const NAMED = 10;
 export function changeListing<T extends object>(
   session: RegistrarSession,
   request: DevicesRequest,
-  work: (connection: Connection, indexes: readonly number[]) => Promise<T>,
+  work: (connection: Connection, indexes: readonly number[], author: string) => Promise<T>,
 ): Promise<T & Pick<ChangeResult, "warnings">> {
   return session.connected(async (connection) => {
     expectWhole(request.devices.length, "the number of devices", MAXIMUM_DEVICES, 1);
+    const author = authorOf(request);
     const { indexes, warnings } = await findIndexes(session.registrar, request.devices, request);
     const folder = session.registrar.folder.file("locks", "revocations");
     await makeFolder(folder);
@@ -36,7 +45,7 @@ export function changeListing<T extends object>(
       if (!(error instanceof SwarmkeepError && error.code === "folder-locked")) throw error;
     });
     try {
-      return { ...(await work(connection, indexes)), warnings };
+      return { ...(await work(connection, indexes, author)), warnings };
     } finally {
       await lock?.release();
     }
@@ -48,15 +57,21 @@ export function changeListing<T extends object>(
  * are skipped when the request is repeated.
  */
 export async function inParts<T>(
-  { account }: RegistrarSession,
+  { account, registrar }: RegistrarSession,
   ledger: MeshLedger,
-  { parts, runPart }: { readonly parts: readonly (readonly number[])[]; readonly runPart: PartRunner | undefined },
+  {
+    kind,
+    author,
+    parts,
+    runPart,
+  }: Change<"revocation" | "hold" | "release"> & { readonly parts: readonly (readonly number[])[] },
   work: (part: readonly number[]) => Promise<T>,
 ): Promise<T[]> {
   // A single transaction fails as a whole. With several, a foreign device has to be found before the first.
   if (parts.length > 1) await expectRegistrar(ledger, parts.flat(), account);
   const done: T[] = [];
   for (const [i, devices] of parts.entries()) {
+    await noteOrder(registrar.folder, author, kind, devices, ledger);
     const send = (): Promise<T> => work(devices);
     done.push(await (runPart?.({ number: i + 1, parts: parts.length, devices }, send) ?? send()));
   }
@@ -67,7 +82,7 @@ export async function inParts<T>(
 export async function changeHolds(
   session: RegistrarSession,
   { ledger }: Connection,
-  { kind, indexes, runPart }: { kind: "hold" | "release"; indexes: readonly number[]; runPart: PartRunner | undefined },
+  { kind, author, indexes, runPart }: Change<"hold" | "release"> & { readonly indexes: readonly number[] },
 ): Promise<Omit<ChangeResult, "warnings"> & { readonly changed: readonly number[] }> {
   const [revoked, held] = await Promise.all([
     revokedAlready(ledger, indexes),
@@ -79,7 +94,7 @@ export async function changeHolds(
   if (changed.length === 0) return { changed, already, transactions: [] };
   const parts = await partsToHold(ledger, changed);
   const receipts = await session.sending({ ledger }, (sender) =>
-    inParts(session, ledger, { parts, runPart }, (part) => holdDevices(ledger, sender, kind, part)),
+    inParts(session, ledger, { kind, author, parts, runPart }, (part) => holdDevices(ledger, sender, kind, part)),
   );
   return { changed, already, transactions: receipts.map(transactionOf) };
 }

@@ -12,6 +12,11 @@ export type DeviceName = string | number;
 export interface Confined {
   /** Limits the operation to these fleets. Other fleets, with their batches and devices, appear not to exist. */
   readonly withinFleets?: readonly number[] | undefined;
+  /**
+   * Who orders a code, a revocation, a hold or a release, for the audit record: up to 200 characters, such as
+   * `ticket:4711`. By default `user:` and the name of the process's user.
+   */
+  readonly orderedBy?: string | undefined;
 }
 
 export function isWithin({ withinFleets }: Confined, fleet: number | bigint | undefined): boolean {

@@ -128,6 +128,10 @@ export const twinEndMark = (entry: Entry, end: number): Entry => `${withoutKey(e
 export const twinEndOf = (entry: Entry): number | undefined =>
   entry.startsWith(TWIN_END, 64) ? numberAt(entry, 59, 5) : undefined;
 
+/** The beginning of the key field in a note (`notes.ts`), which is otherwise a mark 4. */
+export const NOTE_START = "f".repeat(9);
+export const isNote = (entry: Entry): boolean => entry.startsWith(NOTE_START, 64) && entry.endsWith("04");
+
 export function certificateOf(entry: Entry): CertificateEntry {
   return {
     index: deviceOf(entry),
@@ -161,7 +165,7 @@ export interface RefusalEntry extends Pick<SwarmkeepError, "code" | "message" | 
 const TEXT_BYTES = { code: 35, message: 232, advice: 232 } as const;
 
 /** Replaces all but printable ASCII, since the texts quote requests, come from single members, and reach terminals. */
-const printable = (text: string): string => text.replace(/[^ -~]/g, "?");
+export const printable = (text: string): string => text.replace(/[^ -~]/g, "?");
 
 function textDigits(text: string, bytes: number): string {
   const cut = text.length > bytes ? `${text.slice(0, bytes - 3)}...` : text;

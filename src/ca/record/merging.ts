@@ -13,6 +13,7 @@ import {
   hearsayOf,
   isHearsay,
   isMark,
+  isNote,
   ownWayOf,
   twinEndOf,
   withoutWay,
@@ -233,13 +234,14 @@ export function confirmedClaims(reports: readonly Entries[], { n, f }: Pick<Quor
 /**
  * Returns the certificates that more than f members report, ascending, with their marks: the notes that a certificate
  * got a twin or went through a CoAP gateway. One report is enough for a mark, since only one member sees a gateway's
- * request, and only some members sign a twin. The end of a twin needs more than f reports, like a certificate.
+ * request, and only some members sign a twin. The end of a twin and a note need more than f reports, like
+ * a certificate.
  */
 export function confirmedCertificates(counts: ReadonlyMap<Entry, number>, f: number): Entry[] {
   const [found, marks]: [Entry[], Entry[]] = [[], []];
   for (const [entry, count] of counts) {
     if (isHearsay(entry)) continue;
-    if (isMark(entry) && twinEndOf(entry) === undefined) marks.push(entry);
+    if (isMark(entry) && twinEndOf(entry) === undefined && !isNote(entry)) marks.push(entry);
     else if (count > f) found.push(entry);
   }
   const marked = new Set(marks.length === 0 ? [] : found.map(withoutWay));

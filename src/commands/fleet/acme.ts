@@ -12,6 +12,7 @@ import { withRegistrar } from "../shared/sessions.js";
 import { batchPath } from "../../registrar/batches.js";
 import { DEVICE, namedDevice } from "./named-devices.js";
 import { rightsOf } from "../../operator/names/mesh-names.js";
+import { authorOf, noteCodes } from "../../registrar/audit/orders.js";
 import { serverNameSpaces } from "../../ca/core/names/name-grants.js";
 
 interface AcmeOptions {
@@ -44,7 +45,10 @@ async function acme(context: CommandContext, options: AcmeOptions, name = ""): P
       const batch = await openBatchFolder(batchPath(registrar, name));
       const { index } = await namedDevice(context, registrar, options.device, name);
       const order = { index, lifetimeSeconds, ...(wanted !== undefined && { scope: wanted }) };
-      const made = await makeAcmeCredential(ledger, registrar.wallet, batch, order);
+      const made = await makeAcmeCredential(ledger, registrar.wallet, batch, {
+        ...order,
+        note: (codes) => noteCodes(registrar.folder, authorOf(), "acme-credential", codes),
+      });
       const { keyId, hmacKey, scope, expiry } = made;
       const label = meshLabel(registrar.mesh.meshId);
       const [deviceDomain, domain] = [deviceName(label, index), scopeDomain(label, scope)];

@@ -6,6 +6,7 @@ import type { FirstBootClient } from "../../ca/core/first-boot.js";
 import { noSuchDevice } from "../../fleet/answers/device-finder.js";
 import { type GivenCode, giveCodes } from "../../fleet/enrolment-code.js";
 import { readKeyToCertify } from "../../fleet/public-keys.js";
+import { authorOf, noteCodes } from "../audit/orders.js";
 import { openBatch } from "../batches.js";
 import { findDevices } from "../devices.js";
 import { type Confined, type DeviceName, conflict, expectWhole } from "../requests.js";
@@ -56,6 +57,7 @@ export async function code(session: RegistrarSession, request: CodeRequest): Pro
   if (device === undefined && request.key !== undefined)
     throw conflict("a key needs one device", "Name the device, or leave the key out.");
   const key = typeof request.key === "string" ? await readKeyToCertify(Buffer.from(request.key), "key") : request.key;
+  const author = authorOf(request);
   const order = {
     lifetimeSeconds: expectWhole(lifetimeSeconds, "lifetimeSeconds", undefined, 1),
     ...(scope !== undefined && { scope: checkedScope(scope) }),
@@ -72,6 +74,7 @@ export async function code(session: RegistrarSession, request: CodeRequest): Pro
     const given = await turn.connected(async ({ ledger, validators }) =>
       giveCodes(ledger, await validators(), registrar.wallet, batch, {
         ...order,
+        note: (codes) => noteCodes(registrar.folder, author, "code", codes),
         ...(found && { index: found.index }),
       }),
     );

@@ -27,9 +27,14 @@ export function release(
   request: DevicesRequest,
   runPart?: PartRunner,
 ): Promise<ReleaseResult> {
-  return changeListing(session, request, async (connection, indexes) => {
+  return changeListing(session, request, async (connection, indexes, author) => {
     const { bitmap } = (await readMeshState(connection.ledger, { contracts: ["attestations"] })).projection;
-    const { changed, ...result } = await changeHolds(session, connection, { kind: "release", indexes, runPart });
+    const { changed, ...result } = await changeHolds(session, connection, {
+      kind: "release",
+      author,
+      indexes,
+      runPart,
+    });
     return { released: changed, heldForAttestation: indexes.filter((index) => bitmap.isUnattested(index)), ...result };
   });
 }

@@ -35,13 +35,13 @@ export async function revoke(
   runPart?: PartRunner,
 ): Promise<RevokeResult> {
   const reason = revocationReason(request.reason ?? "unspecified");
-  return changeListing(session, request, async ({ ledger, validators }, indexes) => {
+  return changeListing(session, request, async ({ ledger, validators }, indexes, author) => {
     const already = await revokedAlready(ledger, indexes);
     const revoked = without(indexes, already);
     if (revoked.length === 0) return { revoked, already, transactions: [], signedAfter: 0, minedAfter: 0 };
     const signers = await validators();
     const done = await session.sending({ ledger }, (sender) =>
-      inParts(session, ledger, { parts: partsToRevoke(revoked), runPart }, (part) =>
+      inParts(session, ledger, { kind: "revocation", author, parts: partsToRevoke(revoked), runPart }, (part) =>
         revokeDevices(ledger, signers, sender, session.registrar.wallet, { indexes: part, reason }),
       ),
     );
