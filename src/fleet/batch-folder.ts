@@ -69,6 +69,10 @@ export interface BatchFacts {
   readonly deliveries: number;
   /** Set if all its keys came from the factory's list, so that they may have factory certificates. */
   readonly hasFactoryKeys?: true;
+  /** The fleet for which the operation `add` has made the batch. That operation registers or removes it by itself. */
+  readonly lineFleet?: number;
+  /** Identifies the request with an idempotency key that has provisioned the batch. */
+  readonly mark?: string;
   /** The fleet and batch numbers on the ledger; undefined until the batch is registered. */
   readonly registered: { readonly fleetId: number; readonly batch: number } | undefined;
 }
@@ -143,6 +147,7 @@ export function manifestOf(
 
 /** Suffix of a batch folder's temporary name while it is being written. */
 const UNFINISHED = ".unfinished";
+const unfinishedPath = (path: string): string => join(dirname(path), `.${basename(path)}${UNFINISHED}`);
 
 /**
  * Creates a complete batch folder from the files that `contents` returns: all are written into a temporary folder and
@@ -156,10 +161,10 @@ export async function createBatchFolder(
   facts: BatchFacts,
   contents: (file: (...names: string[]) => string) => AsyncIterable<FolderContent>,
 ): Promise<BatchFolder> {
-  const unfinished = join(dirname(path), `.${basename(path)}${UNFINISHED}`);
+  const unfinished = unfinishedPath(path);
   try {
     await makeFolder(dirname(path));
-    if ((await readdir(dirname(path))).some((name) => join(dirname(path), name) === path)) throw batchExists(path);
+    if ((await readdir(dirname(path))).includes(basename(path))) throw batchExists(path);
     await rm(unfinished, { recursive: true, force: true });
     await mkdir(unfinished, { mode: PRIVATE_FOLDER });
     await writeTogether(
@@ -178,6 +183,18 @@ export async function createBatchFolder(
     throw systemCode(error) === "ENOTEMPTY" ? batchExists(path) : fileError(path, error);
   }
   return batchAt(path, facts);
+}
+
+/** Removes a batch whose files nobody has seen, and that cannot get on the ledger. A crash leaves all of it or none. */
+export async function discardBatch({ path }: BatchFolder): Promise<void> {
+  const unfinished = unfinishedPath(path);
+  try {
+    await rename(path, unfinished);
+    await syncFolder(dirname(path));
+    await rm(unfinished, { recursive: true });
+  } catch (error) {
+    throw fileError(path, error);
+  }
 }
 
 /** Removes batches that killed processes left incomplete in `folder`, which no other process may use. */
@@ -286,6 +303,8 @@ const FACTS = v.looseObject({
   firstBoot: v.exactOptional(v.oneOf(FIRST_BOOT_CLIENTS)),
   deliveries: v.integer(MAXIMUM_BATCH),
   hasFactoryKeys: v.exactOptional(v.literal(true)),
+  lineFleet: v.exactOptional(v.count),
+  mark: v.exactOptional(v.string()),
   registered: v.optional(v.object({ fleetId: v.safeInteger, batch: v.safeInteger })),
 });
 

@@ -64,6 +64,14 @@ export async function checkDeviceSettings(context: SettingsContext, request: Set
   await committee.expectAble(request).finally(() => committee.close());
 }
 
+/** Returns all problems for which `checkDeviceSettings` would refuse a new batch. Changes nothing. */
+export async function fatalSettingProblems(
+  context: SettingsContext,
+  request: { readonly fleetId: number; readonly batch: string },
+): Promise<PlanProblem[]> {
+  return (await plan(context, request)).problems.filter(({ isFatal }) => isFatal);
+}
+
 /**
  * Stores and sends the values that differ from the inventory, and the pages that an earlier call could not send. A
  * chosen setting is sent as a whole, as a fleet's new registrar needs it. Signatures and uploads are in proportion to

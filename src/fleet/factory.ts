@@ -62,7 +62,8 @@ export type DeviceLot =
   /** The keys were generated elsewhere. */
   | { readonly join: "identity-key" | "csr"; readonly publicKeys: Pick<readonly DeviceKey[], "length" | "at"> };
 
-export interface BatchOptions extends Pick<BatchFacts, "lastingNames" | "firstBoot">, DeliveredTrust {
+export interface BatchOptions
+  extends Pick<BatchFacts, "lastingNames" | "firstBoot" | "lineFleet" | "mark">, DeliveredTrust {
   readonly mesh: MeshFile;
   /** Fingerprint of the current root certificate, if the mesh's original root key has been replaced. */
   readonly laterRoot?: Uint8Array | undefined;
@@ -127,6 +128,8 @@ export async function provisionBatch(path: string, order: BatchOptions): Promise
     deliveries: order.deliveries ?? (count <= MAXIMUM_DELIVERIES ? count : 0),
     ...(order.firstBoot === undefined && order.lots.every((lot) => "publicKeys" in lot) && { hasFactoryKeys: true }),
     ...(order.firstBoot && { firstBoot: order.firstBoot, deliveries: 0 }),
+    ...(order.lineFleet !== undefined && { lineFleet: order.lineFleet }),
+    ...(order.mark !== undefined && { mark: order.mark }),
     registered: undefined,
   };
   try {

@@ -11,7 +11,7 @@ import { isX509Offered, serialsPerDevice } from "../ca/core/crl.js";
 import { type CrlTimes, spanOf } from "../ca/core/periods.js";
 import { hasSecondListFormat } from "../ca/core/x509/list-format.js";
 import { JOIN_METHOD } from "../base/statements/cose.js";
-import { type BatchFolder, positionsJoiningBy } from "./batch-folder.js";
+import { type BatchFacts, type BatchFolder, positionsJoiningBy } from "./batch-folder.js";
 
 /** @throws SwarmkeepError `no-such-fleet` */
 export async function policyOf(ledger: MeshLedger, fleetId: number): Promise<FleetPolicy> {
@@ -91,7 +91,12 @@ export function expectCsrPermitted(policy: FleetPolicy, what: string): void {
 export async function expectBatchFits(batch: BatchFolder, policy: FleetPolicy): Promise<void> {
   if ((await positionsJoiningBy(batch, JOIN_METHOD.csr)).length > 0)
     expectCsrPermitted(policy, "devices of this batch");
-  const { scope, lifetimeSeconds } = batch.facts;
+  expectTermsFit(batch.facts, policy);
+}
+
+/** @throws SwarmkeepError `lifetime-too-short`, `scope-not-allowed` */
+export function expectTermsFit(terms: Pick<BatchFacts, "scope" | "lifetimeSeconds">, policy: FleetPolicy): void {
+  const { scope, lifetimeSeconds } = terms;
   const { maximumLifetime: longest, scopes } = policy;
   if (longest < lifetimeSeconds) {
     throw new SwarmkeepError(

@@ -11,6 +11,7 @@
  * restored.json    the time of the last restore, or of the copy from another folder
  * batches/NAME/    a batch of devices (batch-folder.ts)
  * shards/          the generator of shards (src/shards/client/registrar/shard-folder.ts)
+ * requests/        requests with an idempotency key, under locks of their own (src/registrar/idempotency)
  * locks/           the turn to send a transaction of the account; in `revocations`, that to revoke, hold or release
  * audit/           the audit record, with a lock of its own (src/registrar/audit/store.ts)
  * ```
@@ -51,6 +52,7 @@ import { removeUnfinishedBatches } from "./batch-folder.js";
 
 export const REGISTRAR_ROLE = "registrar";
 export const INITIAL_GRANT_FILE = "initial-grant.json";
+export const REQUESTS_FOLDER = "requests";
 const FILE = {
   seal: "seal.json",
   account: "account.json",
@@ -262,7 +264,7 @@ export async function openSharedRegistrar(
 }
 
 function isUnderFolderLock([first, second = ""]: readonly string[]): boolean {
-  if (first !== "shards") return !["locks", "spending", "payments", "audit"].includes(first ?? "");
+  if (first !== "shards") return !["locks", "spending", "payments", "audit", REQUESTS_FOLDER].includes(first ?? "");
   return second !== "locks" && fleetOfFile(second) === undefined;
 }
 

@@ -22,7 +22,7 @@ interface ListedWord extends RevocationWord {
 }
 
 const union = ({ revoked, held, unattested }: ListedWord): bigint => revoked | held | unattested;
-const hasDevice = (bits: bigint, index: number): boolean => ((bits >> BigInt(index % WORD_BITS)) & 1n) === 1n;
+export const hasDevice = (bits: bigint, index: number): boolean => ((bits >> BigInt(index % WORD_BITS)) & 1n) === 1n;
 
 /** A device within a word that is revoked or on hold. */
 export interface ListedBit {

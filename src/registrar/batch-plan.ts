@@ -8,7 +8,7 @@ import { KEY_TYPE, type KeyType } from "../base/statements/cose.js";
 import { scopeContains } from "../base/statements/scope.js";
 import { JOIN_METHOD_BITS, type JoinMethod } from "../ca/client/provisioning/provisioning.js";
 import { FIRST_BOOT_CLIENTS, type FirstBootClient, NO_KEY } from "../ca/core/first-boot.js";
-import { MAXIMUM_LASTING_NAMES } from "../fleet/batch-folder.js";
+import { type BatchFolder, MAXIMUM_LASTING_NAMES } from "../fleet/batch-folder.js";
 import { type BatchOptions, type DeviceLot, expectBatchSize, provisionBatch } from "../fleet/factory.js";
 import { grantedScopes } from "../fleet/grants.js";
 import { RowLocations } from "../fleet/inventory/device-list.js";
@@ -35,7 +35,7 @@ export interface BatchPlan {
   readonly name: string;
   readonly count: number;
   readonly order: Devices &
-    Pick<BatchOptions, "firstBoot" | "lastingNames" | "deviceClass" | "scope" | "lifetimeSeconds">;
+    Pick<BatchOptions, "firstBoot" | "lastingNames" | "deviceClass" | "scope" | "lifetimeSeconds" | "mark">;
   /** How `inventory` was read. */
   readonly list: ImportedList | undefined;
   readonly warnings: readonly string[];
@@ -70,9 +70,10 @@ export async function planBatch(request: ProvisionRequest): Promise<BatchPlan> {
 /** Writes the batch, in a turn. @param devicePassphrase by default the folder's */
 export function provisionPlanned(
   session: RegistrarSession,
-  { name, order, warnings }: BatchPlan,
+  plan: BatchPlan,
   devicePassphrase: string = session.passphrase,
 ): Promise<ProvisionResult> {
+  const { name, order } = plan;
   return session.inTurn(async (turn) => {
     const { registrar } = turn;
     const master = order.firstBoot ? undefined : await findMaster(registrar);
@@ -87,22 +88,33 @@ export function provisionPlanned(
         sealer: registrar.sealer,
         shardRoot: master && ((meshId, device) => deviceRoot(master, meshId, device)),
       };
-      const { facts, path } = await during("provisioning", (onProgress) =>
+      const batch = await during("provisioning", (onProgress) =>
         provisionBatch(batchPath(registrar, name), { ...options, onProgress }),
       );
-      return {
-        batch: name,
-        base: facts.base,
-        count: facts.count,
-        manifestRoot: bytesToHex(facts.manifestRoot),
-        folder: path,
-        shardRoots: master !== undefined,
-        isGranted: granted.some((scope) => scopeContains(scope, order.scope)),
-        warnings,
-      };
+      return describeBatch(plan, batch, granted, master !== undefined);
     });
     return written.finally(() => master?.close());
   });
+}
+
+/** @param granted the scopes of the registrar's grants */
+export function describeBatch(
+  plan: BatchPlan,
+  batch: BatchFolder,
+  granted: readonly string[],
+  shardRoots: boolean,
+): ProvisionResult {
+  const { base, count, manifestRoot, scope } = batch.facts;
+  return {
+    batch: plan.name,
+    base,
+    count,
+    manifestRoot: bytesToHex(manifestRoot),
+    folder: batch.path,
+    shardRoots,
+    isGranted: granted.some((one) => scopeContains(one, scope)),
+    warnings: plan.warnings,
+  };
 }
 
 function expectLastingNames(names: readonly string[]): void {

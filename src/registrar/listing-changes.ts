@@ -26,6 +26,11 @@ interface Change<Kind> {
   readonly runPart: PartRunner | undefined;
 }
 
+/** @throws SwarmkeepError `bad-number` */
+export function expectDeviceCount({ devices }: DevicesRequest): void {
+  expectWhole(devices.length, "the number of devices", MAXIMUM_DEVICES, 1);
+}
+
 /**
  * Finds the devices, and runs `work` while no other revocation or hold of this folder is under way, so that the states
  * which it reads stay true. It does not wait for the folder's turn: a revocation must not queue behind a large batch.
@@ -36,7 +41,7 @@ export function changeListing<T extends object>(
   work: (connection: Connection, indexes: readonly number[], author: string) => Promise<T>,
 ): Promise<T & Pick<ChangeResult, "warnings">> {
   return session.connected(async (connection) => {
-    expectWhole(request.devices.length, "the number of devices", MAXIMUM_DEVICES, 1);
+    expectDeviceCount(request);
     const author = authorOf(request);
     const { indexes, warnings } = await findIndexes(session.registrar, request.devices, request);
     const folder = session.registrar.folder.file("locks", "revocations");

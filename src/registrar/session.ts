@@ -31,6 +31,8 @@ export interface SessionParts {
   /** The operations in progress. */
   readonly running: Set<Promise<unknown>>;
   isClosed: boolean;
+  /** The session that `inSteps` gives to its work. */
+  forSteps?: RegistrarSession;
   release(): Promise<void>;
 }
 
@@ -87,6 +89,12 @@ export class RegistrarSession {
     return this.#parts.passphrase;
   }
 
+  /** @internal Runs work that takes several turns or connections. `close` waits for it, and refuses none of its steps. */
+  inSteps<T>(work: (session: RegistrarSession) => Promise<T>): Promise<T> {
+    if (this.#turn?.isOver === false) return work(this);
+    return this.#tracked(() => work((this.#parts.forSteps ??= new RegistrarSession(this.#parts))));
+  }
+
   /** @internal Runs `work` with the session's connections. It needs no turn. */
   connected<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
     return this.#tracked(() => this.#parts.connections.use(work));
@@ -98,8 +106,8 @@ export class RegistrarSession {
   }
 
   async #tracked<T>(work: () => Promise<T>): Promise<T> {
-    const { running, isClosed } = this.#parts;
-    if (isClosed && this.#turn?.isOver !== false) {
+    const { running, isClosed, forSteps } = this.#parts;
+    if (isClosed && this !== forSteps && this.#turn?.isOver !== false) {
       throw new SwarmkeepError(`the session of ${this.folder} is closed`, {
         kind: "usage",
         code: "session-closed",

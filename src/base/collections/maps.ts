@@ -1,4 +1,15 @@
-/** Helpers that modify a map in place. */
+/** Helpers that build a map, or modify it in place. */
+
+/** Does the work of `Map.groupBy`, which Node 20 lacks. */
+export function groupedBy<T, Key>(all: readonly T[], keyOf: (one: T) => Key): Map<Key, T[]> {
+  const groups = new Map<Key, T[]>();
+  for (const one of all) {
+    const group = groups.get(keyOf(one)) ?? [];
+    group.push(one);
+    groups.set(keyOf(one), group);
+  }
+  return groups;
+}
 
 /** Replaces a map's entries in place, so that existing references to the map stay valid. */
 export function refill<K, V>(map: Map<K, V>, entries: ReadonlyMap<K, V>): void {

@@ -1,4 +1,5 @@
 /** Derives the expiry deadlines of the root certificate, of grants and of shards from the ledger. */
+import { groupedBy } from "../../base/collections/maps.js";
 import type { Validity } from "../../base/encoding/x509/x509-root.js";
 import { type Deadline, deadlineOf, stateOf } from "../../base/statements/deadlines.js";
 import { scopeContains } from "../../base/statements/scope.js";
@@ -55,16 +56,6 @@ function contains({ scopes }: EndingGrant, inner: string): boolean {
     const space = nameSpaceOfScope(outer);
     return name === undefined ? scopeContains(outer, inner) : space !== undefined && covers(space, name);
   });
-}
-
-function groupedBy<T, Key>(all: readonly T[], keyOf: (one: T) => Key): Map<Key, T[]> {
-  const groups = new Map<Key, T[]>();
-  for (const one of all) {
-    const group = groups.get(keyOf(one)) ?? [];
-    group.push(one);
-    groups.set(keyOf(one), group);
-  }
-  return groups;
 }
 
 /** Returns each grant's expiry, unless its registrar's longer-lasting grants cover all its scopes and fleets. */

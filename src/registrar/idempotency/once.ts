@@ -1,0 +1,81 @@
+/** Runs the writing operations with an idempotency key. */
+import { systemClock } from "../../base/runtime/clock.js";
+import { blockTime } from "../../committee/client/ledger.js";
+import { REQUESTS_FOLDER, type RegistrarFolder } from "../../fleet/registrar-folder.js";
+import type { AddRequest, AddResult } from "../operations/add.js";
+import type { DevicesRequest } from "../operations/changes.js";
+import type { CodeRequest, CodeResult } from "../operations/code.js";
+import type { HoldResult } from "../operations/hold.js";
+import type { ProvisionRequest, ProvisionResult } from "../operations/provision-types.js";
+import type { RegisterRequest, RegisterResult } from "../operations/register-types.js";
+import type { ReleaseResult } from "../operations/release.js";
+import type { RevokeRequest, RevokeResult } from "../operations/revoke.js";
+import { expectChoice } from "../requests.js";
+import type { RegistrarSession } from "../session.js";
+import { CONTINUABLE } from "./continuing.js";
+import { RequestLog } from "./request-log.js";
+
+/** Identifies a request and its repetitions. */
+export interface IdempotencyKey {
+  /** Who sends the request, such as the ID of a token: up to 255 characters. Callers do not share keys. */
+  readonly caller: string;
+  /** 1 to 255 printable ASCII characters, such as a UUID. */
+  readonly key: string;
+}
+
+/** The operations that `once` runs, by name. */
+export interface WritingOperations {
+  readonly provision: { readonly request: ProvisionRequest; readonly result: ProvisionResult };
+  readonly register: { readonly request: RegisterRequest; readonly result: RegisterResult };
+  readonly add: { readonly request: AddRequest; readonly result: AddResult };
+  readonly code: { readonly request: CodeRequest; readonly result: CodeResult };
+  readonly hold: { readonly request: DevicesRequest; readonly result: HoldResult };
+  readonly release: { readonly request: DevicesRequest; readonly result: ReleaseResult };
+  readonly revoke: { readonly request: RevokeRequest; readonly result: RevokeResult };
+}
+
+const logs = new WeakMap<RegistrarFolder, RequestLog>();
+
+/**
+ * Runs an operation so that it acts once, however often it is called with the same key and request within 24 hours.
+ * A repetition gets the first answer, waits for a call that is still running, or continues one that failed or was
+ * killed. Errors are not stored.
+ * @param id without it, the operation simply runs
+ * @throws SwarmkeepError `idempotency-key-reused` for another request with this key, `bad-idempotency-key`,
+ *   `too-many-idempotency-keys`, and the errors of the operation
+ * @example
+ * ```ts
+ * const id = { caller: "line-1", key: "order-7731" };
+ * const request = { fleet, devices: [{ serialNumber: "SN-7731" }], withCodes: true };
+ * const first = await once(session, id, "add", request);
+ * const again = await once(session, id, "add", request);
+ * again.devices[0]?.code === first.devices[0]?.code; // => true
+ * ```
+ */
+export function once<Name extends keyof WritingOperations>(
+  outer: RegistrarSession,
+  id: IdempotencyKey | undefined,
+  operation: Name,
+  request: WritingOperations[Name]["request"],
+): Promise<WritingOperations[Name]["result"]> {
+  return outer.inSteps(async (session) => {
+    expectChoice<string>(operation, "operation", Object.keys(CONTINUABLE));
+    const act = CONTINUABLE[operation];
+    if (id === undefined) return act(session, request, { earlier: undefined, note: async () => undefined });
+    return logOf(session).once(id, { operation, request }, (attempt) => act(session, request, attempt as never));
+  });
+}
+
+function logOf(session: RegistrarSession): RequestLog {
+  const { registrar } = session;
+  const log =
+    logs.get(registrar) ??
+    new RequestLog({
+      folder: registrar.folder.file(REQUESTS_FOLDER),
+      sealer: registrar.sealer,
+      clock: systemClock,
+      otherTime: () => session.connected(({ ledger }) => blockTime(ledger.endpoint)),
+    });
+  logs.set(registrar, log);
+  return log;
+}
