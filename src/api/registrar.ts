@@ -2,7 +2,7 @@
  * The registrar's operations for backends: the package export `swarmkeep/registrar`. The `fleet` commands and `revoke`
  * call the same functions, and can run at the same time.
  *
- * In the examples, `data` is the folder of a registrar with its `passphrase` and a grant for `grp:plant`, and `session` is
+ * In the examples, `data` is the folder of a registrar with its `passphrase` and a grant for `grp:city`, and `session` is
  * a result of `openRegistrar`. Its fleet number `fleet` has the devices with the serial numbers `SN-1` to `SN-4`.
  */
 export { type RegistrarOptions, type RegistrarSession, openRegistrar } from "../registrar/session.js";

@@ -177,6 +177,7 @@ const expectHandovers = (ledger: MeshLedger): Promise<void> =>
 /**
  * Allows another registrar to take a fleet.
  * @param to zero withdraws the offer
+ * @returns undefined if the sender's fleet has this offer already, so that nothing was sent
  * @throws SwarmkeepError `contracts-too-old`, `mesh-moving`; LedgerError `reverted`
  */
 export async function offerFleet(
@@ -184,9 +185,11 @@ export async function offerFleet(
   sender: TransactionSender,
   fleetId: bigint,
   to: string,
-): Promise<Receipt> {
+): Promise<Receipt | undefined> {
   await expectHandovers(ledger);
   if (to !== ZeroAddress) assertNotMoving(ledger);
+  const isOwn = (await grantsAndFleets(ledger)).fleets.get(fleetId)?.registrar === sender.address;
+  if (isOwn && (await ledger.contracts.fleets.offerOf(fleetId)) === to) return undefined;
   const data = ledger.contracts.fleets.interface.encodeFunctionData("offerFleet", [fleetId, to]);
   return sender.send({ to: ledger.addresses.fleets, data, action: `offer fleet ${fleetId}` });
 }

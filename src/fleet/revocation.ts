@@ -5,6 +5,7 @@
 import { solidityPackedKeccak256, toBigInt } from "ethers";
 
 import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
+import { refused } from "../base/statements/errors.js";
 import type { Account } from "../ledger/account.js";
 import { MAXIMUM_REVOKED_AT_ONCE, encodeRevokeRequest } from "../ca/core/messages.js";
 import { decodePartialAnswer } from "../committee/core/api.js";
@@ -23,6 +24,8 @@ import { type Validators, askPatiently, gatherSwarmSignature } from "../ca/clien
 const LIFETIME_SECONDS = 600;
 /** Number of revocation list words read concurrently from the ledger. */
 const WORDS_AT_ONCE = 64;
+/** Maximum number of devices named in an error. */
+const NAMED = 10;
 
 export interface Revoked {
   readonly receipt: Receipt;
@@ -37,6 +40,25 @@ export function revokedAlready(
   indexes: readonly number[],
 ): Promise<readonly number[]> {
   return setIn((word) => contracts.revocations.revoked(word), indexes);
+}
+
+/** @param change completes "cannot" @throws SwarmkeepError `revoked`, with the indexes in `details.devices` */
+export async function expectNotRevoked(
+  ledger: Pick<MeshLedger, "contracts">,
+  indexes: readonly number[],
+  change: string,
+): Promise<void> {
+  const devices = await revokedAlready(ledger, indexes);
+  if (devices.length === 0) return;
+  const more = devices.length > NAMED ? ` and ${devices.length - NAMED} more` : "";
+  const named =
+    devices.length === 1 ? `device ${devices[0]} is` : `devices ${devices.slice(0, NAMED).join(", ")}${more} are`;
+  throw refused(
+    "revoked",
+    `${named} revoked, and cannot ${change}`,
+    "Nothing was changed. A revocation is permanent: leave the device out, or register a replacement.",
+    { devices },
+  );
 }
 
 /** Returns the devices that their registrar holds on the ledger. */

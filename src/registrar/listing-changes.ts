@@ -4,7 +4,7 @@ import { SwarmkeepError } from "../base/runtime/errors.js";
 import { waitForLock } from "../base/runtime/lock.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { batchesOfDevices, expectRegistrar } from "../fleet/registrar.js";
-import { heldAlready, holdDevices, partsToHold, revokedAlready } from "../fleet/revocation.js";
+import { expectNotRevoked, heldAlready, holdDevices, partsToHold } from "../fleet/revocation.js";
 import type { Receipt } from "../ledger/sender.js";
 import { authorOf, noteOrder } from "./audit/orders.js";
 import type { Connection } from "./connections.js";
@@ -16,8 +16,6 @@ import type { RegistrarSession } from "./session.js";
 const MAXIMUM_DEVICES = 1_000_000;
 /** Time after which a change goes ahead without the lock, so that a hung process cannot block a revocation. */
 const PATIENCE_MILLISECONDS = 60_000;
-/** Maximum number of devices named in an error. */
-const NAMED = 10;
 
 interface Change<Kind> {
   readonly kind: Kind;
@@ -89,12 +87,11 @@ export async function changeHolds(
   { ledger }: Connection,
   { kind, author, indexes, runPart }: Change<"hold" | "release"> & { readonly indexes: readonly number[] },
 ): Promise<Omit<ChangeResult, "warnings"> & { readonly changed: readonly number[] }> {
-  const [revoked, held] = await Promise.all([
-    revokedAlready(ledger, indexes),
+  const [held] = await Promise.all([
     heldAlready(ledger, indexes),
     batchesOfDevices(ledger, indexes),
+    expectNotRevoked(ledger, indexes, kind === "hold" ? "be held" : "be released"),
   ]);
-  if (revoked.length > 0) throw revokedForGood(revoked, kind === "hold" ? "held" : "released");
   const [changed, already] = kind === "hold" ? [without(indexes, held), held] : [held, without(indexes, held)];
   if (changed.length === 0) return { changed, already, transactions: [] };
   const parts = await partsToHold(ledger, changed);
@@ -102,19 +99,6 @@ export async function changeHolds(
     inParts(session, ledger, { kind, author, parts, runPart }, (part) => holdDevices(ledger, sender, kind, part)),
   );
   return { changed, already, transactions: receipts.map(transactionOf) };
-}
-
-/** @param change completes "cannot be" */
-export function revokedForGood(devices: readonly number[], change: string): SwarmkeepError {
-  const more = devices.length > NAMED ? ` and ${devices.length - NAMED} more` : "";
-  const named =
-    devices.length === 1 ? `device ${devices[0]} is` : `devices ${devices.slice(0, NAMED).join(", ")}${more} are`;
-  return new SwarmkeepError(`${named} revoked, and cannot be ${change}`, {
-    kind: "refused",
-    code: "revoked",
-    advice: "Nothing was changed. A revocation is permanent: leave the device out, or register a replacement.",
-    details: { devices },
-  });
 }
 
 export function without(indexes: readonly number[], others: readonly number[]): number[] {

@@ -128,7 +128,7 @@ export class RegistrarSession {
  * const session = await openRegistrar(data, passphrase);
  * // In one turn, no other batch of this folder can take the indexes between the two steps.
  * const added = await session.inTurn(async (turn) => {
- *   await provision(turn, { batch: "valves", scope: "grp:plant", identityKeys: 2 });
+ *   await provision(turn, { batch: "valves", scope: "grp:city", identityKeys: 2 });
  *   return register(turn, { batch: "valves", fleet });
  * });
  * added.count; // => 2

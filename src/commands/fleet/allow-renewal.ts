@@ -10,6 +10,7 @@ import { withRegistrar, withValidators } from "../shared/sessions.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
 import { givePages } from "../../fleet/device-pages.js";
+import { expectNotRevoked } from "../../fleet/revocation.js";
 import { LATE_RENEWALS } from "../../ca/core/names/device-page.js";
 import { DEVICE, namedDevices } from "./named-devices.js";
 
@@ -34,9 +35,11 @@ async function allowRenewal(context: CommandContext, options: RenewalOptions, te
   await withRegistrar(context, async (registrar) => {
     const devices = (await namedDevices(context, registrar, texts)).map(({ index }) => index);
     const missed = new Set<string>();
-    await withLedger(registrar.mesh, (ledger) =>
-      withValidators(ledger, async (validators) => {
-        for (const [fleetId, indexes] of await byFleet(ledger, registrar.address, devices)) {
+    await withLedger(registrar.mesh, async (ledger) => {
+      const fleets = await byFleet(ledger, registrar.address, devices);
+      if (until !== null) await expectNotRevoked(ledger, devices, "renew");
+      await withValidators(ledger, async (validators) => {
+        for (const [fleetId, indexes] of fleets) {
           const changed = new Map(indexes.map((index) => [index, String(until ?? "")]));
           const lacking = await givePages(ledger, () => validators, registrar, {
             kind: LATE_RENEWALS,
@@ -45,8 +48,8 @@ async function allowRenewal(context: CommandContext, options: RenewalOptions, te
           });
           for (const account of lacking) missed.add(account);
         }
-      }),
-    );
+      });
+    });
     context.print(
       { devices, until, missed: [...missed] },
       [

@@ -85,13 +85,28 @@ async function handOver(context: CommandContext, options: HandOverOptions): Prom
   await withSharedRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, (ledger) =>
       withSender(ledger.endpoint, registrar, async (sender) => {
-        const transactions: string[] = [];
-        for (const fleet of fleets) transactions.push((await offerFleet(ledger, sender, fleet, to)).transactionHash);
+        const [changed, already, transactions]: [number[], number[], string[]] = [[], [], []];
+        for (const fleet of fleets) {
+          const receipt = await offerFleet(ledger, sender, fleet, to);
+          (receipt === undefined ? already : changed).push(Number(fleet));
+          if (receipt !== undefined) transactions.push(receipt.transactionHash);
+        }
+        const isWithdrawal = to === ZeroAddress;
+        const [done, same] = isWithdrawal
+          ? [`withdrawn    the offer of fleet ${changed.join(", ")}`, "not offered"]
+          : [`offered      fleet ${changed.join(", ")} to ${to}`, `already offered to ${to}`];
         context.print(
-          { fleets: fleets.map(Number), registrar: to === ZeroAddress ? null : to, transactions },
-          to === ZeroAddress
-            ? `withdrawn    the offer of fleet ${fleets.join(", ")}`
-            : `offered      fleet ${fleets.join(", ")} to ${to}\nnext         that registrar: swarmkeep fleet take --fleet ${fleets.join(" ")}`,
+          {
+            fleets: fleets.map(Number),
+            registrar: isWithdrawal ? null : to,
+            transactions,
+            ...(already.length > 0 && { already }),
+          },
+          [
+            ...(changed.length === 0 ? [] : [done]),
+            ...(already.length === 0 ? [] : [`unchanged    fleet ${already.join(", ")}: ${same}`]),
+            ...(isWithdrawal ? [] : [`next         that registrar: swarmkeep fleet take --fleet ${fleets.join(" ")}`]),
+          ].join("\n"),
         );
       }),
     ),

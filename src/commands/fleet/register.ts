@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 
 import { openBatchFolder } from "../../fleet/batch-folder.js";
-import { endWithholding, release, withhold } from "../../fleet/channel-keys/keyed-batch.js";
+import { endWithholding, keyedPositions, release, withhold } from "../../fleet/channel-keys/keyed-batch.js";
 import { policyOf, quotaPeriodOf } from "../../fleet/fleet-policy.js";
 import { placeOf } from "../../fleet/registrar.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
@@ -159,12 +159,16 @@ async function sendKeys(
   options: DeliveryOptions & { readonly withhold?: boolean },
   name = "",
 ): Promise<void> {
+  const withoutKeys = `unchanged    the batch ${name} has no pre-shared keys, and so no channel keys`;
   if (options.withhold === true) {
-    await withRegistrar(context, async (registrar) => withhold(await openBatchFolder(batchPath(registrar, name))));
-    return context.print(
-      { uploads: [], withheld: true },
-      `withheld     the channel keys of batch ${name} are not sent any more`,
-    );
+    const withheld = await withRegistrar(context, async (registrar) => {
+      const batch = await openBatchFolder(batchPath(registrar, name));
+      if ((await keyedPositions(batch)).length === 0) return false;
+      await withhold(batch);
+      return true;
+    });
+    const text = withheld ? `withheld     the channel keys of batch ${name} are not sent any more` : withoutKeys;
+    return context.print({ uploads: [], withheld }, text);
   }
   await withSession(context, (session) =>
     session.inTurn((turn) =>
@@ -187,7 +191,7 @@ async function sendKeys(
           { batch, fleetId, receipt: undefined },
           await passphrasesOf(context, registrar, options),
         );
-        context.print({ uploads }, uploadLines(context, uploads).join("\n"));
+        context.print({ uploads }, uploadLines(context, uploads).join("\n") || withoutKeys);
       }),
     ),
   );

@@ -25,6 +25,7 @@ import {
 } from "../../shards/client/registrar/shard-service.js";
 import {
   invalidateShards,
+  isInvalidated,
   limitAfter,
   offerHolder,
   shortenShards,
@@ -428,8 +429,12 @@ function nameOf({ fleet, version }: VersionOptions) {
 async function invalidate(context: CommandContext, options: VersionOptions): Promise<void> {
   const name = nameOf(options);
   await withRegistrarOnLedger(context, async (on, registrar) => {
-    await invalidateShards(on, name);
-    context.print({ ...name, invalidated: true }, `version ${name.version} of fleet ${name.fleetId} is invalidated`);
+    const already = await isInvalidated(on.ledger, name);
+    if (!already) await invalidateShards(on, name);
+    context.print(
+      { ...name, invalidated: true, ...(already && { already }) },
+      `version ${name.version} of fleet ${name.fleetId} ${already ? "was already" : "is"} invalidated`,
+    );
     // The invalidation needs neither the master nor the fleet's lock, and stands without them.
     await eraseDueKeys(registrar, name.fleetId, (ending) => warnOfEnding(context, ending)).catch((error: unknown) =>
       warnOfUnerased(context, name.fleetId, error),
@@ -494,16 +499,24 @@ async function offer(
   const tlsPin = parseHex(pin, "--pin", 32);
   await withRegistrarOnLedger(context, async (on, registrar) => {
     const { index } = await namedDevice(context, registrar, device);
-    await offerHolder(on, index, tlsPin, endpoint);
-    context.print({ device: index, endpoint }, `device ${index} will keep shards of later versions at ${endpoint}`);
+    const already = (await offerHolder(on, index, tlsPin, endpoint)) === undefined;
+    context.print(
+      { device: index, endpoint, ...(already && { already }) },
+      `${already ? "unchanged: " : ""}device ${index} will keep shards of later versions at ${endpoint}`,
+    );
   });
 }
 
 async function withdraw(context: CommandContext, { device }: { readonly device: string }): Promise<void> {
   await withRegistrarOnLedger(context, async (on, registrar) => {
     const { index } = await namedDevice(context, registrar, device);
-    await withdrawHolder(on, index);
-    context.print({ device: index, withdrawn: true }, `device ${index} will keep no shards of later versions`);
+    const withdrawn = (await withdrawHolder(on, index)) !== undefined;
+    context.print(
+      { device: index, withdrawn },
+      withdrawn
+        ? `device ${index} will keep no shards of later versions`
+        : `unchanged: device ${index} is not a holder`,
+    );
   });
 }
 

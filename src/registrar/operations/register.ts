@@ -16,10 +16,10 @@ import type { RegisterRequest, RegisterResult } from "./register-types.js";
  *   `option-unused`, `folder-locked`; errors of the ledger
  * @example
  * ```ts
- * await provision(session, { batch: "meters", scope: "grp:plant", identityKeys: 3 });
+ * await provision(session, { batch: "meters", scope: "grp:city", identityKeys: 3 });
  * const { fleet, count } = await register(session, { batch: "meters", terms: { quota: 8 } });
  * count; // => 3
- * await provision(session, { batch: "meters-2", scope: "grp:plant", identityKeys: 1 });
+ * await provision(session, { batch: "meters-2", scope: "grp:city", identityKeys: 1 });
  * (await register(session, { batch: "meters-2", fleet })).batchNumber; // => 1
  * (await register(session, { batch: "meters-2", fleet })).gasUsed; // => null
  * ```

@@ -9,10 +9,11 @@ import { parseEndpoint } from "../../../base/net/endpoint.js";
 import type { Receipt, TransactionSender } from "../../../ledger/sender.js";
 import type { MapName } from "../../core/messages.js";
 import { type MeshLedger, blockTime } from "../../../committee/client/ledger.js";
-import { ShardMapState } from "../../ledger/shard-map-state.js";
+import { type OfferedHolder, ShardMapState } from "../../ledger/shard-map-state.js";
 import { readMeshState } from "../../../committee/client/mesh-state.js";
 import { sendRestriction } from "../../../committee/client/restrictions.js";
 import { batchOfDevice } from "../../../fleet/registrar.js";
+import { expectNotRevoked } from "../../../fleet/revocation.js";
 
 export interface RegistrarOnLedger {
   readonly ledger: MeshLedger;
@@ -34,6 +35,16 @@ export function invalidateShards(
     action: "invalidate the shards",
     isInForce: async ({ shards }) => (await shards.mapOf(fleetId, subject, version)).invalidated,
   });
+}
+
+/** Whether a version exists and is invalidated. */
+export async function isInvalidated(
+  { contracts }: MeshLedger,
+  { fleetId, subject, version }: MapName,
+): Promise<boolean> {
+  // A version that cannot be read counts as valid, so that the transaction is tried and reports the cause.
+  const map = await contracts.shards.mapOf(fleetId, subject, version).catch(() => undefined);
+  return map?.invalidated === true;
 }
 
 /** Moves the end of a version to an earlier time. @param validUntil seconds since 1970 */
@@ -100,25 +111,42 @@ export async function limitAfter(
 /**
  * Adds a gateway-class device as a holder for its fleet: later versions store shards on it.
  * @param tlsPin SHA-256 of the SubjectPublicKeyInfo of its TLS key
- * @throws SwarmkeepError `bad-endpoint`
+ * @returns undefined if the ledger has this offer already
+ * @throws SwarmkeepError `bad-endpoint`, `revoked`
  */
 export async function offerHolder(
   { ledger, sender }: RegistrarOnLedger,
   index: number,
   tlsPin: Uint8Array,
   endpoint: string,
-): Promise<Receipt> {
+): Promise<Receipt | undefined> {
   parseEndpoint(endpoint);
-  const values = [await batchOfDevice(ledger, index), index, toHex0x(tlsPin), endpoint] as const;
+  const batch = await batchOfDevice(ledger, index);
+  await expectNotRevoked(ledger, [index], "keep shards");
+  const before = await offerOf(ledger, batch.fleetId, index);
+  if (before?.endpoint === endpoint && before.tlsPin === toHex0x(tlsPin)) return undefined;
+  const values = [batch, index, toHex0x(tlsPin), endpoint] as const;
   const data = ledger.contracts.shards.interface.encodeFunctionData("addHolder", [...values]);
   return sender.send({ to: ledger.addresses.shards, data, action: "offer a holder" });
 }
 
-/** Removes a holder; versions that contain it are not changed. */
-export async function withdrawHolder({ ledger, sender }: RegistrarOnLedger, index: number): Promise<Receipt> {
+/** Removes a holder; versions that contain it are not changed. @returns undefined if the device is not a holder */
+export async function withdrawHolder(
+  { ledger, sender }: RegistrarOnLedger,
+  index: number,
+): Promise<Receipt | undefined> {
   const batch = await batchOfDevice(ledger, index);
+  if ((await offerOf(ledger, batch.fleetId, index)) === undefined) return undefined;
   const data = ledger.contracts.shards.interface.encodeFunctionData("removeHolder", [batch, index]);
   return sender.send({ to: ledger.addresses.shards, data, action: "withdraw a holder" });
+}
+
+async function offerOf(ledger: MeshLedger, fleetId: bigint, index: number): Promise<OfferedHolder | undefined> {
+  const { projection } = await readMeshState(ledger, { contracts: ["shards"], parts: [ShardMapState] });
+  return projection
+    .stateOf(ShardMapState)
+    .offered(fleetId)
+    .find((one) => one.index === BigInt(index));
 }
 
 /**
