@@ -3,6 +3,7 @@ import type { X509Certificate } from "node:crypto";
 
 import { expect } from "chai";
 
+import { show } from "../../src/api/registrar.js";
 import { type Device, certificatesIn } from "./device.js";
 
 const KEY_TYPES = { "Ed25519 key": "ed25519", "P-256 key": "ec", "token key": "ec", "RSA key": "rsa" };
@@ -30,9 +31,7 @@ export async function checkCertificate(device: Device): Promise<void> {
   const wanted = Date.parse(own.validFrom) / 1000 + days * 86_400;
   expect(endOf(own), "lifetime").to.be.closeTo(Math.min(wanted, endOf(issuer)), SLACK_SECONDS);
 
-  const report = await device.byRegistrar<{ state: string; certificate: { expires: number } }>(
-    `fleet show index:${device.index}`,
-  );
+  const { device: report } = await show(await device.mesh.sessionOf(device.registrar), { device: device.index });
   expect(report.state, "reported state").to.equal("active");
-  expect(report.certificate.expires, "reported end").to.be.closeTo(endOf(own), SLACK_SECONDS);
+  expect(report.certificate?.expires, "reported end").to.be.closeTo(endOf(own), SLACK_SECONDS);
 }

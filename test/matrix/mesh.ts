@@ -4,6 +4,7 @@ import { copyFile, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
 
+import { type RegistrarSession, openRegistrar } from "../../src/api/registrar.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { createLogger } from "../../src/base/runtime/log.js";
@@ -57,6 +58,7 @@ interface Health {
 export class Mesh {
   readonly #folder: string;
   readonly #reserves: Validator[] = [];
+  readonly #sessions = new Map<string, Promise<RegistrarSession>>();
   #spares = 0;
   readonly validators: Validator[] = [];
   chain!: Endpoint;
@@ -82,6 +84,13 @@ export class Mesh {
   /** Runs a command in the data folder of a party. */
   as<T = unknown>(party: string, words: string, ...more: string[]): Promise<T> {
     return swarmkeep<T>(this.path(party), words, ...more);
+  }
+
+  /** Returns a backend's session on a registrar's folder. It stays open through all events, beside the commands. */
+  sessionOf(party: string): Promise<RegistrarSession> {
+    const session = this.#sessions.get(party) ?? openRegistrar(this.path(party), PASSPHRASE);
+    this.#sessions.set(party, session);
+    return session;
   }
 
   /** The chain and the validators end with the process. */
