@@ -523,10 +523,10 @@ export class TestMesh {
    * Returns a bundle from before a resharing. The group keys are the same, but the members had other shares, whose keys
    * are in the list.
    */
-  async resharedBundle(issued = NOW): Promise<Uint8Array> {
+  async resharedBundle(issued = NOW, epoch = 1): Promise<Uint8Array> {
     const before = sharedKeys(this.n, `device mesh ${this.n} before a resharing`);
     const members = this.#members(before, ({ endpoint }) => endpoint);
-    const payload = committeeListPayload({ generation: 1, epoch: 1, tick: this.#tick++, issued, members });
+    const payload = committeeListPayload({ generation: 1, epoch, tick: this.#tick++, issued, members });
     const committeeList = encodeCommitteeList(payload, this.groupSign(committeeListToSign(externalAad, payload)));
     return encodeBundle({ ...decodeBundle(this.bundle), committeeList });
   }

@@ -80,8 +80,9 @@ export function listedMember(members: readonly CommitteeMember[], contact: Conta
 }
 
 /**
- * Fetches the first valid trust bundle that lists the committee on the ledger, or else the one that lists most of it:
- * one member must not hide the others behind an earlier list.
+ * Fetches the first valid trust bundle that lists the committee on the ledger, or else one of the latest epoch that lists
+ * most of it. One member must not hide the others behind an earlier list, nor their share keys, which change with each
+ * epoch even if the members stay.
  * @throws SwarmkeepError `no-committee`
  */
 export function openValidators(ledger: MeshLedger): Promise<Validators> {
@@ -103,23 +104,28 @@ export function isBehind(problem: unknown): boolean {
 async function openOnce(ledger: MeshLedger): Promise<Validators> {
   const problems = new Set<string>();
   let cause: unknown;
-  const [contacts, office] = await Promise.all([contactsOf(ledger), keysInOffice(ledger)]);
-  let best: { readonly validators: Validators; readonly listed: number } | undefined;
+  const [contacts, office, epochInOffice] = await Promise.all([
+    contactsOf(ledger),
+    keysInOffice(ledger),
+    ledger.contracts.groupKeys.epoch(),
+  ]);
+  let best: { readonly validators: Validators; readonly epoch: number; readonly listed: number } | undefined;
   for (const contact of contacts) {
     if (office === undefined) break;
     try {
       const bundle = await fetchFrom(contact, WHOLE_BUNDLE, MAXIMUM_BUNDLE_LENGTH);
       const trust = trustUnderLedger(bundle, ledger.mesh, office, { bls: blstBls, device: nativeSignatures });
-      const members = trust.committee?.members;
-      if (members === undefined) {
+      if (trust.committee === undefined) {
         problems.add("the committee has not signed its list yet");
         continue;
       }
+      const { epoch, members } = trust.committee;
       const listed = contacts.filter(
         (one) => listedMember(members, one)?.endpoint === listedEndpoint(one.endpoint),
       ).length;
-      if (listed > (best?.listed ?? -1)) best = { validators: validatorsOf(trust, members), listed };
-      if (listed === contacts.length) break;
+      if (best === undefined || (epoch - best.epoch || listed - best.listed) > 0)
+        best = { validators: validatorsOf(trust, members), epoch, listed };
+      if (epoch >= epochInOffice && listed === contacts.length) break;
     } catch (error) {
       if (isBehind(error)) cause = error;
       problems.add(error instanceof Error ? error.message : String(error));

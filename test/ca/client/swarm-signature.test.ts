@@ -2,8 +2,10 @@ import { expect } from "chai";
 
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { refused } from "../../../src/base/statements/errors.js";
-import { type Validators, gatherSwarmSignature } from "../../../src/ca/client/swarm-signature.js";
+import { type Validators, gatherSwarmSignature, openValidators } from "../../../src/ca/client/swarm-signature.js";
+import { startTlsMesh } from "../../device/tls-mesh.js";
 import { codeOf } from "../../errors.js";
+import { ledgerOf } from "./office-ledger.js";
 
 const [SHARE, FORMER_SHARE] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
 const DIGEST = new Uint8Array(32);
@@ -26,6 +28,20 @@ describe("a command's request for a swarm signature", () => {
     const outdated = listWith(FORMER_SHARE, async () => listWith(SHARE));
     const ask = async () => ({ seat: 1, partial, evidence: new Uint8Array(64) });
     expect(await gatherSwarmSignature(outdated, DIGEST, ask)).to.deep.equal(partial);
+  });
+
+  it("uses the share keys in office although the first member serves the list of an earlier epoch", async () => {
+    const tls = await startTlsMesh();
+    try {
+      const { mesh } = tls;
+      mesh.bundles.unshift(await mesh.resharedBundle(undefined, 0));
+      mesh.validators[0]!.misbehaviour = "older-bundle";
+      const validators = await openValidators(ledgerOf(tls));
+      validators.close();
+      expect(validators.trust.committee?.epoch).to.equal(1);
+    } finally {
+      await tls.close();
+    }
   });
 
   it("is not repeated after a refusal", async () => {
