@@ -18,7 +18,7 @@ import {
 } from "../committee/node/published.js";
 import { EstService } from "../est/node/service.js";
 import { FleetIssuers } from "../ca/node/issuer/fleet-issuers.js";
-import { RevokedStore } from "../ca/node/revocation/revoked-store.js";
+import { RevokedStore, serialName } from "../ca/node/revocation/revoked-store.js";
 import { RECORD_PATHS } from "../ca/node/replication/carrying.js";
 import type { Replication } from "../ca/node/replication/replication.js";
 import { pskRoutes } from "../ca/node/issuing/psk-routes.js";
@@ -84,6 +84,11 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     signatures: issuing.checks.device,
     hasSeat: () => signingStatus.signer !== undefined,
   });
+  revoked.store.onChange((added) => {
+    if (added === undefined) return;
+    const { index, revoked: time, serial } = added;
+    issued.certificates.noteRevocation({ kind: "certificate", index, time, subject: serialName(serial) });
+  });
   const signerOf = (account: Uint8Array) => expectSubscriber(account, records.checks);
   const revoking = {
     revoked,
@@ -94,6 +99,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     bls,
     sender,
     submitted: new Map(),
+    record: issued.certificates,
     nowSeconds,
   };
   const acme = new AcmeService({ ...issuing, records, revoking, roots, channel, settings, office, clock });

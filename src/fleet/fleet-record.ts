@@ -16,6 +16,8 @@ import type { MeshLedger } from "../committee/client/ledger.js";
 import { type Validators, askPatiently, openValidators } from "../ca/client/swarm-signature.js";
 import type { CommitteeMember } from "../ca/core/committee-list.js";
 import { CA_PATH } from "../ca/core/paths.js";
+import { type Clone, cloneIn } from "../ca/record/clones.js";
+import type { RevocationNote } from "../ca/record/notes.js";
 import { END_OF_INDEXES, byDevice, deviceOf, isMark, timeOf } from "../ca/record/entries.js";
 import { RecordReader, type RecordSource, type Round, beginningOf } from "../ca/record/merging.js";
 import {
@@ -29,7 +31,14 @@ import {
   encodeRecordQuery,
   tableOf,
 } from "../ca/record/pages.js";
-import { type DeviceRefusal, type IssuedCertificate, certificatesIn, refusalsIn } from "./record-merging.js";
+import {
+  type DeviceRefusal,
+  type IssuedCertificate,
+  certificatesIn,
+  disputedTimes,
+  refusalsIn,
+  revocationNotesIn,
+} from "./record-merging.js";
 import { signByAccount } from "./registrar.js";
 import { agreedByMoreThan } from "../base/statements/quorum.js";
 
@@ -42,7 +51,7 @@ const TRANSIENT_ERRORS = new Set(["record-pending", "not-in-office"]);
  * How far each pass of `follow` overlaps the previous one, in seconds. A new entry's timestamp may be this far in the
  * past, because of the signers' clock skew, ours, and the signing time.
  */
-const OVERLAP_SECONDS = 2 * CLOCK_SKEW_SECONDS + 30;
+export const OVERLAP_SECONDS = 2 * CLOCK_SKEW_SECONDS + 30;
 const WHOLE_FLEET: DeviceRange = { from: 0, to: END_OF_INDEXES };
 
 export interface FleetRecordOptions {
@@ -78,6 +87,15 @@ export interface RecordPart<Item> extends RecordAnswer<Item>, DeviceRange {
    * issued.
    */
   readonly doubtful?: readonly number[];
+  /** Set by `lastCertificates` if it finds any: the result of `clonesIn` for the certificates that it leaves out too. */
+  readonly clones?: ReadonlyMap<number, Clone>;
+}
+
+/** The certificates of a range, with the rest of what an audit needs. */
+export interface HistoryPart extends RecordPart<IssuedCertificate> {
+  readonly revocations: readonly RevocationNote[];
+  /** The result of `disputedTimes`. */
+  readonly disputed: readonly number[];
 }
 
 export interface RecordFilter extends Partial<DeviceRange> {
@@ -99,6 +117,7 @@ export interface FollowOptions {
 }
 
 interface Read extends Round, DeviceRange {
+  readonly n: number;
   readonly f: number;
   /** Number of reports that confirm a certificate: t, minus the members whose version keeps no record. */
   readonly needed: number;
@@ -149,6 +168,17 @@ export class FleetRecord {
   async *certificates(filter: RecordFilter = {}): AsyncGenerator<RecordPart<IssuedCertificate>> {
     for await (const read of this.#rounds({ view: "certificates" }, filter)) {
       yield partOf(read, certificatesIn(read.reports, read.f, read.needed));
+    }
+  }
+
+  async *history(filter: RecordFilter = {}): AsyncGenerator<HistoryPart> {
+    for await (const read of this.#rounds({ view: "certificates" }, filter)) {
+      const { reports, f, needed, n } = read;
+      yield {
+        ...partOf(read, certificatesIn(reports, f, needed)),
+        revocations: revocationNotesIn(reports, f),
+        disputed: disputedTimes(reports, f, n - reports.length),
+      };
     }
   }
 
@@ -251,7 +281,7 @@ export class FleetRecord {
     const isEnough = round.reports.length >= n - f;
     if (!isEnough || errors.some((error) => codeOf(error) === "not-in-office")) reopen();
     if (!isEnough) throw tooFew(round, n, f);
-    return { ...round, from: query.from, to: round.end, f, needed: t - errors.filter(isOutdated).length };
+    return { ...round, from: query.from, to: round.end, n, f, needed: t - errors.filter(isOutdated).length };
   }
 
   #source(validators: Validators, member: CommitteeMember, query: RecordQuery): RecordSource {
@@ -288,7 +318,22 @@ function newestOf({ items, ...part }: RecordPart<IssuedCertificate>): RecordPart
     if (!one.isUnconfirmed || earlier === undefined || earlier.isUnconfirmed) newest.set(one.index, one);
   }
   const doubtful = items.filter((one, i) => one.isUnconfirmed && items[i + 1]?.index !== one.index);
-  return { ...part, items: [...newest.values()], doubtful: doubtful.map(({ index }) => index) };
+  const clones = clonesIn(items);
+  const found = { doubtful: doubtful.map(({ index }) => index), ...(clones.size > 0 && { clones }) };
+  return { ...part, items: [...newest.values()], ...found };
+}
+
+/** Returns the devices of which two keys have renewed side by side. @param items by device and then by time */
+export function clonesIn(items: readonly IssuedCertificate[]): Map<number, Clone> {
+  const clones = new Map<number, Clone>();
+  let first = 0;
+  for (const [i, { index }] of items.entries()) {
+    if (items[i + 1]?.index === index) continue;
+    const clone = cloneIn(items.slice(first, i + 1));
+    if (clone !== undefined) clones.set(index, clone);
+    first = i + 1;
+  }
+  return clones;
 }
 
 function identified(item: IssuedCertificate | DeviceRefusal) {

@@ -4,12 +4,21 @@ import {
   type Way,
   certificateOf,
   isMark,
+  timeOf,
   refusalOf,
   twinEndOf,
   withoutKey,
   withoutWay,
 } from "../ca/record/entries.js";
 import { type Report, confirmedCertificates, countsOf, witnessesOf } from "../ca/record/merging.js";
+import {
+  type CertificateDetails,
+  type RevocationNote,
+  detailsIn,
+  revocationNote,
+  revocationsIn,
+  twinNote,
+} from "../ca/record/notes.js";
 import { agreedByMoreThan } from "../base/statements/quorum.js";
 import { bareSerialCounts, bySerialAlone } from "./compat/bare-serials.js";
 
@@ -33,6 +42,10 @@ export interface IssuedCertificate {
   readonly hasTwin: boolean;
   /** The latest end of an issuer that has signed a twin, if its signers have recorded one. */
   readonly twinEnd?: number;
+  /** Set if more than f members report the twin, and their version notes it. */
+  readonly isTwinConfirmed?: true;
+  /** The names and the proof, if more than f members report them. Older versions record none. */
+  readonly details?: CertificateDetails;
   /** The number of members that report the certificate, always more than f. */
   readonly witnesses: number;
   /** Set if fewer than t members vouch for it: the request failed, or one of its signers does not report it. */
@@ -71,6 +84,7 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
   const marks = new Set(entries.filter(isMark));
   // The entries ascend, so the latest end of a certificate's twins remains.
   const twinEnds = new Map([...marks].map((mark) => [withoutKey(mark), twinEndOf(mark)]));
+  const detailsOf = detailsIn(entries);
   const certificates = entries
     .filter((entry) => !marks.has(entry))
     .map((entry): IssuedCertificate => {
@@ -79,12 +93,15 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
       if (way === "unknown" || way === "twin") return withoutDetails(entry, witnesses);
       const has = (mark: string): boolean => marks.size > 0 && marks.has(withoutWay(entry) + mark);
       const twinEnd = twinEnds.get(withoutKey(entry));
+      const details = detailsOf(entry);
       const isSigned = (vouching.get(entry) ?? 0) + (bare.get(fields.serial) ?? 0) >= needed;
       return {
         ...fields,
         way: way === "est" && has("04") ? "coap" : way,
         hasTwin: has("05"),
         ...(twinEnd !== undefined && { twinEnd }),
+        ...(marks.size > 0 && marks.has(twinNote(entry)) && { isTwinConfirmed: true }),
+        ...(details && { details }),
         witnesses,
         ...(!isSigned && { isUnconfirmed: true }),
       };
@@ -100,6 +117,27 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
 
 function withoutDetails(entry: Entry, witnesses: number): IssuedCertificate {
   return { ...certificateOf(entry), key: undefined, expires: undefined, way: "unknown", hasTwin: false, witnesses };
+}
+
+/** Returns the notes of revocations that more than f members report. */
+export function revocationNotesIn(reports: readonly Report[], f: number): RevocationNote[] {
+  const notes = reports.map(({ entries }) => ({ entries: revocationsIn(entries).map(revocationNote) }));
+  return revocationsIn(confirmedCertificates(countsOf(notes), f));
+}
+
+/**
+ * Returns the times of the entries that at most f members report, although more may have them: the others did not
+ * answer, or their records begin later. Either a member has invented such an entry, or another one hides it.
+ * @param absent the number of members without a report
+ */
+export function disputedTimes(reports: readonly Report[], f: number, absent: number): number[] {
+  if (absent === 0 && reports.every(({ begins }) => begins === 0)) return [];
+  const revocations = new Set(reports.flatMap(({ entries }) => revocationsIn(entries).map(revocationNote)));
+  return [...countsOf(reports)].flatMap(([entry, count]) => {
+    if (count > f || (isMark(entry) && !revocations.has(entry))) return [];
+    const unable = reports.filter(({ begins }) => begins === null || begins > timeOf(entry)).length;
+    return count + absent + unable > f ? timeOf(entry) : [];
+  });
 }
 
 /** Seconds within which members' refusals for one reason confirm each other. */

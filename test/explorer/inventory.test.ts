@@ -44,6 +44,8 @@ const PAGES = fileURLToPath(new URL("../../dist/pages", import.meta.url));
 const NOW = 10 * Math.floor(Date.now() / 10_000);
 const MARKUP = '<img src=x onerror="document.title=1">';
 const NAMES = ["Harbour lamp", MARKUP, "W".repeat(700), "\u202egnp.exe", "مصباح الميناء 7", "=1+1"];
+const REMEDY =
+  "Give the genuine device a new identity with `swarmkeep fleet replace index:5`, which revokes both keys.";
 const STATES: readonly DeviceState[] = ["active", "overdue", "never-enrolled", "revoked", "expired", "active"];
 
 function deviceOf(index: number): DeviceReport {
@@ -75,6 +77,9 @@ function deviceOf(index: number): DeviceReport {
     lastIssued: certificates[0]?.notBefore ?? null,
     lastRenewal: certificates[0]?.notBefore ?? null,
     lastRefusal: index === 1 || index === 2 ? refusal : null,
+    ...(index === 5 && {
+      clone: { keys: ["a", "b"].map((digit) => digit.repeat(64)), renewed: [last - 60, last], remedy: REMEDY },
+    }),
     revocation: null,
     attestation: { state: "not-required", attested: null, deadline: null },
     shards: null,
@@ -91,11 +96,11 @@ function answersOf(devices: readonly DeviceReport[]): FleetAnswers {
   return {
     now: NOW,
     warnings: () => ["seat 4 did not answer"],
-    fleets: async () => [{ fleet: 1, scopes: ["grp:city"], batches: [], devices: devices.length, states }],
-    async *devices({ states: wanted, refused = false, search = "", from = 0 } = {}) {
+    fleets: async () => [{ fleet: 1, scopes: ["grp:city"], batches: [], devices: devices.length, states, cloned: 1 }],
+    async *devices({ states: wanted, refused = false, cloned = false, search = "", from = 0 } = {}) {
       for (const one of devices.slice(from)) {
         const fits = (wanted?.includes(one.state) ?? true) && (!refused || one.lastRefusal !== null);
-        if (fits && `${one.serialNumber} ${one.name}`.includes(search)) yield one;
+        if (fits && (!cloned || one.clone) && `${one.serialNumber} ${one.name}`.includes(search)) yield one;
       }
     },
     find: async (text) =>
@@ -199,7 +204,15 @@ describe("a registrar's data in the explorer", function () {
 
   it("has as many devices in each list as its number says", async () => {
     const { counts } = await read<Inventory>("/inventory");
-    expect(counts).to.deep.equal({ active: 56, overdue: 2, "never-enrolled": 1, refused: 2, held: 0, revoked: 1 });
+    expect(counts).to.deep.equal({
+      active: 56,
+      overdue: 2,
+      "never-enrolled": 1,
+      refused: 2,
+      cloned: 1,
+      held: 0,
+      revoked: 1,
+    });
     for (const [state, count] of Object.entries(counts)) {
       const first = await read<List<InventoryLine>>(`/inventory/devices?state=${state}`);
       const rest =
@@ -276,6 +289,8 @@ describe("a registrar's data in the explorer", function () {
         ["inventory", `/inventory?order=#key=${registrar.key}`, MARKUP],
         ["inventory-refused", "/inventory?state=refused", "Request a scope within grp:city."],
         ["inventory-device", "/devices/1", "<b>Owner</b>"],
+        ["inventory-cloned", "/inventory?state=cloned", "SN-0405"],
+        ["inventory-device-cloned", "/devices/5", "swarmkeep fleet replace index:5"],
         ["inventory-device-long", "/devices/2", "Unproven"],
       ] as const) {
         await page.goto(`${server.url}${path}`);

@@ -34,4 +34,5 @@ export async function checkCertificate(device: Device): Promise<void> {
   const { device: report } = await show(await device.mesh.sessionOf(device.registrar), { device: device.index });
   expect(report.state, "reported state").to.equal("active");
   expect(report.certificate?.expires, "reported end").to.be.closeTo(endOf(own), SLACK_SECONDS);
+  expect(report.clone, "warning of a clone").to.equal(undefined);
 }

@@ -21,14 +21,14 @@ import { MAXIMUM_SERVER_LENGTH } from "../../base/statements/x509.js";
 import { nameRightsOf, neededAuthority } from "../../ca/node/issuing/authority.js";
 import { type IssuingOptions, issuanceLedger } from "../../ca/node/issuing/issuing.js";
 import type { FrostTopic } from "../../committee/node/published.js";
-import type { CertificateFacts } from "../../ca/node/record/certificate-log.js";
+import { codeReference } from "../../ca/record/notes.js";
 import type { ChallengeVerifier } from "./challenges.js";
 import { namesInRequest } from "./identifiers.js";
 import { accountIn, badRequest, canonicalKeyOf, isSignedBy, parseJson, parseJws } from "./jws.js";
 import { CONSENT, consentOf } from "./records/account-history.js";
 import type { AcmeRecords } from "./records/index.js";
 import { type Subscriber, type SubscriberChecks, expectSubscriber } from "./subscriber.js";
-import { certificateTopic } from "../../ca/node/issuing/pipeline.js";
+import { type JudgedCertificate, certificateTopic } from "../../ca/node/issuing/pipeline.js";
 
 /** Seconds for which a proof is valid after its challenge. */
 export const PROOF_SECONDS = 3_600;
@@ -106,13 +106,14 @@ export class Proofs {
   get topic(): FrostTopic {
     return certificateTopic(this.#options, ({ request }) => {
       const order = decodeAcmeOrder(request ?? new Uint8Array());
-      const { subscriber, names, message, facts } = this.#judge(order);
+      const { subscriber, names, message, facts, origin } = this.#judge(order);
       const serial = { index: subscriber.index, period: order.period, k: order.k };
       return {
         serial,
         x509: message,
         message,
         facts,
+        origin,
         singleUse: { markUsed: () => this.#expireSoon(subscriber, names) },
       };
     });
@@ -133,7 +134,8 @@ export class Proofs {
     subscriber: Subscriber;
     names: readonly string[];
     message: Uint8Array;
-    facts: CertificateFacts;
+    facts: JudgedCertificate["facts"];
+    origin: Required<JudgedCertificate>["origin"];
   } {
     const { context, signingStatus, nowSeconds } = this.#options;
     const subscriber = expectSubscriber(order.account, this.checks);
@@ -165,7 +167,10 @@ export class Proofs {
       names,
       authority,
     );
-    return { subscriber, names, message, facts: { way: "acme", serial, key: csr.key, notBefore, expires } };
+    const { bindingKey } = subscriber;
+    const origin = { proof: "acme-credential", reference: bindingKey && codeReference(bindingKey), scope } as const;
+    const facts = { way: "acme", serial, key: csr.key, notBefore, expires } as const;
+    return { subscriber, names, message, facts, origin };
   }
 
   /**

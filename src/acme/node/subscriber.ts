@@ -16,7 +16,7 @@ import { type History, grantsOf, isOrphaned } from "./records/account-history.js
 import { digestOf } from "./records/record-store.js";
 
 /** A verified account, and what it may do. */
-export interface Subscriber extends Pick<Grant, "index" | "scope"> {
+export interface Subscriber extends Pick<Grant, "index" | "scope" | "bindingKey"> {
   /** The encoded account, as in the account URL. */
   readonly account: Uint8Array;
   /** The current key, and its thumbprint. */
@@ -78,6 +78,7 @@ export function expectSubscriber(account: Uint8Array, checks: SubscriberChecks):
       grants.some((held) => held.index === one.index && !isOfFormerRegistrar(held, checks)),
     index: grant.index,
     scope: grant.scope,
+    ...(grant.bindingKey && { bindingKey: grant.bindingKey }),
   };
 }
 

@@ -49,6 +49,8 @@ export interface ApprovedRequest {
   readonly x509: Uint8Array | undefined;
   /** Names the code that has to be marked as used before the certificate is signed. */
   readonly ticket?: string | undefined;
+  /** The certificate that a renewal presents. */
+  readonly renewed?: CertificateFields;
   /** The request's attestation record, verified. */
   readonly attestation?: Uint8Array;
 }
@@ -117,6 +119,7 @@ export function judgeIssuance(
     algorithm: request.algorithm,
     fields: certificate,
     ...(request.kind === REQUEST_KIND.enrol && request.ticket !== undefined && { ticket: request.ticket }),
+    ...(renewed !== undefined && { renewed }),
     ...(attestation !== undefined && { attestation }),
     payload,
     message: certificateToSign(request.algorithm, trust.externalAad, payload),

@@ -24,6 +24,12 @@ export interface RevocationEntries {
 export const MAXIMUM_WORDS = 512;
 
 /**
+ * The maximum lifetime in seconds of a revocation that operators have not approved: long enough to submit it, but too
+ * short to save it for later use.
+ */
+export const MAXIMUM_EXPIRY_SECONDS = 3_600;
+
+/**
  * Splits devices, in ascending order without duplicates, into parts of at most `devices` devices and `MAXIMUM_WORDS`
  * words.
  */

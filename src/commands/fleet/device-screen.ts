@@ -93,6 +93,11 @@ export function deviceScreen(report: DeviceReport, now: number): string {
     ["name", report.name],
     ["inventory", others.slice(0, COLUMNS_WIDTH).join("") + (others.length > COLUMNS_WIDTH ? "… see --json" : "")],
     ["state", stateInWords(report, now)],
+    ["WARNING", report.clone && "two keys of this device keep renewing: it was copied, or a key has leaked"],
+    ...(report.clone?.keys ?? []).map(
+      (key, i) => ["  key", `${key} renewed ${moment(report.clone?.renewed[i] ?? now, now)}`] as const,
+    ),
+    ["  remedy", report.clone?.remedy],
     ["certificates", listed[0] ?? none],
     ...listed.slice(1).map((line) => ["", line] as const),
     ["last renewal", lastRenewal === null ? none : moment(lastRenewal, now)],

@@ -32,11 +32,11 @@ export function registerFollow(group: Command): void {
 }
 
 /** @throws SwarmkeepError `bad-duration` */
-export function sinceOf(text: string, now: number): number {
-  if (/^[0-9]+[smhd]$/.test(text)) return Math.max(0, now - parseDuration(text, "--since"));
+export function sinceOf(text: string, now: number, option = "--since"): number {
+  if (/^[0-9]+[smhd]$/.test(text)) return Math.max(0, now - parseDuration(text, option));
   const time = text === "0" ? 0 : secondsOf(text);
   if (time !== undefined) return time;
-  throw new SwarmkeepError(`--since must be a duration, a date or seconds since 1970, not ${quotedText(text)}`, {
+  throw new SwarmkeepError(`${option} must be a duration, a date or seconds since 1970, not ${quotedText(text)}`, {
     kind: "usage",
     code: "bad-duration",
     advice: "Write it as 2h, 2026-01-31, 2026-01-31T12:00:00Z or 1769860800.",
@@ -79,7 +79,8 @@ export async function* linesOf(
     }
     if (event.type === "refusal" && !event.isConfirmed && device === undefined && !isRegistered(event.index)) continue;
     const { serial: serialNumber = null, mac = null, name = null } = device ?? {};
-    yield `${safeJson({ ...event, fleet, serialNumber, mac, name })}\n`;
+    // `fleet audit` exports the details.
+    yield `${safeJson({ ...event, details: undefined, isTwinConfirmed: undefined, fleet, serialNumber, mac, name })}\n`;
   }
 }
 

@@ -43,6 +43,7 @@ export interface FilterOptions {
   readonly revoked?: boolean;
   readonly state?: readonly string[];
   readonly refused?: boolean;
+  readonly cloned?: boolean;
   readonly expiresWithin?: string;
   readonly search?: string;
   readonly where?: readonly string[];
@@ -61,6 +62,7 @@ export function registerQuestions(group: Command): void {
     .option("--revoked", "devices that are revoked or held")
     .option("--state <state...>", `devices in these states: ${DEVICE_STATES.join(", ")}`)
     .option("--refused", "only devices that were refused after their newest certificate")
+    .option("--cloned", "only devices of which two keys keep renewing")
     .option("--expires-within <time>", "only devices whose certificate expires within this time, such as 12h")
     .option("--search <text>", "only devices with this text in any column of the inventory")
     .option("--where <column=value...>", "only devices with these cells in the inventory, such as site=Berlin")
@@ -120,6 +122,11 @@ const DEVICE_COLUMNS: readonly Column<DeviceStatus>[] = [
   { heading: "refusal remedy", cell: ({ lastRefusal }) => lastRefusal?.remedy, isDetail: true },
 ];
 
+/** Programs read the states in CSV, so only a table adds the warning to them. */
+const TABLE_COLUMNS = DEVICE_COLUMNS.map((column): Column<DeviceStatus> =>
+  column.heading === "state" ? { ...column, cell: ({ state, clone }) => (clone ? `${state}, CLONED` : state) } : column,
+);
+
 type CsvRow = DeviceStatus & Pick<DeviceReport, "revocation">;
 
 const CSV_COLUMNS: readonly Column<CsvRow>[] = [
@@ -168,7 +175,7 @@ async function devices(context: CommandContext, options: FilterOptions & FormatO
 /** Formats the device list. Only CSV includes revocation times, which cost one ledger request for each block. */
 export function devicesText(answers: RegistrarAnswers, filter: DeviceFilter, format: Format): AsyncGenerator<string> {
   const [name, headings, rows] = ["devices", answers.headings(filter), answers.devices(filter)];
-  if (!isCsv(format)) return listingText(format, { name, columns: withInventory(DEVICE_COLUMNS, headings), rows });
+  if (!isCsv(format)) return listingText(format, { name, columns: withInventory(TABLE_COLUMNS, headings), rows });
   async function* withRevocations(): AsyncGenerator<CsvRow> {
     for await (const row of rows) yield { ...row, revocation: await answers.revocation(row.index) };
   }
@@ -187,7 +194,7 @@ async function showDevice(context: CommandContext, options: FormatOptions, devic
 
 /** @throws SwarmkeepError `bad-filter`, `bad-number`, `bad-duration` */
 export function filterOf(options: FilterOptions): DeviceFilter {
-  const { fleet, batch, refused, expiresWithin, search, where, state = [] } = options;
+  const { fleet, batch, refused, cloned, expiresWithin, search, where, state = [] } = options;
   const states: DeviceState[] = state.map(stateOf);
   if (options.overdue === true) states.push(...STOPPED);
   if (options.neverEnrolled === true) states.push("never-enrolled");
@@ -197,6 +204,7 @@ export function filterOf(options: FilterOptions): DeviceFilter {
     batch,
     states: states.length === 0 ? undefined : states,
     refused,
+    cloned,
     expiresWithin: expiresWithin === undefined ? undefined : parseDuration(expiresWithin, "--expires-within"),
     search,
     where: where?.map(conditionOf),

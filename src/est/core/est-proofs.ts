@@ -53,6 +53,8 @@ export interface EstRules<Code extends EnrolmentCode> {
   readonly namingOf?: (index: number) => DeviceNaming;
   /** Returns the page of factory keys that covers a device. If omitted, factory certificates are not accepted. */
   readonly factoryPageOf?: (index: number) => FactoryPage | undefined;
+  /** Returns whether the device has a valid certificate for another key than this certificate's. */
+  readonly hasOtherKey?: (certificate: DeviceCertificate) => boolean;
   readonly nodes?: ManifestNodes;
   /** The contacted member's TLS key, as SubjectPublicKeyInfo. If omitted, handshakes are not accepted as proof. */
   readonly serverKey?: Uint8Array;
@@ -76,19 +78,19 @@ export interface Subject<Code> {
 /**
  * Returns the proofs of a request separately, in the order in which they are tried. A certificate of another issuer
  * counts only as `factory`. A handshake costs every signer two more verifications, so it comes last.
- * @param isEarly whether the request renews a key before that is due, for which it needs the handshake
+ * @param needsHandshake whether the handshake has to come first for this certificate
  */
 export function proofsOf(
   { certificate, handshake, code, factory }: EstProof,
   meshId: Uint8Array,
-  isEarly: (current: DeviceCertificate) => boolean = () => false,
+  needsHandshake: (current: DeviceCertificate) => boolean = () => false,
 ): readonly EstProof[] {
   const isOwn = certificate !== undefined && isOfMesh(certificate, meshId);
   const [own, listed] = [isOwn ? [{ certificate }] : [], factory === undefined ? [] : [{ factory }]];
   // The empty proof `{}` relies on the CSR's signature alone, which suffices if a manifest lists the CSR's key.
   const plain = [...own, ...(code === undefined ? [] : [{ code }]), {}, ...listed];
   const shown = handshake === undefined ? [] : [...own, ...listed].map((proof) => ({ ...proof, handshake }));
-  return isOwn && isEarly(presentedCertificate(certificate)) ? [...shown, ...plain] : [...plain, ...shown];
+  return isOwn && needsHandshake(presentedCertificate(certificate)) ? [...shown, ...plain] : [...plain, ...shown];
 }
 
 /**

@@ -56,6 +56,10 @@ import { Authorisation } from "./authorisation.js";
 import { credentialOf, estRequesterOf } from "./requester.js";
 import type { ForwardedNames } from "../../ca/core/names/device-names.js";
 import { type CertificateToSign, prepareSignature } from "../../ca/node/issuing/pipeline.js";
+import { fingerprintOf } from "../../ca/node/record/certificate-log.js";
+import { renewalOrigin } from "../../ca/node/record/details.js";
+import { certificateOf, isMark } from "../../ca/record/entries.js";
+import { type Origin, codeReference } from "../../ca/record/notes.js";
 import type { IssuerEnds } from "./issuer-ends.js";
 
 export interface EnrollingOptions extends IssuingOptions, UseRecords {
@@ -91,6 +95,7 @@ export function estTopic(options: EnrollingOptions): FrostTopic {
       x509: order.message,
       message: order.message,
       facts: { ...order.fields, way: "est" },
+      origin: { ...originOf(order, decoded), scope: order.fields.scope },
       // More than f members have reported an inherited claim, so an honest one has checked its start time.
       lateRepeat: lateness && !issued.hasClaim(order.serial, order.message) ? { lateness, ledger, members } : undefined,
       singleUse: {
@@ -102,6 +107,12 @@ export function estTopic(options: EnrollingOptions): FrostTopic {
     recentSlots.remember(order.identity, decoded, nowSeconds());
     return prepared;
   };
+}
+
+function originOf({ renewed, handshake, code }: JudgedRequest, { factory }: EstProof): Origin {
+  if (renewed !== undefined) return renewalOrigin(renewed, handshake !== undefined);
+  if (code !== undefined) return { proof: "code", reference: codeReference(code.codeHash) };
+  return { proof: factory === undefined ? "manifest-key" : "factory-certificate" };
 }
 
 /**
@@ -141,7 +152,7 @@ function authorisationOf(
 }
 
 function rulesOf(
-  { context, signingStatus, proofs, nodes, codes, factory, naming, nowSeconds }: EnrollingOptions,
+  { context, signingStatus, proofs, nodes, codes, factory, naming, issued, nowSeconds }: EnrollingOptions,
   hostNamesOf: EstRules<OpenCode>["hostNamesOf"] = () => REFUSED,
 ): EstRules<OpenCode> {
   const { committee, signer, projection, finalised, expectIssued } = signingStatus.inOffice();
@@ -158,6 +169,11 @@ function rulesOf(
     findCode: (index, characters) => codes.find(index, characters, now),
     hostNamesOf,
     factoryPageOf: (index) => factory.pageWith(index),
+    hasOtherKey({ index, key }) {
+      const [own, entries] = [fingerprintOf(key), issued.certificates.ofDevice(index)];
+      const certificates = entries.flatMap((entry) => (isMark(entry) ? [] : certificateOf(entry)));
+      return certificates.some((one) => one.key !== own && one.way !== "acme" && one.expires > now);
+    },
     nodes,
     serverKey: signer.tlsKey,
   };

@@ -57,6 +57,15 @@ export type RefusalEntry = {
   readonly isConfirmed: boolean;
 };
 
+/** Two keys of one device that keep renewing, as in two copies of its folder, or after its key has leaked. */
+export type CloneWarning = {
+  /** SHA-256 of the SubjectPublicKeyInfo of each key, in hexadecimal. */
+  readonly keys: readonly string[];
+  /** When each of them has renewed. */
+  readonly renewed: readonly number[];
+  readonly remedy: string;
+};
+
 /** One row in a list of devices. */
 export type DeviceStatus = KnownDevice & {
   readonly state: DeviceState;
@@ -65,6 +74,8 @@ export type DeviceStatus = KnownDevice & {
   /** The notBefore time of the device's newest certificate. */
   readonly lastIssued: number | null;
   readonly lastRefusal: RefusalEntry | null;
+  /** Present while a certificate from these renewals is valid, unless the device is revoked. */
+  readonly clone?: CloneWarning;
 };
 
 export type Revocation = {
@@ -111,6 +122,8 @@ export type FleetSummary = {
   readonly batches: readonly { readonly name: string | null; readonly base: number; readonly count: number }[];
   readonly devices: number;
   readonly states: Readonly<Record<DeviceState, number>>;
+  /** The number of devices with a `clone` warning. */
+  readonly cloned: number;
 };
 
 /** A device must match all given conditions. */
@@ -123,6 +136,8 @@ export interface DeviceFilter {
   readonly states?: readonly DeviceState[] | undefined;
   /** Only devices that were refused after their newest certificate. */
   readonly refused?: boolean | undefined;
+  /** Only devices with a `clone` warning. */
+  readonly cloned?: boolean | undefined;
   /** Only devices whose certificate is valid now, and ends within this number of seconds. */
   readonly expiresWithin?: number | undefined;
   /** A case-insensitive substring of any inventory cell, or a MAC address in any notation. */

@@ -1,4 +1,5 @@
 /** The rules by which a device's state follows from the ledger and the validators' record of certificates. */
+import type { Clone } from "../../ca/record/clones.js";
 import type { CertificateEntry, DeviceFilter, DeviceState, DeviceStatus, RefusalEntry, Revocation } from "./answers.js";
 
 /**
@@ -11,11 +12,12 @@ export interface DeviceRecord {
   /** Newest first. */
   readonly certificates: readonly CertificateEntry[];
   readonly lastRefusal: RefusalEntry | null;
+  readonly clone?: Clone | undefined;
 }
 
 export const NO_RECORD: DeviceRecord = { certificates: [], lastRefusal: null };
 
-export type Standing = Pick<DeviceStatus, "state" | "certificate" | "lastIssued" | "lastRefusal">;
+export type Standing = Pick<DeviceStatus, "state" | "certificate" | "lastIssued" | "lastRefusal" | "clone">;
 
 /** Derives a device's state. @param record undefined if the validators did not return the device's record */
 export function standingOf(
@@ -26,6 +28,13 @@ export function standingOf(
   const { certificates, lastRefusal } = record ?? NO_RECORD;
   const [certificate = null] = certificates;
   return { state: stateOf(listing, record, now), certificate, lastIssued: certificate?.notBefore ?? null, lastRefusal };
+}
+
+/** Adds the warning of a clone, which a revocation or the end of the certificates ends. */
+export function withCloneWarning(standing: Standing, clone: Clone | undefined, index: number, now: number): Standing {
+  if (clone === undefined || clone.until <= now || standing.state === "revoked") return standing;
+  const remedy = `Give the genuine device a new identity with \`swarmkeep fleet replace index:${index}\`, which revokes both keys.`;
+  return { ...standing, clone: { keys: clone.keys, renewed: clone.renewed, remedy } };
 }
 
 /** Rewrites the advice of a `revoked` refusal for the registrar: the original advice is to contact the registrar. */
@@ -64,17 +73,18 @@ export function isRefused({ lastRefusal, lastIssued }: Standing): boolean {
 /**
  * Whether a filter depends on the validators' record of certificates, and so cannot be applied from the ledger alone.
  */
-export function needsRecord({ states, refused, expiresWithin }: DeviceFilter): boolean {
+export function needsRecord({ states, refused, cloned, expiresWithin }: DeviceFilter): boolean {
   const isOfLedger = (state: DeviceState): boolean => state === "revoked" || state === "held" || state === "unknown";
-  return refused === true || expiresWithin !== undefined || states?.every(isOfLedger) === false;
+  return refused === true || cloned === true || expiresWithin !== undefined || states?.every(isOfLedger) === false;
 }
 
 export function fitsStanding(
-  { states, refused, expiresWithin }: DeviceFilter,
+  { states, refused, cloned, expiresWithin }: DeviceFilter,
   standing: Standing,
   now: number,
 ): boolean {
   if (states?.includes(standing.state) === false || (refused === true && !isRefused(standing))) return false;
+  if (cloned === true && standing.clone === undefined) return false;
   const left = (standing.certificate?.expires ?? now) - now;
   return expiresWithin === undefined || (left > 0 && left <= expiresWithin);
 }

@@ -17,6 +17,11 @@ export class FleetMetrics {
     "Devices that never got a certificate, and are neither revoked nor held",
     ["fleet"],
   );
+  readonly #cloned = this.metrics.gauge(
+    "swarmkeep_fleet_cloned_devices_count",
+    "Devices of which two keys keep renewing, and that are not revoked",
+    ["fleet"],
+  );
   readonly #missingKeys = this.metrics.gauge(
     "swarmkeep_fleet_missing_channel_keys_count",
     "Channel keys that members lack or do not confirm",
@@ -62,10 +67,11 @@ export class FleetMetrics {
         advice: "Check the validators with `swarmkeep mesh status`, and try again.",
       });
     }
-    for (const { fleet, devices, states } of fleets) {
+    for (const { fleet, devices, states, cloned } of fleets) {
       const stopped = STOPPED.reduce((sum, state) => sum + states[state], 0);
       this.#devices.set({ fleet }, devices);
       this.#overdue.set({ fleet }, stopped);
+      this.#cloned.set({ fleet }, cloned);
       this.#neverEnrolled.set({ fleet }, states["never-enrolled"]);
     }
     this.#read.set(answers.now);

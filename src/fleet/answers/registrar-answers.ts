@@ -28,6 +28,7 @@ import {
   fitsStanding,
   needsRecord,
   standingOf,
+  withCloneWarning,
   withRegistrarRemedy,
 } from "./device-state.js";
 import type { FleetLedger } from "./fleet-ledger.js";
@@ -156,8 +157,13 @@ export class RegistrarAnswers implements FleetAnswers {
     const batches = this.#selected({ fleet });
     const records = await this.#ifAvailable(fleet, this.#recordOf(fleet));
     const states = Object.fromEntries(DEVICE_STATES.map((state) => [state, 0])) as Record<DeviceState, number>;
+    let cloned = 0;
     for (const { base, count } of batches) {
-      for (let index = base; index < base + count; index++) states[this.#standing(records, index).state] += 1;
+      for (let index = base; index < base + count; index++) {
+        const { state, clone } = this.#standing(records, index);
+        states[state] += 1;
+        if (clone !== undefined) cloned += 1;
+      }
     }
     return {
       fleet,
@@ -165,18 +171,30 @@ export class RegistrarAnswers implements FleetAnswers {
       batches: batches.map(({ kept, base, count }) => ({ name: kept?.name ?? null, base, count })),
       devices: batches.reduce((sum, { count }) => sum + count, 0),
       states,
+      cloned,
     };
   }
 
   #standing(records: Records | undefined, index: number): Standing {
     const listing = this.#sources.ledger.listing(index);
     const record = records && withRegistrarRemedy(records.get(index) ?? NO_RECORD, listing, index);
-    return standingOf(listing, record, this.now);
+    return withCloneWarning(standingOf(listing, record, this.now), record?.clone, index, this.now);
   }
 
   #recordOf(fleet: number): Promise<Records> {
-    const records = this.#records.get(fleet) ?? this.#sources.record.read(fleet);
+    const records =
+      this.#records.get(fleet) ?? this.#sources.record.read(fleet).then((all) => this.#warnOfClones(fleet, all));
     this.#records.set(fleet, records);
+    return records;
+  }
+
+  #warnOfClones(fleet: number, records: Records): Records {
+    let count = 0;
+    for (const [index, { clone }] of records) if (clone && this.#standing(records, index).clone) count += 1;
+    if (count === 0) return records;
+    this.#warnings.add(
+      `two keys keep renewing for ${count} ${count === 1 ? "device" : "devices"} of fleet ${fleet}: \`swarmkeep fleet devices --cloned\` lists them, and \`swarmkeep fleet replace\` is the remedy`,
+    );
     return records;
   }
 

@@ -2,10 +2,17 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { Account } from "../../ledger/account.js";
+import type { Clone } from "../../ca/record/clones.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
-import { type DeviceRefusal, FleetRecord, type IssuedCertificate, type RecordAnswer } from "../fleet-record.js";
+import {
+  type DeviceRefusal,
+  FleetRecord,
+  type IssuedCertificate,
+  type RecordAnswer,
+  clonesIn,
+} from "../fleet-record.js";
 import type { RegistrarFolder } from "../registrar-folder.js";
 import type { CertificateEntry, RefusalEntry } from "./answers.js";
 import { type DeviceRecord, NO_RECORD } from "./device-state.js";
@@ -42,8 +49,10 @@ export class ValidatorsRecord implements RecordSource {
     const subject = `unconfirmed ${fleet} ${index ?? ""}`;
     const doubtful: number[] = [];
     const devices = new Map<number, DeviceRecord>();
+    const clones = new Map<number, Clone>();
     for await (const part of range === undefined ? record.lastCertificates() : record.certificates(range)) {
       for (const device of part.doubtful ?? []) doubtful.push(device);
+      for (const [device, clone] of part.clones ?? clonesIn(part.items)) clones.set(device, clone);
       const chainEndOf = await this.#chainEnds(part.items);
       for (const one of this.#items(part)) {
         if (one.isUnconfirmed) {
@@ -69,6 +78,7 @@ export class ValidatorsRecord implements RecordSource {
         if (!isKept) devices.set(one.index, { certificates, lastRefusal: refusalOf(one) });
       }
     }
+    for (const [device, clone] of clones) devices.set(device, { ...(devices.get(device) ?? NO_RECORD), clone });
     return devices;
   }
 

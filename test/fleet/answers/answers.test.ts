@@ -4,6 +4,9 @@ import { expect } from "chai";
 import { standingIn } from "../../../src/attestation/client/attestation-standing.js";
 import { DeadlineTable } from "../../../src/attestation/core/attestation-deadlines.js";
 import { SwarmkeepError } from "../../../src/base/runtime/errors.js";
+import { certificateReference } from "../../../src/ca/record/notes.js";
+import { deviceScreen } from "../../../src/commands/fleet/device-screen.js";
+import { devicesText, filterOf } from "../../../src/commands/fleet/questions.js";
 import { type DeviceFilter, STOPPED } from "../../../src/fleet/answers/answers.js";
 import { openDeviceFinder } from "../../../src/fleet/answers/device-finder.js";
 import { FleetMetrics } from "../../../src/fleet/answers/fleet-metrics.js";
@@ -138,6 +141,7 @@ describe("a registrar's answers", () => {
         { name: null, base: 512, count: 2 },
       ],
       states: { active: 1, overdue: 1, expired: 1, revoked: 1, held: 1, "never-enrolled": 3, unknown: 0 },
+      cloned: 0,
     });
     expect(answers.warnings().join()).to.contain("draft is not registered");
   });
@@ -241,6 +245,34 @@ describe("a registrar's answers", () => {
     expect(answers.warnings().join()).to.contain(OUTAGE.message);
   });
 
+  it("warn of a clone in reports, lists and metrics, until it is revoked or its certificates end", async () => {
+    const clone = (index: number, age: number) => {
+      const all = [4, 3, 2, 1].map((i) => ({ ...issued(index, age + i), key: String(i % 2) }));
+      return all.map((one, i) => {
+        const { serial, notBefore } = all[i - 2] ?? issued(index, 9_000);
+        const origin = {
+          proof: "certificate",
+          reference: certificateReference(serial, notBefore),
+          isFresh: true,
+        } as const;
+        return { ...one, details: { ...origin, scope: "grp:city", hasStandardNames: false, names: [] } };
+      });
+    };
+    const world = { ...WORLD, certificates: [...clone(0, 0), ...clone(1, 3_600), ...clone(3, 0), ...clone(4, 0)] };
+    const answers = await answersOf(path, world);
+    expect(deviceScreen(await answers.report(0), NOW)).to.match(
+      /WARNING +two keys.*`swarmkeep fleet replace index:0`/s,
+    );
+    let table = "";
+    for await (const part of devicesText(answers, filterOf({ cloned: true }), "table")) table += part;
+    expect(table.match(/^\d+|\w+, CLONED/gm)).to.deep.equal(["0", "active, CLONED", "4", "held, CLONED"]);
+    expect(answers.warnings().join()).to.contain("two keys keep renewing for 2 devices of fleet 1");
+    const gauges = new FleetMetrics();
+    await gauges.read(answers);
+    expect(await gauges.metrics.text()).to.contain('swarmkeep_fleet_cloned_devices_count{fleet="1"} 2');
+    expect(await codeOf(listed({ cloned: true }, { failure: OUTAGE }))).to.equal("record-unavailable");
+  });
+
   it("are metrics, which an outage does not set to zero", async () => {
     const gauges = new FleetMetrics();
     await gauges.read(await answersOf(path, WORLD));
@@ -249,6 +281,7 @@ describe("a registrar's answers", () => {
       'swarmkeep_fleet_devices_count{fleet="1"} 8',
       'swarmkeep_fleet_overdue_devices_count{fleet="1"} 2',
       'swarmkeep_fleet_never_enrolled_devices_count{fleet="1"} 3',
+      'swarmkeep_fleet_cloned_devices_count{fleet="1"} 0',
       "swarmkeep_fleet_key_check_errors_count 0",
       `swarmkeep_fleet_read_timestamp_seconds ${NOW}`,
     ]);

@@ -11,7 +11,7 @@ import { FleetLedger } from "../../../src/fleet/answers/fleet-ledger.js";
 import { RegistrarAnswers } from "../../../src/fleet/answers/registrar-answers.js";
 import { ValidatorsRecord } from "../../../src/fleet/answers/validators-record.js";
 import { provisionBatch } from "../../../src/fleet/factory.js";
-import type { DeviceRefusal, IssuedCertificate } from "../../../src/fleet/fleet-record.js";
+import { type DeviceRefusal, type IssuedCertificate, clonesIn } from "../../../src/fleet/fleet-record.js";
 import { InventoryWriter } from "../../../src/fleet/inventory/inventory-file.js";
 import { batchesFolder, createRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
 import { shardStanding } from "../../../src/shards/client/registrar/shard-standing.js";
@@ -136,7 +136,10 @@ export async function answersOf(path: string, world: World = {}): Promise<Regist
     };
   const record = new ValidatorsRecord(ledger, () => ({
     certificates: pagesOf(certificates),
-    lastCertificates: pagesOf(certificates.filter(({ index }, i) => certificates[i + 1]?.index !== index)),
+    async *lastCertificates() {
+      const last = certificates.filter(({ index }, i) => certificates[i + 1]?.index !== index);
+      for await (const part of pagesOf(last)()) yield { ...part, clones: clonesIn(certificates) };
+    },
     refusals: pagesOf(refusals),
     certificateWith: async (serial) => certificates.find((one) => one.serial === serial),
     close: () => undefined,

@@ -16,6 +16,9 @@ import type { IssuanceLedger } from "../../core/issuance-rules.js";
 import { knownAuthority } from "./authority.js";
 import { type FrostSigning, type Signer, committeeTrust, notInOffice } from "../../../committee/node/published.js";
 import { type Judged, judgeAlsoLate } from "./late-repeats.js";
+import { hashOfCode } from "../../core/enrolment-codes.js";
+import { type Origin, codeReference } from "../../record/notes.js";
+import { renewalOrigin } from "../record/details.js";
 import { requesterOf } from "../record/requesters.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
@@ -117,8 +120,16 @@ export function judgeAgentRequest(
     compact: order.message,
     x509: order.x509,
     facts: { ...order.fields, way: "own" },
+    origin: { ...originOf(order, channel), scope: order.fields.scope },
     lateRepeat: lateness && members && { lateness, ledger, members },
   };
+}
+
+function originOf({ renewed, ticket }: ApprovedRequest, { device }: RequestChannel): Origin {
+  // An agent signs the serial and the times, so a replay yields the same certificate.
+  if (renewed !== undefined) return renewalOrigin(renewed, true);
+  if (ticket !== undefined) return { proof: "code", reference: codeReference(hashOfCode(ticket)) };
+  return { proof: device?.by === "pre-shared-key" ? "pre-shared-key" : "manifest-key" };
 }
 
 /** Records the error with which a request of `CA_PATH.issue` ends, for the device's registrar. */

@@ -214,6 +214,7 @@ export class IssuedStore {
   /**
    * Claims the serial for `message`, durably. A repeated claim for the same bytes succeeds.
    * @param facts of a device's or a server's certificate, for its registrar
+   * @param notes stored only with a new claim, so that repeats with other proofs add none
    * @throws SwarmkeepError `serial-taken` with the next free k
    */
   async claim(
@@ -221,6 +222,7 @@ export class IssuedStore {
     message: Uint8Array,
     form: Form = FORM.compact,
     facts?: CertificateFacts,
+    notes: readonly Entry[] = [],
   ): Promise<void> {
     const entry = serialDigits(serial, form) + digestOf(message);
     const listed = facts === undefined ? [] : [entryOfFacts(serial.index, facts)];
@@ -229,8 +231,9 @@ export class IssuedStore {
     this.#waiting.add(waiting);
     await this.store
       .write(() => {
-        if (!this.#isClaimed(serial, entry)) this.#insert(entry, true);
-        this.certificates.add(listed);
+        const isNew = !this.#isClaimed(serial, entry);
+        if (isNew) this.#insert(entry, true);
+        this.certificates.add(isNew ? [...listed, ...notes] : listed);
       })
       .finally(() => this.#waiting.delete(waiting));
     failpoint("issued.after-append");

@@ -9,7 +9,9 @@ import { expectToken } from "../../../base/net/server-errors.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import type { FrostTopicRequest, FrostTopic, FrostTopicAnswer } from "../../../committee/node/published.js";
 import { type DeviceSerial, expectDevice } from "../../core/issuance-rules.js";
-import type { CertificateFacts } from "../record/certificate-log.js";
+import { type Origin, detailNotes } from "../../record/notes.js";
+import { type CertificateFacts, entryOfFacts } from "../record/certificate-log.js";
+import { detailsOf } from "../record/details.js";
 import { FORM, type Form } from "./issued-store.js";
 import { type IssuingOptions, issuanceLedger } from "./issuing.js";
 import { type LateRepeat, assertSignedInTime } from "./late-repeats.js";
@@ -23,6 +25,8 @@ export interface JudgedCertificate {
   readonly x509?: Uint8Array | undefined;
   /** The entry for the registrar's record of certificates. */
   readonly facts: CertificateFacts;
+  /** The requester's proof and scope, which the record notes together with the names. */
+  readonly origin?: Origin & { readonly scope: string };
   /** Set if the start time has passed, so that the request is only acceptable as a repeat of an earlier one. */
   readonly lateRepeat?: LateRepeat | undefined;
   /** Set if the requester's proof is good for one certificate only, such as a one-time code. */
@@ -47,7 +51,7 @@ export type Claim = () => Promise<void>;
  */
 export async function prepareClaim(
   { signingStatus, issued, inheritance, prover }: IssuingOptions,
-  { serial, compact, x509, facts, lateRepeat, singleUse }: JudgedCertificate,
+  { serial, compact, x509, facts, origin, lateRepeat, singleUse }: JudgedCertificate,
 ): Promise<Claim> {
   const forms = new Map<Form, Uint8Array>();
   if (compact !== undefined) forms.set(FORM.compact, compact);
@@ -67,8 +71,10 @@ export async function prepareClaim(
     // A used proof must not consume a serial, and a taken serial must not consume the proof.
     singleUse?.assertUnused?.();
     const mayBeTaken = singleUse !== undefined && issued.nextSerial(serial.index, serial.period) > serial.k;
+    const last = x509 === undefined ? FORM.compact : FORM.x509;
+    const notes = origin ? detailNotes(entryOfFacts(serial.index, facts), last, detailsOf(origin, x509)) : [];
     const claims = [...forms].map(([form, message], i) =>
-      issued.claim(serial, message, form, i === 0 ? facts : undefined),
+      issued.claim(serial, message, form, i === 0 ? facts : undefined, form === last ? notes : []),
     );
     const { termStart = 0 } = inheritance;
     if (facts.notBefore < termStart - CLOCK_SKEW_SECONDS)

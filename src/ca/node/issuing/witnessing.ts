@@ -7,8 +7,8 @@ import { pause, seconds } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { Pace } from "../../../base/runtime/pace.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
-import { END_OF_INDEXES } from "../../record/entries.js";
-import { type RecordSource, witnessesOf } from "../../record/merging.js";
+import { END_OF_INDEXES, isNote } from "../../record/entries.js";
+import { type RecordSource, countsOf, witnessesOf } from "../../record/merging.js";
 import { FellowMembers, type FellowOptions } from "./fellow-members.js";
 import type { IssuedStore } from "./issued-store.js";
 
@@ -62,15 +62,15 @@ export async function keepWitnessing(options: WitnessingOptions): Promise<void> 
 }
 
 /**
- * Copies the certificates for which t members vouch. @returns the members that did not answer; undefined if fewer than
- * t answered
+ * Copies the certificates for which t members vouch, and the notes that more than f report.
+ * @returns the members that did not answer; undefined if fewer than t answered
  */
 async function copySigned(
   { issued, account }: WitnessingOptions,
   members: FellowMembers,
   since: number,
 ): Promise<ReadonlySet<string> | undefined> {
-  const { t } = members.quorum;
+  const { t, f } = members.quorum;
   const own: RecordSource = {
     name: account,
     read: async (range) => ({ ...issued.certificates.page(range, since), known: null, begins: null }),
@@ -86,7 +86,10 @@ async function copySigned(
     for (const name of missing.keys()) absent.add(name);
     const held = witnessesOf(reports.filter(({ name }) => name === account));
     const signed = [...witnessesOf(reports)].flatMap(([entry, count]) => (count >= t && !held.has(entry) ? entry : []));
-    await issued.certificates.store(signed);
+    const noted = new Set(reports.find(({ name }) => name === account)?.entries.filter(isNote));
+    const counts = countsOf(reports.map(({ entries }) => ({ entries: entries.filter(isNote) })));
+    const notes = [...counts].flatMap(([note, count]) => (count > f && !noted.has(note) ? note : []));
+    await issued.certificates.store([...signed, ...notes]);
     from = end;
   }
   return absent;

@@ -6,6 +6,7 @@ import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { subjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import type { SqliteStore } from "../../../base/runtime/sqlite-store.js";
+import { suggestsClone } from "../../record/clones.js";
 import {
   type Entry,
   RECORD_KEPT,
@@ -17,15 +18,19 @@ import {
   hearsayOf,
   hexOf,
   isMark,
+  isNote,
   lastOf,
   timeOf,
   twinEndMark,
 } from "../../record/entries.js";
+import { type RevocationNote, revocationNote, revocationsIn, twinNote } from "../../record/notes.js";
 import { type DeviceRange, LAST_SHOWN, PAGE_BYTES } from "../../record/pages.js";
 import { ALL_DEVICES, EntryTable, type Slice, inSlices, keyOf, timeFrom } from "./entry-table.js";
 
 /** Seconds for which entries are also stored in the small table `recent`, so that polling needs no full scan. */
 const RECENT_SECONDS = 600;
+/** Number of requests for its revocation that are noted for a device, which need not submit any of them. */
+const NOTED_REQUESTS = 4;
 
 /** The fields of a certificate that the record keeps. */
 export interface CertificateFacts {
@@ -106,10 +111,22 @@ export class CertificateLog {
    */
   mark(index: number, facts: CertificateFacts & { readonly way: "coap" | "twin" }, twinEnd?: number): void {
     const entry = entryOfFacts(index, facts);
+    const marks = facts.way === "twin" ? [entry, twinNote(entry)] : [entry];
+    if (twinEnd !== undefined) marks.push(twinEndMark(entry, twinEnd));
     // A mark is only a hint, so it shares the disk synchronisation of the next certificate.
-    this.#store
-      .writeUnsynced(() => this.add(twinEnd === undefined ? [entry] : [entry, twinEndMark(entry, twinEnd)]))
-      .catch(() => undefined);
+    this.#store.writeUnsynced(() => this.add(marks)).catch(() => undefined);
+  }
+
+  /** Notes a revocation for the registrar. Nothing waits for the write, since a full disk must not delay a revocation. */
+  noteRevocation(note: RevocationNote): void {
+    const write = (): void => {
+      const requests = revocationsIn(this.ofDevice(note.index)).filter(({ kind }) => kind !== "certificate");
+      const surplus = note.kind === "certificate" ? [] : requests.slice(0, 1 - NOTED_REQUESTS).map(revocationNote);
+      this.#all.remove(surplus);
+      this.#recent.remove(surplus);
+      this.add([revocationNote(note)]);
+    };
+    this.#store.write(write).catch(() => undefined);
   }
 
   /**
@@ -135,11 +152,13 @@ export class CertificateLog {
 
   /**
    * Returns the newest few certificates of each device. One would not be enough: too few members may have signed the
-   * newest, so that it was never issued.
+   * newest, so that it was never issued. A device that may be cloned is shown with all entries, as the evidence.
    */
   last(range: DeviceRange): Slice {
     const { entries, end } = this.#all.page(range, undefined, 8 * PAGE_BYTES);
-    return { entries: byDevice(entries).flatMap((own) => lastOf(own, LAST_SHOWN)), end };
+    const shown = (own: readonly Entry[]): readonly Entry[] =>
+      suggestsClone(own) ? own : lastOf(own, LAST_SHOWN).filter((entry) => !isNote(entry));
+    return { entries: byDevice(entries).flatMap(shown), end };
   }
 
   /** Deletes the certificates whose retention has passed. */

@@ -16,10 +16,12 @@ import type { Projection } from "../../../ledger/projection.js";
 import type { TransactionSender } from "../../../ledger/sender.js";
 import type { PartialAnswer } from "../../../committee/core/api.js";
 import { type RevokeRequest, decodeRevokeRequest, decodeSignedRevocation } from "../../core/messages.js";
-import { MAXIMUM_WORDS, revocationDigest, revocationEntries } from "../../core/revocation.js";
+import { MAXIMUM_EXPIRY_SECONDS, MAXIMUM_WORDS, revocationDigest, revocationEntries } from "../../core/revocation.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
+import { hexOf } from "../../record/entries.js";
+import type { CertificateLog } from "../record/certificate-log.js";
 import { registeredDevice } from "../issuing/issuing.js";
 import {
   type MeshContext,
@@ -35,11 +37,6 @@ import type { RevocationReason } from "../../../base/statements/cose.js";
  * used instead, since a phase always exceeds the chain's time to finality (`mesh-times.ts`).
  */
 const LEAST_UNDER_WAY_SECONDS = 900;
-/**
- * The maximum lifetime of a device's revocation request in seconds: long enough to submit the request, but too short to
- * save it for later use.
- */
-const MAXIMUM_EXPIRY_SECONDS = 3_600;
 
 export interface RevokingOptions {
   /** Verifies an ACME client's signed revocation request. `endsDevice` is true if it revokes the whole device. */
@@ -54,6 +51,8 @@ export interface RevokingOptions {
   /** This validator's transactions by statement, so that it pays for no device twice before its revocation is final. */
   readonly submitted: Map<string, Submission>;
   readonly nowSeconds: () => number;
+  /** Keeps who has requested a revocation, which the ledger does not show. */
+  readonly record?: Pick<CertificateLog, "noteRevocation">;
 }
 
 export interface Submission {
@@ -86,6 +85,10 @@ export function coSignRevocation(options: RevokingOptions, body: Uint8Array, bin
   const entries = revocationEntries(asked.indexes);
   if (entries.words.length > MAXIMUM_WORDS) throw tooManyWords(entries.words.length);
   const digest = revocationDigest(context.separators.revocations, entries, asked.reason, asked.expiry);
+  if (request.by !== "registrar") {
+    const [kind, index] = [request.by === "device" ? "device" : "acme", asked.indexes[0] as number] as const;
+    options.record?.noteRevocation({ kind, index, time: asked.expiry, subject: hexOf(digest).slice(0, 32) });
+  }
   return signer.partial(digest);
 }
 

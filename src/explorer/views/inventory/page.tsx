@@ -13,11 +13,12 @@ const NOTES: Readonly<Record<Selection, string>> = {
   overdue: "stopped renewing",
   "never-enrolled": "no certificate on record",
   refused: "since their last certificate",
+  cloned: "two keys keep renewing",
   held: "can be released",
   revoked: "permanently",
 };
 /** Filters whose matches indicate a problem. */
-const PROBLEMS: ReadonlySet<Selection> = new Set(["overdue", "refused"]);
+const PROBLEMS: ReadonlySet<Selection> = new Set(["overdue", "refused", "cloned"]);
 
 const DEVICE: readonly Column<InventoryLine>[] = [
   { title: "Device", width: 0.6, cell: ({ index }) => <Link kind="device" value={String(index)} /> },

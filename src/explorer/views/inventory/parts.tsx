@@ -1,7 +1,7 @@
 /** Components that show a registrar's private data. Its texts are user input and may be right-to-left. */
 import type { JSX } from "preact";
 
-import type { CertificateEntry, DeviceStatus, RefusalEntry } from "../../../fleet/answers/answers.js";
+import type { CertificateEntry, CloneWarning, DeviceStatus, RefusalEntry } from "../../../fleet/answers/answers.js";
 import { type Loaded as Answer, presentViews, useData } from "../../web/data.js";
 import { capital, plural } from "../../web/format.js";
 import { Badge, Card, Countdown, Facts, Folded, Loaded, Time } from "../../web/parts.js";
@@ -27,8 +27,26 @@ export function Text({ of, isCut = false }: { of: string | null; isCut?: boolean
   );
 }
 
-export function State({ device: { state } }: { device: DeviceStatus }): JSX.Element {
-  return <Badge tone={TONES[state]}>{state.replace("-", " ")}</Badge>;
+export function State({ device: { state, clone } }: { device: DeviceStatus }): JSX.Element {
+  return (
+    <>
+      <Badge tone={TONES[state]}>{state.replace("-", " ")}</Badge> {clone && <Badge tone="bad">cloned</Badge>}
+    </>
+  );
+}
+
+function Clone({ clone: { keys, renewed, remedy } }: { clone: CloneWarning }): JSX.Element {
+  return (
+    <>
+      Two keys of this device keep renewing: it was copied, or a key has leaked.
+      {keys.map((key, i) => (
+        <span key={key} class="block">
+          <code title={key}>{key.slice(0, 16)}…</code> renewed <Time at={renewed[i] ?? 0} />
+        </span>
+      ))}
+      <span class="block quiet">{remedy}</span>
+    </>
+  );
 }
 
 export function Warnings({ basis: { warnings } }: { basis: Basis }): JSX.Element | null {
@@ -143,6 +161,7 @@ export function ReportCards({
               <Facts
                 list={[
                   ["State", <State device={device} />],
+                  device.clone !== undefined && ["Warning", <Clone clone={device.clone} />],
                   certificate !== null && [
                     "End of its last certificate",
                     <>

@@ -26,6 +26,7 @@ const FILTERS: Readonly<Record<Selection, DeviceFilter>> = {
   overdue: { states: STOPPED },
   "never-enrolled": { states: ["never-enrolled"] },
   refused: { refused: true },
+  cloned: { cloned: true },
   held: { states: ["held"] },
   revoked: { states: ["revoked"] },
 };
@@ -69,6 +70,7 @@ async function inventoryOf(answers: FleetAnswers): Promise<Inventory> {
     const { states } = filter;
     if (!isKnown && !ON_LEDGER.has(name)) return null;
     if (states !== undefined) return sum(fleets.flatMap((fleet) => states.map((state) => fleet.states[state])));
+    if (filter.cloned === true) return sum(fleets.map(({ cloned }) => cloned));
     let found = 0;
     for await (const _ of answers.devices(filter)) found++;
     return found;

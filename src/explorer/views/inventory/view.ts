@@ -20,6 +20,7 @@ export const SELECTIONS = {
   overdue: "Overdue",
   "never-enrolled": "Never enrolled",
   refused: "Refused",
+  cloned: "Cloned",
   held: "On hold",
   revoked: "Revoked",
 } as const;
