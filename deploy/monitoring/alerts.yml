@@ -183,6 +183,13 @@ groups:
         annotations:
           summary: "{{ $value }} devices of fleet {{ $labels.fleet }} have never enrolled, no fewer than a day ago"
           description: "`swarmkeep fleet devices --never-enrolled --refused` lists those that have tried."
+      - alert: SwarmkeepDevicesCloned
+        expr: swarmkeep_fleet_cloned_devices_count > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Two keys keep renewing for {{ $value }} devices of fleet {{ $labels.fleet }}"
+          description: "`swarmkeep fleet devices --cloned` lists them. `fleet replace` gives the genuine device a new identity."
       - alert: SwarmkeepChannelKeysMissing
         expr: swarmkeep_fleet_missing_channel_keys_count > 0
         for: 15m
@@ -204,6 +211,13 @@ groups:
         annotations:
           summary: "Registrar {{ $labels.instance }} cannot check the channel keys of some batches"
           description: "`swarmkeep fleet list` prints the errors."
+      - alert: SwarmkeepAuditBehind
+        expr: time() - swarmkeep_fleet_audit_timestamp_seconds > 3600
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The audit record of fleet {{ $labels.fleet }} has not been collected for an hour"
+          description: After seven days it has a permanent gap. The output of `swarmkeep fleet run` gives the cause.
       - alert: SwarmkeepFleetsUnread
         expr: time() - swarmkeep_fleet_read_timestamp_seconds > 1800
         for: 15m

@@ -16,6 +16,11 @@ tests:
       - { series: 'swarmkeep_fleet_missing_channel_keys_count{fleet="1"}', values: "0x94 20x5" }
       - { series: 'swarmkeep_fleet_blocked_batches_count{fleet="1"}', values: "0x94 1x5" }
       - { series: 'swarmkeep_fleet_key_check_errors_count{instance="a"}', values: "0x94 1x5" }
+      - { series: 'swarmkeep_fleet_cloned_devices_count{fleet="1"}', values: "0x94 1x5" }
+      # Replaced meanwhile.
+      - { series: 'swarmkeep_fleet_cloned_devices_count{fleet="2"}', values: "0x94 1x2 0x2" }
+      - { series: 'swarmkeep_fleet_audit_timestamp_seconds{fleet="1"}', values: "0+900x90 81000x9" }
+      - { series: 'swarmkeep_fleet_audit_timestamp_seconds{fleet="2"}', values: "0+900x100" }
       # Just after a rotation.
       - { series: 'swarmkeep_fleet_missing_channel_keys_count{fleet="2"}', values: "0x99 20" }
     promql_expr_test:
@@ -27,7 +32,9 @@ tests:
         exp_samples:
           - { labels: '{alertname="SwarmkeepDevicesOverdue", fleet="1"}', value: 1 }
           - { labels: '{alertname="SwarmkeepDevicesNeverEnrolled", fleet="2"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepDevicesCloned", fleet="1"}', value: 1 }
           - { labels: '{alertname="SwarmkeepChannelKeysMissing", fleet="1"}', value: 1 }
           - { labels: '{alertname="SwarmkeepChannelKeysUnchecked", instance="a"}', value: 1 }
           - { labels: '{alertname="SwarmkeepEnrolmentBlocked", fleet="1"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepAuditBehind", fleet="1"}', value: 1 }
           - { labels: '{alertname="SwarmkeepFleetsUnread", instance="a"}', value: 1 }

@@ -272,7 +272,7 @@ function beginnings(versions: readonly Version<ListedWord>[]): Version<ListedWor
   return kept.reverse();
 }
 
-function bitsOf(word: bigint): number[] {
+export function bitsOf(word: bigint): number[] {
   const bits: number[] = [];
   const digits = word.toString(2);
   for (let at = digits.indexOf("1"); at >= 0; at = digits.indexOf("1", at + 1)) bits.push(digits.length - 1 - at);

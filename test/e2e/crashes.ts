@@ -33,6 +33,10 @@ export const ROTATION_FAILPOINTS = [
  * and the tests in test/commands/folders kill a process at each.
  */
 export const NOT_IN_A_VALIDATOR = [
+  // test/registrar/audit/killed.test.ts
+  "audit.order-stored",
+  "audit.entries-stored",
+
   "atomic-file.before-erase",
   "atomic-file.after-erase",
   "batch.before-rename",

@@ -4,6 +4,7 @@ import { expect } from "chai";
 import { WorkQueue } from "../../src/base/runtime/work-queue.js";
 import { IS_LONG_RUN } from "../long-run.js";
 import { AgentDevice } from "./agent-device.js";
+import { checkAudit } from "./audit-check.js";
 import { checkCertificate } from "./certificate-check.js";
 import { type Case, type Setup, hasAgent } from "./choices.js";
 import type { Device } from "./device.js";
@@ -128,6 +129,7 @@ export class Campaign {
       await part.refresh?.(device);
       await part.use(device, verifier);
       await checkCertificate(device);
+      if (IS_LONG_RUN || event === "new name") await checkAudit(device);
       await EVENTS[event].confirm?.(device, verifier);
       report(device, early);
     });

@@ -213,8 +213,7 @@ export class SqliteStore {
   #isCheckpointDue(): boolean {
     const { size } = fstatSync(this.#log.fd);
     if (size < CHECKPOINT_BYTES) return false;
-    const copying = statSync(this.#path + COPYING_SUFFIX, { throwIfNoEntry: false });
-    return copying === undefined || size >= POSTPONED.bytes || Date.now() - copying.mtimeMs > POSTPONED.milliseconds;
+    return size >= POSTPONED.bytes || !isBeingCopied(this.#path);
   }
 
   async #checkpoint(): Promise<void> {
@@ -232,6 +231,12 @@ export class SqliteStore {
       throw (this.#failure = failed(this.#path, error));
     }
   }
+}
+
+/** Whether a backup has lately asked that a database's file stay as it is. */
+export function isBeingCopied(path: string): boolean {
+  const copying = statSync(path + COPYING_SUFFIX, { throwIfNoEntry: false });
+  return copying !== undefined && Date.now() - copying.mtimeMs <= POSTPONED.milliseconds;
 }
 
 /**

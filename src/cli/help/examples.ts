@@ -76,6 +76,7 @@ export const EXAMPLES: readonly string[] = [
   "fleet devices --fleet 1 --overdue --format csv",
   "fleet show SN-0417",
   "fleet follow --fleet 1 --since 2h",
+  "fleet audit --fleet 1 --since 30d --format csv",
   "fleet run --listen 127.0.0.1:9470",
   "fleet metrics --out fleet.prom",
   "fleet export lamps --device 0 1",

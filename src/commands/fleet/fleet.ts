@@ -38,6 +38,7 @@ import { registerIssuer } from "./issuer.js";
 import { registerInventory } from "./inventory.js";
 import { registerProvision } from "./provision.js";
 import { registerPay } from "./pay.js";
+import { registerAudit } from "./audit.js";
 import { registerFollow } from "./follow.js";
 import { registerRun } from "./run.js";
 import { DEVICE, namedDevices } from "./named-devices.js";
@@ -73,6 +74,7 @@ export function register(group: Command): void {
   registerGrants(group);
   registerQuestions(group);
   registerFollow(group);
+  registerAudit(group);
   registerRun(group);
   group
     .command("export")

@@ -9,18 +9,18 @@ import { type CommandContext, action } from "../../terminal/command.js";
 import { withSharedRegistrar } from "../shared/sessions.js";
 import { FleetMetrics } from "../../fleet/answers/fleet-metrics.js";
 import { type KeyEvent, ROUND_SECONDS, keepKeys } from "../../fleet/channel-keys/service.js";
+import { type KeepOptions, auditTask, withAuditOptions } from "./audit.js";
 import { type DeliveryOptions, devicePassphraseOption, passphrasesOf, printKeyEvent } from "./channel-keys.js";
 import { type DaemonTask, runTasks } from "./daemon-task.js";
 import { metricsTask, readMetrics } from "./metrics.js";
 
-interface RunOptions extends DeliveryOptions {
+interface RunOptions extends DeliveryOptions, KeepOptions {
   readonly listen?: string;
   readonly interval: string;
 }
 
 export function registerRun(group: Command): void {
-  group
-    .command("run")
+  withAuditOptions(group.command("run"))
     .description("send members the channel keys that they lack, and report missing ones, until stopped")
     .option("--listen <host:port>", "also serve /metrics and /health")
     .option(
@@ -45,7 +45,7 @@ const intervalOf = ({ interval }: RunOptions): number =>
   parseDuration(interval, "--interval", { minimum: 1, maximum: 86_400 });
 
 async function metrics(context: CommandContext, options: RunOptions & { readonly out?: string }): Promise<void> {
-  if (options.listen !== undefined) return run(context, options);
+  if (options.listen !== undefined) return run(context, { ...options, audit: false });
   intervalOf(options);
   await withSharedRegistrar(context, async (registrar) => {
     const gauges = new FleetMetrics();
@@ -61,6 +61,7 @@ async function run(context: CommandContext, options: RunOptions): Promise<void> 
   const tasks: DaemonTask[] = [
     options.listen === undefined ? startedTask(roundSeconds) : metricsTask(options.listen, interval),
     channelKeysTask(roundSeconds),
+    auditTask(options),
   ];
   await withSharedRegistrar(context, async (registrar) => {
     const passphrases = await passphrasesOf(context, registrar, options);

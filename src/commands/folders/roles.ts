@@ -82,6 +82,7 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
   operator: ["Its commands take the newest CRLs and issuers from the validators. Check it with `swarmkeep doctor`."],
   registrar: [
     "Batches that were provisioned after the backup are missing; their devices can still be revoked by index.",
+    "Run `swarmkeep fleet audit` soon: it collects the entries since the backup, while the validators still have them.",
     "If `swarmkeep shards delegate --replace` was used since, run it again.",
     "If `swarmkeep fleet keys NAME --withhold` was used since, run it again before you start a daemon.",
   ],

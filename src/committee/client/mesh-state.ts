@@ -101,6 +101,15 @@ export async function readWholeHistory(ledger: StateLedger, options: StateOption
   });
 }
 
+/** Returns the events from a block on, for a reader that has the earlier ones. @throws LedgerError `history-missing` */
+export function readEventsSince(
+  ledger: StateLedger,
+  from: number,
+  options: StateOptions,
+): Promise<readonly LedgerEvent[]> {
+  return eventsSince(eventSourceOf(ledger), from, options);
+}
+
 /**
  * Replays all events since block `from` with a program's own provider.
  * @throws LedgerError `history-missing`; errors of the provider
