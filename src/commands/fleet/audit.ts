@@ -45,7 +45,7 @@ export function registerAudit(group: Command): void {
     .option("--fleet <number>", "only entries of this fleet")
     .option("--device <device>", `only entries of this device: ${DEVICE}`)
     .option("--since <time>", "only entries from this time on: a duration such as 2h, a date, or seconds since 1970")
-    .option("--until <time>", "only entries before this time")
+    .option("--until <date>", "only entries before this time, in any form that --since takes")
     .addOption(
       new Option("--format <format>", "JSON lines or CSV; excel is CSV with a byte order mark")
         .choices(FORMATS)

@@ -92,7 +92,10 @@ describe("two keys of one device", () => {
   });
 
   it("does not warn of two certificates for one key", async () => {
-    await inTurn(await enrol(1), Array(3).fill([2, 2]));
+    await inTurn(
+      await enrol(1),
+      Array.from({ length: 3 }, () => [2, 2] as const),
+    );
     expect(await warning()).to.equal(undefined);
   });
 
