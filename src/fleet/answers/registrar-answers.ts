@@ -33,14 +33,21 @@ import {
 } from "./device-state.js";
 import type { FleetLedger } from "./fleet-ledger.js";
 
+/** From the index `from` up to, but without, `to`. */
+export interface IndexRange {
+  readonly from: number;
+  readonly to: number;
+}
+
 /** The record of certificates and refused requests, merged from several validators. */
 export interface RecordSource {
   /**
    * Returns the devices that have entries, by index.
    * @param index only this device, with all its certificates; otherwise the newest of each suffices
+   * @param within without `index`, only the devices in this range
    * @throws SwarmkeepError if too few validators answer
    */
-  read(fleet: number, index?: number): Promise<ReadonlyMap<number, DeviceRecord>>;
+  read(fleet: number, index?: number, within?: IndexRange): Promise<ReadonlyMap<number, DeviceRecord>>;
   warnings(): readonly string[];
 }
 
@@ -114,6 +121,41 @@ export class RegistrarAnswers implements FleetAnswers {
       for await (const device of this.#devicesOf(batch, filter.from ?? 0)) {
         const standing = this.#standing(records.get(batch.fleet), device.index);
         if (fitsStanding(filter, standing, this.now) && fitsLabels(device)) yield { ...device, ...standing };
+      }
+    }
+  }
+
+  /**
+   * Same as `devices`, for a caller that stops early. It reads the validators' record for `expected` devices first, and
+   * then in growing ranges, so that the cost of a page does not depend on the size of the fleet.
+   */
+  async *firstDevices(filter: DeviceFilter, expected: number): AsyncGenerator<DeviceStatus> {
+    const { from = 0 } = filter;
+    const batches = this.#selected(filter).filter(({ base, count }) => base + count > from);
+    const fitsLabels = labelFilter(filter, this.headings(filter));
+    if (filter.batch === undefined) this.#warnOfUnregistered();
+    const ranges = new Map<
+      number,
+      { readonly to: number; readonly count: number; readonly records: Records | undefined }
+    >();
+    for (const batch of batches) {
+      const { fleet } = batch;
+      for await (const device of this.#devicesOf(batch, from)) {
+        if (!fitsLabels(device)) continue;
+        let range = ranges.get(fleet);
+        if (range === undefined || device.index >= range.to) {
+          const count = range === undefined ? expected : 4 * range.count;
+          const to = endAfter(
+            batches.filter((one) => one.fleet === fleet),
+            device.index,
+            count,
+          );
+          const record = this.#sources.record.read(fleet, undefined, { from: device.index, to });
+          range = { to, count, records: await (needsRecord(filter) ? record : this.#ifAvailable(fleet, record)) };
+          ranges.set(fleet, range);
+        }
+        const standing = this.#standing(range.records, device.index);
+        if (fitsStanding(filter, standing, this.now)) yield { ...device, ...standing };
       }
     }
   }
@@ -252,6 +294,17 @@ export class RegistrarAnswers implements FleetAnswers {
       this.#warnings.add(`the batch ${batch.name} is not registered, so its ${batch.facts.count} devices are left out`);
     }
   }
+}
+
+/** Returns the index that follows `count` devices of the batches from the index `from` on, or their last device. */
+function endAfter(batches: readonly OwnBatch[], from: number, count: number): number {
+  let [end, left] = [from, count];
+  for (const batch of batches) {
+    const first = Math.max(batch.base, from);
+    const taken = Math.min(left, batch.base + batch.count - first);
+    if (taken > 0) [end, left] = [first + taken, left - taken];
+  }
+  return end;
 }
 
 function known({ fleet, kept }: OwnBatch, index: number, device: InventoryDevice | undefined): KnownDevice {

@@ -17,7 +17,7 @@ import type { RegistrarFolder } from "../registrar-folder.js";
 import type { CertificateEntry, RefusalEntry } from "./answers.js";
 import { type DeviceRecord, NO_RECORD } from "./device-state.js";
 import { type FleetLedger, readFleetLedger } from "./fleet-ledger.js";
-import type { RecordSource } from "./registrar-answers.js";
+import type { IndexRange, RecordSource } from "./registrar-answers.js";
 import { type ChainEnds, endByIssuer } from "./chain-ends.js";
 
 export type OpenRecord = Pick<
@@ -42,15 +42,15 @@ export class ValidatorsRecord implements RecordSource {
     this.#records = new Map(ledger.fleets.map(({ fleetId }) => [Number(fleetId), open(Number(fleetId))]));
   }
 
-  async read(fleet: number, index?: number): Promise<ReadonlyMap<number, DeviceRecord>> {
+  async read(fleet: number, index?: number, within?: IndexRange): Promise<ReadonlyMap<number, DeviceRecord>> {
     const record = this.#records.get(fleet) as OpenRecord;
     const range = index === undefined ? undefined : { from: index, to: index + 1 };
     const longest = this.#ledger.longestFromPeriod(fleet);
-    const subject = `unconfirmed ${fleet} ${index ?? ""}`;
+    const subject = `unconfirmed ${fleet} ${index ?? within?.from ?? ""}`;
     const doubtful: number[] = [];
     const devices = new Map<number, DeviceRecord>();
     const clones = new Map<number, Clone>();
-    for await (const part of range === undefined ? record.lastCertificates() : record.certificates(range)) {
+    for await (const part of range === undefined ? record.lastCertificates(within) : record.certificates(range)) {
       for (const device of part.doubtful ?? []) doubtful.push(device);
       for (const [device, clone] of part.clones ?? clonesIn(part.items)) clones.set(device, clone);
       const chainEndOf = await this.#chainEnds(part.items);
@@ -69,7 +69,7 @@ export class ValidatorsRecord implements RecordSource {
       }
     }
     if (doubtful.length > 0) this.#warnings.set(subject, notCounted(doubtful));
-    for await (const part of record.refusals(range)) {
+    for await (const part of record.refusals(range ?? within)) {
       for (const one of this.#items(part)) {
         const { certificates, lastRefusal } = devices.get(one.index) ?? NO_RECORD;
         if (isMetDemand(one, certificates[0])) continue;

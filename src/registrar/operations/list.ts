@@ -43,7 +43,7 @@ export async function list(session: RegistrarSession, request: ListRequest = {})
   if (request.expiresWithin !== undefined) expectWhole(request.expiresWithin, "expiresWithin");
   return withAnswers(session, request, async (answers) => {
     const devices: DeviceStatus[] = [];
-    for await (const device of answers.devices({ ...request, from })) {
+    for await (const device of answers.firstDevices({ ...request, from }, limit + 1)) {
       if (devices.length === limit) return { devices, next: String(device.index), warnings: answers.warnings() };
       devices.push(device);
     }

@@ -146,6 +146,26 @@ describe("a registrar's answers", () => {
     expect(answers.warnings().join()).to.contain("draft is not registered");
   });
 
+  it("read only a page's part of the record, and give the same devices as the whole list", async () => {
+    const ranges: number[][] = [];
+    const certificates = [issued(0, 10), issued(2, 10), issued(513, 10)];
+    const answers = await answersOf(path, { certificates, onRead: (...range) => ranges.push(range) });
+    const page = answers.firstDevices({ from: 1 }, 2);
+    await page.next();
+    expect((await page.next()).value).to.include({ index: 2, state: "active" });
+    await page.return(undefined);
+    expect(ranges).to.deep.equal([
+      [1, 3],
+      [1, 3],
+    ]);
+    for (const filter of [{}, { states: ["active" as const] }, { from: 3 }, { search: "0419" }]) {
+      const [whole, paged]: unknown[][] = [[], []];
+      for await (const device of answers.devices(filter)) whole.push(device);
+      for await (const device of answers.firstDevices(filter, 1)) paged.push(device);
+      expect(paged).to.deep.equal(whole).and.not.to.deep.equal([]);
+    }
+  });
+
   it("apply all filters together", async () => {
     const cases: readonly (readonly [DeviceFilter, number[]])[] = [
       [{ states: STOPPED }, [1, 2]],

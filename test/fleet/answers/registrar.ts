@@ -118,6 +118,8 @@ export interface World {
   /** Of each reading of the record. */
   readonly failure?: Error;
   readonly begins?: number;
+  /** Receives the range of each reading of the record. */
+  readonly onRead?: (from: number, to: number) => void;
 }
 
 export function ledgerOf(events: readonly LedgerEvent[] = []): FleetLedger {
@@ -132,13 +134,14 @@ export async function answersOf(path: string, world: World = {}): Promise<Regist
   const pagesOf = <Item extends { readonly index: number }>(all: readonly Item[]) =>
     async function* ({ from = 0, to = 1_024 } = {}) {
       if (failure !== undefined) throw failure;
+      world.onRead?.(from, to);
       yield { from, to, items: all.filter(({ index }) => from <= index && index < to), missing: [], begins };
     };
   const record = new ValidatorsRecord(ledger, () => ({
     certificates: pagesOf(certificates),
-    async *lastCertificates() {
+    async *lastCertificates(range) {
       const last = certificates.filter(({ index }, i) => certificates[i + 1]?.index !== index);
-      for await (const part of pagesOf(last)()) yield { ...part, clones: clonesIn(certificates) };
+      for await (const part of pagesOf(last)(range)) yield { ...part, clones: clonesIn(certificates) };
     },
     refusals: pagesOf(refusals),
     certificateWith: async (serial) => certificates.find((one) => one.serial === serial),
