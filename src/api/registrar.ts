@@ -19,13 +19,15 @@ export { type ShowRequest, type ShowResult, show } from "../registrar/operations
 export { SwarmkeepError } from "../base/statements/errors.js";
 
 // Types and constants that the exports above refer to. test/api.test.ts finds missing ones.
-export type { CertifiedKey } from "../base/encoding/certified-key.js";
+export type { CertifiedKey, DeviceKey, TlsOnlyKey } from "../base/encoding/certified-key.js";
+export { KEY_TYPE, type KeyType } from "../base/statements/cose.js";
 export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
-export type { JoinMethod } from "../ca/client/provisioning/provisioning.js";
+export { JOIN_METHOD_BITS, type JoinMethod } from "../ca/client/provisioning/provisioning.js";
 export { FIRST_BOOT_CLIENTS, type FirstBootClient } from "../ca/core/first-boot.js";
 export {
   type AttestationStanding,
   type CertificateEntry,
+  type CloneWarning,
   DEVICE_STATES,
   type DeviceFilter,
   type DeviceReport,
