@@ -3,7 +3,6 @@ import { ZeroAddress } from "ethers";
 
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { MeshFile } from "../base/runtime/mesh-file.js";
-import { WorkQueue } from "../base/runtime/work-queue.js";
 import { type Validators, openValidators } from "../ca/client/swarm-signature.js";
 import { type MeshLedger, openMeshLedger } from "../committee/client/ledger.js";
 
@@ -42,14 +41,18 @@ class KeptConnection implements Connection {
 
   /** Whether the mesh still has the same contracts and the same committee. */
   async isCurrent(): Promise<boolean> {
-    if (this.#isRetired || performance.now() - this.#opened > LIFETIME_MILLISECONDS) return false;
+    if (performance.now() - this.#opened > LIFETIME_MILLISECONDS) return false;
     const { contracts, places } = this.ledger;
     const [successor, epoch] = await Promise.all([
       contracts.anchor.successor(),
       this.#epoch === undefined ? undefined : contracts.groupKeys.epoch(),
     ]);
     const isStaying = successor.anchor === ZeroAddress && places.next === undefined;
-    return !this.#isRetired && isStaying && (epoch === undefined || epoch === this.#epoch);
+    return isStaying && (epoch === undefined || epoch === this.#epoch);
+  }
+
+  get isRetired(): boolean {
+    return this.#isRetired;
   }
 
   acquire(): this {
@@ -79,7 +82,7 @@ class KeptConnection implements Connection {
 
 export class Connections {
   readonly #mesh: MeshFile;
-  readonly #opening = new WorkQueue();
+  #opening: Promise<KeptConnection> | undefined;
   #kept: KeptConnection | undefined;
 
   constructor(mesh: MeshFile) {
@@ -101,17 +104,21 @@ export class Connections {
 
   async #acquire(): Promise<KeptConnection> {
     const kept = this.#kept;
-    // If the check fails, opening a new connection reports the cause.
-    if (kept !== undefined && (await kept.isCurrent().catch(() => false))) return kept.acquire();
-    kept?.retire();
-    return this.#opening.run(async () => {
-      // Operations that begin together share the connection that the first of them opens.
-      if (this.#kept === undefined || this.#kept === kept || !(await this.#kept.isCurrent().catch(() => false))) {
-        this.#kept?.retire();
-        this.#kept = new KeptConnection(await openMeshLedger(this.#mesh));
-      }
-      return this.#kept.acquire();
-    });
+    if (kept?.isRetired === false) {
+      kept.acquire();
+      // If the check fails, opening a new connection reports the cause.
+      if (await kept.isCurrent().catch(() => false)) return kept;
+      kept.retire();
+      kept.release();
+    }
+    // Operations that begin together share the connection that the first of them opens.
+    this.#opening ??= this.#open().finally(() => (this.#opening = undefined));
+    return (await this.#opening).acquire();
+  }
+
+  async #open(): Promise<KeptConnection> {
+    this.#kept?.retire();
+    return (this.#kept = new KeptConnection(await openMeshLedger(this.#mesh)));
   }
 
   close(): void {
