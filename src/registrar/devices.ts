@@ -64,7 +64,7 @@ async function findInFolder(
   const finder = await openDeviceFinder(
     registrar.folder.path,
     (serial) => deviceOfCertificate(registrar, serial, withinFleets),
-    (indexes) => withLedger(registrar.mesh, (ledger) => revokedAlready(ledger, indexes)),
+    (indexes) => withLedger(registrar.mesh, (ledger) => revokedAlready(ledger, indexes)).catch(noneIfUnreachable),
     withinFleets,
   );
   const [devices, warnings]: [FoundDevice[], string[]] = [[], []];
@@ -74,6 +74,12 @@ async function findInFolder(
     devices.push(found);
   }
   return { devices, warnings };
+}
+
+/** Without the ledger, a label of several devices stays ambiguous, and the error says how to name one of them. */
+function noneIfUnreachable(error: unknown): [] {
+  if (error instanceof SwarmkeepError && error.kind === "network") return [];
+  throw error;
 }
 
 /** Accepts indexes even if the inventory is damaged, so that a stolen device can be revoked at once. */
