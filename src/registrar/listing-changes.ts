@@ -1,7 +1,8 @@
 /** The steps that `revoke`, `hold` and `release` share. */
+import { delayObserver } from "../base/runtime/activity.js";
 import { makeFolder } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { waitForLock } from "../base/runtime/lock.js";
+import { lockHolder, waitForLock } from "../base/runtime/lock.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { batchesOfDevices, expectRegistrar } from "../fleet/registrar.js";
 import { expectNotRevoked, heldAlready, holdDevices, partsToHold } from "../fleet/revocation.js";
@@ -12,6 +13,7 @@ import { findIndexes } from "./devices.js";
 import type { ChangeResult, DevicesRequest, PartRunner, SentTransaction } from "./operations/changes.js";
 import { expectWhole } from "./requests.js";
 import type { RegistrarSession } from "./session.js";
+import { waitingFor } from "./turns.js";
 
 const MAXIMUM_DEVICES = 1_000_000;
 /** Time after which a change goes ahead without the lock, so that a hung process cannot block a revocation. */
@@ -44,6 +46,15 @@ export function changeListing<T extends object>(
     const { indexes, warnings } = await findIndexes(session.registrar, request.devices, request);
     const folder = session.registrar.folder.file("locks", "revocations");
     await makeFolder(folder);
+    const warn = delayObserver();
+    const holder = warn && (await lockHolder(folder));
+    if (holder !== undefined)
+      warn?.(
+        waitingFor(
+          `${holder.description} revokes, holds or releases devices`,
+          `or in ${PATIENCE_MILLISECONDS / 1_000} s at the latest`,
+        ),
+      );
     const lock = await waitForLock(folder, PATIENCE_MILLISECONDS).catch((error: unknown) => {
       if (!(error instanceof SwarmkeepError && error.code === "folder-locked")) throw error;
     });

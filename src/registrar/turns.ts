@@ -77,7 +77,7 @@ export class Turns {
       // A search for temporary files reads the folder of every delivery, so only the first turn makes one.
       lockRegistrarFolder(this.#path, !this.#isSwept).catch((error: unknown) => {
         if (isLocked(error)) {
-          warn?.(this.#waiting(error));
+          warn?.(waitingFor(error.message, `and gives up after ${this.#waitSeconds} s`));
           warn = undefined;
         }
         throw error;
@@ -91,15 +91,6 @@ export class Turns {
     }
   }
 
-  #waiting({ message, details }: SwarmkeepError): SwarmkeepError {
-    return new SwarmkeepError(`waiting for its turn: ${message}`, {
-      kind: "environment",
-      code: "folder-busy",
-      advice: `This command continues when that process is done, and gives up after ${this.#waitSeconds} s.`,
-      details,
-    });
-  }
-
   #locked(message: string, cause?: SwarmkeepError): SwarmkeepError {
     return new SwarmkeepError(message, {
       kind: "environment",
@@ -109,6 +100,15 @@ export class Turns {
       cause,
     });
   }
+}
+
+/** Returns the warning of a command that has to wait. @param limit completes the advice */
+export function waitingFor(reason: string, limit: string): SwarmkeepError {
+  return new SwarmkeepError(`waiting for its turn: ${reason}`, {
+    kind: "environment",
+    code: "folder-busy",
+    advice: `This command continues when that process is done, ${limit}.`,
+  });
 }
 
 function isLocked(error: unknown): error is SwarmkeepError {

@@ -1,5 +1,6 @@
 /** The registrar's operations and their commands on a ledger in this process. No validator answers. */
 import { generateKeyPairSync } from "node:crypto";
+import { join } from "node:path";
 
 import { expect } from "chai";
 
@@ -7,6 +8,7 @@ import {
   type DeviceRow,
   type ProvisionRequest,
   type RegistrarSession,
+  type SwarmkeepError,
   code,
   hold,
   list,
@@ -17,6 +19,8 @@ import {
   revoke,
   show,
 } from "../../src/api/registrar.js";
+import { observeDelays } from "../../src/base/runtime/activity.js";
+import { takeLock } from "../../src/base/runtime/lock.js";
 import { MAXIMUM_ROWS } from "../../src/fleet/inventory/given-rows.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { PASSPHRASE, expectSentence } from "../cli/command-line.js";
@@ -211,6 +215,16 @@ describe("a registrar's operations", () => {
   it("holds a device while another process has the folder's turn", async () => {
     const { held } = await session.inTurn(() => hold(session, { devices: ["B-3"] }));
     expect(held).to.deep.equal([b.base + 3]);
+  });
+
+  it("says that it waits for another change of holds, and then reads the state anew", async () => {
+    const lock = await takeLock(join(world.path, "locks", "revocations"));
+    const warned = new Promise<SwarmkeepError>((resolve) => observeDelays(resolve));
+    const waiting = hold(session, { devices: ["B-4"] });
+    expect((await warned.finally(() => observeDelays(undefined))).code).to.equal("folder-busy");
+    await revokeOnLedger(world.mesh, [b.base / 256], [1n << 4n]);
+    await lock.release();
+    expect(await codeOf(waiting)).to.equal("revoked");
   });
 
   it("refuses to hold or release a list with a revoked device, and changes none of it", async () => {
