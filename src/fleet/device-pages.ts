@@ -20,7 +20,7 @@ import { deliverPagesToCandidates } from "./compat/candidate-deliveries.js";
 import { deliverPatiently } from "./deliveries.js";
 import type { RegistrarFolder } from "./registrar-folder.js";
 import { signByAccount } from "./registrar.js";
-import { type ValueSource, storeSerials, storeUnsentPages, storedSerials, unsentPages } from "./serial-file.js";
+import { type ValueSource, storeChange, storeUnsentPages, storedSerials, unsentPages } from "./serial-file.js";
 
 export interface PageChange {
   readonly kind: PageKind;
@@ -43,25 +43,26 @@ export async function givePages(
   ledger: MeshLedger,
   committee: () => Validators | Promise<Validators>,
   { folder, wallet }: Pick<RegistrarFolder, "folder" | "wallet">,
-  { kind, fleetId, changed, source, resent = [] }: PageChange,
+  { kind, fleetId, changed, source = {}, resent = [] }: PageChange,
 ): Promise<string[]> {
   const stored = await storedSerials(folder.path, fleetId, kind);
-  const merged = new Map([...new Map([...stored.serials, ...changed])].filter(([, value]) => value !== ""));
-  const unsent = await unsentPages(folder.path, fleetId, kind);
-  const pages = [...new Set([...unsent, ...resent, ...[...changed.keys()].map(pageOf)])].sort((a, b) => a - b);
+  const ascending = (all: Iterable<number>): number[] => [...new Set(all)].sort((a, b) => a - b);
+  const revised = ascending([...resent, ...[...changed.keys()].map(pageOf)]);
+  const pages = ascending([...(await unsentPages(folder.path, fleetId, kind)), ...revised]);
   const signedUpTo =
     stored.lastPage ?? [...stored.serials.keys()].reduce((last, one) => Math.max(last, pageOf(one)), -1);
-  // Only a page that was signed before needs a later time. Several new batches in each second would otherwise push the
+  // Only a new version of a page needs a later time. Several new batches in each second would otherwise push the
   // time ahead of the validators' clocks.
-  const isReplacing = (pages[0] ?? Infinity) <= signedUpTo;
+  const isReplacing = (revised[0] ?? Infinity) <= signedUpTo;
   const issued =
     pages.length === 0 ? stored.issued : Math.max(Math.floor(Date.now() / 1000), stored.issued + Number(isReplacing));
   const lastPage = Math.max(signedUpTo, pages.at(-1) ?? -1);
   await storeUnsentPages(folder.path, fleetId, kind, pages);
-  await storeSerials(folder.path, fleetId, { ...stored, ...source, issued, lastPage, serials: merged }, kind);
+  await storeChange(folder.path, fleetId, kind, stored, { changed, source, issued, lastPage });
 
+  const valueOf = (index: number): string => changed.get(index) ?? stored.serials.get(index) ?? "";
   const signed = async (page: number): Promise<Uint8Array> => {
-    const values = Array.from({ length: PAGE_DEVICES }, (_, i) => merged.get(page * PAGE_DEVICES + i) ?? "");
+    const values = Array.from({ length: PAGE_DEVICES }, (_, i) => valueOf(page * PAGE_DEVICES + i));
     const statement = { fleetId, ruleHash: keccak_256(encodePageValues({ page, values }, kind)), issued };
     const signature = await signByAccount(ledger, wallet, "fleets", "HostNameRule", statement);
     return encodeDevicePage({ fleetId, issued, page, values, signature });

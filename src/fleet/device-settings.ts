@@ -9,7 +9,7 @@ import { expectMembersAble } from "./compat/able-members.js";
 import { givePages } from "./device-pages.js";
 import type { RegistrarFolder } from "./registrar-folder.js";
 import { type IsRevoked, readRevoked } from "./revocation.js";
-import { unsentPages } from "./serial-file.js";
+import { hasSource, unsentPages } from "./serial-file.js";
 import { SETTINGS, type SettingName, TEMPLATED } from "./setting-kinds.js";
 import {
   type PlanInputs,
@@ -74,8 +74,8 @@ export async function fatalSettingProblems(
 
 /**
  * Stores and sends the values that differ from the inventory, and the pages that an earlier call could not send. A
- * chosen setting is sent as a whole, as a fleet's new registrar needs it. Signatures and uploads are in proportion to
- * the changed pages. The result has the problems of all other settings.
+ * chosen setting is sent as a whole, as a fleet's new registrar needs it. The work for a batch is in proportion to
+ * its size, once this process has read the fleet's tables. The result has the problems of all other settings.
  * @throws LedgerError; for a chosen setting the errors of `checkDeviceSettings`, and `too-few-validators`
  */
 export async function updateDeviceSettings(
@@ -149,10 +149,7 @@ async function send(
 ): Promise<readonly string[]> {
   const { setting, fleetId, changed, stored, pages } = table;
   const { kind } = setting;
-  const isNewSource = Object.entries(source).some(
-    ([field, value]) => String(value) !== String(stored[field as keyof typeof source]),
-  );
-  const isDue = isChosen || isNewSource || changed.size > 0;
+  const isDue = isChosen || !hasSource(stored, source) || changed.size > 0;
   if (!isDue && (await unsentPages(registrar.folder.path, fleetId, kind)).length === 0) return [];
   const resent = isChosen ? pages : [];
   return givePages(ledger, () => committee.open(), registrar, { kind, fleetId, changed, source, resent });

@@ -3,14 +3,31 @@ import { pageOf } from "../ca/core/names/device-page.js";
 import { type SerialNumbers, type StoredSerials, storedSerials } from "./serial-file.js";
 import type { Setting } from "./setting-kinds.js";
 
-function byKey(values: SerialNumbers, { keyOf }: Setting): Map<string, number[]> {
-  const indexes = new Map<string, number[]>();
-  for (const [index, value] of values) {
-    const key = keyOf(value);
-    if (indexes.get(key)?.push(index) === undefined) indexes.set(key, [index]);
+/** Finds devices by their value, in a table that only grows. */
+class ByKey {
+  readonly #indexes = new Map<string, number[]>();
+  readonly #values: SerialNumbers;
+  readonly #setting: Setting;
+  /** Continues with the entries that the table has gained, as long as it is never advanced past the end. */
+  readonly #unread: Iterator<[number, string]>;
+  #read = 0;
+
+  constructor(values: SerialNumbers, setting: Setting) {
+    [this.#values, this.#setting, this.#unread] = [values, setting, values.entries()];
   }
-  return indexes;
+
+  get(wanted: string): readonly number[] {
+    for (; this.#read < this.#values.size; this.#read++) {
+      const [index, value] = this.#unread.next().value as [number, string];
+      const key = this.#setting.keyOf(value);
+      if (this.#indexes.get(key)?.push(index) === undefined) this.#indexes.set(key, [index]);
+    }
+    return this.#indexes.get(wanted) ?? [];
+  }
 }
+
+/** Kept for as long as a stored table stays in memory. */
+const storedByKey = new WeakMap<SerialNumbers, ByKey>();
 
 export class SettingTable {
   readonly setting: Setting;
@@ -20,8 +37,7 @@ export class SettingTable {
   readonly changed = new Map<number, string>();
   /** The pages of all devices that were passed to `set`, changed or not. */
   readonly pages = new Set<number>();
-  #holders: ReadonlyMap<string, readonly number[]> | undefined;
-  #claimants: ReadonlyMap<string, readonly number[]> | undefined;
+  #claimants: ByKey | undefined;
 
   constructor(setting: Setting, fleetId: number, stored: StoredSerials) {
     [this.setting, this.fleetId, this.stored] = [setting, fleetId, stored];
@@ -45,14 +61,16 @@ export class SettingTable {
 
   /** Yields the devices that have a value after the changes: first those that have had it before. */
   *holdersOf(key: string): Generator<number> {
-    this.#holders ??= byKey(this.stored.serials, this.setting);
-    for (const index of this.#holders.get(key) ?? []) if (!this.changed.has(index)) yield index;
+    const { serials } = this.stored;
+    const holders = storedByKey.get(serials) ?? new ByKey(serials, this.setting);
+    storedByKey.set(serials, holders);
+    for (const index of holders.get(key)) if (!this.changed.has(index)) yield index;
     yield* this.#claimantsOf(key);
   }
 
   *#claimantsOf(key: string): Generator<number> {
-    this.#claimants ??= byKey(this.changed, this.setting);
-    for (const index of this.#claimants.get(key) ?? []) if (this.changed.has(index)) yield index;
+    this.#claimants ??= new ByKey(new Map(this.changed), this.setting);
+    for (const index of this.#claimants.get(key)) if (this.changed.has(index)) yield index;
   }
 
   /**

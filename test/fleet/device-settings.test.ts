@@ -1,3 +1,4 @@
+import { cp, readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -30,7 +31,7 @@ import {
 import { provisionBatch } from "../../src/fleet/factory.js";
 import { saveInventory } from "../../src/fleet/inventory/import.js";
 import { InventoryWriter } from "../../src/fleet/inventory/inventory-file.js";
-import { storeSerials } from "../../src/fleet/serial-file.js";
+import { MAXIMUM_ADDITIONS, storeChange, storeSerials, storedSerials } from "../../src/fleet/serial-file.js";
 import type { SettingChoices } from "../../src/fleet/settings-plan.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { TEST_MESH } from "../base/runtime/test-mesh-file.js";
@@ -173,6 +174,41 @@ describe("the settings of a fleet's devices", () => {
     ]);
     await site.update();
     expect(site.uploads).to.have.length(before + 4);
+  });
+
+  it("leaves the fleet's table unwritten for a new batch, whose values count in later checks", async () => {
+    const site = await siteWith({ commonNames: "{name}" });
+    const table = () => readFile(join(site.path, "common-names", "1.json"), "utf8");
+    const before = await table();
+    await site.append(["C3,fan"]);
+    await site.append(["D4,door"]);
+    expect((await errorOf(site.append(["E5,Door"]))).message).to.contain("devices 512 and 768");
+    expect(await table()).to.equal(before);
+    const copy = await scratchFolder();
+    await cp(site.path, copy, { recursive: true });
+    expect([...(await storedSerials(copy, 1, COMMON_NAMES)).serials.values()].join()).to.equal("pump,valve,fan,door");
+  });
+
+  it("merges the files of many batches, and ignores one that a crash has left behind", async () => {
+    const [path, copy] = [await scratchFolder(), await scratchFolder()];
+    async function change(page: number, value: string, lastPage = page): Promise<void> {
+      const changed = new Map([[page * PAGE_DEVICES, value]]);
+      await storeChange(path, 1, SERIALS, await storedSerials(path, 1), {
+        changed,
+        source: {},
+        issued: page,
+        lastPage,
+      });
+    }
+    for (let page = 0; page <= MAXIMUM_ADDITIONS + 1; page++) {
+      await change(page, `S${page}`);
+      if (page === 1) await cp(join(path, "serials", "1+1.json"), join(copy, "1+1.json"));
+    }
+    expect(await readdir(join(path, "serials"))).to.deep.equal(["1.json"]);
+    await change(1, "", MAXIMUM_ADDITIONS + 1);
+    await cp(copy, join(path, "serials"), { recursive: true });
+    const { serials } = await storedSerials(path, 1);
+    expect([serials.size, serials.has(PAGE_DEVICES)]).to.deep.equal([MAXIMUM_ADDITIONS + 1, false]);
   });
 
   it("sends nothing for a fleet without settings", async () => {

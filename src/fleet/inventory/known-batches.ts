@@ -56,7 +56,7 @@ async function read(path: string, name: string): Promise<KnownBatch> {
 }
 
 /** Identifies a version of a file that is only ever replaced as a whole. */
-function stampOf(path: string): string | undefined {
+export function stampOf(path: string): string | undefined {
   const stats = ifPresent(path, () => statSync(path));
   return stats && `${stats.ino} ${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}`;
 }
