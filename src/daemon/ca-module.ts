@@ -102,7 +102,17 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     record: issued.certificates,
     nowSeconds,
   };
-  const acme = new AcmeService({ ...issuing, records, revoking, roots, channel, settings, office, clock });
+  const acme = new AcmeService({
+    ...issuing,
+    records,
+    revoking,
+    roots,
+    channel,
+    settings,
+    office,
+    clock,
+    naming: est.naming,
+  });
   atEnd(() => acme.close());
   const fleetIssuers = await FleetIssuers.open({
     path: folder.file(RECORD_PATHS.fleetIssuers),

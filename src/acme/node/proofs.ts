@@ -20,6 +20,7 @@ import { refused } from "../../base/statements/errors.js";
 import { MAXIMUM_SERVER_LENGTH } from "../../base/statements/x509.js";
 import { nameRightsOf, neededAuthority } from "../../ca/node/issuing/authority.js";
 import { type IssuingOptions, issuanceLedger } from "../../ca/node/issuing/issuing.js";
+import type { Naming } from "../../ca/node/names/naming.js";
 import type { FrostTopic } from "../../committee/node/published.js";
 import { codeReference } from "../../ca/record/notes.js";
 import type { ChallengeVerifier } from "./challenges.js";
@@ -40,6 +41,7 @@ const VERIFYING = { perSecond: 1, burst: 200 } as const;
 
 export interface ProofOptions extends IssuingOptions {
   readonly verifier: ChallengeVerifier;
+  readonly naming: Pick<Naming, "expectUnlisted">;
   readonly records: Pick<AcmeRecords, "checks" | "subscriberOf">;
 }
 
@@ -85,10 +87,12 @@ export class Proofs {
    * @throws Refusal `name-not-allowed`
    */
   namesEnd({ index, scope }: Subscriber, names: readonly string[]): number {
-    const { context, signingStatus, nowSeconds } = this.#options;
+    const { context, signingStatus, naming, nowSeconds } = this.#options;
     const { committee, projection } = signingStatus.inOffice();
     const rights = () => nameRightsOf(projection, committee.generation, index, nowSeconds());
-    return expectServerNames(names, { label: meshLabel(context.meshId), index, scope, rights });
+    const end = expectServerNames(names, { label: meshLabel(context.meshId), index, scope, rights });
+    naming.expectUnlisted(index, names);
+    return end;
   }
 
   #remember(key: string, until: number): void {

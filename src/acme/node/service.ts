@@ -32,7 +32,7 @@ import { Bindings } from "./bindings.js";
 import { OrderingServer } from "./place.js";
 import { ChallengeVerifier } from "./challenges.js";
 import { Ordering } from "./ordering.js";
-import { Proofs } from "./proofs.js";
+import { type ProofOptions, Proofs } from "./proofs.js";
 import type { AcmeRecords } from "./records/index.js";
 import { Renewals } from "./renewals.js";
 import { type ServerRevokingOptions, revocationTopic, revokeServer } from "./revoking.js";
@@ -40,7 +40,7 @@ import { type AcmeIssuer, type AcmeOptions, acmeRoutes } from "./routes.js";
 import { type AcmeSettings, parseAcmeSettings } from "./settings.js";
 import type { RootStore } from "../../ca/node/issuing/root-store.js";
 
-export interface AcmeServiceOptions extends IssuingOptions {
+export interface AcmeServiceOptions extends IssuingOptions, Pick<ProofOptions, "naming"> {
   readonly settings: AcmeSettings;
   readonly roots?: RootStore;
   readonly revoking: Omit<ServerRevokingOptions, "controls">;

@@ -292,6 +292,7 @@ export class AcmeMesh {
     const issued = await IssuedStore.open(join(folder, "issued"));
     const revoked = { has: (serial: Uint8Array) => this.revoked.has(Buffer.from(serial).toString("hex")) };
     const service = new AcmeService({
+      naming: { expectUnlisted: () => undefined },
       ...issuing,
       signingStatus,
       records,

@@ -173,6 +173,7 @@ describe("ACME", () => {
     const { signer, committee } = world.signingStatus;
     const signing = { signer, committee: { ...committee, blsKey: swarm.bls } };
     service = new AcmeService({
+      naming: { expectUnlisted: () => undefined },
       ...world.issuing,
       records: await loneRecords(world),
       revoking: {

@@ -7,6 +7,7 @@ import { type DeviceNaming, ownNamesOf, type ForwardedNames } from "../../core/n
 import { NAMES_HEADER } from "../../core/names/names-header.js";
 import {
   type DevicePage,
+  PAGE_DEVICES,
   pageOf,
   valueIn,
   COMMON_NAMES,
@@ -17,7 +18,7 @@ import {
   SERIALS,
 } from "../../core/names/device-page.js";
 import { decodeRequest } from "../../core/request.js";
-import { nameGrantsOf } from "../../core/names/name-grants.js";
+import { nameGrantsOf, nameRefused } from "../../core/names/name-grants.js";
 import { isAddress } from "../../core/names/server-names.js";
 import { isRefusal } from "../issuing/collecting.js";
 import { nameRightsOf } from "../issuing/authority.js";
@@ -134,6 +135,35 @@ export class Naming {
     const rule = sent.hostNames && hostNames.expectNewest(sent.hostNames, this.#fleetOf(index));
     return this.#from(index, rule, sent.serials && serials.expectNewest(sent.serials, pageOf(index)));
   }
+
+  /**
+   * Checks that the server behind a device orders no name or address that its registrar has listed for another device,
+   * unless that device is revoked. Pages of other registrars do not count, since anybody can list any name.
+   * @throws Refusal `name-not-allowed`
+   */
+  readonly expectUnlisted = (index: number, names: readonly string[]): void => {
+    const { dnsNames, addresses, signingStatus } = this.#options;
+    const { fleets, bitmap } = signingStatus.projection;
+    const registrarOf = (fleetId: number): string | undefined => fleets.get(BigInt(fleetId))?.registrar;
+    const [registrar, own] = [registrarOf(this.#fleetOf(index)), this.#listed(index) ?? []];
+    for (const [kind, book] of [
+      [DNS_NAMES, dnsNames],
+      [IP_ADDRESSES, addresses],
+    ] as const) {
+      const wanted = new Set(names.filter((name) => kind.isValue(name) && !own.includes(name)));
+      for (const { rule } of wanted.size === 0 ? [] : book.store.all().map(({ record }) => record)) {
+        if (registrarOf(rule.fleetId) !== registrar) continue;
+        const first = rule.page * PAGE_DEVICES;
+        const at = rule.values.findIndex((value, i) => wanted.has(value) && !bitmap.isRevoked(first + i));
+        if (at === -1 || book.find(rule.page) === undefined) continue;
+        throw nameRefused(
+          rule.values[at] as string,
+          `the registrar's inventory gives it to device ${first + at}`,
+          "Use an ACME credential of that device, or change the inventory with `swarmkeep fleet inventory`.",
+        );
+      }
+    }
+  };
 
   /** Stores the statements of a request that this member signs. */
   async take(sent: ForwardedNames): Promise<void> {
