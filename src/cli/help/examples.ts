@@ -85,6 +85,7 @@ export const EXAMPLES: readonly string[] = [
   "fleet coap sensors --gateway hall --out gateway --gateway-passphrase-file gateway.pass",
   "fleet pay --amount 0.5ETH",
   "fleet host-names 1 --pattern '{serial}.plant.example.com'",
+  "fleet host-names 1 --name-column FQDN --address-column IP",
   "fleet factory-keys spring --certificates factory.pem",
   "fleet common-name 1 --from-column serial",
   "fleet allow-renewal 517 --lifetime 30d",
