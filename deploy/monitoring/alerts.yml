@@ -189,7 +189,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Two keys keep renewing for {{ $value }} devices of fleet {{ $labels.fleet }}"
-          description: "`swarmkeep fleet devices --cloned` lists them. `fleet replace` gives the genuine device a new identity."
+          description: "`swarmkeep fleet devices --cloned` lists them. `fleet replace` gives the genuine device a new key."
       - alert: SwarmkeepChannelKeysMissing
         expr: swarmkeep_fleet_missing_channel_keys_count > 0
         for: 15m

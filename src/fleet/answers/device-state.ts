@@ -33,7 +33,7 @@ export function standingOf(
 /** Adds the warning of a clone, which a revocation or the end of the certificates ends. */
 export function withCloneWarning(standing: Standing, clone: Clone | undefined, index: number, now: number): Standing {
   if (clone === undefined || clone.until <= now || standing.state === "revoked") return standing;
-  const remedy = `Give the genuine device a new identity with \`swarmkeep fleet replace index:${index}\`, which revokes both keys.`;
+  const remedy = `Give the genuine device a new key with \`swarmkeep fleet replace index:${index}\`, which revokes both of these.`;
   return { ...standing, clone: { keys: clone.keys, renewed: clone.renewed, remedy } };
 }
 
