@@ -142,7 +142,7 @@ groups:
           description: TLS software then refuses the chain. `swarmkeep mesh status` gives the command.
       - alert: SwarmkeepDeadlineNear
         # The two rules above cover the other subjects, also for validators before 0.4.0.
-        expr: time() >= max by (subject, id) (swarmkeep_deadline_warning_timestamp_seconds{subject!~"p256-.*|root-crl"})
+        expr: time() >= max by (subject, id) (swarmkeep_deadline_warning_timestamp_seconds{subject!~"p256-.*|root-crl|company-chain"})
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -44,7 +44,7 @@ import { revokeSelf } from "./revocation/revocation.js";
 import type { SealingShards } from "./sealing.js";
 import { damagedFile } from "./store.js";
 import { followReturn } from "./time-return.js";
-import { deviceCredentials, keepAuthority, namesIn, storedNames } from "./certificates/x509-files.js";
+import { deviceCredentials, followCompany, keepAuthority, namesIn, storedNames } from "./certificates/x509-files.js";
 import { OfferedNames, obtainWithOwnNames } from "./certificates/offered-names.js";
 import { DefaultIssuer } from "./certificates/default-issuer.js";
 import type { DeviceTwins } from "./certificates/device-twins.js";
@@ -268,7 +268,9 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     if (provisioning.firstBoot === true) await keystore.keepCode?.(undefined);
     await clearListing(listingPath, Infinity);
     await defaultIssuer.storeAgreed(mesh.quorum.f);
-    if (terms.x509.want !== "none") await keepAuthority(store, mesh, checks.device, seconds(clock), signal);
+    if (terms.x509.want === "none") return issued;
+    await keepAuthority(store, mesh, checks.device, seconds(clock), signal);
+    await followCompany(context, signal);
     return issued;
   };
 

@@ -13,6 +13,7 @@ import type { RegistrarFolder } from "../fleet/registrar-folder.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { rootsOf } from "../ca/client/roots/ledger-roots.js";
 import { chainKind, chainTrustOf } from "../ca/core/issuer/document-kinds.js";
+import { fetchCompanyEnd } from "../operator/company/company-report.js";
 import { documentHolders, fetchDocument } from "../operator/issuer/document-holders.js";
 import type { Confined } from "./requests.js";
 import type { RegistrarSession } from "./session.js";
@@ -45,11 +46,16 @@ async function answer<T>(
 ): Promise<T> {
   const now = seconds(systemClock);
   const ledger = await readFleetLedger(meshLedger, registrar.address, [ShardMapState], withinFleets);
-  const { current, certificates } = rootsOf({ rootChanges: ledger.projection.rootChanges, time: now }, registrar.mesh);
-  const kind = chainKind(chainTrustOf(registrar.mesh.meshId, certificates), nativeSignatures);
+  const { current, certificates, overlapUntil } = rootsOf(
+    { rootChanges: ledger.projection.rootChanges, time: now },
+    registrar.mesh,
+  );
+  const trust = { ...chainTrustOf(registrar.mesh.meshId, certificates), overlapUntil };
+  const kind = chainKind(trust, nativeSignatures);
   const record = openValidatorsRecord(meshLedger, registrar.wallet, ledger, {
     now,
     root: current.notAfter,
+    company: async () => fetchCompanyEnd(trust, await documentHolders(meshLedger, "committee")),
     issuerChain: async () => (await fetchDocument(kind, await documentHolders(meshLedger, "committee"))).newest,
   });
   try {

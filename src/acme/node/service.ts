@@ -25,6 +25,7 @@ import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";
 import type { IssuerName } from "../../ca/core/issuer/issuer-name.js";
 import { TWIN_PATH } from "../../ca/core/issuer/twin-api.js";
 import { asX509Issuer } from "../../ca/core/issuer/twin-frame.js";
+import { certificatesAbove } from "../../ca/core/company/company-chain.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import { type TwinOffer, type TwinSource, patientTwinOf } from "../../ca/node/issuer/twins/twin-source.js";
 import { Accounts } from "./accounts.js";
@@ -117,15 +118,23 @@ export class AcmeService {
       }),
       ordering: new Ordering({ ...this.#options, proofs: this.proofs }),
     };
+    const issuer = twins === undefined ? this.#fleetsIssuer : twinIssuer(twins);
     return acmeRoutes({
       base,
       orderingAt: () => place.find(base()),
       nowSeconds,
       ...this.#shared,
-      issuer: twins === undefined ? this.#fleetsIssuer : twinIssuer(twins),
+      issuer: { ...issuer, chainOf: async (...given) => this.#toCompany(await issuer.chainOf(...given)) },
       revoke: (request, signal) => revokeServer(this.#revoking, this.#options.office(), request, signal),
       signal: this.#stop.signal,
     });
+  }
+
+  /** Extends a chain towards the company's root, if the mesh is under one. */
+  #toCompany(chain: readonly Uint8Array[]): Uint8Array[] {
+    const { roots, nowSeconds, checks } = this.#options;
+    const issuer = chain.at(-1) as Uint8Array;
+    return [...chain, ...certificatesAbove(roots?.company?.current(), issuer, nowSeconds(), checks.device)];
   }
 
   /** Signs the record of a revoked certificate on another member's request. */

@@ -91,6 +91,13 @@ export const DEADLINES = {
     renewedBy: "`up`, `swarmkeep-issuer.timer`",
     warningSeconds: 30 * DAY,
   },
+  "company-chain": {
+    name: "the chain to the company's root",
+    lasts: "as the company's CA decides; after a replacement of the root, at most as the overlap",
+    stops: "software that trusts only the company's root refuses the devices",
+    command: "mesh company request",
+    warningSeconds: 60 * DAY,
+  },
   grant: {
     name: "a registrar's grant",
     lasts: "365 days",

@@ -28,6 +28,7 @@ export const TAG = {
   linkSerial: "swarmkeep/link-serial/v1",
   rootHistory: "swarmkeep/root-history/v1",
   issuerChain: "swarmkeep/issuer-chain/v1",
+  companyChain: "swarmkeep/company-chain/v1",
   issuerOverlap: "swarmkeep/issuer-overlap/v1",
   relayedRenewal: "swarmkeep/relayed-renewal/v1",
   crlReport: "swarmkeep/crl-report/v1",

@@ -1,17 +1,20 @@
 /**
- * Tells devices that the root or the cross-certificate has changed, in the answers that they ask for anyway
+ * Tells devices that the root, the cross-certificate or the company chain has changed, in the answers that they ask for anyway
  * (docs/protocol/root.md, section 3).
  */
 import type { CalledRoute } from "../../committee/node/published.js";
-import { CROSS_HEADER, ROOTS_HEADER, crossMark } from "../core/roots/root-history.js";
+import { rankOfVersion } from "../core/issuer/document-kinds.js";
+import { COMPANY_HEADER, CROSS_HEADER, ROOTS_HEADER, crossMark } from "../core/roots/root-history.js";
 import type { RootStore } from "./issuing/root-store.js";
 
-type Roots = Partial<Pick<RootStore, "signed" | "repeatedCross">>;
+type Roots = Partial<Pick<RootStore, "signed" | "repeatedCross" | "company">>;
 
-export function rootHeaders({ signed, repeatedCross }: Roots): Record<string, string> {
+export function rootHeaders({ signed, repeatedCross, company }: Roots): Record<string, string> {
+  const chain = company?.current();
   return {
     ...(signed && { [ROOTS_HEADER]: String(signed.sequence) }),
     ...(repeatedCross && { [CROSS_HEADER]: crossMark(repeatedCross) }),
+    ...(chain && { [COMPANY_HEADER]: String(rankOfVersion(chain, chain.sequence)) }),
   };
 }
 

@@ -23,7 +23,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[
       "succeed",
     ],
     "End the mesh:": ["dissolve", "claim"],
-    "Act as the root CA:": ["root", "issuer", "names", "root-crl", "recover", "migrate"],
+    "Act as the root CA:": ["root", "issuer", "company", "names", "root-crl", "recover", "migrate"],
     "Add contracts:": ["directory", "attestation-log", "anonymous-credentials"],
   },
   validator: {

@@ -13,6 +13,7 @@ import { YES, confirmPermanent, ownTerminal } from "../shared/terminal.js";
 import { type MeshLedger, rootNumber, withLedger } from "../../committee/client/ledger.js";
 import type { OperatorFolder } from "../../operator/mesh/operator-folder.js";
 import { linkRootToToken } from "../../operator/mesh/root-ca.js";
+import { followCompanyChain } from "../../operator/company/company-operator.js";
 import { type Published, documentHolders } from "../../operator/issuer/document-holders.js";
 import { handoverWarnings } from "../../operator/issuer/issuer-key.js";
 import { type ChainChange, IssuerOperator } from "../../operator/issuer/issuer-operator.js";
@@ -88,7 +89,7 @@ export function registerIssuer(mesh: Command): void {
     .action(action(crl));
   group
     .command("show")
-    .description("show the experimental issuer and the roots' CRLs as the validators serve them")
+    .description("show the experimental issuer, the roots' CRLs and the company's chain as the validators serve them")
     .option("--mesh <file>", "mesh.json; by default that of the data folder")
     .option("--out <folder>", "write the roots, their CRLs and the issuers' certificates there, in PEM")
     .action(action(show));
@@ -103,7 +104,7 @@ export function registerIssuer(mesh: Command): void {
 
 const now = (): number => seconds(systemClock);
 
-function withMesh<T>(
+export function withMesh<T>(
   context: CommandContext,
   work: (operator: OperatorFolder, mesh: OperatedMesh) => Promise<T>,
   read = operatedMesh,
@@ -185,6 +186,7 @@ async function add(context: CommandContext, options: AddCommand): Promise<void> 
       );
     const adding = { external, token, replaceRoot, stolen, confirm, onRootKept };
     const changed = await issuerOperator({ ...operator, root }, mesh, lifetime).add(adding);
+    await followCompanyChain({ keeper: { ...operator, root }, mesh, now: now() });
     printChange(context, mesh, { chain: changed.chain }, changed);
   });
 }
@@ -255,7 +257,7 @@ async function rootCrl(context: CommandContext, options: ListCommand): Promise<v
 }
 
 /**
- * Fetches the issuer chain and the root CAs' CRLs from the committee in office. Returns them with a report, as a value
+ * Fetches the documents that the root signs from the committee in office. Returns them with a report, as a value
  * and as text lines.
  */
 export async function issuerStatus(ledger: MeshLedger) {

@@ -26,6 +26,7 @@ import { registerAnonymousCredentials } from "../attestation/anonymous-credentia
 import { issuerStatus, registerIssuer } from "./issuer.js";
 import { registerFounding } from "./found.js";
 import { registerGovernance } from "./govern.js";
+import { registerCompany } from "./company.js";
 import { registerClaim } from "./claim.js";
 import { registerMigrate } from "./migrate.js";
 import { registerNext } from "./next.js";
@@ -85,6 +86,7 @@ export function register(group: Command): void {
     .action(action(attestationLog));
   registerRoot(group);
   registerIssuer(group);
+  registerCompany(group);
   registerNames(group);
   registerAnonymousCredentials(group);
   registerGovernance(group);

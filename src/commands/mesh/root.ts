@@ -31,6 +31,8 @@ import { YES, confirmPermanent, ownTerminal, strictTerminal } from "../shared/te
 import { propose } from "./govern.js";
 import { type MeshLedger, rootNumber, withLedger, withSender } from "../../committee/client/ledger.js";
 import { hostTexts } from "../../ca/core/names/validator-hosts.js";
+import { knownCompanyChain } from "../../operator/company/company-operator.js";
+import { readOperatedMesh } from "../../operator/issuer/operated-mesh.js";
 import { checkedCrlUrl } from "../../operator/mesh/certification.js";
 import { type CertifiedNames, describeNames } from "../../operator/mesh/certified-names.js";
 import { changedNameSpaces, checkedSharedNames } from "../../operator/names/permitting.js";
@@ -392,10 +394,13 @@ async function submit(context: CommandContext, work: RootWork, path: string, isA
   if ("waitsUntil" in result) return report(context, ledger, "next         run this command again after that time");
   await awaitValidators(context, ledger);
   await signDocumentsAgain({ ...operator, root: result.root }, ledger, now);
+  const company = await knownCompanyChain(operator, await readOperatedMesh(ledger));
+  const toCompany = `next         have the company certify the new key, and revoke its certificate of the old one: ${context.next("mesh company request")}`;
   await report(
     context,
     ledger,
     filesLine(context),
+    ...(company?.path.length ? [toCompany] : []),
     `next         earlier spare keys are void: ${context.next("mesh root spare --out FOLDER")}`,
   );
 }

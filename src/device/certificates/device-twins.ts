@@ -37,6 +37,8 @@ import { TWIN_PATH, crlTwinPath, decodeTwinAnswer, encodeTwinRequest } from "../
 import { meshAuthority } from "../../ca/core/x509/x509-authority.js";
 import type { IssuanceContext } from "./issuance.js";
 import { CRL_LIMITS } from "../revocation/revocation-data.js";
+import { pemAbove } from "./company-chain.js";
+import { followCompany } from "./x509-files.js";
 import { type ChainAsking, DeviceChain } from "./device-chain.js";
 import type { DatedData } from "../store.js";
 import { BoundedMap } from "../../base/collections/bounded-map.js";
@@ -48,7 +50,7 @@ import { issuerToSend, rootsAt } from "../../ca/core/roots/overlap.js";
 export interface TwinFiles {
   /** The twin's public key. It belongs to an earlier certificate if the current certificate has no twin yet. */
   readonly key: CertifiedKey;
-  /** The twin, and the certificate of its issuer. */
+  /** The twin, the certificate of its issuer, and any further ones towards a company's root. */
   readonly chain: string;
   /** The issuers in service, and the root, without which OpenSSL accepts none of them. */
   readonly ca: string;
@@ -128,7 +130,9 @@ export class DeviceTwins {
       const crls = crl === false ? undefined : await this.#crls(chain, usable, asking);
       if (twin.key.type === KEY_TYPE.ed25519 && !this.#isWarnedOfKey) onWarning(ed25519Key());
       this.#isWarnedOfKey = twin.key.type === KEY_TYPE.ed25519;
-      return filesOf({ twin, issuer }, chain, usable, crls, seconds(clock));
+      // Ignore a failure, so that the new CRLs still take effect. The next call tries again.
+      await followCompany(this.#context, signal).catch(() => signal?.throwIfAborted());
+      return filesOf(this.#context, { twin, issuer }, chain, usable, crls);
     });
   }
 
@@ -142,7 +146,7 @@ export class DeviceTwins {
     const chain = await this.#chain.stored();
     if (own === undefined || chain === undefined) return undefined;
     const usable = usableIssuers(chain, mesh.trust.generation, Math.max(seconds(clock), own.twin.notBefore));
-    return filesOf(own, chain, usable, crl === false ? undefined : await this.#storedCrls(), seconds(clock));
+    return filesOf(this.#context, own, chain, usable, crl === false ? undefined : await this.#storedCrls());
   }
 
   /** Returns the stored CRLs and issuer chain with their dates. */
@@ -308,20 +312,21 @@ export class DeviceTwins {
   }
 }
 
-function filesOf(
+async function filesOf(
+  { store, clock }: IssuanceContext,
   { twin, issuer }: StoredTwin,
   chain: IssuerChain,
   usable: readonly CertifiedIssuer[],
   crls: readonly StoredCrl[] | undefined,
-  clockTime: number,
-): TwinFiles {
-  const now = Math.max(clockTime, twin.notBefore);
+): Promise<TwinFiles> {
+  const now = Math.max(seconds(clock), twin.notBefore);
+  const sent = issuerToSend(issuer, chain.overlap, twin.notAfter);
   const roots = rootsAt(chain, now);
   const hasCrl = ({ certificate }: CertifiedIssuer): boolean =>
     crls === undefined || crlOf(crls, certificate) !== undefined;
   return {
     key: twin.key,
-    chain: certificatesPem([twin.encoded, issuerToSend(issuer, chain.overlap, twin.notAfter)]),
+    chain: certificatesPem([twin.encoded, sent]) + (await pemAbove(store, sent, now)),
     ca: certificatesPem([...usable.filter(hasCrl).map((each) => each.certificate.encoded), ...roots]),
     root: certificatesPem(roots),
     crl: crls === undefined ? "" : crlsPem([...crls, ...rootCrlsAt(chain, now)]),

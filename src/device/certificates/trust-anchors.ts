@@ -5,7 +5,7 @@ import { timeSince } from "../mesh/mesh-clock.js";
 import type { PemFile } from "../store.js";
 import type { IssuanceContext } from "./issuance.js";
 import { linkFollower, storedLink } from "./link.js";
-import { isAuthorityOf, isTrustedAuthority, keepAuthority, keepChain } from "./x509-files.js";
+import { followCompany, isAuthorityOf, isTrustedAuthority, keepAuthority, keepChain } from "./x509-files.js";
 
 type Context = Pick<IssuanceContext, "store" | "mesh" | "checks" | "clock">;
 
@@ -44,6 +44,7 @@ export function authorityFollower(context: Context): (signal: AbortSignal | unde
     if (isUnderRoot || isOutdated || mesh.rootNews.isRecertified)
       await keepAuthority(store, mesh, checks.device, now, signal);
     await followLink(now, signal);
+    await followCompany(context, signal);
   };
 }
 

@@ -21,10 +21,12 @@ import { decodeText } from "../../base/statements/text.js";
 import type { ClientCredentials } from "../../base/net/client.js";
 import { type Clock, seconds } from "../../base/runtime/clock.js";
 import type { DeviceKeystore } from "../../ca/client/provisioning/keystore.js";
+import { timeSince } from "../mesh/mesh-clock.js";
 import type { Mesh } from "../mesh/mesh.js";
 import type { DeviceStore } from "../store.js";
 import { expectDeviceKey } from "../../base/encoding/certified-key.js";
 import { crossFor, decodeRootHistory } from "../../ca/core/roots/root-history.js";
+import { type CompanyContext, fetchCompanyChain, pemAbove } from "./company-chain.js";
 import { keepRoots } from "../root-file.js";
 
 /** The DER of the first certificate in a PEM text; undefined if there is none. */
@@ -73,10 +75,27 @@ export function keepChain(store: DeviceStore, now: number): Promise<boolean> {
     if (!equalBytes(before.key.bytes, after.key.bytes)) return false;
     const stays = now < history.overlapUntil && history.formerCross !== null && equalBytes(known, history.formerCross);
     const cross = stays ? known : crossFor(leaf, newest, history);
-    if (!equalBytes(cross, known))
-      await store.savePemFile("chain", pem("CERTIFICATE", leaf) + pem("CERTIFICATE", cross));
+    if (!equalBytes(cross, known)) await store.savePemFile("chain", await chainPem(store, leaf, cross, now));
     return true;
   });
+}
+
+/** Keeps the stored chain in step with the company chain. It makes requests only if a member has reported a newer one. */
+export async function followCompany(context: CompanyContext, signal: AbortSignal | undefined): Promise<void> {
+  const { store, mesh, clock } = context;
+  if (store.isShared === true || !(await fetchCompanyChain(context, signal))) return;
+  const now = timeSince(mesh.trust, clock);
+  await inTurn(store, async () => {
+    const stored = decodeText((await store.pemFile("chain")) ?? new Uint8Array());
+    // A damaged file is replaced by the next renewal.
+    const [leaf, cross] = isGood(() => parsePem(stored)) ? parsePem(stored) : [];
+    const wanted = leaf && cross ? await chainPem(store, leaf.der, cross.der, now) : stored;
+    if (wanted !== stored) await store.savePemFile("chain", wanted);
+  });
+}
+
+async function chainPem(store: DeviceStore, leaf: Uint8Array, cross: Uint8Array, now: number): Promise<string> {
+  return pem("CERTIFICATE", leaf) + pem("CERTIFICATE", cross) + (await pemAbove(store, cross, now));
 }
 
 /**
@@ -125,7 +144,8 @@ async function writeX509(
   const { keys } = trust.former?.generation === generation ? trust.former : trust;
   const cross = crossCertificates.findLast((one) => hasKey(one, keys));
   await keepRoots(store, bundle, notBefore);
-  await store.savePemFile("chain", cross ? own + pem("CERTIFICATE", crossFor(certificate, cross, history)) : own);
+  const chain = cross && (await chainPem(store, certificate, crossFor(certificate, cross, history), notBefore));
+  await store.savePemFile("chain", chain ?? own);
   await store.savePemFile("certificate", own);
 }
 

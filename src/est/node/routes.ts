@@ -64,8 +64,8 @@ export interface EstClients {
 
 export interface EstOptions extends EstClients {
   readonly meshId: Uint8Array;
-  /** Returns the certificate authorities, DER, issuer first. @throws SwarmkeepError `no-bundle` */
-  readonly authorities: (issuer: IssuerLabel | undefined) => readonly Uint8Array[];
+  /** Returns the certificate authorities, DER, issuer first. @throws SwarmkeepError `no-bundle`, `no-company-chain` */
+  readonly authorities: (issuer: IssuerLabel | undefined, isToCompany: boolean) => readonly Uint8Array[];
   /** Has a request checked with each of its proofs and signed by the committee. Returns the certificate, DER. */
   readonly enrol: (
     csr: Uint8Array,
@@ -87,11 +87,17 @@ interface Label {
   /** The fleet in which a factory certificate is looked up. */
   readonly fleetId: number | undefined;
   readonly issuer: IssuerLabel | undefined;
+  readonly isToCompany: boolean;
   readonly inLines: boolean;
 }
 
 /** Label for clients that accept only base64 with line breaks. */
 const LINES = "lines";
+/**
+ * Label for the CAs up to the company's root. Plain `cacerts` lacks them, since many clients trust all that it
+ * contains.
+ */
+const COMPANY = "company";
 
 export function estRoutes(options: EstOptions): Route[] {
   const asking = new TokenBuckets(ASKING);
@@ -172,22 +178,19 @@ export function estRoutes(options: EstOptions): Route[] {
       ...(method === "POST" ? { consumes: EST_TYPE.request } : {}),
       handle: (exchange) => handle(exchange, readLabel(exchange.parameters["label"], label)),
     }));
-  const file = (
-    operation: string,
-    type: string,
-    maximumAge: number,
-    der: (issuer: Label["issuer"]) => Uint8Array,
-  ): Route[] =>
-    route("GET", operation, (_exchange, { issuer, inLines }) => {
+  const file = (operation: string, type: string, maximumAge: number, der: (named: Label) => Uint8Array): Route[] =>
+    route("GET", operation, (_exchange, named) => {
       try {
-        return { ...estAnswer(der(issuer), type, inLines), maximumAge };
+        return { ...estAnswer(der(named), type, named.inLines), maximumAge };
       } catch (error) {
         throw toHttpError(error);
       }
     });
 
   return [
-    ...file("cacerts", EST_TYPE.certificates, 60, (issuer) => encodeCertsOnly(options.authorities(issuer))),
+    ...file("cacerts", EST_TYPE.certificates, 60, ({ issuer, isToCompany }) =>
+      encodeCertsOnly(options.authorities(issuer, isToCompany)),
+    ),
     ...file("csrattrs", EST_TYPE.attributes, 3_600, () => attributes),
     ...route("POST", "simpleenroll", (exchange, named) => enrol(exchange, named, false)),
     ...route("POST", "simplereenroll", (exchange, named) => enrol(exchange, named, true)),
@@ -225,7 +228,7 @@ function challenge({ accept, via }: Exchange, error: HttpError): Answer {
 
 /**
  * Reads the label (RFC 7030, section 3.2.2): the mesh's, by which a client makes sure that it contacts the intended
- * one, a fleet, an issuer, and `lines`; each optional, in this order and joined by `-`.
+ * one, a fleet, an issuer, `company` and `lines`; each optional, in this order and joined by `-`.
  */
 function readLabel(found: string | undefined, mesh: string): Label {
   const parts = found?.split("-") ?? [];
@@ -235,13 +238,18 @@ function readLabel(found: string | undefined, mesh: string): Label {
   const fleetId = /^fleet[1-9][0-9]{0,9}$/.test(parts[0] ?? "")
     ? Number(parts.shift()?.slice("fleet".length))
     : undefined;
-  const label = { fleetId, issuer: take(...ISSUER_LABELS), inLines: take(LINES) !== undefined };
+  const label = {
+    fleetId,
+    issuer: take(...ISSUER_LABELS),
+    isToCompany: take(COMPANY) !== undefined,
+    inLines: take(LINES) !== undefined,
+  };
   if (parts.length === 0) return label;
   throw new HttpError(`unknown label ${JSON.stringify(found?.slice(0, 40))}`, {
     status: 404,
     kind: "usage",
     code: "unknown-label",
-    advice: `Omit the label, or use that of this mesh: ${mesh}, an issuer (${ISSUER_LABELS.join(", ")}), or ${LINES} for base64 with line breaks.`,
+    advice: `Omit the label, or use that of this mesh: ${mesh}, an issuer (${ISSUER_LABELS.join(", ")}), ${COMPANY}, or ${LINES} for base64 with line breaks.`,
   });
 }
 

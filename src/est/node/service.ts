@@ -41,6 +41,8 @@ import type { RootStore } from "../../ca/node/issuing/root-store.js";
 import { trustedRoots } from "../../ca/core/roots/root-history.js";
 import { COMMON_NAMES, DNS_NAMES, IP_ADDRESSES, LATE_RENEWALS, SERIALS } from "../../ca/core/names/device-page.js";
 import { enrolWithTwin, type Enrol } from "./twin-enrolment.js";
+import { authoritiesUnderCompany } from "../../ca/core/company/company-chain.js";
+import { noCompanyChain } from "../../ca/node/issuer/root-document.js";
 import { IssuerEnds } from "./issuer-ends.js";
 
 /** Limit of a body in bytes: a request in base64 with line breaks, and a margin. */
@@ -200,10 +202,13 @@ export class EstService {
       routes: listedOn("est", [
         ...estRoutes({
           meshId: this.#options.context.meshId,
-          authorities: (issuer = own) => [
-            ...(issuer === "p256" ? [] : this.#authorities()),
-            ...(issuer === "ed25519" ? [] : this.#expectTwins().source.authorities()),
-          ],
+          authorities: (issuer = own, isToCompany) => {
+            const all = [
+              ...(issuer === "p256" ? [] : this.#authorities()),
+              ...(issuer === "ed25519" ? [] : this.#expectTwins().source.authorities()),
+            ];
+            return isToCompany ? this.#underCompany(all) : all;
+          },
           enrol: (csr, proofs, signal, issuer = own, way = "est") => {
             const enrol = issuer === "ed25519" ? this.enrol : this.#expectTwins()[issuer];
             return this.#enrolment.recordOutcome(way, csr, proofs, enrol(csr, proofs, signal));
@@ -244,6 +249,12 @@ export class EstService {
     const own = files.get("authority");
     // Until the committee has signed the mesh certificate, which requires a head, clients can trust the root.
     return [...(own === undefined ? [] : [own.content]), crossCertificate, root, ...overlap];
+  }
+
+  #underCompany(authorities: readonly Uint8Array[]): readonly Uint8Array[] {
+    const { roots, nowSeconds, checks } = this.#options;
+    const found = authoritiesUnderCompany(roots?.company?.current(), authorities, nowSeconds(), checks.device);
+    return found.length > 0 ? found : noCompanyChain();
   }
 
   async close(): Promise<void> {

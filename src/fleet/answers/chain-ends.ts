@@ -11,6 +11,8 @@ export interface ChainEnds {
   readonly now: number;
   /** The notAfter of the first root, with which the group keys' certificate ends. */
   readonly root: number;
+  /** Fetches the last second of the chain to a company's root; Infinity without one. */
+  company?(): Promise<number>;
   /** Fetches the issuer chain. It is called only for a fleet with twins. */
   issuerChain(): Promise<Issuers | undefined>;
 }

@@ -34,6 +34,7 @@ export class ValidatorsRecord implements RecordSource {
   readonly #warnings = new Map<string, string>();
   readonly #ends: ChainEnds | undefined;
   #chain: ReturnType<ChainEnds["issuerChain"]> | undefined;
+  #company: Promise<number> | undefined;
 
   /** @param ends without it, only the ends in the record count */
   constructor(ledger: FleetLedger, open: (fleetId: number) => OpenRecord, ends?: ChainEnds) {
@@ -104,7 +105,14 @@ export class ValidatorsRecord implements RecordSource {
     const ends = this.#ends;
     if (ends === undefined) return () => Infinity;
     const chain = certificates.some(({ hasTwin }) => hasTwin) ? await (this.#chain ??= ends.issuerChain()) : undefined;
-    return (one) => Math.min(ends.root + 1, chain && one.hasTwin ? endByIssuer(chain, one, ends.now) : Infinity);
+    const company = (certificates.length > 0 ? await (this.#company ??= ends.company?.()) : undefined) ?? Infinity;
+    return (one) =>
+      Math.min(
+        ends.root + 1,
+        // A certificate from after that end has never been sent with the company's chain.
+        one.notBefore <= company ? company + 1 : Infinity,
+        chain && one.hasTwin ? endByIssuer(chain, one, ends.now) : Infinity,
+      );
   }
 
   #items<Item>({ items, missing, begins }: RecordAnswer<Item>): readonly Item[] {

@@ -1,4 +1,4 @@
-/** The state of a mesh's P-256 issuer and of its roots' CRLs, as the validators serve it, for people and programs. */
+/** The state of a mesh's P-256 issuer, its roots' CRLs and its company chain, as the validators serve it. */
 import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -16,6 +16,8 @@ import {
   rootCrlsAt,
   usableIssuers,
 } from "../../ca/core/issuer/chain.js";
+import { companyChainKind } from "../../ca/core/company/company-chain.js";
+import { companyFiles, companyReport, describeCompany } from "../company/company-report.js";
 import { chainKind, firstRootCrlKind, type Signed, signerOf } from "../../ca/core/issuer/document-kinds.js";
 import type { RootCrl } from "../../ca/core/issuer/root-crl.js";
 import { type RootDocuments, rootWarnings } from "../../ca/core/issuer/root-deadlines.js";
@@ -29,19 +31,25 @@ import { seconds, systemClock } from "../../base/runtime/clock.js";
 type PublicRoots = Pick<OperatedMesh, "rootCertificate" | "trustedRoots">;
 
 /**
- * Returns the newest issuer chain and root CRL that the validators have, and the number of validators that answered.
+ * Returns the newest documents of the root that the validators have, and the number of validators that answered.
  */
 export async function fetchRootDocuments(
   trust: ChainTrust,
   holders: readonly DocumentHolder[],
 ): Promise<RootDocuments & { readonly answering: number }> {
-  const [chain, list] = await Promise.all([
+  const [chain, list, { newest: company }] = await Promise.all([
     fetchDocument(chainKind(trust, nativeSignatures), holders),
     fetchDocument(firstRootCrlKind(trust, nativeSignatures), holders),
+    fetchDocument(companyChainKind(trust, nativeSignatures), holders),
   ]);
   const inForce = <T extends Signed>(document: T | undefined): T | undefined =>
     document && signerOf(document) === (trust.replacedRoots?.length ?? 0) ? document : undefined;
-  return { chain: inForce(chain.newest), firstRootCrl: inForce(list.newest), answering: chain.answering };
+  return {
+    chain: inForce(chain.newest),
+    firstRootCrl: inForce(list.newest),
+    company: company && { ...company, isReplaced: inForce(company) === undefined },
+    answering: chain.answering,
+  };
 }
 
 /** Returns warning lines about the security trade-off of the P-256 issuer for this committee size. */
@@ -91,6 +99,7 @@ export function issuerReport(documents: RootDocuments, generation: number, now: 
   return {
     p256: chain && chainReport(chain, generation, now),
     rootCrl: firstRootCrl && listReport(firstRootCrl),
+    company: companyReport(documents.company),
     warnings: rootWarnings(documents, generation, now),
   };
 }
@@ -102,8 +111,8 @@ export function describeList({ number, nextUpdate, revoked }: ReturnType<typeof 
   return `number ${number}, until ${when(nextUpdate)}, lists ${listed || "no issuer"}`;
 }
 
-/** Formats the report as lines; none if the mesh has neither an issuer chain nor a root CRL. */
-export function describeIssuer({ p256, rootCrl, warnings }: IssuerReport, now: number): string[] {
+/** Formats the report as lines; none if the mesh has none of the root's documents. */
+export function describeIssuer({ p256, rootCrl, company, warnings }: IssuerReport, now: number): string[] {
   const issuers = (p256?.issuers ?? []).map(({ number, notAfter, signs, leavesFrom }) => {
     const later = signs === "CRLs" && now < leavesFrom ? `, and leaves from ${when(leavesFrom)}` : "";
     return `P-256 issuer ${number} (experimental), until ${when(notAfter)}, signs ${signs}${later}`;
@@ -121,6 +130,7 @@ export function describeIssuer({ p256, rootCrl, warnings }: IssuerReport, now: n
       : [`overlap      TLS software is given the previous P-256 root too, until ${when(p256.overlapUntil)}`]),
     ...issuers,
     ...(p256?.wanted === undefined ? [] : [`P-256 issuer ${p256.wanted} (experimental) is not certified yet`]),
+    ...describeCompany(company),
     ...warnings.map((warning) => `WARNING      ${warning}`),
   ];
 }
@@ -134,6 +144,7 @@ function publicFiles(
   const now = seconds(systemClock);
   return {
     "root.pem": rootsPem(trustedRoots),
+    ...companyFiles(documents.company),
     ...(firstRootCrl && { "root-crl.pem": pem("X509 CRL", firstRootCrl.encoded) }),
     ...(chain && {
       "p256-root.pem": rootsPem(rootsAt(chain, now)),

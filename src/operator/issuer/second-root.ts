@@ -5,7 +5,6 @@ import { rename } from "node:fs/promises";
 import { join } from "node:path";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { parseSinglePem } from "../../base/encoding/pem.js";
 import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { meshLabel, meshName } from "../../base/encoding/x509/x509-names.js";
 import { makeFolder } from "../../base/runtime/atomic-file.js";
@@ -16,6 +15,7 @@ import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import {
   type RootAuthority,
   adoptRoot,
+  certificateOf,
   createRoot,
   createRootInToken,
   hasRoot,
@@ -70,8 +70,7 @@ export async function createSecondRoot(
   replaced?: Pick<IssuerChain, "root" | "sequence">,
 ): Promise<RootAuthority> {
   const folder = secondRootFolder(keeper);
-  if (external !== undefined)
-    expectFit(decodeX509Certificate(parseSinglePem(external, "CERTIFICATE"), "root"), keeper.root);
+  if (external !== undefined) expectFit(decodeX509Certificate(certificateOf(external), "root"), keeper.root);
   // Move old files aside. A killed run may have left a key, which would be mistaken for the new root's key.
   if (existsSync(folder) && readdirSync(folder).length > 0)
     await rename(folder, `${folder}-${(await hasRoot(folder)) ? "previous" : "unfinished"}-${randomUUID()}`);

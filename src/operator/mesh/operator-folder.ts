@@ -11,6 +11,7 @@
  * p256/                       the P-256 root, with the same files
  * issuer-chain.cbor           the newest issuer chain
  * root-crl.der                the newest CRL of the root CA
+ * company-chain.cbor          the newest chain to a company's root
  * drafts/                     times of documents that wait for a root's signature
  * to-sign/                    requests for a root whose key is elsewhere
  * account.json                the account for transactions, a Web3 keystore

@@ -20,6 +20,7 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import type { X509Certificate } from "../../base/encoding/x509/x509.js";
 import { createRootCertificate, verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";
 import { expectUsableRoot } from "../../base/encoding/x509/x509-root-use.js";
+import { readCompanyCertificate } from "../../ca/core/company/company-path.js";
 import { deviceKeyOf } from "../../ca/client/provisioning/identity.js";
 import type { DigestKey } from "../../ledger/digest-signer.js";
 import {
@@ -317,8 +318,17 @@ export function namedSpareFile(top: string, certificate: Uint8Array): string {
   return join(keyFolder(top, rootKey(certificate)), "named-spare.der");
 }
 
-function certificateOf(text: string): Uint8Array {
-  return checked(() => parseSinglePem(text, "CERTIFICATE"));
+const OTHER_KEYS = { rsa: "RSA", p384: "P-384" } as const;
+
+/** Returns the DER of a root certificate in PEM, without verification. @throws SwarmkeepError `bad-root` */
+export function certificateOf(text: string): Uint8Array {
+  return checked(() => {
+    const certificate = parseSinglePem(text, "CERTIFICATE");
+    // Look at the key first: the reader of roots would report a P-384 key by the length of its signature.
+    const { type } = readCompanyCertificate(certificate, "root").key;
+    if (typeof type === "string") throw new Refusal("wrong-kind", `its key is ${OTHER_KEYS[type]}, not P-256`);
+    return certificate;
+  });
 }
 
 function rootKey(certificate: Uint8Array): DeviceKey {
@@ -340,7 +350,7 @@ function badRoot(cause: Refusal): SwarmkeepError {
     kind: "usage",
     code: "bad-root",
     advice:
-      "Use a self-signed P-256 certificate with CA:TRUE, keyCertSign, a path length of at least 1, and no limit that excludes the mesh.",
+      "Use a self-signed P-256 certificate with CA:TRUE, keyCertSign, a path length of at least 1, and no limit that excludes the mesh. To work under a company's root or intermediate CA, with RSA, P-256 or P-384, give the mesh a root of its own, and run `swarmkeep mesh company request`.",
     cause,
   });
 }

@@ -86,7 +86,7 @@ export function expectChangeableRoot(ledger: MeshLedger): Promise<void> {
  * Checks that the folder's root key is the current one on the ledger.
  * @throws SwarmkeepError `root-not-in-force`
  */
-export function expectInForce(root: RootAuthority, { current }: LedgerRoots): void {
+export function expectInForce(root: RootAuthority, { current }: Pick<LedgerRoots, "current">): void {
   if (hasSameKey(root, current)) return;
   throw new SwarmkeepError("the root key of this folder is not the current root key on the ledger", {
     kind: "refused",

@@ -6,7 +6,8 @@ import { covers, isHostName } from "../../base/encoding/x509/name-spaces.js";
 import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { MAXIMUM_NAME_SPACES, MAXIMUM_SHARED_NAMES } from "../../base/encoding/x509/x509-own-names.js";
 import { readMeshFacts } from "../../base/encoding/x509/x509-root.js";
-import { isPermittedBy } from "../../base/encoding/x509/x509-root-use.js";
+import { describeName } from "../../base/encoding/x509/x509-directory-names.js";
+import { isPermittedBy, isWhollyPermittedBy } from "../../base/encoding/x509/x509-root-use.js";
 import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -17,6 +18,7 @@ import {
   expectSharedNames,
   hasCurrentProfile,
 } from "../compat/name-support.js";
+import { knownCompanyChain } from "../company/company-operator.js";
 import { type CertifiedContent, postCertificate } from "../mesh/certification.js";
 import { namesOf } from "../mesh/certified-names.js";
 import { expectOwnNames } from "../mesh/own-certificates.js";
@@ -70,6 +72,8 @@ export async function changeOwnNames(
   const second = await issuer.root();
   expectPermittedBy(decodeX509Certificate(mesh.rootCertificate, "root"), "root CA", [...added, ...newlyShared]);
   if (second !== undefined) expectPermittedBy(second, "P-256 root", [...added, ...newlyShared]);
+  for (const authority of (added.length === 0 ? undefined : await knownCompanyChain(keeper, mesh))?.path ?? [])
+    expectPermittedBy(authority, `company's CA ${describeName(authority.subject)}`, added, isWhollyPermittedBy);
   await expectRangesRead(mesh.holders, added, change.force === true);
   if (newlyShared.length > 0) await expectSharedNames(mesh.holders, change.force === true);
   const secondListFormat = change.updatesProfile === true && !hasCurrentProfile(cross);
@@ -135,8 +139,13 @@ export function changedNameSpaces(before: readonly string[], { permit = [], with
   });
 }
 
-function expectPermittedBy(root: X509Certificate, which: string, spaces: readonly string[]): void {
-  const space = spaces.find((one) => !isPermittedBy(root, one));
+function expectPermittedBy(
+  root: Pick<X509Certificate, "nameConstraints">,
+  which: string,
+  spaces: readonly string[],
+  permits = isPermittedBy,
+): void {
+  const space = spaces.find((one) => !permits(root, one));
   if (space === undefined) return;
   throw new SwarmkeepError(`the name constraints of the ${which} do not permit all of ${space}`, {
     kind: "refused",

@@ -1,6 +1,6 @@
 /**
- * The steps after a change of the root on the ledger: validators serve it, and its CRL and the issuer chain are signed
- * again.
+ * The steps after a change of the root on the ledger: validators serve it, and its CRL, the company chain and the issuer
+ * chain are signed again.
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
@@ -13,6 +13,7 @@ import { readRoots } from "../mesh/root-state.js";
 import { decodeBundle, rootsIn } from "../../ca/core/bundle.js";
 import { firstRootCrlKind } from "../../ca/core/issuer/document-kinds.js";
 import { WHOLE_BUNDLE } from "../../ca/core/paths.js";
+import { followCompanyChain } from "../company/company-operator.js";
 import { DocumentPublisher } from "../issuer/document-publisher.js";
 import { type DocumentHolder, documentHolders } from "../issuer/document-holders.js";
 import { IssuerOperator } from "../issuer/issuer-operator.js";
@@ -55,10 +56,11 @@ export async function untilRootServed(ledger: MeshLedger): Promise<void> {
   });
 }
 
-/** Signs the root's CRL and the issuer chain with a new root key, if the mesh has them. */
+/** Signs the root's CRL, the company chain and the issuer chain with a new root key, if the mesh has them. */
 export async function signDocumentsAgain(keeper: RootOwner, ledger: MeshLedger, now: () => number): Promise<void> {
   const mesh = await operatedMesh(ledger);
   const list = await new DocumentPublisher(firstRootCrlKind(mesh, nativeSignatures), keeper.folder.path, mesh).newest();
   if (list !== undefined) await renewFirstRootCrl({ keeper, mesh, now: now(), ifDue: true });
+  await followCompanyChain({ keeper, mesh, now: now() });
   await new IssuerOperator({ keeper, mesh, now }).followFirstRoot();
 }

@@ -107,12 +107,12 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
   operator: [
     /^(deployment|genesis|mesh-parameters)\.json$/,
     /^ignition\/deployments\/[^/]+\/(artifacts\/Mesh#\w+\.json|deployed_addresses\.json|journal\.jsonl)$/,
-    /^(issuer-chain\.cbor|root-crl\.der|(p256\/)?root\.pem)$/,
+    /^((issuer|company)-chain\.cbor|root-crl\.der|(p256\/)?root\.pem)$/,
   ],
   validator: [
     /^(member|validator)\.json$/,
     /^(authority|crl|crl-delta|root-crl|validator|validator-twin|validator-twin-address)\.der$/,
-    /^(committee-list|head|issuer-chain|presence|revocations)\.cbor$/,
+    /^(committee-list|company-chain|head|issuer-chain|presence|revocations)\.cbor$/,
     /^(acme\/taken-over|inherited|records-term|remembered-mesh\.bin|chain\/node\.json)$/,
     /^(approvals\/(\w+\.json|shard-master-\d+)|crl-twins\/[\w-]+\.crl|(attested|issued|votes)\/\w+\.journal|issued\/issued\.sqlite)$/,
   ],
@@ -128,7 +128,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
     /^(candidates|created\/\w+)$/,
   ],
   device: [
-    /^(bundle|certificate|commitments|issuer-chain|shard-map)\.cbor$/,
+    /^(bundle|certificate|commitments|company-chain|issuer-chain|shard-map)\.cbor$/,
     /^(ca|certificate|chain|root|twin|twin-crls)\.pem$/,
     /^(certified|latencies|messages|provisioning)\.json$/,
   ],

@@ -17,7 +17,7 @@ const pagesOf = <Item>(...items: Item[]) =>
 describe("the reported end of a year-long certificate", () => {
   async function reported(
     changes: Partial<IssuedCertificate>,
-    { day = 0, rootDays = 1_000, isRevoked = false, revokedOn = NaN } = {},
+    { day = 0, companyDays = Infinity, rootDays = 1_000, isRevoked = false, revokedOn = NaN } = {},
   ) {
     const now = NOW + day * DAY;
     const made = await madeChain({ meshId, now: NOW, ...(isRevoked && { keys: [] }) });
@@ -30,7 +30,7 @@ describe("the reported end of a year-long certificate", () => {
     const record = new ValidatorsRecord(
       { fleets: [{ fleetId: 1n }], longestFromPeriod: () => 0 } as never,
       () => ({ lastCertificates: pagesOf(one), refusals: pagesOf() }) as never,
-      { now, root: NOW + rootDays * DAY, issuerChain: async () => chain },
+      { now, root: NOW + rootDays * DAY, company: async () => NOW + companyDays * DAY, issuerChain: async () => chain },
     );
     const standing = standingOf(undefined, (await record.read(1)).get(0), now);
     const days = Math.round(((standing.certificate?.expires ?? 0) - NOW) / DAY);
@@ -40,6 +40,8 @@ describe("the reported end of a year-long certificate", () => {
   it("is the earliest end in its chain", async () => {
     expect(await reported({})).to.deep.equal([365, "active", false]);
     expect(await reported({}, { rootDays: 30 })).to.deep.equal([30, "active", true]);
+    expect(await reported({}, { companyDays: 40 })).to.deep.equal([40, "active", true]);
+    expect(await reported({}, { companyDays: -1 }), "after the company's chain").to.deep.equal([365, "active", false]);
     expect(await reported({ hasTwin: true })).to.deep.equal([90, "active", true]);
     expect(await reported({ hasTwin: true }, { day: 70 })).to.deep.equal([90, "overdue", true]);
     expect(await reported({ hasTwin: true }, { day: 5, isRevoked: true })).to.deep.equal([5, "expired", false]);

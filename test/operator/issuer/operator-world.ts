@@ -15,6 +15,7 @@ import { quorumOf } from "../../../src/base/statements/quorum.js";
 import type { DocumentHolder } from "../../../src/operator/issuer/document-holders.js";
 import { IssuerOperator } from "../../../src/operator/issuer/issuer-operator.js";
 import type { OperatedMesh } from "../../../src/operator/issuer/operated-mesh.js";
+import { COMPANY_PATH, companyChainKind } from "../../../src/ca/core/company/company-chain.js";
 import { CHAIN_PATH, type ChainTrust, type IssuerChain } from "../../../src/ca/core/issuer/chain.js";
 import { chainKind, firstRootCrlKind } from "../../../src/ca/core/issuer/document-kinds.js";
 import { ISSUER_KEY_PATH } from "../../../src/ca/core/issuer/key-messages.js";
@@ -75,9 +76,10 @@ export async function operatorWorld(folder: string, makeRoot?: (path: string) =>
     [0, 1, 2, 3].map(async (position) => ({
       chain: await RootDocument.open(chainKind(trust, nativeSignatures), join(folder, `chain-${position}`)),
       list: await RootDocument.open(firstRootCrlKind(trust, nativeSignatures), join(folder, `list-${position}`)),
+      company: await RootDocument.open(companyChainKind(trust, nativeSignatures), join(folder, `company-${position}`)),
     })),
   );
-  const holders = validators.map(({ chain, list }, position): DocumentHolder => ({
+  const holders = validators.map(({ chain, list, company }, position): DocumentHolder => ({
     account: `${position}`,
     endpoint: `validator-${position}`,
     isInOffice: true,
@@ -88,7 +90,9 @@ export async function operatorWorld(folder: string, makeRoot?: (path: string) =>
         state.onRecord(position, body as Uint8Array);
         return encodeCbor(null);
       }
-      const store = { [CHAIN_PATH.chain]: chain, [CHAIN_PATH.firstRootCrl]: list }[route.replace(/\?.*/, "")];
+      const store = { [CHAIN_PATH.chain]: chain, [CHAIN_PATH.firstRootCrl]: list, [COMPANY_PATH.chain]: company }[
+        route.replace(/\?.*/, "")
+      ];
       if (store === undefined) {
         const number = Number(route.split("/").at(-1));
         const { wanted, issuers = [] } = chain.current() ?? {};

@@ -1,11 +1,15 @@
-/** Program: adds and renews the issuer in the given folder, with both roots in SoftHSM's token `roots`. */
+/** Program: adds and renews the issuer in the given folder, and accepts a company's chain, with both roots in SoftHSM's token `roots`. */
 import { existsSync } from "node:fs";
 import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { pem } from "../../../src/base/encoding/pem.js";
 import { createTokenSigner } from "../../../src/base/runtime/pkcs11.js";
 import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js";
+import { acceptCompanyChain } from "../../../src/operator/company/company-operator.js";
+import { createCompanyRequest } from "../../../src/operator/company/company-request.js";
 import { adoptRoot, createRootInToken, linkRootToToken, openRoot } from "../../../src/operator/mesh/root-ca.js";
+import { OpensslCa } from "../company/openssl-ca.js";
 import { operatorWorld } from "./operator-world.js";
 
 const MODULES = ["/usr/lib/softhsm/libsofthsm2.so", "/usr/lib/x86_64-linux-gnu/softhsm/libsofthsm2.so"];
@@ -28,4 +32,9 @@ const world = await operatorWorld(folder, async (path) => {
 });
 await world.operator().add({ token: place("second") });
 await world.operator().renew(true);
+const work = { keeper: world.keeper, mesh: world.mesh(), now: world.state.now };
+const company = await OpensslCa.create(folder, "P-256");
+const signed = await company.sign(pem("CERTIFICATE REQUEST", await createCompanyRequest(work.keeper.root, work.mesh)));
+const files = [{ name: "company.pem", content: Buffer.from(signed + company.certificate) }];
+await acceptCompanyChain({ ...work, now: Math.floor(Date.now() / 1000) }, files);
 process.stdout.write(JSON.stringify({ otherKey, issuers: world.served().issuers.map(({ number }) => number) }));

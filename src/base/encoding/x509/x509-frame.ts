@@ -30,6 +30,10 @@ export interface X509Profile<Algorithm, Key> {
   readonly maximumLength?: number;
   /** Reads the SubjectPublicKeyInfo. */
   readonly readKey: (reader: DerReader) => Key;
+  /** Further extensions that may be critical, by their DER object identifiers. */
+  readonly understood?: readonly Uint8Array[];
+  /** Whether a certificate without the extension keyUsage has every usage, as TLS software assumes. */
+  readonly isUsageOptional?: boolean;
   /** Reads the BIT STRING of the signature. */
   readonly readSignature: (algorithm: Algorithm, reader: DerReader, field: string) => Uint8Array;
 }
@@ -58,7 +62,7 @@ export interface X509Frame<Algorithm, Key> {
   readonly subjectKeyId: Uint8Array | undefined;
   /** The value of NameConstraints, DER. */
   readonly nameConstraints: Uint8Array | undefined;
-  /** Values of other non-critical extensions, by the hex of their DER object identifier. */
+  /** Values of the other extensions, by the hex of their DER object identifier. */
   readonly extensions: ReadonlyMap<string, Uint8Array>;
 }
 
@@ -110,7 +114,7 @@ export function readX509<Algorithm, Key>(
   field: string,
   profile: X509Profile<Algorithm, Key>,
 ): X509Frame<Algorithm, Key> {
-  const { maximumLength = MAXIMUM_X509_LENGTH } = profile;
+  const { maximumLength = MAXIMUM_X509_LENGTH, understood = [], isUsageOptional = false } = profile;
   if (encoded.length > maximumLength) {
     throw malformed(field, `has ${encoded.length} bytes, above the limit of ${maximumLength}`);
   }
@@ -147,11 +151,13 @@ export function readX509<Algorithm, Key>(
       ? { isCa: false, pathLength: Infinity }
       : readBasicConstraints(constraintsValue, field);
   const usageValue = take(EXTENSION.keyUsage);
-  const usage = usageValue === undefined ? 0 : readKeyUsage(usageValue, field);
+  const usage = usageValue === undefined ? (isUsageOptional ? 0xff : 0) : readKeyUsage(usageValue, field);
   const keyIdValue = take(EXTENSION.subjectKeyIdentifier);
   const subjectKeyId = keyIdValue === undefined ? undefined : new DerReader(keyIdValue, field).content(DER.octetString);
   const constraints = take(EXTENSION.nameConstraints);
-  const unknown = [...extensions].find(([, { critical }]) => critical);
+  const unknown = [...extensions].find(
+    ([oid, { critical }]) => critical && !understood.some((known) => bytesToHex(known) === oid),
+  );
   if (unknown !== undefined) {
     const oid = dottedOid(hexToBytes(unknown[0]));
     throw new Refusal("wrong-kind", `${field} has the unsupported critical extension ${oid}`, { field });

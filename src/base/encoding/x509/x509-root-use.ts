@@ -1,5 +1,5 @@
 /**
- * Checks whether TLS software accepts a mesh under an external root certificate. Its validity, purposes and name
+ * Checks whether TLS software accepts a mesh under an external root or a company's CA. Its validity, purposes and name
  * constraints apply to everything below it (RFC 5280, section 6.1), but Swarmkeep's own verifiers check only keys and
  * signatures, so they would not detect a problem.
  */
@@ -8,10 +8,11 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { CLOCK_SKEW_SECONDS } from "../../statements/cose.js";
 import { when } from "../../statements/time.js";
 import { NAME_SUFFIX } from "../../statements/x509.js";
-import { DER, DerReader, readSequence } from "../der.js";
+import { DER, DerReader, derOid, readSequence } from "../der.js";
 import { Refusal } from "../refusal.js";
 import { baseAndMask, rangeOf } from "./name-spaces.js";
 import type { X509Certificate } from "./x509.js";
+import { describeName, isWithinName } from "./x509-directory-names.js";
 import { CLIENT_AUTH, EXTENDED_KEY_USAGE, SERVER_AUTH } from "./x509-extensions.js";
 import { isWithin } from "./x509-names.js";
 
@@ -27,6 +28,12 @@ export interface MemberHosts {
 
 /** GeneralName tags of the names in a mesh's certificates. */
 const KIND = { dns: 0x82, directory: 0xa4, uri: 0x86, ip: 0x87 } as const;
+
+/** The object identifier of policyConstraints, DER. */
+export const POLICY_CONSTRAINTS: Uint8Array = derOid("2.5.29.36");
+
+/** The fields of a CA's certificate that limit the certificates below it. */
+type Limits = Pick<X509Certificate, "notBefore" | "notAfter" | "nameConstraints" | "extensions">;
 
 interface Subtree {
   readonly tag: number;
@@ -110,7 +117,7 @@ export function hostsPermittedBy({ nameConstraints }: X509Certificate, hosts: Me
  * isPermittedBy(verifyRootCertificate(root, checks.device), "10.20.0.0/16"); // => true
  * ```
  */
-export function isPermittedBy({ nameConstraints }: X509Certificate, space: string): boolean {
+export function isPermittedBy({ nameConstraints }: Pick<X509Certificate, "nameConstraints">, space: string): boolean {
   const { permitted, excluded } = readConstraints(nameConstraints);
   const range = rangeOf(space);
   const tag = range === undefined ? KIND.dns : KIND.ip;
@@ -155,7 +162,7 @@ function namesProblem(constraints: Constraints): string | undefined {
  * If the root has an extendedKeyUsage, it must list both serverAuth and clientAuth. OpenSSL checks the purpose in every
  * CA above a certificate, and does not accept `anyExtendedKeyUsage` instead.
  */
-function purposesProblem({ extensions }: X509Certificate): string | undefined {
+function purposesProblem({ extensions }: Limits): string | undefined {
   const value = extensions.get(bytesToHex(EXTENDED_KEY_USAGE));
   if (value === undefined) return undefined;
   const list = readSequence(value, "root.extendedKeyUsage", "purposes");
@@ -167,7 +174,7 @@ function purposesProblem({ extensions }: X509Certificate): string | undefined {
     : "its extended key usage lacks serverAuth or clientAuth, which devices and validators need";
 }
 
-function timeProblem({ notBefore, notAfter }: X509Certificate, now: number): string | undefined {
+function timeProblem({ notBefore, notAfter }: Limits, now: number): string | undefined {
   if (now > notAfter) return `it expired at ${when(notAfter)}`;
   return now + CLOCK_SKEW_SECONDS < notBefore ? `it is not valid before ${when(notBefore)}` : undefined;
 }
@@ -189,4 +196,73 @@ export function expectUsableRoot(root: X509Certificate, now: number): void {
     field: "root",
     advice: "Ask the root CA for a certificate without this restriction.",
   });
+}
+
+/** The names in the certificates below a CA, once the mesh exists. */
+export interface NamesBelow {
+  /** The mesh's own domain. It is the host of all URIs, and the devices' own DNS names are below it. */
+  readonly domain: string;
+  /** Further domains and IP ranges. */
+  readonly spaces: readonly string[];
+  /** The subjects of the CAs, DER. */
+  readonly subjects: readonly Uint8Array[];
+  /** The beginning of every leaf's subject, DER. */
+  readonly leafSubject: Uint8Array;
+}
+
+/** Same as `isPermittedBy`, but a base with a leading dot does not permit the domain itself. */
+export function isWhollyPermittedBy(authority: Pick<Limits, "nameConstraints">, space: string): boolean {
+  const domains = readConstraints(authority.nameConstraints).permitted.filter(({ tag }) => tag === KIND.dns);
+  const covering = domains.filter(({ base }) => isWithinBase(space, base));
+  const lacksDomain = covering.length > 0 && covering.every(({ base }) => textOf(base) === `.${space}`);
+  return !lacksDomain && isPermittedBy(authority, space);
+}
+
+/** Returns the first name that a CA's constraints forbid, in words. */
+function forbiddenName(authority: Limits, { domain, spaces, subjects, leafSubject }: NamesBelow): string | undefined {
+  const constraints = readConstraints(authority.nameConstraints);
+  const bases = (list: keyof Constraints, tag: number): Uint8Array[] =>
+    constraints[list].flatMap((one) => (one.tag === tag ? [one.base] : []));
+  const isOutside = (tag: number, covers: (base: Uint8Array) => boolean): boolean =>
+    bases("permitted", tag).length > 0 && !bases("permitted", tag).some(covers);
+
+  if (!isPermittedBy(authority, domain)) return `all DNS names below ${domain}`;
+  const space = spaces.find((one) => !isWhollyPermittedBy(authority, one));
+  if (space !== undefined) return `all of ${space}`;
+
+  // A URI constraint is one host, or with a leading dot the hosts below it. Go applies the first form to subdomains too.
+  const hasHost = (base: Uint8Array): boolean =>
+    base[0] === 0x2e ? domain.endsWith(textOf(base)) : domain === textOf(base);
+  const isExcluded = bases("excluded", KIND.uri).some((base) => hasHost(base) || isWithin(domain, textOf(base)));
+  if (isExcluded || isOutside(KIND.uri, hasHost)) return `URIs with the host ${domain}`;
+
+  const excluded = bases("excluded", KIND.directory);
+  const subject = [...subjects, leafSubject].find(
+    (name) =>
+      isOutside(KIND.directory, (base) => isWithinName(name, base)) ||
+      excluded.some((base) => isWithinName(name, base) || (name === leafSubject && isWithinName(base, name))),
+  );
+  return subject && `subjects that begin with ${describeName(subject)}`;
+}
+
+function policyProblem({ extensions }: Limits): string | undefined {
+  const value = extensions.get(bytesToHex(POLICY_CONSTRAINTS));
+  // The first field is requireExplicitPolicy.
+  const isRequired = value !== undefined && readSequence(value, "policyConstraints", "fields").has(0x80);
+  return isRequired ? "it requires a certificate policy, which the mesh's certificates do not have" : undefined;
+}
+
+/**
+ * Returns why TLS software would refuse a mesh's devices below a CA; undefined if it accepts them.
+ * @param now seconds since 1970
+ * @throws Refusal `malformed`
+ */
+export function superiorProblem(authority: Limits, now: number, below: NamesBelow): string | undefined {
+  const name = forbiddenName(authority, below);
+  return (
+    timeProblem(authority, now) ??
+    purposesProblem(authority) ??
+    policyProblem(authority) ??
+    (name && `its name constraints do not permit ${name}`)
+  );
 }

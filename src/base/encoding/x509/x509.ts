@@ -146,12 +146,17 @@ export function keyIdentifier(key: CertifiedKey): Uint8Array {
  * caExtensions(device.key, 0, keyIdentifier(device.key)).length; // => 4
  * ```
  */
-export function caExtensions(key: CertifiedKey, pathLength: number, issuerKeyId: Uint8Array): Uint8Array[] {
+export function caExtensions(
+  key: CertifiedKey,
+  pathLength: number,
+  issuerKeyId: Uint8Array,
+  keyId: Uint8Array = keyIdentifier(key),
+): Uint8Array[] {
   const constraints = derSequence(der(DER.boolean, Uint8Array.of(0xff)), derInteger(Uint8Array.of(pathLength)));
   return [
     extension(EXTENSION.basicConstraints, true, constraints),
     extension(EXTENSION.keyUsage, true, derBitString(Uint8Array.of(CA_KEY_USAGE.bits), CA_KEY_USAGE.unused)),
-    extension(EXTENSION.subjectKeyIdentifier, false, der(DER.octetString, keyIdentifier(key))),
+    extension(EXTENSION.subjectKeyIdentifier, false, der(DER.octetString, keyId)),
     extension(OID.authorityKeyIdentifier, false, derSequence(der(0x80, issuerKeyId))),
   ];
 }

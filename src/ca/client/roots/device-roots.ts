@@ -11,7 +11,13 @@ import { when } from "../../../base/statements/time.js";
 import { pem } from "../../../base/encoding/pem.js";
 import type { ClientAnswer } from "../../../base/net/client.js";
 import { type MeshTrust, decodeBundle } from "../../core/bundle.js";
-import { CROSS_HEADER, ROOTS_HEADER, crossMark, decodeRootHistory } from "../../core/roots/root-history.js";
+import {
+  COMPANY_HEADER,
+  CROSS_HEADER,
+  ROOTS_HEADER,
+  crossMark,
+  decodeRootHistory,
+} from "../../core/roots/root-history.js";
 
 /** Seconds for which the bundle is not fetched again if the last fetch brought no other root history. */
 const QUIET_SECONDS = 60;
@@ -23,6 +29,9 @@ export class RootNews {
   /** The reported marks of the cross-certificate, likewise. */
   readonly #marks = new Map<number, string>();
   #hasMark = false;
+  /** The highest rank of a company chain that was reported since the last request for one, likewise. */
+  #company = 0;
+  #askedForCompany = { at: -Infinity, with: 0 };
 
   /** Whether a member has reported that the root has certified the same keys again. */
   get isRecertified(): boolean {
@@ -32,10 +41,19 @@ export class RootNews {
   note(seat: number, { headers }: Pick<ClientAnswer, "headers">): void {
     const sequence = headers?.[ROOTS_HEADER];
     if (typeof sequence === "string") this.#reported.set(seat, sequence);
+    this.#company = Math.max(this.#company, Number(headers?.[COMPANY_HEADER]) || 0);
     const mark = headers?.[CROSS_HEADER];
     if (typeof mark !== "string") return;
     this.#marks.set(seat, mark);
     this.#hasMark = true;
+  }
+
+  /** Returns whether the company chain is to be fetched now. @param own the rank of the stored one; 0 for none */
+  takeCompany(own: number, now: number): boolean {
+    const asked = this.#askedForCompany;
+    if (this.#company <= own || (asked.with === own && Math.abs(now - asked.at) < QUIET_SECONDS)) return false;
+    [this.#company, this.#askedForCompany] = [0, { at: now, with: own }];
+    return true;
   }
 
   /** Returns whether the bundle is to be fetched now. */

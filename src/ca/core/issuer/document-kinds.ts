@@ -1,4 +1,4 @@
-/** A common interface to the two documents that roots sign: the issuer chain and the first root's CRL. */
+/** A common interface to the documents that roots sign: the issuer chain, the first root's CRL and the company chain. */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
@@ -75,9 +75,12 @@ export const signerOf = (document: Signed): number => signers.get(document) ?? 0
 
 /** Returns a number that is higher for a later root key, and then for a later document. */
 export function orderOf<T extends Signed>(kind: DocumentKind<T>, document: T): number {
-  return (
-    signerOf(document) * (MAXIMUM_DOCUMENT_NUMBER + 1) + Math.min(kind.numberOf(document), MAXIMUM_DOCUMENT_NUMBER)
-  );
+  return rankOfVersion(document, kind.numberOf(document));
+}
+
+/** Same as `orderOf`, for a document whose sequence number is known. */
+export function rankOfVersion(document: Signed, number: number): number {
+  return signerOf(document) * (MAXIMUM_DOCUMENT_NUMBER + 1) + Math.min(number, MAXIMUM_DOCUMENT_NUMBER);
 }
 
 /**
@@ -106,7 +109,7 @@ export function chainTrustOf(meshId: Uint8Array, certificates: readonly X509Cert
 }
 
 /** Verifies under the current and the replaced roots. It reads `trust` at each call, since the root can change. */
-function underAnyRoot<T extends Signed>(
+export function underAnyRoot<T extends Signed>(
   trust: ChainTrust,
   verify: (encoded: Uint8Array, rootCertificate: Uint8Array) => T,
 ): Pick<DocumentKind<T>, "verify" | "isReplaced"> {

@@ -48,6 +48,8 @@ export interface RootCrlFields {
   readonly entries: readonly RevokedIssuer[];
 }
 
+type CrlIssuer = Pick<X509Certificate, "subject" | "subjectKeyId" | "key">;
+
 export interface RootCrl extends RootCrlFields {
   /** DER. */
   readonly encoded: Uint8Array;
@@ -63,7 +65,7 @@ function reasonExtension(reason: IssuerRevocationReason): Uint8Array {
   return derSequence(derSequence(CRL_REASON, der(DER.octetString, code)));
 }
 
-function toSign({ number, thisUpdate, nextUpdate, entries }: RootCrlFields, root: X509Certificate): Uint8Array {
+function toSign({ number, thisUpdate, nextUpdate, entries }: RootCrlFields, root: CrlIssuer): Uint8Array {
   const listed = entries.map(({ serial, revoked, reason }) =>
     derSequence(derInteger(serial), derTime(revoked), reasonExtension(reason)),
   );
@@ -81,7 +83,7 @@ function toSign({ number, thisUpdate, nextUpdate, entries }: RootCrlFields, root
 }
 
 /** Creates a list. The same fields give the same signed bytes. @throws Refusal `malformed` for too many entries */
-export async function createRootCrl(fields: RootCrlFields, root: X509Certificate, sign: Signer): Promise<RootCrl> {
+export async function createRootCrl(fields: RootCrlFields, root: CrlIssuer, sign: Signer): Promise<RootCrl> {
   expectFew(fields.entries.length);
   const tbs = toSign(fields, root);
   return { ...fields, encoded: encodeX509Certificate(tbs, KEY_TYPE.p256, await sign(tbs)) };
@@ -107,7 +109,7 @@ function readEntries(list: DerReader): RevokedIssuer[] {
  * Decodes a list and verifies it under its root. The caller has to check its times.
  * @throws Refusal `malformed`, `wrong-mesh` or `bad-signature`
  */
-export function verifyRootCrl(encoded: Uint8Array, root: X509Certificate, signatures: DeviceSignatures): RootCrl {
+export function verifyRootCrl(encoded: Uint8Array, root: CrlIssuer, signatures: DeviceSignatures): RootCrl {
   if (encoded.length > MAXIMUM_ROOT_CRL_LENGTH) {
     throw malformed(FIELD, `has ${encoded.length} bytes, above the limit of ${MAXIMUM_ROOT_CRL_LENGTH}`);
   }

@@ -1,5 +1,5 @@
 /**
- * A validator's copy of a document that a root CA signs: the issuer chain or the first root's CRL
+ * A validator's copy of a document that a root CA signs: the issuer chain, the first root's CRL or the company chain
  * (docs/protocol/issuer.md, section 4). Only the newest version is kept.
  */
 import { parse } from "node:path";
@@ -161,4 +161,14 @@ export class RootDocument<T extends Signed> {
       },
     ];
   }
+}
+
+/** Refuses a request for a part of the company chain. @throws HttpError 404 `no-company-chain` */
+export function noCompanyChain(): never {
+  throw new HttpError("this validator has no valid chain to a company's root", {
+    status: 404,
+    kind: "usage",
+    code: "no-company-chain",
+    advice: "The founder provides one with `swarmkeep mesh company accept`.",
+  });
 }

@@ -1,4 +1,4 @@
-/** Stores and serves the issuer chain and the first root's CRL in a validator, and reports when they expire. */
+/** Stores and serves the documents that the root signs in a validator, and reports when they expire. */
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { pem } from "../../../base/encoding/pem.js";
@@ -9,6 +9,7 @@ import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import { when } from "../../../base/statements/time.js";
 import type { DaemonHost } from "../../../committee/node/published.js";
 import type { Projection } from "../../../ledger/projection.js";
+import { COMPANY_PATH, companyChainKind } from "../../core/company/company-chain.js";
 import { CHAIN_FILE_PATH, type IssuerChain, type ChainTrust } from "../../core/issuer/chain.js";
 import {
   type DocumentKind,
@@ -25,7 +26,7 @@ import { entityTag } from "../revocation/x509-files.js";
 import { fileAnswer } from "../revocation/x509-routes.js";
 import type { ChainStore } from "./chain-store.js";
 import { admitChain } from "./chain-admission.js";
-import { type Admission, RootDocument, type RootInForce } from "./root-document.js";
+import { type Admission, RootDocument, type RootInForce, noCompanyChain } from "./root-document.js";
 import type { RootStore } from "../issuing/root-store.js";
 import { rootsAt } from "../../core/roots/overlap.js";
 
@@ -42,13 +43,13 @@ type Host = Pick<DaemonHost, "folder" | "mesh">;
 type Member = Pick<IssuingOptions, "replication" | "nowSeconds" | "signingStatus">;
 
 /**
- * Loads the issuer chain and the first root's CRL from the data folder.
+ * Loads the issuer chain, the first root's CRL and the company chain from the data folder.
  * @throws SwarmkeepError `root-document-damaged`
  */
 export async function openRootDocuments(host: Host, member: Member, roots?: RootStore): Promise<RootDocumentsPart> {
   const { folder, mesh } = host;
   const { replication, nowSeconds, signingStatus } = member;
-  // At startup both files are loaded before the ledger is read, so they are verified under the root history on disk.
+  // At startup the files are loaded before the ledger is read, so they are verified under the root history on disk.
   const stored = (): ChainTrust => (roots?.signed ? chainTrustOf(mesh.meshId, roots.signed.certificates) : mesh);
   const trust: ChainTrust = {
     meshId: mesh.meshId,
@@ -81,23 +82,36 @@ export async function openRootDocuments(host: Host, member: Member, roots?: Root
     (offered, known) => admitChain(admission, offered, known),
   );
   const firstRootCrl = await open(firstRootCrlKind(trust, nativeSignatures));
-  replication.add(chain.store, firstRootCrl.store);
+  const company = await open(companyChainKind(trust, nativeSignatures));
+  replication.add(chain.store, firstRootCrl.store, company.store);
+  if (roots !== undefined) roots.company = company;
 
   function deadlines(): RootDeadline[] {
     const { committee } = signingStatus;
-    const documents = { chain: chain.current(), firstRootCrl: firstRootCrl.current() };
+    const held = company.store.all()[0]?.record;
+    const documents = {
+      chain: chain.current(),
+      firstRootCrl: firstRootCrl.current(),
+      company: held && { ...held, isReplaced: signerOf(held) < inForce().number },
+    };
     return committee === undefined ? [] : rootDeadlines(documents, committee.generation, nowSeconds());
   }
 
   const files = fileRoutes(
     () => chain.expect(),
     () => firstRootCrl.expect(),
+    () => company.current()?.crl ?? noCompanyChain(),
     nowSeconds,
   );
   return {
     chain,
     files,
-    routes: [...chain.routes, ...firstRootCrl.routes, ...files.map((file) => ({ ...file, method: "GET" as const }))],
+    routes: [
+      ...chain.routes,
+      ...firstRootCrl.routes,
+      ...company.routes,
+      ...files.map((file) => ({ ...file, method: "GET" as const })),
+    ],
     deadlines,
   };
 }
@@ -119,7 +133,12 @@ function expectKnownGenerations({ issuers }: IssuerChain, { office }: Projection
   throw new Refusal("generation-unknown", message, { advice: "Try again once the new group keys are final." });
 }
 
-function fileRoutes(chain: () => IssuerChain, firstRootCrl: () => RootCrl, now: () => number): FileRoute[] {
+function fileRoutes(
+  chain: () => IssuerChain,
+  firstRootCrl: () => RootCrl,
+  companyCrl: () => RootCrl,
+  now: () => number,
+): FileRoute[] {
   const route = (path: string, type: string, read: () => readonly [Uint8Array, RootCrl]): FileRoute => ({
     path,
     handle({ conditions }) {
@@ -136,6 +155,7 @@ function fileRoutes(chain: () => IssuerChain, firstRootCrl: () => RootCrl, now: 
   const [crl, pemChain] = ["application/pkix-crl", "application/pem-certificate-chain"];
   return [
     route(CHAIN_FILE_PATH.firstRootCrl, crl, () => [firstRootCrl().encoded, firstRootCrl()]),
+    route(COMPANY_PATH.crl, crl, () => [companyCrl().encoded, companyCrl()]),
     ofChain(CHAIN_FILE_PATH.rootCrl, crl, ({ rootCrl }) => rootCrl.encoded),
     ofChain(CHAIN_FILE_PATH.root, "application/pkix-cert", ({ root }) => root.encoded),
     ofChain(CHAIN_FILE_PATH.rootPem, pemChain, (newest) => asPem(rootsAt(newest, now()))),

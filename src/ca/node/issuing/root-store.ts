@@ -19,6 +19,7 @@ import {
   historyToSign,
   type RootHistoryFields,
 } from "../../core/roots/root-history.js";
+import type { CompanyChain } from "../../core/company/company-chain.js";
 import { overlapFor } from "../../client/roots/ledger-overlap.js";
 import { singleFile } from "../replication/record-files.js";
 import { RecordStore } from "../replication/record-store.js";
@@ -30,6 +31,8 @@ const ONLY_KEY = "newest";
 export class RootStore {
   readonly store: RecordStore<KnownRoots>;
   readonly first: X509Certificate;
+  /** The store of the company chain; set once the validator has opened the root's documents. */
+  company: { current(): CompanyChain | undefined } | undefined;
   readonly #projection: Projection;
   readonly #mesh: RootedMesh;
 

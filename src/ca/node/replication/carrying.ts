@@ -28,6 +28,7 @@ export const RECORD_PATHS = {
   rootHistory: "root-history.cbor",
   issuerChain: "issuer-chain.cbor",
   rootCrl: "root-crl.der",
+  companyChain: "company-chain.cbor",
 } as const;
 
 /**

@@ -13,12 +13,14 @@ import {
   encodeFleetIssuer,
   fleetIssuerDigest,
 } from "../../../../src/ca/core/issuer/fleet-issuer.js";
+import { COMPANY_PATH, companyChainKind } from "../../../../src/ca/core/company/company-chain.js";
 import { createRootCrl, verifyRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
 import { PAGE_DEVICES, encodeDevicePage, encodePageValues, pageOf } from "../../../../src/ca/core/names/device-page.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { encodeRevokedCertificates, revocationToSign } from "../../../../src/ca/core/revoked-certificates.js";
 import { codeOf } from "../../../errors.js";
 import { NOW, meshId } from "../../core/fixtures.js";
+import { madeCompanyChain } from "../../core/company/made-company.js";
 import { madeChain } from "../../core/issuer/made-chain.js";
 import {
   BASE,
@@ -30,7 +32,7 @@ import {
   registrar,
 } from "../../../est/node/est-world.js";
 import { certified } from "../four-members.js";
-import { type RecordMesh, type RecordValidator, holder, root } from "./record-mesh.js";
+import { type RecordMesh, type RecordValidator, holder, root, trust } from "./record-mesh.js";
 
 export interface TestRecord {
   readonly name: string;
@@ -109,6 +111,18 @@ const KINDS = {
     return {
       send: post(CHAIN_PATH.firstRootCrl, (await createRootCrl(fields, root.certificate, root.sign)).encoded),
       isInForce: ({ request }) => request(CHAIN_PATH.firstRootCrl).then(isCurrent, () => false),
+    };
+  },
+  async companyChain(_, sequence) {
+    const chain = await madeCompanyChain({ now: NOW, roots: [root.certificate], sequence, holder: root });
+    const { verify } = companyChainKind(trust, nativeSignatures);
+    return {
+      send: post(COMPANY_PATH.chain, chain.encoded),
+      isInForce: ({ request }) =>
+        request(COMPANY_PATH.chain).then(
+          (held) => verify(held).sequence >= sequence,
+          () => false,
+        ),
     };
   },
   async revocation({ world }, version) {
