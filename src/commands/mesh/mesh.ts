@@ -3,16 +3,10 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { type Command, Option } from "commander";
 
-import { deadlineStatus } from "./deadlines.js";
-import { leftOutStatus } from "./left-out.js";
-import { localNames } from "./operator-names.js";
 import { registerNames } from "./names.js";
 import { CHAINS, CHAIN_PARAMETERS, DEFAULT_CHAIN, deepestFinal } from "../../committee/client/chains.js";
 import { addCompanion } from "../../operator/mesh/companions.js";
 import type { Custody } from "../../committee/client/custody-link.js";
-import { uplink } from "../../base/net/link-speed.js";
-import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
-import { describeStatus, expectSigning, meshStatus } from "../../operator/mesh/mesh-status.js";
 import { createOperatorFolder, parametersPath } from "../../operator/mesh/operator-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { fingerprintOf } from "../../base/runtime/mesh-file.js";
@@ -21,15 +15,16 @@ import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../../base/statements/quor
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { type CustodyOptions, custodyLocations, withCustody, withCustodyOptions } from "../shared/custody.js";
 import { type KeystoreOptions, choose, fastKeystore, keystoreCost } from "../shared/options.js";
-import { meshFileOf, text, withOperator } from "../shared/sessions.js";
+import { text, withOperator } from "../shared/sessions.js";
 import { registerAnonymousCredentials } from "../attestation/anonymous-credentials.js";
-import { issuerStatus, registerIssuer } from "./issuer.js";
+import { registerIssuer } from "./issuer.js";
 import { registerFounding } from "./found.js";
 import { registerGovernance } from "./govern.js";
 import { registerCompany } from "./company.js";
 import { registerClaim } from "./claim.js";
 import { registerMigrate } from "./migrate.js";
 import { registerNext } from "./next.js";
+import { registerStatus } from "./status.js";
 import { registerRecover } from "./recover.js";
 import { ROOT_LIFETIME, registerRoot, rootLifetimeOf } from "./root.js";
 
@@ -66,15 +61,7 @@ export function register(group: Command): void {
     );
   registerFounding(group);
   registerNext(group);
-  group
-    .command("status")
-    .description("show the state of a mesh, its validators with their operators' names, and which of them answer")
-    .option("--mesh <file>", "mesh.json; by default that of the data folder")
-    .option(
-      "--check",
-      "exit with a failure if too few validators are ready to sign, or a consortium's ledger has halted",
-    )
-    .action(action(status));
+  registerStatus(group);
   group
     .command("directory")
     .description("add the directory of custody keys to a mesh that has none, and to its mesh file")
@@ -158,29 +145,6 @@ async function init(context: CommandContext, options: InitOptions, custody: Cust
   } finally {
     await operator.close();
   }
-}
-
-async function status(
-  context: CommandContext,
-  options: { readonly mesh?: string; readonly check?: boolean },
-): Promise<void> {
-  const show = async (ledger: MeshLedger): Promise<void> => {
-    const known = await localNames(context);
-    const [found, { report, lines, deadlines }] = await Promise.all([meshStatus(ledger, known), issuerStatus(ledger)]);
-    const [ending, leftOut] = await Promise.all([deadlineStatus(ledger, deadlines), leftOutStatus(ledger)]);
-    context.print(
-      {
-        ...found,
-        deadlines: ending.report,
-        leftOutCertificates: leftOut.report,
-        issuer: lines.length === 0 ? undefined : report,
-      },
-      describeStatus(found, [...leftOut.lines, ...lines, ...ending.lines]),
-    );
-    if (options.check === true) expectSigning(found);
-  };
-  const mesh = await meshFileOf(context, options.mesh);
-  await withLedger(mesh, (ledger) => (options.check === true ? uplink.promptly(() => show(ledger)) : show(ledger)));
 }
 
 async function directory(context: CommandContext, options: { readonly replace?: boolean }): Promise<void> {

@@ -1,4 +1,6 @@
 import { mkdir, readFile, readdir, writeFile } from "node:fs/promises";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { createPrivateKey } from "node:crypto";
 
@@ -315,6 +317,19 @@ describe("mesh deploy, certify and grant", () => {
     it("reports an unavailable ledger", async () => {
       const path = await meshFile("away.json", { rpc: ["http://127.0.0.1:9"] });
       expectSentence(await swarmkeep(["mesh", "status", "--mesh", path]), "network", "refused");
+    });
+
+    it("fails and exits after --wait if the ledger is silent", async () => {
+      const silent = createServer(() => undefined).listen(0, "127.0.0.1");
+      await once(silent, "listening");
+      try {
+        const path = await meshFile("silent.json", {
+          rpc: [`http://127.0.0.1:${(silent.address() as AddressInfo).port}`],
+        });
+        expectSentence(await swarmkeep(["mesh", "status", "--mesh", path, "--wait=1s"]), "network", "status-late");
+      } finally {
+        silent.close();
+      }
     });
 
     it("reports an invalid file", async () => {

@@ -61,6 +61,7 @@ export class Observer {
         "mesh",
         "status",
         "--check",
+        "--wait=20s",
         "--mesh",
         this.#consortium.registrar.folder.file("mesh.json"),
       ]);

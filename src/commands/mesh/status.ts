@@ -1,0 +1,71 @@
+/** `swarmkeep mesh status`: the state of a mesh for people, and with `--check` for monitors. */
+import type { Command } from "commander";
+
+import { uplink } from "../../base/net/link-speed.js";
+import { untilAborted } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { parseDuration } from "../../base/runtime/option-values.js";
+import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
+import { describeStatus, expectSigning, meshStatus } from "../../operator/mesh/mesh-status.js";
+import { type CommandContext, action } from "../../terminal/command.js";
+import { meshFileOf } from "../shared/sessions.js";
+import { deadlineStatus } from "./deadlines.js";
+import { issuerStatus } from "./issuer.js";
+import { leftOutStatus } from "./left-out.js";
+import { localNames } from "./operator-names.js";
+
+/** The time that the process has for printing its error after `--wait`. */
+const LAST_MILLISECONDS = 500;
+
+interface StatusOptions {
+  readonly mesh?: string;
+  readonly check?: boolean;
+  readonly wait?: string;
+}
+
+export function registerStatus(group: Command): void {
+  group
+    .command("status")
+    .description("show the state of a mesh, its validators with their operators' names, and which of them answer")
+    .option("--mesh <file>", "mesh.json; by default that of the data folder")
+    .option(
+      "--check",
+      "exit with a failure if too few validators are ready to sign, or a consortium's ledger has halted",
+    )
+    .option("--wait <time>", "exit with a failure if the ledger and the validators have not answered by then")
+    .action(action(status));
+}
+
+async function status(context: CommandContext, { check = false, wait, ...options }: StatusOptions): Promise<void> {
+  const seconds = wait === undefined ? undefined : parseDuration(wait, "--wait", { minimum: 1, maximum: 3_600 });
+  const deadline = seconds === undefined ? undefined : AbortSignal.timeout(1_000 * seconds);
+  const show = async (ledger: MeshLedger): Promise<void> => {
+    const known = await localNames(context);
+    const [found, { report, lines, deadlines }] = await Promise.all([meshStatus(ledger, known), issuerStatus(ledger)]);
+    const [ending, leftOut] = await Promise.all([deadlineStatus(ledger, deadlines), leftOutStatus(ledger)]);
+    deadline?.throwIfAborted();
+    context.print(
+      {
+        ...found,
+        deadlines: ending.report,
+        leftOutCertificates: leftOut.report,
+        issuer: lines.length === 0 ? undefined : report,
+      },
+      describeStatus(found, [...leftOut.lines, ...lines, ...ending.lines]),
+    );
+    if (check) expectSigning(found);
+  };
+  const mesh = await meshFileOf(context, options.mesh);
+  const shown = withLedger(mesh, (ledger) => (check ? uplink.promptly(() => show(ledger)) : show(ledger)));
+  await untilAborted(shown, deadline).catch((error: unknown) => {
+    if (deadline?.aborted !== true) throw error;
+    // Open requests would keep the process, and so its monitor, waiting.
+    setTimeout(() => process.exit(), LAST_MILLISECONDS).unref();
+    throw new SwarmkeepError(`the mesh has not answered within ${seconds} s`, {
+      kind: "network",
+      code: "status-late",
+      advice: "Check the network to the ledger and the validators, or give a longer --wait.",
+      details: { seconds },
+    });
+  });
+}
