@@ -4,14 +4,14 @@
  * loopback name, so that pages of other sites cannot read it. With a registrar's data it listens only on loopback. The
  * index is the explorer's SQLite database of the mesh's blocks, transactions and events.
  */
-import { type AddressInfo, isIPv4 } from "node:net";
+import type { AddressInfo } from "node:net";
 import { Readable } from "node:stream";
 
 import { type FastifyReply, type FastifyRequest, fastify } from "fastify";
 
 import { addressKey } from "../base/net/addresses.js";
 import { HttpError, retryAfterOf, statusOf } from "../base/net/error-body.js";
-import { formatEndpoint } from "../base/net/endpoint.js";
+import { formatEndpoint, isLoopback, namesLoopback } from "../base/net/endpoint.js";
 import { requestRate } from "../base/net/request-rate.js";
 import { listenError } from "../base/net/server-errors.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
@@ -78,7 +78,6 @@ const HEADERS = {
 };
 
 const MAXIMUM_FOUND = 12;
-const LOOPBACK = /^(localhost|127\.\d{1,3}\.\d{1,3}\.\d{1,3}|\[::1\])(:\d{1,5})?$/;
 const NOT_BUILT =
   "<!doctype html><html lang=en><title>Swarmkeep explorer</title><p>The pages have not been built. Run <code>npm run build</code> in a checkout with its development dependencies. The API is at <a href=/api/status>/api/status</a>.";
 
@@ -122,7 +121,7 @@ export async function startExplorerServer(options: ExplorerServerOptions): Promi
   const count = requestRate(REQUESTS.most, 1_000 * REQUESTS.seconds, options.monotonic);
   app.addHook("onRequest", (request, reply, done) => {
     reply.headers(HEADERS);
-    if (isLoopback(host) && !LOOPBACK.test(request.headers.host ?? "")) done(wrongHost());
+    if (isLoopback(host) && !namesLoopback(request.headers.host)) done(wrongHost());
     else done(count(addressKey(request.ip), reply));
   });
   app.setErrorHandler((raised, _request, reply) => sendError(reply, raised));
@@ -157,10 +156,6 @@ export async function startExplorerServer(options: ExplorerServerOptions): Promi
       await app.close();
     },
   };
-}
-
-function isLoopback(host: string): boolean {
-  return host === "localhost" || host === "::1" || (isIPv4(host) && host.startsWith("127."));
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Endpoints in the registry's form: `host:port`, `192.0.2.1:port` or `[2001:db8::1]:port`. */
-import { isIP, isIPv6 } from "node:net";
+import { isIP, isIPv4, isIPv6 } from "node:net";
 
 import { addressBytes } from "../encoding/ip-address.js";
 import { isDnsName } from "../encoding/x509/x509-names.js";
@@ -38,6 +38,16 @@ export function parseListen(text: string): Endpoint {
 
 export function formatEndpoint({ host, port }: Endpoint): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+/** @param host without brackets */
+export function isLoopback(host: string): boolean {
+  return host === "localhost" || host === "::1" || (isIPv4(host) && host.startsWith("127."));
+}
+
+/** Whether a Host header names loopback. A page that reaches a local server by DNS rebinding sends its own name. */
+export function namesLoopback(header: string | undefined): boolean {
+  return /^(localhost|127\.\d{1,3}\.\d{1,3}\.\d{1,3}|\[::1\])(:\d{1,5})?$/.test(header ?? "");
 }
 
 /** The hosts of endpoints for a certificate, without duplicates and in a fixed order; invalid endpoints are skipped. */

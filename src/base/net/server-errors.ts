@@ -7,6 +7,14 @@ import { systemCode } from "../runtime/errors.js";
 import { SwarmkeepError } from "../statements/errors.js";
 import { HttpError, encodeError, statusOf } from "./error-body.js";
 
+/** An encoding of errors. */
+export interface ErrorFormat {
+  readonly type: string;
+  encode(error: SwarmkeepError): Uint8Array;
+}
+
+export const CBOR_ERRORS: ErrorFormat = { type: "application/cbor", encode: encodeError };
+
 export function overloaded(retryAfter: number): HttpError {
   return new HttpError("the server is overloaded", {
     status: 503,
@@ -97,19 +105,19 @@ const PARSER_STATUS: ReadonlyMap<string, number> = new Map([
 ]);
 
 /** Answers input that is not a valid request, if the connection is still writable, and closes it. */
-export function answerBadRequest(error: Error & { code?: string }, socket: Socket): void {
+export function answerBadRequest(error: Error & { code?: string }, socket: Socket, format = CBOR_ERRORS): void {
   // Failed handshakes are reported here as well; only errors of the HTTP parser can be answered.
   if (!socket.writable || !/^(HPE_|ERR_HTTP_)/.test(error.code ?? "")) {
     socket.destroy();
     return;
   }
-  endWithError(socket, refusal(PARSER_STATUS.get(error.code ?? "") ?? 400, error));
+  endWithError(socket, refusal(PARSER_STATUS.get(error.code ?? "") ?? 400, error), format);
 }
 
 /** Answers on a connection that no HTTP server handles any longer, and ends it. */
-export function endWithError(socket: Writable, answer: SwarmkeepError): void {
-  const body = encodeError(answer);
-  const head = `HTTP/1.1 ${statusOf(answer)} ${answer.code}\r\ncontent-type: application/cbor\r\ncontent-length: ${body.length}\r\nconnection: close\r\n\r\n`;
+export function endWithError(socket: Writable, answer: SwarmkeepError, { type, encode } = CBOR_ERRORS): void {
+  const body = encode(answer);
+  const head = `HTTP/1.1 ${statusOf(answer)} ${answer.code}\r\ncontent-type: ${type}\r\ncontent-length: ${body.length}\r\nconnection: close\r\n\r\n`;
   socket.end(Buffer.concat([Buffer.from(head), body]));
 }
 

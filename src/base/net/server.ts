@@ -23,13 +23,13 @@ import type { Metrics } from "../runtime/metrics.js";
 import type { SwarmkeepError } from "../statements/errors.js";
 import { channelBinding } from "./channel-binding.js";
 import { formatEndpoint } from "./endpoint.js";
-import { HttpError, encodeError, retryAfterOf, statusOf } from "./error-body.js";
+import { HttpError, retryAfterOf, statusOf } from "./error-body.js";
 import { recordHandshakes, signedHandshake } from "./handshake-recorder.js";
 import { tlsServer } from "./http-listener.js";
 import { type Charges, type Known, shedLoad } from "./load-shedding.js";
 import { readProxyHeaders } from "./proxy-protocol.js";
 import { type ServerCredentials, contextOptions } from "./server-credentials.js";
-import { answerBadRequest, listenError, typed } from "./server-errors.js";
+import { CBOR_ERRORS, type ErrorFormat, answerBadRequest, listenError, typed } from "./server-errors.js";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "./server-limits.js";
 import { measuresOf } from "./server-measures.js";
 import { peerCertificate } from "./peer-certificate.js";
@@ -37,7 +37,7 @@ import type { TlsIdentity } from "./tls-identity.js";
 import { TLS_PROFILE, type TlsProfile } from "./tls-profile.js";
 import { PreSharedKeys } from "./server-psk.js";
 
-export type { ServerCredentials, ServerLimits };
+export type { ErrorFormat, ServerCredentials, ServerLimits };
 
 /**
  * The timeout for a PROXY protocol header. It is short, because a proxy sends the header at once, however slow its
@@ -45,7 +45,6 @@ export type { ServerCredentials, ServerLimits };
  */
 const PROXY_HEADER_MILLISECONDS = 5_000;
 const CBOR = "application/cbor";
-const CBOR_ERRORS: ErrorFormat = { type: CBOR, encode: encodeError };
 
 /**
  * The abort reason when a client disconnects. Device agents do so routinely once enough other members have responded.
@@ -171,12 +170,6 @@ export interface ServerOptions {
   readonly recordsHandshakes?: boolean;
   /** Encoding of errors; CBOR (docs/protocol/http.md, section 1) if not given. */
   readonly errors?: ErrorFormat;
-}
-
-/** An encoding of errors for other software. */
-export interface ErrorFormat {
-  readonly type: string;
-  encode(error: SwarmkeepError): Uint8Array;
 }
 
 export interface RunningServer {

@@ -8,8 +8,8 @@ import { type KeyMaker, TransitKeys } from "../../custody/vault/keys.js";
 import { DEFAULT_MOUNT, mountProblem } from "../../custody/vault/mounts.js";
 import { SCHEMES } from "../../custody/vault/schemes.js";
 import { startTransitServer } from "../../custody/vault/server.js";
-import type { TlsFiles } from "../../custody/vault/tls-files.js";
-import { formatEndpoint, parseListen } from "../../base/net/endpoint.js";
+import type { TlsFiles } from "../../base/net/tls-files.js";
+import { formatEndpoint, isLoopback, parseListen } from "../../base/net/endpoint.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { parseCount } from "../../base/runtime/option-values.js";
@@ -77,9 +77,8 @@ export async function serveTransit(
 
 function tlsOf({ vaultCert: certificate, vaultKey: key }: TransitOptions, host: string): TlsFiles | undefined {
   if (certificate !== undefined && key !== undefined) return { certificate, key };
-  const isLoopback = /^(localhost|::1|127(\.[0-9]{1,3}){3})$/.test(host);
-  if (isLoopback && (certificate ?? key) === undefined) return undefined;
-  const problem = isLoopback
+  if (isLoopback(host) && (certificate ?? key) === undefined) return undefined;
+  const problem = isLoopback(host)
     ? "TLS takes a certificate and its key"
     : `tokens and plaintexts would reach ${host} unencrypted`;
   throw new SwarmkeepError(`the transit API cannot be served: ${problem}`, {

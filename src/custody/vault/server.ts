@@ -7,6 +7,8 @@ import { type IncomingMessage, STATUS_CODES, type ServerResponse } from "node:ht
 import type { Duplex } from "node:stream";
 
 import { type HttpListener, plainServer, tlsServer } from "../../base/net/http-listener.js";
+import { type TlsFiles, readTlsFiles } from "../../base/net/tls-files.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { pause } from "../../base/runtime/clock.js";
 import { readStream } from "../../base/runtime/limited-stream.js";
 import type { Logger } from "../../base/runtime/log.js";
@@ -18,7 +20,6 @@ import { DEFAULT_MOUNT, Mounts } from "./mounts.js";
 import type { Answer } from "./route.js";
 import { type Request, type Service, respond } from "./router.js";
 import { keysWithSettings } from "./settings.js";
-import { type TlsFiles, readTlsFiles } from "./tls-files.js";
 import { prepareTokens } from "./tokens.js";
 import { TransitError } from "./values.js";
 import { WrappedAnswers } from "./wrapping.js";
@@ -53,7 +54,7 @@ export const UPKEEP_MILLISECONDS = 60_000;
 
 /**
  * Starts the HTTP server of the transit API.
- * @throws SwarmkeepError `port-in-use`, `transit-settings`, and errors from `prepareTokens` and `readTlsFiles`
+ * @throws SwarmkeepError `port-in-use`, `transit-settings`, `transit-tls`, and errors from `prepareTokens` and `readTlsFiles`
  */
 export async function startTransitServer(options: TransitServerOptions): Promise<HttpListener> {
   const { host = "127.0.0.1", port, tls, keys, tokens, log } = options;
@@ -75,7 +76,7 @@ export async function startTransitServer(options: TransitServerOptions): Promise
       if (!response.destroyed) response.writeHead(answer.status, headers).end(text);
     });
   };
-  const secure = tls && tlsServer(TLS_LIMITS, await readTlsFiles(tls));
+  const secure = tls && tlsServer(TLS_LIMITS, await readTlsFiles(tls, unusableTls));
   secure?.server.on("request", handle);
   const http = secure ?? plainServer(LIMITS, handle);
   http.server.on("clientError", (error: ParserError, socket: Duplex) => void answerUnparsed(error, socket, service));
@@ -87,7 +88,7 @@ export async function startTransitServer(options: TransitServerOptions): Promise
     for (; !stopped.signal.aborted; await pause(UPKEEP_MILLISECONDS, stopped.signal, clock)) {
       wrapped.sweep();
       try {
-        if (tls !== undefined) secure?.server.setSecureContext(await readTlsFiles(tls));
+        if (tls !== undefined) secure?.server.setSecureContext(await readTlsFiles(tls, unusableTls));
       } catch (error) {
         log.warn({ error }, "the previous certificate stays in use");
       }
@@ -101,6 +102,15 @@ export async function startTransitServer(options: TransitServerOptions): Promise
       await Promise.all([listener.close(), upkeep]);
     },
   };
+}
+
+function unusableTls(problem: string, files: TlsFiles): SwarmkeepError {
+  return new SwarmkeepError(`${files.certificate} and ${files.key} cannot serve TLS: ${problem}`, {
+    kind: "usage",
+    code: "transit-tls",
+    advice: "Name a certificate chain in PEM with --vault-cert, and its unencrypted key with --vault-key.",
+    details: { ...files },
+  });
 }
 
 async function rotateDue({ keys, log }: Service): Promise<void> {
