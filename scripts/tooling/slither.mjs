@@ -1,12 +1,11 @@
 // `npm run slither`: analyses the deployed contracts with Slither, and fails unless scripts/tooling/slither.json explains
 // every finding, and has no explanation without a finding. Needs Python 3 with `venv`.
 import { spawnSync } from "node:child_process";
-import { existsSync, rmSync } from "node:fs";
-import { homedir } from "node:os";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 
 import solc from "solc";
 
+import { pythonTool } from "./cached-tools.mjs";
 import { inCheckout, readText, replaceFile } from "./checkout-files.mjs";
 import { PROFILE } from "./compiler-settings.mjs";
 import { deployedPaths, fileHashes } from "./contract-sources.mjs";
@@ -21,23 +20,6 @@ const NO_CODE = { object: "", sourceMap: "" };
 function fail(problem) {
   console.error(`error: ${problem}`);
   process.exit(1);
-}
-
-function run(program, words) {
-  const { status, error } = spawnSync(program, words, { cwd: inCheckout("."), stdio: ["ignore", "ignore", "inherit"] });
-  if (status !== 0) fail(`${program} ${error ? `cannot be started: ${error.message}` : `exited with ${status}`}`);
-}
-
-/** Returns the path of Slither, which is installed once for all checkouts of a user. */
-function installed() {
-  const cache = process.env.XDG_CACHE_HOME || join(homedir(), ".cache");
-  const folder = join(cache, "swarmkeep-tests", `slither-${Object.values(PACKAGES).join("-")}`);
-  if (!existsSync(join(folder, "bin", "slither"))) {
-    run("python3", ["-m", "venv", folder]);
-    const pinned = Object.entries(PACKAGES).map((entry) => entry.join("=="));
-    run(join(folder, "bin", "pip"), ["install", "--quiet", "--disable-pip-version-check", ...pinned]);
-  }
-  return join(folder, "bin", "slither");
 }
 
 /** Writes a build-info file of Hardhat without bytecode. Slither needs only syntax trees, which take seconds. */
@@ -69,11 +51,15 @@ function findings() {
   const report = `${WORK}/report.json`;
   rmSync(inCheckout(report), { force: true });
   const build = ["--compile-force-framework", "hardhat", "--ignore-compile", "--hardhat-artifacts-directory", WORK];
-  const { stderr } = spawnSync(installed(), [".", ...build, "--exclude", CRASHING, "--fail-none", "--json", report], {
-    cwd: inCheckout("."),
-    encoding: "utf8",
-    maxBuffer: Infinity,
-  });
+  const { stderr } = spawnSync(
+    pythonTool("slither", PACKAGES),
+    [".", ...build, "--exclude", CRASHING, "--fail-none", "--json", report],
+    {
+      cwd: inCheckout("."),
+      encoding: "utf8",
+      maxBuffer: Infinity,
+    },
+  );
   const { success, error, results } = JSON.parse(readText(report) ?? "{}");
   // Slither skips a function that it cannot translate, and still reports success. Those of dependencies do not count.
   if (!success || /Impossible to generate IR for \S+ \(contracts\//.test(stderr))

@@ -9,6 +9,7 @@
  * `npm run soak -- --issuance 200 [--seed 7]`: that many runs of the model of issuance (test/ca/node/model).
  * `npm run soak -- --matrix 5 [--seed 7]`: that many plans of the matrix of features, in its long form (test/matrix).
  * `npm run soak -- --units`: the units of deploy/systemd in a container. `--npm`: the advice to install, with npm 10 and 12.
+ * `npm run soak -- --registrar`: a generated client as a factory line, and schemathesis (test/e2e/registrar-api.soak.ts).
  * `npm run soak -- --long`: the tests that CI runs in a short form, at their full length (test/long-run.ts).
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
@@ -17,6 +18,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 
+import { npmTool, pythonTool } from "./cached-tools.mjs";
 import { canShiftClock } from "./test-clock.mjs";
 import { testFiles } from "./test-sources.mjs";
 
@@ -36,9 +38,10 @@ const options = {
   consortium: { type: "string" },
   units: { type: "boolean" },
   npm: { type: "boolean" },
+  registrar: { type: "boolean" },
   long: { type: "boolean" },
 };
-const { upgrade, consortium, long, units, npm, ...values } = parseArgs({ options }).values;
+const { upgrade, consortium, long, units, npm, registrar, ...values } = parseArgs({ options }).values;
 for (const [name, value] of Object.entries(values)) {
   if (/^[1-9][0-9]{0,5}$/.test(value)) continue;
   refuse(`--${name} must be a whole number from 1 to 999999, not ${JSON.stringify(value)}`);
@@ -47,6 +50,7 @@ if (consortium !== undefined) await consortiumLife(consortium);
 else if (long) longRuns();
 else if (units) runTests("test/deploy/units.soak.ts");
 else if (npm) runTests("test/package/advice.soak.ts");
+else if (registrar) registrarApi();
 else if (upgrade !== undefined) await upgrades(upgrade);
 else if (values.contracts !== undefined) model("contracts", "test/contracts/system/system.test.ts", "SYSTEM");
 else if (values.issuance !== undefined) model("issuance", "test/ca/node/model/model.test.ts", "ISSUANCE");
@@ -77,7 +81,7 @@ async function campaign(faults, seed) {
 
 async function consortiumLife(version) {
   const [other] =
-    Object.entries({ ...values, upgrade, long, units, npm }).find(([, value]) => value !== undefined) ?? [];
+    Object.entries({ ...values, upgrade, long, units, npm, registrar }).find(([, value]) => value !== undefined) ?? [];
   if (other !== undefined) refuse(`--consortium excludes --${other}`);
   if (version !== "current" && version !== "0.4.0")
     refuse(`--consortium must be current or 0.4.0, not ${JSON.stringify(version)}`);
@@ -109,6 +113,17 @@ async function upgrades(wanted) {
   if (isWanted("guide") && !canShiftClock()) refuse("the guide's stored mesh needs its own clock: install libfaketime");
   for (const { version } of chosen) runTests("test/e2e/upgrade.test.ts", { SWARMKEEP_SOAK_UPGRADE: version });
   if (isWanted("guide")) runTests("test/e2e/upgrade-guide.soak.ts");
+}
+
+function registrarApi() {
+  const other = Object.keys(values).find((name) => name !== "seed");
+  if (other !== undefined) refuse(`--registrar excludes --${other}`);
+  runTests("test/e2e/registrar-api.soak.ts", {
+    // The generator needs the compiler API of TypeScript 5.
+    SWARMKEEP_OPENAPI_TS: npmTool("openapi-ts", { "@hey-api/openapi-ts": "0.99.0", typescript: "5.9.3" }),
+    SWARMKEEP_SCHEMATHESIS: pythonTool("schemathesis", { schemathesis: "4.32.5" }),
+    SWARMKEEP_SOAK_SEED: values.seed ?? "1",
+  });
 }
 
 function longRuns() {

@@ -13,6 +13,7 @@
  * shards/          the generator of shards (src/shards/client/registrar/shard-folder.ts)
  * requests/        requests with an idempotency key, under locks of their own (src/registrar/idempotency)
  * locks/           the turn to send a transaction of the account; in `revocations`, that to revoke, hold or release
+ * tokens/          the hashes and rights of the API's tokens (src/registrar/http/tokens.ts)
  * audit/           the audit record, with a lock of its own (src/registrar/audit/store.ts)
  * ```
  *
@@ -257,14 +258,20 @@ export async function openSharedRegistrar(
   pin: () => Promise<string> = readPin,
   custody?: Custody,
 ): Promise<RegistrarFolder> {
-  if (!(await hasDataFolder(path))) throw noRegistrar(path);
-  const folder = await openSharedFolder(path, REGISTRAR_ROLE);
+  const folder = await openPublicFolder(path);
   if (!(await hasAccount(folder))) throw noRegistrar(path);
   return opened(folder, passphrase, await openSealer(folder.file(FILE.seal), passphrase), pin, custody);
 }
 
+/** Opens the folder without its lock and its passphrase, for files that are not sealed. @throws SwarmkeepError `no-registrar` */
+export async function openPublicFolder(path: string): Promise<DataFolder> {
+  if (!(await hasDataFolder(path))) throw noRegistrar(path);
+  return openSharedFolder(path, REGISTRAR_ROLE);
+}
+
 function isUnderFolderLock([first, second = ""]: readonly string[]): boolean {
-  if (first !== "shards") return !["locks", "spending", "payments", "audit", REQUESTS_FOLDER].includes(first ?? "");
+  if (first !== "shards")
+    return !["locks", "spending", "payments", "audit", "tokens", REQUESTS_FOLDER].includes(first ?? "");
   return second !== "locks" && fleetOfFile(second) === undefined;
 }
 

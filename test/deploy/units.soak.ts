@@ -135,6 +135,8 @@ describe("the units of deploy/systemd, set up by their own comments", function (
     await follow("swarmkeep-holder.service", 1, { LISTEN: "127.0.0.1:7500", ENDPOINT: "127.0.0.1:7500" });
     await follow("swarmkeep-explorer.service", 1);
     await machine.until("curl -sS --fail http://127.0.0.1:9470/health http://127.0.0.1:8480/");
+    const token = (await follow("drop-ins/registrar-api.conf", 1)).trim().split("\n").at(-1);
+    await machine.until(`curl -sS --fail --oauth2-bearer ${token} http://127.0.0.1:9471/v1/fleets/1/devices`);
     await logs("shards@1", "version +1 of fleet 1");
     await machine.until("curl -sS --insecure https://127.0.0.1:7500/");
   });

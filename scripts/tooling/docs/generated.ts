@@ -3,6 +3,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
+import { openApiText } from "../../../src/registrar/http/openapi.js";
+import { ROUTES } from "../../../src/registrar/http/routes.js";
 import { commandsPage } from "./commands-page.js";
 import { deadlinesPage } from "./deadlines-page.js";
 import { errorsPage } from "./errors-page.js";
@@ -21,6 +23,7 @@ export async function generatedPages(project: string): Promise<Map<string, strin
       ["docs/reference/errors.md", errorsPage(join(project, "src"))],
       ["docs/reference/deadlines.md", deadlinesPage()],
       ["docs/reference/routes.md", routesPage()],
+      ["docs/reference/registrar-openapi.json", openApiText(ROUTES)],
       ["docs/reference/settings.md", settingsPage()],
       ...[...libraryPages(project, scratch)].map(([name, text]) => [`docs/reference/${name}`, text] as const),
     ]);

@@ -1,11 +1,13 @@
 /** The tasks of `fleet run` work side by side. This is what they share. */
 import type { FleetMetrics } from "../../fleet/answers/fleet-metrics.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
+import type { RegistrarSession } from "../../registrar/session.js";
 import type { CommandContext } from "../../terminal/command.js";
 
 export interface RegistrarDaemon {
   readonly context: CommandContext;
-  /** Open without the folder's lock. */
+  readonly session: RegistrarSession;
+  /** The session's folder, open without its lock. */
   readonly registrar: RegistrarFolder;
   /** The passphrases that may open deliveries. */
   readonly passphrases: readonly string[];

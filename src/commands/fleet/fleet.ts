@@ -41,6 +41,7 @@ import { registerPay } from "./pay.js";
 import { registerAudit } from "./audit.js";
 import { registerFollow } from "./follow.js";
 import { registerRun } from "./run.js";
+import { registerToken } from "./token.js";
 import { DEVICE, namedDevices } from "./named-devices.js";
 import { registerQuestions } from "./questions.js";
 import { registerCommonName } from "./common-name.js";
@@ -76,6 +77,7 @@ export function register(group: Command): void {
   registerFollow(group);
   registerAudit(group);
   registerRun(group);
+  registerToken(group);
   group
     .command("export")
     .description("write the provisioning files of some devices of a registered batch")

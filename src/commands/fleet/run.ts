@@ -6,21 +6,22 @@ import { parseDuration } from "../../base/runtime/option-values.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { stopOnSignal } from "../../base/runtime/signals.js";
 import { type CommandContext, action } from "../../terminal/command.js";
-import { withSharedRegistrar } from "../shared/sessions.js";
+import { withSession, withSharedRegistrar } from "../shared/sessions.js";
 import { FleetMetrics } from "../../fleet/answers/fleet-metrics.js";
 import { type KeyEvent, ROUND_SECONDS, keepKeys } from "../../fleet/channel-keys/service.js";
 import { type KeepOptions, auditTask, withAuditOptions } from "./audit.js";
+import { type ApiOptions, apiTasks, withApiOptions } from "./api.js";
 import { type DeliveryOptions, devicePassphraseOption, passphrasesOf, printKeyEvent } from "./channel-keys.js";
 import { type DaemonTask, runTasks } from "./daemon-task.js";
 import { metricsTask, readMetrics } from "./metrics.js";
 
-interface RunOptions extends DeliveryOptions, KeepOptions {
+interface RunOptions extends ApiOptions, DeliveryOptions, KeepOptions {
   readonly listen?: string;
   readonly interval: string;
 }
 
 export function registerRun(group: Command): void {
-  withAuditOptions(group.command("run"))
+  withApiOptions(withAuditOptions(group.command("run")))
     .description("send members the channel keys that they lack, and report missing ones, until stopped")
     .option("--listen <host:port>", "also serve /metrics and /health")
     .option(
@@ -62,12 +63,14 @@ async function run(context: CommandContext, options: RunOptions): Promise<void> 
     options.listen === undefined ? startedTask(roundSeconds) : metricsTask(options.listen, interval),
     channelKeysTask(roundSeconds),
     auditTask(options),
+    ...apiTasks(options),
   ];
-  await withSharedRegistrar(context, async (registrar) => {
+  await withSession(context, async (session) => {
+    const { registrar } = session;
     const passphrases = await passphrasesOf(context, registrar, options);
     const stopping = new AbortController();
     stopOnSignal(() => stopping.abort());
-    await runTasks(tasks, { context, registrar, passphrases, gauges: new FleetMetrics() }, stopping);
+    await runTasks(tasks, { context, session, registrar, passphrases, gauges: new FleetMetrics() }, stopping);
   });
 }
 

@@ -85,6 +85,7 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
     "Run `swarmkeep fleet audit` soon: it collects the entries since the backup, while the validators still have them.",
     "If `swarmkeep shards delegate --replace` was used since, run it again.",
     "If `swarmkeep fleet keys NAME --withhold` was used since, run it again before you start a daemon.",
+    "All tokens of its API have ended, since the backup misses later revocations: run `swarmkeep fleet token create`.",
   ],
   keys: [
     RECOVERY_FILES,

@@ -1,0 +1,81 @@
+/** Schemas of the answers about a device (src/fleet/answers/answers.ts). */
+import { DEVICE_STATES } from "../../fleet/answers/answers.js";
+import * as s from "./schema.js";
+
+export const INDEX = s.integer("The device's number in the mesh");
+export const WARNINGS = s.list("Problems that did not stop the operation", s.string("A sentence for people"));
+export const STATE = s.named("DeviceState", s.oneOf("See docs/protocol/device-lists.md, section 7", DEVICE_STATES));
+
+const CERTIFICATE = s.named(
+  "Certificate",
+  s.object({
+    serial: s.string("In hexadecimal"),
+    kind: s.string("The enrolment protocol: own, est, acme, coap or unknown"),
+    notBefore: s.integer("Start of the validity"),
+    expires: s.integer("End of the validity"),
+  }),
+);
+const CERTIFICATES = s.list("The certificates that validators still retain, newest first", CERTIFICATE);
+
+const REFUSAL = s.named(
+  "Refusal",
+  s.object({
+    time: s.integer("When a validator refused a request of the device"),
+    code: s.string("Name of the error"),
+    reason: s.string("The validator's text, which is not trusted"),
+    remedy: s.string("The next step"),
+    isProven: s.boolean("Whether the request was authenticated"),
+    isConfirmed: s.boolean("Whether more than f validators report it"),
+  }),
+);
+
+const REVOCATION = s.named(
+  "Revocation",
+  s.object({
+    kind: s.oneOf("Only `revoked` is permanent", ["revoked", "held", "held-for-attestation"]),
+    reason: s.nullable(s.string("The reason's name in RFC 5280; null for a hold")),
+    block: s.integer("The ledger's block"),
+    time: s.integer("Time of that block"),
+  }),
+);
+
+const STATUS_FIELDS = {
+  index: INDEX,
+  fleet: s.integer("Number of its fleet"),
+  batch: s.nullable(s.string("Name of its batch; null if the registrar's folder lacks the batch")),
+  serialNumber: s.nullable(s.string("From the inventory")),
+  mac: s.nullable(s.string("From the inventory")),
+  name: s.nullable(s.string("From the inventory")),
+  columns: s.record("Its other cells in the inventory, by their headings", s.string("A cell")),
+  state: STATE,
+  certificate: s.nullable(CERTIFICATE),
+  lastIssued: s.nullable(s.integer("Start of the newest certificate")),
+  lastRefusal: s.nullable(REFUSAL),
+};
+export const DEVICE_STATUS = s.named("DeviceStatus", s.object(STATUS_FIELDS));
+
+const ATTESTATION = s.object({
+  state: s.oneOf("Its standing", ["not-required", "never-attested", "good", "failed", "lapsed", "unknown"]),
+  attested: s.nullable(s.integer("Time of its last attestation record")),
+  deadline: s.nullable(s.integer("Time by which it has to attest again")),
+});
+
+const SHARDS = s.object({
+  version: s.integer("The newest version of the fleet's shards"),
+  state: s.oneOf("Its state", ["pending", "active", "grace", "ended", "invalidated", "excluded"]),
+  threshold: s.integer("Shards that rebuild a key"),
+  shards: s.integer("Shards of each key"),
+  validUntil: s.integer("End of the version"),
+});
+
+export const DEVICE_REPORT = s.named(
+  "DeviceReport",
+  s.object({
+    ...STATUS_FIELDS,
+    certificates: CERTIFICATES,
+    lastRenewal: s.nullable(s.integer("Start of the newest certificate, if the device has renewed")),
+    revocation: s.nullable(REVOCATION),
+    attestation: ATTESTATION,
+    shards: s.nullable(SHARDS),
+  }),
+);

@@ -1,0 +1,58 @@
+/** The form of a route: an operation of the registrar, with the schemas of its request and its answer. */
+import { type WritingOperations, once } from "../idempotency/once.js";
+import type { RegistrarSession } from "../session.js";
+import * as s from "./schema.js";
+import type { Operation } from "./tokens.js";
+
+export const WRITING_HEADERS = s.object(
+  {},
+  {
+    "idempotency-key": s.text(
+      "A request that is repeated with the same token and key acts once, and gets the same answer",
+      255,
+      "^[!-~]+$",
+    ),
+  },
+);
+
+export interface Call<Params, Query, Body> {
+  readonly session: RegistrarSession;
+  readonly params: Params;
+  readonly query: Query;
+  readonly body: Body;
+  /** The name of the token. */
+  readonly caller: string;
+  readonly idempotencyKey: string | undefined;
+}
+
+export interface Route<Params = unknown, Query = unknown, Body = unknown, Answer = unknown> {
+  readonly operation: Operation;
+  readonly summary: string;
+  /** A POST has a body, and writes. */
+  readonly method: "GET" | "POST";
+  /** The token needs the fleet `:fleet`; if the path has none, it needs all fleets. */
+  readonly url: string;
+  readonly params?: s.Schema<Params>;
+  readonly query?: s.Schema<Query>;
+  readonly body?: s.Schema<Body>;
+  readonly answer: s.Schema<Answer>;
+  perform(call: Call<Params, Query, Body>): Promise<NoInfer<Answer>>;
+}
+
+/** Infers a route's types from its schemas. */
+export function route<Params, Query, Body, Answer>(definition: Route<Params, Query, Body, Answer>): Route {
+  return definition;
+}
+
+/** Runs a writing operation in the name of the token, and only once for an idempotency key. */
+export function write<Name extends keyof WritingOperations>(
+  { session, caller, idempotencyKey: key }: Call<unknown, unknown, unknown>,
+  operation: Name,
+  request: WritingOperations[Name]["request"],
+): Promise<WritingOperations[Name]["result"]> {
+  const orderedBy = `token:${caller}`;
+  return once(session, key === undefined ? undefined : { caller: orderedBy, key }, operation, {
+    ...request,
+    orderedBy,
+  });
+}

@@ -1,0 +1,6 @@
+import { BATCH_ROUTES } from "./batch-routes.js";
+import { FLEET_ROUTES } from "./fleet-routes.js";
+import type { Route } from "./route.js";
+
+/** All routes that need a token, in the order of the OpenAPI description. */
+export const ROUTES: readonly Route[] = [...BATCH_ROUTES, ...FLEET_ROUTES];
