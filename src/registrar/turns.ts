@@ -27,7 +27,7 @@ export class Turns {
   constructor(path: string, waitSeconds: number) {
     this.#path = path;
     this.#waitSeconds = waitSeconds;
-    this.#queue = new WorkQueue(1, () => this.#locked(`too many operations wait for their turn on ${path}`));
+    this.#queue = new WorkQueue(1, () => this.#locked(`too many others wait for ${path}`));
   }
 
   /** Runs `work` with the folder's lock, after all earlier calls. @throws SwarmkeepError `folder-locked` */
@@ -91,8 +91,8 @@ export class Turns {
     }
   }
 
-  #locked(message: string, cause?: SwarmkeepError): SwarmkeepError {
-    return new SwarmkeepError(message, {
+  #locked(reason: string, cause?: SwarmkeepError): SwarmkeepError {
+    return new SwarmkeepError(`the operation got no turn on the registrar's folder: ${reason}`, {
       kind: "environment",
       code: "folder-locked",
       advice: `Nothing was changed; try again later.${cause === undefined ? "" : ` If that process hangs: ${cause.advice}`}`,
@@ -106,7 +106,7 @@ export class Turns {
 export function waitingFor(reason: string, limit: string): SwarmkeepError {
   return new SwarmkeepError(`waiting for its turn: ${reason}`, {
     kind: "environment",
-    code: "folder-busy",
+    code: "waiting-for-turn",
     advice: `This command continues when that process is done, ${limit}.`,
   });
 }

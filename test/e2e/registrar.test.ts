@@ -75,9 +75,9 @@ describe("a backend with swarmkeep/registrar", () => {
     const outcomes = await Promise.all(started.map(({ ended }) => ended));
     for (const { code: exit, stderr } of outcomes) {
       expect(exit, stderr).to.equal(0);
-      expect(JSON.parse(stderr).warning.code).to.equal("folder-busy");
+      expect(JSON.parse(stderr).warning.code).to.equal("waiting-for-turn");
     }
-    const [one, two] = outcomes.map(({ stdout }) => JSON.parse(stdout).base as number);
+    const [one = NaN, two = NaN] = outcomes.map(({ stdout }) => JSON.parse(stdout).base as number);
     expect(Math.abs(one - two)).to.equal(256);
     expect(await mesh.ledger.endpoint.provider.getTransactionCount(session.account)).to.equal(nonce + 2);
   });

@@ -7,6 +7,7 @@ import { expect } from "chai";
 import {
   type DeviceRow,
   type ProvisionRequest,
+  type RegisterResult,
   type RegistrarSession,
   type SwarmkeepError,
   code,
@@ -37,7 +38,7 @@ describe("a registrar's operations", () => {
   let world: ShardWorld;
   let session: RegistrarSession;
   /** Two fleets with the devices A-0 to A-4 and B-0 to B-4. The first of each has the name `pump`. */
-  let [a, b] = [0, 0].map((base) => ({ fleet: 0, base }));
+  let a: RegisterResult, b: RegisterResult;
 
   const nonce = (): Promise<number> => world.mesh.registrar.getNonce();
   const command = (words: string) => swarmkeepInProcess(["--data", world.path, ...words.split(" ")]);
@@ -221,7 +222,7 @@ describe("a registrar's operations", () => {
     const lock = await takeLock(join(world.path, "locks", "revocations"));
     const warned = new Promise<SwarmkeepError>((resolve) => observeDelays(resolve));
     const waiting = hold(session, { devices: ["B-4"] });
-    expect((await warned.finally(() => observeDelays(undefined))).code).to.equal("folder-busy");
+    expect((await warned.finally(() => observeDelays(undefined))).code).to.equal("waiting-for-turn");
     await revokeOnLedger(world.mesh, [b.base / 256], [1n << 4n]);
     await lock.release();
     expect(await codeOf(waiting)).to.equal("revoked");
@@ -255,7 +256,7 @@ describe("a registrar's operations", () => {
       ["shards invalidate --fleet 1 --version 1", "was already invalidated"],
       [offer, "unchanged: device 2 will keep"],
       ["shards withdraw --device index:2", "unchanged: device 2 is not a holder"],
-    ]) {
+    ] as const) {
       const before = await nonce();
       expect((await command(words)).stdout).not.to.contain(unchanged);
       expect(await nonce(), words).to.equal(before + 1);

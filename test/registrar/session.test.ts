@@ -49,10 +49,10 @@ describe("a registrar's session", () => {
     const done: number[][] = [[], []];
     let inside = 0;
     const turn = (i: number): Promise<void> =>
-      both[i % 2].inTurn(async () => {
+      both[i % 2]!.inTurn(async () => {
         expect(++inside).to.equal(1);
         expect(await lockHolder(path)).to.include({ pid: process.pid });
-        done[i % 2].push(i);
+        done[i % 2]!.push(i);
         inside--;
       });
     await Promise.all([0, 1, 2, 3, 4, 5].map(turn));
@@ -73,9 +73,9 @@ describe("a registrar's session", () => {
     expect(isDone).to.equal(false);
     await other.close();
     await waiting;
-    expect(warnings.map(({ code }) => code)).to.deep.equal(["folder-busy"]);
-    expect(warnings[0].message).to.contain(`process ${process.pid}`);
-    expect(warnings[0].advice).to.contain("600 s");
+    expect(warnings.map(({ code }) => code)).to.deep.equal(["waiting-for-turn"]);
+    expect(warnings[0]?.message).to.contain(`process ${process.pid}`);
+    expect(warnings[0]?.advice).to.contain("600 s");
   });
 
   it("gives up at its limit, behind another process and behind its own turn, and never runs that work", async () => {
@@ -116,7 +116,7 @@ describe("a registrar's session", () => {
 
   it("frees the folder after a failed turn, and removes what a killed process has left", async () => {
     const session = await open(0);
-    const left = [join(path, ".x.0123456789ab.tmp"), join(path, "batches", ".lamps.unfinished")];
+    const left = [join(path, ".x.0123456789ab.tmp"), join(path, "batches", ".lamps.unfinished")] as const;
     await writeFile(left[0], "");
     await mkdir(left[1], { recursive: true });
     expect(await codeOf(session.inTurn(() => Promise.reject(new Error("failed"))))).to.equal("Error: failed");
