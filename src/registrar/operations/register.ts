@@ -58,10 +58,10 @@ export async function register(session: RegistrarSession, request: RegisterReque
 }
 
 function outsideFleets(fleet: number | undefined): SwarmkeepError {
-  return new SwarmkeepError(
-    fleet === undefined
-      ? "a request that is limited to some fleets cannot found one"
-      : `this registrar has no fleet ${fleet}`,
-    { kind: "usage", code: "unknown-fleet", advice: "Give the number of one of your fleets." },
-  );
+  const problem = fleet === undefined ? "cannot found a fleet" : `has no fleet ${fleet}`;
+  return new SwarmkeepError(`a request that is limited to some fleets ${problem}`, {
+    kind: "usage",
+    code: "unknown-fleet",
+    advice: "Give the number of one of these fleets.",
+  });
 }
