@@ -52,7 +52,15 @@ const STATUS_FIELDS = {
   lastIssued: s.nullable(s.integer("Start of the newest certificate")),
   lastRefusal: s.nullable(REFUSAL),
 };
-export const DEVICE_STATUS = s.named("DeviceStatus", s.object(STATUS_FIELDS));
+const CLONE = s.named(
+  "CloneWarning",
+  s.object({
+    keys: s.list("Two keys of the device that keep renewing", s.string("SHA-256 of the SubjectPublicKeyInfo")),
+    renewed: s.list("When each of them has renewed", s.integer("A time")),
+    remedy: s.string("The next step"),
+  }),
+);
+export const DEVICE_STATUS = s.named("DeviceStatus", s.object(STATUS_FIELDS, { clone: CLONE }));
 
 const ATTESTATION = s.object({
   state: s.oneOf("Its standing", ["not-required", "never-attested", "good", "failed", "lapsed", "unknown"]),
@@ -70,12 +78,15 @@ const SHARDS = s.object({
 
 export const DEVICE_REPORT = s.named(
   "DeviceReport",
-  s.object({
-    ...STATUS_FIELDS,
-    certificates: CERTIFICATES,
-    lastRenewal: s.nullable(s.integer("Start of the newest certificate, if the device has renewed")),
-    revocation: s.nullable(REVOCATION),
-    attestation: ATTESTATION,
-    shards: s.nullable(SHARDS),
-  }),
+  s.object(
+    {
+      ...STATUS_FIELDS,
+      certificates: CERTIFICATES,
+      lastRenewal: s.nullable(s.integer("Start of the newest certificate, if the device has renewed")),
+      revocation: s.nullable(REVOCATION),
+      attestation: ATTESTATION,
+      shards: s.nullable(SHARDS),
+    },
+    { clone: CLONE },
+  ),
 );
