@@ -295,6 +295,7 @@ export class AcmeMesh {
       naming: { expectUnlisted: () => undefined },
       ...issuing,
       signingStatus,
+      roots: this.world.roots,
       records,
       issued,
       devices: new TokenBuckets({ perSecond: 100, burst: 100 }),

@@ -16,6 +16,8 @@ import {
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { type Issued, certificateNamed } from "../../../src/acme/node/records/certificate-store.js";
 import { ACME_FOLDER } from "../../../src/acme/node/records/folder.js";
+import { parsePem } from "../../../src/base/encoding/pem.js";
+import { madeCompanyChain } from "../../ca/core/company/made-company.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { NOW, p256Holder } from "../../ca/core/fixtures.js";
 import { AcmeMesh, DOMAIN, binding, identifierOf } from "./acme-mesh.js";
@@ -78,6 +80,15 @@ describe("ACME renewals", () => {
     const { certificates } = mesh.at(2).records;
     certificates.keepOnly(2);
     expect(certificates.get(certificateNamed(identifierOf(chain)).id)).to.equal(undefined);
+  });
+
+  it("bring the chain to the company's root, once the mesh has one", async () => {
+    const before = parsePem(await user.certificate(NAMES));
+    const chain = await madeCompanyChain({ now: NOW, roots: [mesh.world.roots.first] });
+    mesh.world.roots.company = { current: () => chain };
+    const [, ...above] = parsePem(await user.certificate(NAMES)).map(({ der }) => der);
+    expect(before).to.have.length(2);
+    expect(above).to.deep.equal([before[1]?.der, chain.links[0]?.encoded, chain.path[0]?.encoded]);
   });
 
   it("replace a certificate once, at whichever validator", async () => {

@@ -52,6 +52,7 @@ import type { InOfficeParts } from "../../../src/committee/node/office/office.js
 import { Signer } from "../../../src/committee/node/signing/signer.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
 import type { WordProver } from "../../../src/ca/node/issuing/word-prover.js";
+import { RootStore } from "../../../src/ca/node/issuing/root-store.js";
 import { X509Files } from "../../../src/ca/node/revocation/x509-files.js";
 import {
   type Holder,
@@ -143,6 +144,7 @@ export interface EstWorld {
   readonly signingStatus: SigningStatus;
   readonly issuing: IssuingOptions;
   readonly service: EstService;
+  readonly roots: RootStore;
   /** Number of requests to other members, none of which responds. */
   asked: number;
   /** Requests for signatures to other members. */
@@ -172,7 +174,7 @@ export async function estWorld(holders: readonly Holder[], rootValidity = validi
   const tree = new ManifestTree(Buffer.concat(entries.map((entry) => manifestLeaf(entry))));
 
   const signingStatus = new SigningStatus(new Projection());
-  identify(signingStatus.projection, root);
+  const mesh = identify(signingStatus.projection, root);
   const apply = applierTo(signingStatus.projection);
   const parameters = { certificatePeriodSeconds: BigInt(PERIOD_SECONDS), headLifetimeSeconds: 900n };
   apply("anchor", "GenesisAccepted", { meshId: hexlify(meshId), parameters });
@@ -265,11 +267,13 @@ export async function estWorld(holders: readonly Holder[], rootValidity = validi
     queue: new IssuanceQueue({ fleetOf: () => 1n }),
     nowSeconds: () => state.now,
   };
+  const roots = await RootStore.open(folder.file("root-history.cbor"), signingStatus.projection, mesh);
   const service: EstService = await EstService.open({
     ...issuing,
     folder,
     files: await X509Files.open(folder),
     rootCertificate: root,
+    roots,
     office: () =>
       ({ signing: { ...signing, topics: { [FROST_KIND.est]: service.topic } } }) as unknown as InOfficeParts,
   });
@@ -277,6 +281,7 @@ export async function estWorld(holders: readonly Holder[], rootValidity = validi
     signingStatus,
     issuing,
     service,
+    roots,
     async manifestRequest(position: number, commonName = "device") {
       const holder = holders[position] as Holder;
       const entry = entries[position] as (typeof entries)[number];

@@ -31,6 +31,7 @@ import { RuleStore } from "../../../src/ca/node/names/rule-store.js";
 import { CodeStore } from "../../../src/est/node/code-store.js";
 import { estRoutes } from "../../../src/est/node/routes.js";
 import { UseStore } from "../../../src/est/node/use-store.js";
+import { madeCompanyChain } from "../../ca/core/company/made-company.js";
 import { NOW, ed25519Holder, meshId, p256Holder, seed } from "../../ca/core/fixtures.js";
 import { UNHURRIED } from "../../base/net/unhurried.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
@@ -375,6 +376,19 @@ describe("EST with hostile clients", () => {
   it("a device whose registration is not final yet gets Retry-After", async () => {
     const reply = await post(server, base64(await plainRequest(first)), { from, user: `${BASE + 1_000}:code` });
     expect([reply.status, errorCode(reply), reply.headers["retry-after"]]).to.deep.equal([503, "unknown-device", "60"]);
+  });
+
+  it("the authorities include the company's only with the corresponding label", async () => {
+    const authorities = async (label: string): Promise<string[]> =>
+      decodeCertsOnly(Buffer.from((await get(`${label}cacerts`)).text, "base64")).map(base64);
+    const plain = await authorities("");
+    expect(errorCode(await get("company/cacerts"))).to.equal("no-company-chain");
+    const chain = await madeCompanyChain({ now: NOW, roots: [world.roots.first] });
+    world.roots.company = { current: () => chain };
+    const above = [...chain.links, ...chain.path].map(({ encoded }) => base64(encoded));
+    for (const label of ["company/", "ed25519-company-lines/"])
+      expect(await authorities(label)).to.deep.equal([plain[0], ...above]);
+    expect(await authorities("")).to.deep.equal(plain);
   });
 
   it("responses have line breaks in their base64 only with the corresponding label", async () => {
