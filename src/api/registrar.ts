@@ -6,8 +6,8 @@
  * a result of `openRegistrar`. Its fleet number `fleet` has the devices with the serial numbers `SN-1` to `SN-4`.
  */
 export { type RegistrarOptions, type RegistrarSession, openRegistrar } from "../registrar/session.js";
-export { type IdempotencyKey, type WritingOperations, once } from "../registrar/idempotency/once.js";
-export { type AddRequest, type AddResult, add } from "../registrar/operations/add.js";
+export { once } from "../registrar/idempotency/once.js";
+export { add } from "../registrar/operations/add.js";
 export { type CodeRequest, type CodeResult, code } from "../registrar/operations/code.js";
 export { type HoldResult, hold } from "../registrar/operations/hold.js";
 export { type ListRequest, type ListResult, list } from "../registrar/operations/list.js";
@@ -43,7 +43,14 @@ export type { DeviceRow } from "../fleet/inventory/given-rows.js";
 export type { Role } from "../fleet/inventory/headings.js";
 export { LABELS, type Label } from "../fleet/inventory/labels.js";
 export type { ListSource } from "../fleet/inventory/list-source.js";
-export type { AddedDevice, NewDevice, RefusedDevice } from "../registrar/operations/add.js";
+export type { IdempotencyKey, WritingOperations } from "../registrar/idempotency/once-types.js";
+export type {
+  AddRequest,
+  AddResult,
+  AddedDevice,
+  NewDevice,
+  RefusedDevice,
+} from "../registrar/operations/add-types.js";
 export type { ChangeResult, DevicesRequest, PartRunner, SentTransaction } from "../registrar/operations/changes.js";
 export type { ProvisionRequest, ProvisionResult } from "../registrar/operations/provision-types.js";
 export type { FleetTerms, KeyUpload, RegisterRequest, RegisterResult } from "../registrar/operations/register-types.js";

@@ -6,7 +6,7 @@ import { expect } from "chai";
 import { inParallel } from "../../src/base/runtime/in-parallel.js";
 import { readMeshState } from "../../src/committee/client/mesh-state.js";
 import { openInventory } from "../../src/fleet/inventory/inventory.js";
-import type { AddedDevice } from "../../src/registrar/operations/add.js";
+import type { AddedDevice } from "../../src/registrar/operations/add-types.js";
 import { expectNoSecret } from "../secrets.js";
 import type { RegistrarDaemon } from "./registrar-daemon.js";
 

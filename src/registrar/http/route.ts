@@ -1,5 +1,6 @@
 /** The form of a route: an operation of the registrar, with the schemas of its request and its answer. */
-import { type WritingOperations, once } from "../idempotency/once.js";
+import type { WritingOperations } from "../idempotency/once-types.js";
+import { once } from "../idempotency/once.js";
 import type { RegistrarSession } from "../session.js";
 import * as s from "./schema.js";
 import type { Operation } from "./tokens.js";

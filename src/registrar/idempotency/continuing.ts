@@ -25,13 +25,13 @@ import { type RevokeRequest, type RevokeResult, revoke } from "../operations/rev
 import type { RegistrarSession } from "../session.js";
 import { type HoldEvent, holdEventsAfter } from "./holds.js";
 import { untilNextSecond } from "./next-second.js";
-import type { WritingOperations } from "./once.js";
+import type { WritingOperations } from "./once-types.js";
 import type { Attempt } from "./request-log.js";
 
 type Continuable<Name extends keyof WritingOperations> = (
   session: RegistrarSession,
   request: WritingOperations[Name]["request"],
-  attempt: Attempt<any>,
+  attempt: Attempt<never>,
 ) => Promise<WritingOperations[Name]["result"]>;
 
 const UNLISTED = "an interrupted attempt has changed some of the devices, and its transactions are not listed";

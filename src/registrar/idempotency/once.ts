@@ -2,37 +2,11 @@
 import { systemClock } from "../../base/runtime/clock.js";
 import { blockTime } from "../../committee/client/ledger.js";
 import { REQUESTS_FOLDER, type RegistrarFolder } from "../../fleet/registrar-folder.js";
-import type { AddRequest, AddResult } from "../operations/add.js";
-import type { DevicesRequest } from "../operations/changes.js";
-import type { CodeRequest, CodeResult } from "../operations/code.js";
-import type { HoldResult } from "../operations/hold.js";
-import type { ProvisionRequest, ProvisionResult } from "../operations/provision-types.js";
-import type { RegisterRequest, RegisterResult } from "../operations/register-types.js";
-import type { ReleaseResult } from "../operations/release.js";
-import type { RevokeRequest, RevokeResult } from "../operations/revoke.js";
 import { expectChoice } from "../requests.js";
 import type { RegistrarSession } from "../session.js";
 import { CONTINUABLE } from "./continuing.js";
+import type { IdempotencyKey, WritingOperations } from "./once-types.js";
 import { RequestLog } from "./request-log.js";
-
-/** Identifies a request and its repetitions. */
-export interface IdempotencyKey {
-  /** Who sends the request, such as the ID of a token: up to 255 characters. Callers do not share keys. */
-  readonly caller: string;
-  /** 1 to 255 printable ASCII characters, such as a UUID. */
-  readonly key: string;
-}
-
-/** The operations that `once` runs, by name. */
-export interface WritingOperations {
-  readonly provision: { readonly request: ProvisionRequest; readonly result: ProvisionResult };
-  readonly register: { readonly request: RegisterRequest; readonly result: RegisterResult };
-  readonly add: { readonly request: AddRequest; readonly result: AddResult };
-  readonly code: { readonly request: CodeRequest; readonly result: CodeResult };
-  readonly hold: { readonly request: DevicesRequest; readonly result: HoldResult };
-  readonly release: { readonly request: DevicesRequest; readonly result: ReleaseResult };
-  readonly revoke: { readonly request: RevokeRequest; readonly result: RevokeResult };
-}
 
 const logs = new WeakMap<RegistrarFolder, RequestLog>();
 

@@ -3,6 +3,7 @@
  * about to do, and at last the answer. The file is sealed, since answers contain one-time codes.
  */
 import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { deserialize, serialize } from "node:v8";
 
@@ -13,7 +14,7 @@ import { type Lock, waitForLock } from "../../base/runtime/lock.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
 import { isJsonObject } from "../../base/statements/json.js";
 import { quotedText } from "../../base/statements/text.js";
-import type { IdempotencyKey } from "./once.js";
+import type { IdempotencyKey } from "./once-types.js";
 import { IDEMPOTENCY_LIMITS, RequestFiles, type RequestFilesOptions } from "./request-files.js";
 
 /** One run of an operation for a request that has no answer yet. */
@@ -100,7 +101,7 @@ export class RequestLog {
 
   async #write(path: string, entry: Entry): Promise<void> {
     // The hour of a request that is continued late may have expired meanwhile.
-    await makeFolder(dirname(path));
+    if (!existsSync(dirname(path))) await makeFolder(dirname(path));
     await this.#sealer.write(path, purposeOf(path), serialize(entry));
   }
 

@@ -15,7 +15,7 @@ import { noteCodes } from "../audit/orders.js";
 import { ANY_KEY_WARNING } from "../batch-plan.js";
 import type { Connection } from "../connections.js";
 import { untilNextSecond } from "../idempotency/next-second.js";
-import type { AddResult } from "../operations/add.js";
+import type { AddResult } from "../operations/add-types.js";
 import type { RegistrarSession } from "../session.js";
 import { isOnLedger } from "./appending.js";
 import { finalityBlocksOf, provisioningOf, settingsContextOf } from "./mesh-facts.js";

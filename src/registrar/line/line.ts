@@ -5,7 +5,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { MAXIMUM_COLUMNS } from "../../fleet/inventory/list-source.js";
 import type { Attempt } from "../idempotency/request-log.js";
-import type { AddRequest, AddResult } from "../operations/add.js";
+import type { AddRequest, AddResult } from "../operations/add-types.js";
 import type { RegistrarSession } from "../session.js";
 import { answersOf, untilFinal } from "./completion.js";
 import { ADD_LIMITS } from "./limits.js";

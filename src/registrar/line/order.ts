@@ -12,7 +12,7 @@ import { comparable } from "../../fleet/inventory/labels.js";
 import { cleanCell } from "../../fleet/inventory/list-source.js";
 import { authorOf } from "../audit/orders.js";
 import type { Attempt } from "../idempotency/request-log.js";
-import type { AddRequest, NewDevice, RefusedDevice } from "../operations/add.js";
+import type { AddRequest, NewDevice, RefusedDevice } from "../operations/add-types.js";
 import { conflict, expectChoice, expectLifetime, expectWhole, isWithin } from "../requests.js";
 import { ADD_LIMITS } from "./limits.js";
 
