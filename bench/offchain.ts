@@ -36,6 +36,7 @@ import { overVault } from "./offchain/overVault.js";
 import { provisionedPerSecond } from "./offchain/provisionedPerSecond.js";
 import { rebuildOverRoundTrip } from "./offchain/rebuildOverRoundTrip.js";
 import { recordsAt1M } from "./offchain/recordsAt1M.js";
+import { registrarDevicesPerSecond } from "./offchain/registrarDevicesPerSecond.js";
 import { renewedPerSecondOverBareSign } from "./offchain/renewedPerSecondOverBareSign.js";
 import { enrolOverRoundTrip, enrolWithDeadValidatorOverEnrol, renewOverRoundTrip } from "./offchain/roundTrips.js";
 import { revocationSeconds } from "./offchain/revocationSeconds.js";
@@ -90,6 +91,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   crlBytesPerDevice,
   crlSeconds100k,
   provisionedPerSecond,
+  registrarDevicesPerSecond,
   inventoryMegabytes1M,
   shardGenerationOverBareCalls,
   shardDevicesPerSecond,
