@@ -27,6 +27,18 @@ export const ROTATION_FAILPOINTS = [
   "inheritance.after-write",
 ] as const;
 
+/** The steps of a request to add devices, in their order. line.test.ts kills a process at each. */
+export const LINE_FAILPOINTS = [
+  "idempotency.before-note",
+  "idempotency.after-note",
+  "line.after-provisioning",
+  "line.after-transaction",
+  "line.after-registration",
+  "line.after-codes",
+  "idempotency.before-answer",
+  "idempotency.after-answer",
+] as const;
+
 /**
  * Failpoints that a validator does not reach within a day; test/base/runtime/kill.test.ts,
  * test/device/revocation/head-file.test.ts, test/fleet/killed-factory.test.ts, test/sealing/client/new-master.test.ts
@@ -47,6 +59,7 @@ export const NOT_IN_A_VALIDATOR = [
   "file-group.after-rename",
   "head-file.before-rename",
   "head-file.after-mark",
+  ...LINE_FAILPOINTS,
   "journal.before-prune",
   "journal.before-truncate",
   "master.before-commit",
