@@ -83,6 +83,7 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
   registrar: [
     "Batches that were provisioned after the backup are missing; their devices can still be revoked by index.",
     "Run `swarmkeep fleet audit` soon: it collects the entries since the backup, while the validators still have them.",
+    "Later idempotency keys are missing too: a backend that repeats such a request would register its devices again.",
     "If `swarmkeep shards delegate --replace` was used since, run it again.",
     "If `swarmkeep fleet keys NAME --withhold` was used since, run it again before you start a daemon.",
     "All tokens of its API have ended, since the backup misses later revocations: run `swarmkeep fleet token create`.",
