@@ -238,7 +238,8 @@ describe("a registrar's operations", () => {
 
   it("reports a hold, release or revocation that changes nothing, and pays nothing for it", async () => {
     const said = async (words: string): Promise<string> => (await unpaid(() => command(words))).stdout;
-    expect(await said("revoke --hold --device B-3")).to.equal("unchanged, already held: device 771 (B-3)\n");
+    await hold(session, { devices: ["B-1"] });
+    expect(await said("revoke --hold --device B-1")).to.equal("unchanged, already held: device 769 (B-1)\n");
     expect(await said("revoke --release --device B-2")).to.equal("unchanged, not held by you: device 770 (B-2)\n");
     expect(JSON.parse(await said("revoke --release --device B-2 --json"))).to.deep.include({
       released: [],
