@@ -14,6 +14,7 @@ export { type ListRequest, type ListResult, list } from "../registrar/operations
 export { provision } from "../registrar/operations/provision.js";
 export { register } from "../registrar/operations/register.js";
 export { type ReleaseResult, release } from "../registrar/operations/release.js";
+export { replace } from "../registrar/operations/replace.js";
 export { type RevokeRequest, type RevokeResult, revoke } from "../registrar/operations/revoke.js";
 export { type ShowRequest, type ShowResult, show } from "../registrar/operations/show.js";
 export { SwarmkeepError } from "../base/statements/errors.js";
@@ -35,6 +36,7 @@ export {
   type DeviceStatus,
   type KnownDevice,
   type RefusalEntry,
+  type RelatedDevice,
   type Revocation,
   type ShardStanding,
 } from "../fleet/answers/answers.js";
@@ -54,4 +56,5 @@ export type {
 export type { ChangeResult, DevicesRequest, PartRunner, SentTransaction } from "../registrar/operations/changes.js";
 export type { ProvisionRequest, ProvisionResult } from "../registrar/operations/provision-types.js";
 export type { FleetTerms, KeyUpload, RegisterRequest, RegisterResult } from "../registrar/operations/register-types.js";
+export type { ReplaceRequest, ReplaceResult } from "../registrar/operations/replace-types.js";
 export type { Confined, DeviceName } from "../registrar/requests.js";

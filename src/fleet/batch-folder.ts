@@ -73,6 +73,8 @@ export interface BatchFacts {
   readonly lineFleet?: number;
   /** Identifies the request with an idempotency key that has provisioned the batch. */
   readonly mark?: string;
+  /** The index of the device that this batch's only device replaces. */
+  readonly replaces?: number;
   /** The fleet and batch numbers on the ledger; undefined until the batch is registered. */
   readonly registered: { readonly fleetId: number; readonly batch: number } | undefined;
 }
@@ -305,6 +307,7 @@ const FACTS = v.looseObject({
   hasFactoryKeys: v.exactOptional(v.literal(true)),
   lineFleet: v.exactOptional(v.count),
   mark: v.exactOptional(v.string()),
+  replaces: v.exactOptional(v.integer(2 ** 40)),
   registered: v.optional(v.object({ fleetId: v.safeInteger, batch: v.safeInteger })),
 });
 

@@ -63,7 +63,7 @@ export type DeviceLot =
   | { readonly join: "identity-key" | "csr"; readonly publicKeys: Pick<readonly DeviceKey[], "length" | "at"> };
 
 export interface BatchOptions
-  extends Pick<BatchFacts, "lastingNames" | "firstBoot" | "lineFleet" | "mark">, DeliveredTrust {
+  extends Pick<BatchFacts, "lastingNames" | "firstBoot" | "lineFleet" | "mark" | "replaces">, DeliveredTrust {
   readonly mesh: MeshFile;
   /** Fingerprint of the current root certificate, if the mesh's original root key has been replaced. */
   readonly laterRoot?: Uint8Array | undefined;
@@ -130,6 +130,7 @@ export async function provisionBatch(path: string, order: BatchOptions): Promise
     ...(order.firstBoot && { firstBoot: order.firstBoot, deliveries: 0 }),
     ...(order.lineFleet !== undefined && { lineFleet: order.lineFleet }),
     ...(order.mark !== undefined && { mark: order.mark }),
+    ...(order.replaces !== undefined && { replaces: order.replaces }),
     registered: undefined,
   };
   try {

@@ -23,7 +23,7 @@ import { revertError } from "./reverts.js";
 import { hexNumber } from "./source.js";
 import type { Allowance, Ration } from "./spending/allowance.js";
 import { ALREADY_KNOWN, MINED_AND_FAILED, NONCE_AHEAD, NO_FUNDS, WRONG_NONCE, rpcError } from "./refusal-words.js";
-import { type Fees, feesOf, gasLimitOf, noFunds } from "./transaction-cost.js";
+import { type Fees, MAXIMUM_FEE, feesOf, gasLimitOf, noFunds } from "./transaction-cost.js";
 
 const TRANSFER_GAS = 21_000n;
 /** Nodes require a fee that is 10% higher to replace a transaction; 12.5% satisfies that after rounding. */
@@ -126,7 +126,7 @@ export class TransactionSender {
     this.#allowance = options.allowance;
     this.#journal = options.journal;
     this.address = options.wallet.address;
-    this.#maximumFee = options.maximumFeePerGas ?? 500_000_000_000n;
+    this.#maximumFee = options.maximumFeePerGas ?? MAXIMUM_FEE;
     this.#replaceAfterMs = options.replaceAfterMs ?? 30_000;
     this.#heads = new HeadSignal([options.endpoint], options.pollMs);
     void this.#announceHeads();

@@ -18,6 +18,9 @@ const MAXIMUM_GAS = 1n << 24n;
  */
 const FEE_SALT = 1 << 24;
 
+/** The default limit of the fee per gas, in wei. */
+export const MAXIMUM_FEE = 500_000_000_000n;
+
 export interface Fees {
   readonly maxFeePerGas: bigint;
   readonly maxPriorityFeePerGas: bigint;

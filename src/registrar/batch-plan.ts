@@ -35,7 +35,10 @@ export interface BatchPlan {
   readonly name: string;
   readonly count: number;
   readonly order: Devices &
-    Pick<BatchOptions, "firstBoot" | "lastingNames" | "deviceClass" | "scope" | "lifetimeSeconds" | "mark">;
+    Pick<
+      BatchOptions,
+      "firstBoot" | "lastingNames" | "deviceClass" | "scope" | "lifetimeSeconds" | "replaces" | "mark"
+    >;
   /** How `inventory` was read. */
   readonly list: ImportedList | undefined;
   readonly warnings: readonly string[];

@@ -130,7 +130,9 @@ export async function completeRegistration(
   const uploads = await sendChannelKeys(turn, connection, registered, [turn.passphrase]);
   const policy = await policyOf(ledger, fleetId);
   const x509Problem = await x509ProblemOf(ledger, policy);
-  const hasFactoryKeys = x509Problem === null && batch.facts.hasFactoryKeys === true && permitsCsr(policy);
+  // A replacement sends its key itself, with the options of its predecessor.
+  const isListed = batch.facts.hasFactoryKeys === true && batch.facts.replaces === undefined;
+  const hasFactoryKeys = x509Problem === null && isListed && permitsCsr(policy);
   const factoryKeys = hasFactoryKeys ? await sendFactoryKeys(turn, connection, registered) : null;
   const { grantId } = await ledger.contracts.fleets.fleetOf(fleetId);
   const { remaining } = await ledger.contracts.fleets.grantOf(grantId);

@@ -83,6 +83,8 @@ function deviceOf(index: number): DeviceReport {
     revocation: null,
     attestation: { state: "not-required", attested: null, deadline: null },
     shards: null,
+    predecessor: null,
+    successor: null,
   };
 }
 

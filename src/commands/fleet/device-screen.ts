@@ -5,6 +5,7 @@ import type {
   AttestationStanding,
   CertificateEntry,
   DeviceReport,
+  RelatedDevice,
   Revocation,
   ShardStanding,
 } from "../../fleet/answers/answers.js";
@@ -15,6 +16,8 @@ const CERTIFICATES = 3;
 const NAME_WIDTH = 13;
 /** Maximum total characters shown for the inventory's additional columns. */
 const COLUMNS_WIDTH = 300;
+
+type Line = readonly [name: string, text: string | null | undefined];
 
 const UNITS = [
   ["d", 86_400],
@@ -46,6 +49,22 @@ function stateInWords({ state, certificate }: DeviceReport, now: number): string
 function certificateInWords({ serial, kind, notBefore, expires }: CertificateEntry, now: number): string {
   const way = { own: "own protocol", unknown: "at most" }[kind] ?? kind.toUpperCase();
   return `${serial}  ${when(notBefore)} to ${when(expires)}  ${way}${expires <= now ? ", ended" : ""}`;
+}
+
+function certificateLines(certificates: readonly CertificateEntry[], now: number): string[] {
+  const listed = certificates.slice(0, CERTIFICATES).map((one) => certificateInWords(one, now));
+  if (certificates.length > CERTIFICATES) listed.push(`and ${certificates.length - CERTIFICATES} earlier: see --json`);
+  return listed;
+}
+
+function relatedLines(name: string, related: RelatedDevice | null, now: number): Line[] {
+  if (related === null) return [];
+  const { index, state, certificates, revocation } = related;
+  const standing = revocation === null ? state.replace("-", " ") : revocationInWords(revocation, index, now);
+  return [
+    [name, `device ${index}, ${standing}`],
+    ...certificateLines(certificates, now).map((line): Line => ["", line]),
+  ];
 }
 
 function revocationInWords(revocation: Revocation | null, index: number, now: number): string {
@@ -83,10 +102,9 @@ export function deviceScreen(report: DeviceReport, now: number): string {
   const none = report.state === "unknown" ? "unknown" : "none";
   const cells = Object.entries(report.columns).filter(([, cell]) => cell !== "");
   const others = [...cells.map(([heading, cell]) => `${heading}: ${cell}`).join("; ")];
-  const listed = certificates.slice(0, CERTIFICATES).map((one) => certificateInWords(one, now));
-  if (certificates.length > CERTIFICATES) listed.push(`and ${certificates.length - CERTIFICATES} earlier: see --json`);
+  const listed = certificateLines(certificates, now);
   const outcome = isRefused(report) ? "" : ", and it was certified later";
-  const lines: (readonly [name: string, text: string | null | undefined])[] = [
+  const lines: Line[] = [
     ["device", `${index} of fleet ${fleet}${batch === null ? "" : `, batch ${batch}`}`],
     ["serial number", report.serialNumber],
     ["MAC address", report.mac],
@@ -117,6 +135,8 @@ export function deviceScreen(report: DeviceReport, now: number): string {
     ["revocation", revocationInWords(report.revocation, index, now)],
     ["attestation", attestationInWords(report.attestation, now)],
     ["shards", shardsInWords(report.shards, now)],
+    ...relatedLines("replaces", report.predecessor, now),
+    ...relatedLines("replaced by", report.successor, now),
   ];
   return lines.flatMap(([name, text]) => (text ? `${name.padEnd(NAME_WIDTH)}  ${visibleText(text)}` : [])).join("\n");
 }

@@ -7,6 +7,7 @@ import { type CommandContext, action, readInput } from "../../terminal/command.j
 import { withRegistrar, withValidators } from "../shared/sessions.js";
 import { withLedger } from "../../committee/client/ledger.js";
 import { type BatchFolder, openBatchFolder } from "../../fleet/batch-folder.js";
+import { storeFactoryChoice } from "../../fleet/factory-choice.js";
 import { type FactoryKeyOf, giveFactoryKeys, keysOfCertificates, keysOfManifest } from "../../fleet/factory-keys.js";
 import { expectCsrPermitted, policyOf } from "../../fleet/fleet-policy.js";
 import { openInventory } from "../../fleet/inventory/inventory.js";
@@ -73,6 +74,7 @@ async function factoryKeys(context: CommandContext, options: FactoryOptions, nam
     const order = { batch, fleetId, keyOf, anyKey, needsLabel };
     const keys = await withLedger(registrar.mesh, async (ledger) => {
       if (options.withdraw !== true) expectCsrPermitted(await policyOf(ledger, fleetId), "factory certificates");
+      await storeFactoryChoice(order);
       return withValidators(ledger, (validators) => giveFactoryKeys(ledger, validators, registrar.wallet, order));
     });
     const lines = [

@@ -40,6 +40,7 @@ import { registerProvision } from "./provision.js";
 import { registerPay } from "./pay.js";
 import { registerAudit } from "./audit.js";
 import { registerFollow } from "./follow.js";
+import { registerReplace } from "./replace.js";
 import { registerRun } from "./run.js";
 import { registerToken } from "./token.js";
 import { DEVICE, namedDevices } from "./named-devices.js";
@@ -85,6 +86,7 @@ export function register(group: Command): void {
     .requiredOption("--device <device...>", `the devices, each by ${DEVICE}`)
     .action(action(exportDevices));
   registerCode(group);
+  registerReplace(group);
   registerAcme(group);
   registerCoap(group);
   registerPay(group);

@@ -104,6 +104,15 @@ export type ShardStanding = {
   readonly validUntil: number;
 };
 
+/** A device that another one has replaced, or that has replaced another one. */
+export type RelatedDevice = {
+  readonly index: number;
+  readonly state: DeviceState;
+  /** The certificates that validators still retain, newest first. */
+  readonly certificates: readonly CertificateEntry[];
+  readonly revocation: Revocation | null;
+};
+
 /** Everything about one device. */
 export type DeviceReport = DeviceStatus & {
   /** The certificates that validators still retain, newest first. */
@@ -114,6 +123,10 @@ export type DeviceReport = DeviceStatus & {
   readonly attestation: AttestationStanding;
   /** Null if the fleet has no shards. */
   readonly shards: ShardStanding | null;
+  /** The device that this one has replaced. */
+  readonly predecessor: RelatedDevice | null;
+  /** The device that has replaced this one. */
+  readonly successor: RelatedDevice | null;
 };
 
 export type FleetSummary = {

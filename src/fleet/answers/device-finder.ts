@@ -93,14 +93,20 @@ export class DeviceFinder {
     throw noSuchDevice(given, batch);
   }
 
-  /** Leaves out the revoked devices, unless all are revoked. */
+  /** Leaves out the revoked devices. If all are revoked, it keeps those that have not passed their labels on. */
   async #holders(labelled: readonly FoundDevice[]): Promise<FoundDevice[]> {
     // A search that has reached its limit may have missed further holders.
     if (labelled.length < 2 || labelled.length >= MAXIMUM_MATCHES) return [...labelled];
     const registered = labelled.filter(({ device }) => device?.fleetId !== undefined);
     const revoked = registered.length === 0 ? [] : await this.#revokedAmong(registered.map(({ index }) => index));
     const living = labelled.filter(({ index }) => !revoked.includes(index));
-    return living.length > 0 ? living : [...labelled];
+    if (living.length > 0) return living;
+    const successorOf = ({ index }: FoundDevice) =>
+      this.inventory.batches.find(({ facts }) => facts.replaces === index);
+    // An interrupted replacement has to find its device again.
+    const interrupted = labelled.filter((one) => successorOf(one) && successorOf(one)?.facts.registered === undefined);
+    const last = labelled.filter((one) => successorOf(one) === undefined);
+    return [...([interrupted, last].find(({ length }) => length > 0) ?? labelled)];
   }
 
   async #labelled(text: string, batch: string | undefined, may: (reading: Reading) => boolean) {

@@ -46,8 +46,7 @@ export function withRegistrarRemedy(
   const { lastRefusal } = record;
   if (lastRefusal?.code !== "revoked") return record;
   const remedy = {
-    revoked:
-      "A revocation is permanent: provision the device again, with a new key and index (`swarmkeep fleet provision`).",
+    revoked: `A revocation is permanent: give the device a new key and index with \`swarmkeep fleet replace index:${index}\`.`,
     held: `End the hold with \`swarmkeep revoke --release --device index:${index}\`.`,
     "held-for-attestation": "The hold ends when the device passes an attestation.",
     none: "The device is neither revoked nor held now: let it try again.",

@@ -17,6 +17,7 @@ import {
   type FleetAnswers,
   type FleetSummary,
   type KnownDevice,
+  type RelatedDevice,
   type Revocation,
   type ShardStanding,
 } from "./answers.js";
@@ -172,10 +173,13 @@ export class RegistrarAnswers implements FleetAnswers {
   async report(index: number): Promise<DeviceReport> {
     const { ledger, record, attestation, shards } = this.#sources;
     const device = await this.#known(index);
-    const [records, revocation, attested] = await Promise.all([
+    const { kept } = this.#batchOf(index);
+    const [records, revocation, attested, predecessor, successor] = await Promise.all([
       this.#ifAvailable(device.fleet, record.read(device.fleet, index)),
       ledger.revocation(index),
       attestation(device),
+      this.#related(device.fleet, kept?.facts.replaces),
+      this.#related(device.fleet, this.#batches.find((one) => one.kept?.facts.replaces === index)?.base),
     ]);
     const { certificates } = records?.get(index) ?? NO_RECORD;
     const standing = this.#standing(records, index);
@@ -186,12 +190,26 @@ export class RegistrarAnswers implements FleetAnswers {
       lastRenewal: certificates.length > 1 ? standing.lastIssued : null,
       revocation,
       attestation: attested,
-      shards: shards(device, this.#batchOf(index).kept?.facts.scope),
+      shards: shards(device, kept?.facts.scope),
+      predecessor,
+      successor,
     };
   }
 
   revocation(index: number): Promise<Revocation | null> {
     return this.#sources.ledger.revocation(index);
+  }
+
+  async #related(fleet: number, index: number | undefined): Promise<RelatedDevice | null> {
+    if (index === undefined) return null;
+    const records = await this.#ifAvailable(fleet, this.#sources.record.read(fleet, index));
+    const { certificates } = records?.get(index) ?? NO_RECORD;
+    return {
+      index,
+      state: this.#standing(records, index).state,
+      certificates,
+      revocation: await this.revocation(index),
+    };
   }
 
   async #summary({ fleetId, policy }: Fleet): Promise<FleetSummary> {

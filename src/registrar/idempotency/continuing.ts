@@ -21,7 +21,9 @@ import { hold } from "../operations/hold.js";
 import type { ProvisionRequest, ProvisionResult } from "../operations/provision-types.js";
 import { register } from "../operations/register.js";
 import { release } from "../operations/release.js";
+import { replace } from "../operations/replace.js";
 import { type RevokeRequest, type RevokeResult, revoke } from "../operations/revoke.js";
+import { lineageOf } from "../replacement/lineage.js";
 import type { RegistrarSession } from "../session.js";
 import { type HoldEvent, holdEventsAfter } from "./holds.js";
 import { untilNextSecond } from "./next-second.js";
@@ -56,6 +58,13 @@ export const CONTINUABLE: { readonly [Name in keyof WritingOperations]: Continua
     return { ...result, ...report(result), released: [...done, ...result.released] };
   },
   revoke: revokeOnce,
+  async replace(session, request, attempt) {
+    const device = await noted(attempt, async () => {
+      const { predecessor } = await session.connected((connection) => lineageOf(session, connection, request));
+      return predecessor.device.index;
+    });
+    return replace(session, { ...request, device });
+  },
 };
 
 const NOTHING: ChangeResult = { already: [], transactions: [], warnings: [] };

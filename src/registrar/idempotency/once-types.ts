@@ -6,6 +6,7 @@ import type { HoldResult } from "../operations/hold.js";
 import type { ProvisionRequest, ProvisionResult } from "../operations/provision-types.js";
 import type { RegisterRequest, RegisterResult } from "../operations/register-types.js";
 import type { ReleaseResult } from "../operations/release.js";
+import type { ReplaceRequest, ReplaceResult } from "../operations/replace-types.js";
 import type { RevokeRequest, RevokeResult } from "../operations/revoke.js";
 
 /** Identifies a request and its repetitions. */
@@ -25,4 +26,5 @@ export interface WritingOperations {
   readonly hold: { readonly request: DevicesRequest; readonly result: HoldResult };
   readonly release: { readonly request: DevicesRequest; readonly result: ReleaseResult };
   readonly revoke: { readonly request: RevokeRequest; readonly result: RevokeResult };
+  readonly replace: { readonly request: ReplaceRequest; readonly result: ReplaceResult };
 }

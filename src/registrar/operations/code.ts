@@ -8,6 +8,7 @@ import { type GivenCode, giveCodes } from "../../fleet/enrolment-code.js";
 import { readKeyToCertify } from "../../fleet/public-keys.js";
 import { authorOf, noteCodes } from "../audit/orders.js";
 import { openBatch } from "../batches.js";
+import { enrolmentWarnings } from "../enrolments.js";
 import { findDevices } from "../devices.js";
 import { type Confined, type DeviceName, conflict, expectWhole } from "../requests.js";
 import type { RegistrarSession } from "../session.js";
@@ -85,7 +86,7 @@ export async function code(session: RegistrarSession, request: CodeRequest): Pro
       expires: (given[0] as GivenCode).expiry,
       missed: [...new Set(failed.map(({ account }) => account))],
       firstBoot: (key === undefined && batch.facts.firstBoot) || null,
-      warnings,
+      warnings: [...warnings, ...(found ? await enrolmentWarnings(turn, batch, found.index) : [])],
     };
   });
 }

@@ -92,9 +92,10 @@ const PURPOSE = {
 } as const;
 /** File name of the device's shard root in a delivery and a keystore. */
 export const SHARD_ROOT_FILE = "shard-root.sealed";
+export const IDENTITY_FILE = "identity.sealed";
 const FILE = {
   seal: "seal.json",
-  identity: "identity.sealed",
+  identity: IDENTITY_FILE,
   preSharedKey: "psk.sealed",
   keys: "keys",
   code: "code.sealed",

@@ -1,0 +1,105 @@
+/** Finds the device that a request replaces, its successor if one was begun, and the keys that it has had. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { hashOfKey } from "../../ca/core/enrolment-codes.js";
+import { type BatchFolder, decodeRecord, openBatchFolder } from "../../fleet/batch-folder.js";
+import { type FactoryChoice, factoryChoiceOf } from "../../fleet/factory-choice.js";
+import { type Inventory, type InventoryDevice, openInventory } from "../../fleet/inventory/inventory.js";
+import { revokedAlready } from "../../fleet/revocation.js";
+import { batchPath } from "../batches.js";
+import type { Connection } from "../connections.js";
+import { findDevices } from "../devices.js";
+import { recordedCertificates } from "../enrolments.js";
+import type { ReplaceRequest } from "../operations/replace-types.js";
+import type { RegistrarSession } from "../session.js";
+
+/** A registered device with the files of its batch. */
+export interface Predecessor {
+  readonly device: InventoryDevice;
+  readonly fleetId: number;
+  readonly batch: BatchFolder;
+  readonly factory: FactoryChoice;
+}
+
+export interface Lineage {
+  readonly inventory: Inventory;
+  readonly predecessor: Predecessor;
+  readonly warnings: readonly string[];
+}
+
+/** @throws SwarmkeepError `no-batch`, and the errors of `findDevices` and `recordedCertificates` */
+export async function lineageOf(
+  turn: RegistrarSession,
+  connection: Connection,
+  request: ReplaceRequest,
+): Promise<Lineage> {
+  const { devices, warnings } = await findDevices(turn.registrar, [request.device], request);
+  const [{ index, by }] = devices as [(typeof devices)[number]];
+  const inventory = await openInventory(turn.folder);
+  const named = await predecessorAt(turn, inventory, index);
+  const { replaces } = named.batch.facts;
+  const isRepeated =
+    replaces !== undefined &&
+    by !== "index" &&
+    (await revokedAlready(connection.ledger, [index])).length === 0 &&
+    !(await recordedCertificates(turn, connection, named.fleetId, index))?.length;
+  return { inventory, predecessor: isRepeated ? await predecessorAt(turn, inventory, replaces) : named, warnings };
+}
+
+async function predecessorAt(turn: RegistrarSession, inventory: Inventory, index: number): Promise<Predecessor> {
+  const device = await inventory.device(index);
+  if (device?.fleetId === undefined) {
+    throw new SwarmkeepError(`this folder has no registered batch with device ${index}`, {
+      kind: "usage",
+      code: "no-batch",
+      advice: "Check the index, or restore the device's batch from a backup. `swarmkeep revoke` needs no batch.",
+      details: { index },
+    });
+  }
+  const batch = await openBatchFolder(batchPath(turn.registrar, device.batch));
+  return { device, fleetId: device.fleetId, batch, factory: await factoryChoiceOf(batch, index) };
+}
+
+export async function listedHashOf(batch: BatchFolder, index: number): Promise<string> {
+  return bytesToHex(hashOfKey(decodeRecord(await batch.someRecords(index - batch.facts.base, 1), 0).key));
+}
+
+/**
+ * Refuses a key that the device, or one that it has replaced, has in its manifest, as its factory key, or in a
+ * certificate that validators still retain.
+ * @param keyHash in hexadecimal
+ * @returns warnings
+ * @throws SwarmkeepError `same-key`
+ */
+export async function expectNewKey(
+  turn: RegistrarSession,
+  connection: Connection,
+  { inventory, predecessor }: Lineage,
+  keyHash: string,
+): Promise<string[]> {
+  const warnings: string[] = [];
+  for (let one = predecessor; ;) {
+    const { device, fleetId, batch, factory } = one;
+    const certificates = await recordedCertificates(turn, connection, fleetId, device.index);
+    const used = [await listedHashOf(batch, device.index), factory.keyHash && bytesToHex(factory.keyHash)];
+    if ([...used, ...(certificates ?? []).map(({ key }) => key)].includes(keyHash)) throw sameKey(device.index);
+    if (certificates === undefined)
+      warnings.push(
+        `the validators keep no record, so the key was not compared with the certificates of device ${device.index}`,
+      );
+    // A successor has the higher index, which also ends a cycle in edited files.
+    const { replaces = Infinity } = batch.facts;
+    if (replaces >= device.index) return warnings;
+    one = await predecessorAt(turn, inventory, replaces);
+  }
+}
+
+function sameKey(index: number): SwarmkeepError {
+  return new SwarmkeepError(`the new key is a key of device ${index}, so a thief of that device may have it`, {
+    kind: "usage",
+    code: "same-key",
+    advice: "Nothing was changed. Generate another key on the device, and give its public key or certificate.",
+    details: { index },
+  });
+}

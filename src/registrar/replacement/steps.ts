@@ -1,0 +1,182 @@
+/** The steps of the operation `replace`. Each finds out from the ledger whether an earlier call has done it. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { failpoint } from "../../base/runtime/failpoint.js";
+import { retry } from "../../base/runtime/retry.js";
+import { hashOfKey } from "../../ca/core/enrolment-codes.js";
+import { COMMON_NAMES, pageOf } from "../../ca/core/names/device-page.js";
+import { type BatchFolder, discardBatch, openBatchFolder } from "../../fleet/batch-folder.js";
+import { checkDeviceSettings } from "../../fleet/device-settings.js";
+import { expectBatchFits, policyOf } from "../../fleet/fleet-policy.js";
+import { readRevoked, revokedAlready } from "../../fleet/revocation.js";
+import { storedSerials, unsentPages } from "../../fleet/serial-file.js";
+import { SETTINGS } from "../../fleet/setting-kinds.js";
+import { authorOf } from "../audit/orders.js";
+import type { Connection } from "../connections.js";
+import { recordedCertificates } from "../enrolments.js";
+import { untilNextSecond } from "../idempotency/next-second.js";
+import type { RegisterResult } from "../operations/register-types.js";
+import { register } from "../operations/register.js";
+import type { ReplaceRequest, ReplaceResult } from "../operations/replace-types.js";
+import { revoke } from "../operations/revoke.js";
+import type { RegistrarSession } from "../session.js";
+import { settingsContext } from "../settings.js";
+import { expectRegistrable, expectWayPermitted } from "./checks.js";
+import { NOTHING, deliveryOf, handOut } from "./hand-out.js";
+import { type Lineage, type Predecessor, expectNewKey, lineageOf, listedHashOf } from "./lineage.js";
+import { begunSuccessor, provisionSuccessor, successorName } from "./successor.js";
+import { type Way, wayOf } from "./way.js";
+
+/** Attempts to get an index while other registrars take the next one first. */
+const ATTEMPTS = 5;
+
+interface Replacement {
+  readonly turn: RegistrarSession;
+  readonly connection: Connection;
+  readonly request: ReplaceRequest;
+  readonly lineage: Lineage;
+  readonly way: Way;
+}
+
+interface Registration {
+  readonly batch: BatchFolder;
+  readonly isRepeated: boolean;
+  readonly warnings: readonly string[];
+}
+
+export async function carryOut(
+  turn: RegistrarSession,
+  connection: Connection,
+  request: ReplaceRequest,
+): Promise<ReplaceResult> {
+  const lineage = await lineageOf(turn, connection, request);
+  const { predecessor } = lineage;
+  const way = wayOf(predecessor, request);
+  await expectWayPermitted(connection.ledger, predecessor, way);
+  const ofKey = way.key ? await expectNewKey(turn, connection, lineage, bytesToHex(hashOfKey(way.key.key))) : [];
+  const { batch, isRepeated, warnings } = await retry(() => exchange({ turn, connection, request, lineage, way }), {
+    attempts: ATTEMPTS,
+    delayAfter: (error) => (error instanceof SwarmkeepError && error.code === "base-moved" ? 0 : undefined),
+  });
+  failpoint("replace.after-registration");
+  const { fleetId, device } = predecessor;
+  const successor = batch.facts.base;
+  const hasEnrolled = isRepeated && Boolean((await recordedCertificates(turn, connection, fleetId, successor))?.length);
+  if (isRepeated && !hasEnrolled) await untilNextSecond();
+  const handed = hasEnrolled
+    ? NOTHING
+    : await handOut(turn, connection, { predecessor, batch, way, author: authorOf(request) });
+  failpoint("replace.after-hand-out");
+  const again = `device ${device.index} was replaced earlier; to replace its successor too, name that as index:${successor}`;
+  return {
+    fleet: fleetId,
+    predecessor: device.index,
+    successor,
+    batch: successorName(predecessor),
+    isRepeated,
+    delivery: deliveryOf(batch),
+    ...handed,
+    warnings: [
+      ...lineage.warnings,
+      ...(isRepeated ? [again] : []),
+      ...ofKey,
+      ...warnings,
+      ...(await nameWarnings(turn, predecessor, successor)),
+      ...handed.warnings,
+    ],
+  };
+}
+
+/** Revokes the predecessor and registers the successor. @throws SwarmkeepError `base-moved` */
+async function exchange(replacement: Replacement): Promise<Registration> {
+  const { turn, connection, request, lineage } = replacement;
+  const { predecessor } = lineage;
+  const begun = await begunSuccessor(turn, connection.ledger, predecessor);
+  if (begun !== undefined) await expectContinued(replacement, begun);
+  const { batch, warnings } = begun === undefined ? await prepare(replacement) : { batch: begun, warnings: [] };
+  failpoint("replace.before-revocation");
+  await revoke(turn, { devices: [predecessor.device.index], reason: request.reason, orderedBy: request.orderedBy });
+  failpoint("replace.after-revocation");
+  const registered = await register(turn, { batch: successorName(predecessor), fleet: predecessor.fleetId });
+  await expectSettingsSent(turn, registered);
+  const ofChannelKeys = registered.uploads.flatMap(({ account, problem }) =>
+    problem === undefined
+      ? []
+      : `the validator ${account} lacks the channel key, which \`fleet run\` sends later: ${problem}`,
+  );
+  return {
+    batch: await openBatchFolder(batch.path),
+    isRepeated: registered.gasUsed === null,
+    warnings: [...warnings, ...registered.warnings, ...ofChannelKeys],
+  };
+}
+
+/** Writes the successor's batch if all checks pass. */
+async function prepare({
+  turn,
+  connection,
+  request,
+  lineage,
+  way,
+}: Replacement): Promise<Omit<Registration, "isRepeated">> {
+  const [{ ledger }, { predecessor }] = [connection, lineage];
+  const { fleetId, device } = predecessor;
+  const warnings = await expectRegistrable(turn, ledger, lineage);
+  const batch = await provisionSuccessor(turn, predecessor, way, request.devicePassphrase);
+  try {
+    await expectBatchFits(batch, await policyOf(ledger, fleetId));
+    const wasRevoked = await readRevoked(ledger);
+    const isRevoked = (index: number): boolean => index === device.index || wasRevoked(index);
+    await checkDeviceSettings(
+      { ...settingsContext(ledger, turn.registrar), isRevoked },
+      { fleetId, batch: successorName(predecessor) },
+    );
+  } catch (error) {
+    await discardBatch(batch);
+    throw error;
+  }
+  return { batch, warnings };
+}
+
+/** @throws SwarmkeepError `already-replaced` if the request cannot be a repetition of the one that began `batch` */
+async function expectContinued({ connection, lineage, way }: Replacement, batch: BatchFolder): Promise<void> {
+  const [{ index }, { base, firstBoot, registered }] = [lineage.predecessor.device, batch.facts];
+  const isRevoked = registered !== undefined && (await revokedAlready(connection.ledger, [base])).length > 0;
+  const listed = firstBoot === undefined ? way.key?.key : undefined;
+  if (!isRevoked && (listed === undefined || bytesToHex(hashOfKey(listed)) === (await listedHashOf(batch, base))))
+    return;
+  const first = registered === undefined ? "Repeat the first request to complete it. Then name" : "Name";
+  throw new SwarmkeepError(
+    `device ${index} has a successor already, device ${base}, which ${isRevoked ? "is revoked" : "has another key"}`,
+    {
+      kind: "refused",
+      code: "already-replaced",
+      advice: `${first} the successor as index:${base} to replace it too.`,
+      details: { index, successor: base },
+    },
+  );
+}
+
+/** A registration only warns of this, but a successor that enrolled now would lack its names. */
+async function expectSettingsSent(turn: RegistrarSession, { fleet, base, warnings }: RegisterResult): Promise<void> {
+  for (const { kind } of Object.values(SETTINGS)) {
+    if (!(await unsentPages(turn.folder, fleet, kind)).includes(pageOf(base))) continue;
+    throw new SwarmkeepError(`the successor, device ${base}, still lacks its ${kind.what}: ${warnings.join("; ")}`, {
+      kind: "network",
+      code: "too-few-validators",
+      advice: "Run the command again: it continues this replacement.",
+    });
+  }
+}
+
+/** A pattern with `{index}` gives the successor another common name. */
+async function nameWarnings(
+  turn: RegistrarSession,
+  { fleetId, device }: Predecessor,
+  successor: number,
+): Promise<string[]> {
+  const { serials: names } = await storedSerials(turn.folder, fleetId, COMMON_NAMES);
+  const [before, now = "the default"] = [names.get(device.index), names.get(successor)];
+  return before === undefined || before === now ? [] : [`the common name changes from ${before} to ${now}`];
+}
