@@ -107,7 +107,7 @@ describe("a backend that drives the registrar", () => {
       const device = String(name);
       const replies = [
         thief(`GET ${at}/devices/${encodeURIComponent(device)}`),
-        ...["code"].map((operation) => thief(`POST ${at}/${operation}`, { device })),
+        ...["code", "replace"].map((operation) => thief(`POST ${at}/${operation}`, { device })),
         ...["hold", "release", "revoke"].map((operation) =>
           thief(`POST ${at}/${operation}`, { devices: ["A/3", device] }),
         ),
@@ -134,13 +134,14 @@ describe("a backend that drives the registrar", () => {
       await done(thief, `GET ${at}/devices`),
       await done(thief, `GET ${at}/devices/pump`),
       await done(thief, `POST ${at}/code`, { device: "pump" }),
+      await done(thief, `POST ${at}/replace`, { device: "pump" }),
       await done(thief, `POST ${at}/revoke`, { devices: ["A/3"], reason: "keyCompromise" }),
       await done(thief, `POST ${at}/devices`, repetition, stolenKey),
     ];
-    const [listed, shown, coded, revoked, added] = answers;
-    secrets.push(coded.codes[0].code);
+    const [listed, shown, coded, replaced, revoked, added] = answers;
+    secrets.push(coded.codes[0].code, replaced.code.code);
     expect(JSON.stringify(answers)).not.to.match(/hidden/i);
-    expect([listed.devices.length, shown.device.index]).to.deep.equal([3, own.base]);
+    expect([listed.devices.length, shown.device.index, replaced.predecessor]).to.deep.equal([3, own.base, own.base]);
     expect([revoked.revoked, added.fleet]).to.deep.equal([[own.base + 2], own.fleet]);
     expect((await thief(`POST ${at}/release`, { devices: [`index:${own.base + 2}`] })).outcome).to.equal("409 revoked");
     await registrar.command("fleet token revoke thief");

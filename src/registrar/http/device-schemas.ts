@@ -76,6 +76,11 @@ const SHARDS = s.object({
   validUntil: s.integer("End of the version"),
 });
 
+const RELATED = s.named(
+  "RelatedDevice",
+  s.object({ index: INDEX, state: STATE, certificates: CERTIFICATES, revocation: s.nullable(REVOCATION) }),
+);
+
 export const DEVICE_REPORT = s.named(
   "DeviceReport",
   s.object(
@@ -86,6 +91,8 @@ export const DEVICE_REPORT = s.named(
       revocation: s.nullable(REVOCATION),
       attestation: ATTESTATION,
       shards: s.nullable(SHARDS),
+      predecessor: s.nullable(RELATED),
+      successor: s.nullable(RELATED),
     },
     { clone: CLONE },
   ),

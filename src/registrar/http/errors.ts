@@ -39,7 +39,7 @@ const STATUS_OF_CODE: Readonly<Record<string, number>> = {
   "no-such-fleet": 404,
   "batch-exists": 409,
   "base-moved": 409,
-  "already-replaced": 409,
+  "batch-waiting": 409,
   "too-many-idempotency-keys": 429,
 };
 

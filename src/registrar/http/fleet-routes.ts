@@ -5,7 +5,18 @@ import { PAGE_LIMIT, list } from "../operations/list.js";
 import { show } from "../operations/show.js";
 import { DEVICE_REPORT, DEVICE_STATUS, INDEX, STATE, WARNINGS } from "./device-schemas.js";
 import { LIMITS } from "./limits.js";
-import { BATCH, DEVICE, DEVICE_TERMS, FLEET, KEY, REASON, ROW, SCOPE, SERIAL_NUMBER } from "./request-schemas.js";
+import {
+  BATCH,
+  DEVICE,
+  DEVICE_TERMS,
+  FLEET,
+  KEY,
+  REASON,
+  ROW,
+  SCOPE,
+  SERIAL_NUMBER,
+  lifetime,
+} from "./request-schemas.js";
 import { type Route, route, write } from "./route.js";
 import * as s from "./schema.js";
 
@@ -170,4 +181,39 @@ const REVOKE = route({
   perform: (call) => write(call, "revoke", within(call.params, call.body)),
 });
 
-export const FLEET_ROUTES: readonly Route[] = [ADD, LIST, SHOW, CODE, HOLD, RELEASE, REVOKE];
+const REPLACE = route({
+  operation: "replace",
+  summary: "Revoke a device permanently, and add a successor with its names and a new key",
+  method: "POST",
+  url: "/v1/fleets/:fleet/replace",
+  params: IN_FLEET,
+  body: s.object(
+    { device: DEVICE },
+    {
+      key: KEY,
+      credential: s.oneOf("Asks for a one-time code for EST, or an ACME credential", ["code", "acme"]),
+      lifetimeSeconds: lifetime("Validity of the credential; by default a day for a code, and 365 days for ACME"),
+      reason: REASON,
+    },
+  ),
+  answer: s.object({
+    fleet: FLEET,
+    predecessor: s.integer("Index of the revoked device"),
+    successor: s.integer("Index of the new device"),
+    batch: s.string("Name of the batch that contains only the successor"),
+    isRepeated: s.boolean("Whether an earlier request had registered the successor"),
+    code: s.nullable(s.object({ code: s.string("A secret"), expires: s.integer("End of the code") })),
+    acme: s.nullable(
+      s.object({
+        keyId: s.string("Of the external account binding"),
+        hmacKey: s.string("A secret"),
+        expires: s.integer("End of the credential"),
+      }),
+    ),
+    hasFactoryKey: s.boolean("Whether the successor can enrol by EST with its factory certificate"),
+    warnings: WARNINGS,
+  }),
+  perform: (call) => write(call, "replace", within(call.params, call.body)),
+});
+
+export const FLEET_ROUTES: readonly Route[] = [ADD, LIST, SHOW, CODE, HOLD, RELEASE, REVOKE, REPLACE];

@@ -13,6 +13,7 @@ import { expectRegistrar, nextBase } from "../../fleet/registrar.js";
 import { LedgerError } from "../../ledger/errors.js";
 import { MAXIMUM_FEE, feesOf, gasLimitOf, noFunds } from "../../ledger/transaction-cost.js";
 import { batchPath } from "../batches.js";
+import type { Confined } from "../requests.js";
 import type { RegistrarSession } from "../session.js";
 import type { Lineage, Predecessor } from "./lineage.js";
 import type { Way } from "./way.js";
@@ -43,6 +44,7 @@ export async function expectRegistrable(
   turn: RegistrarSession,
   ledger: MeshLedger,
   lineage: Lineage,
+  { withinFleets }: Confined,
 ): Promise<string[]> {
   const { device, fleetId } = lineage.predecessor;
   await expectRegistrar(ledger, [device.index], turn.account);
@@ -66,11 +68,13 @@ export async function expectRegistrable(
     ({ facts }) =>
       facts.registered === undefined && facts.base === base && (facts.replaces ?? facts.lineFleet) === undefined,
   );
+  // An unregistered batch is in none of the fleets of a confined request.
+  const shown = (name: string): string => (withinFleets === undefined ? name : "…");
   for (const { name } of displaced)
     if (existsSync(join(batchPath(turn.registrar, name), ...deliveryPath(0), SHARD_ROOT_FILE)))
-      throw batchWaiting(name, base);
+      throw batchWaiting(shown(name), base);
   return displaced.map(
-    ({ name }) => `the successor takes an index of the batch ${name}, whose registration now needs --rebase`,
+    ({ name }) => `the successor takes an index of the batch ${shown(name)}, whose registration now needs --rebase`,
   );
 }
 

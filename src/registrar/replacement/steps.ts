@@ -122,7 +122,7 @@ async function prepare({
 }: Replacement): Promise<Omit<Registration, "isRepeated">> {
   const [{ ledger }, { predecessor }] = [connection, lineage];
   const { fleetId, device } = predecessor;
-  const warnings = await expectRegistrable(turn, ledger, lineage);
+  const warnings = await expectRegistrable(turn, ledger, lineage, request);
   const batch = await provisionSuccessor(turn, predecessor, way, request.devicePassphrase);
   try {
     await expectBatchFits(batch, await policyOf(ledger, fleetId));
