@@ -65,6 +65,8 @@ export interface BatchFacts {
   readonly lastingNames?: readonly string[];
   /** Set if the devices make their keys at first boot, so that the manifest has none. */
   readonly firstBoot?: FirstBootClient;
+  /** Number of devices with RSA or P-384 keys (tls-only-keys.ts), if there are any. */
+  readonly tlsOnlyKeys?: number;
   /** Number of devices, from the first, that have a folder with a provisioning file. */
   readonly deliveries: number;
   /** Set if all its keys came from the factory's list, so that they may have factory certificates. */
@@ -303,6 +305,7 @@ const FACTS = v.looseObject({
   lifetimeSeconds: v.integer(0xffff_ffff),
   lastingNames: v.exactOptional(v.list(v.string(), MAXIMUM_LASTING_NAMES)),
   firstBoot: v.exactOptional(v.oneOf(FIRST_BOOT_CLIENTS)),
+  tlsOnlyKeys: v.exactOptional(v.integer(MAXIMUM_BATCH)),
   deliveries: v.integer(MAXIMUM_BATCH),
   hasFactoryKeys: v.exactOptional(v.literal(true)),
   lineFleet: v.exactOptional(v.count),

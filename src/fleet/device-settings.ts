@@ -90,7 +90,8 @@ export async function updateDeviceSettings(
   try {
     await committee.expectAble(request);
     for (const [name, one] of plans) {
-      const isChosen = request.choices?.[name] !== undefined;
+      // Devices must not be able to enrol before the validators have their former names.
+      const isChosen = request.choices?.[name] !== undefined || one.areFormerNames === true;
       try {
         for (const account of await send(context, committee, one, isChosen)) missed.add(account);
       } catch (error) {
@@ -121,7 +122,7 @@ async function plan(
   // Revocations matter to a new batch only if it has a problem, and reading them takes longer with every batch.
   if (isRevoked === undefined && request.batch !== undefined) {
     const first = await planSettings({ ...inputs, isRevoked: () => false }, request);
-    if (!first.problems.some(({ isFatal }) => isFatal)) return first;
+    if (!first.problems.some(({ isFatal }) => isFatal || first.settings.commonNames.areFormerNames)) return first;
   }
   return planSettings({ ...inputs, isRevoked: isRevoked ?? (await readRevoked(ledger)) }, request);
 }

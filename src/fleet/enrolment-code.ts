@@ -29,6 +29,7 @@ import type { MeshLedger } from "../committee/client/ledger.js";
 import { registrarSince } from "../committee/client/mesh-state.js";
 import { type FleetPolicy, signByAccount } from "./registrar.js";
 import { revokedAlready } from "./revocation.js";
+import { listedKeyHash } from "./tls-only-keys.js";
 import type { Validators } from "../ca/client/swarm-signature.js";
 
 /** Digits and letters that are not easily confused (Crockford's base 32), five bits each. */
@@ -190,7 +191,11 @@ export async function sendCodes(
       return { code, codeHash: hashOfCode(ticket), keyHash: firstBootKeyHash(validUntil, signer.key) };
     }
     const keyHash =
-      client === "est" ? firstBootKeyHash(validUntil) : hashOfKey(order.key ?? decodeRecord(records, index - base).key);
+      client === "est"
+        ? firstBootKeyHash(validUntil)
+        : order.key
+          ? hashOfKey(order.key)
+          : listedKeyHash(decodeRecord(records, index - base));
     return { code, codeHash: hashOfCode(code), keyHash };
   };
   const given: GivenCode[] = [];

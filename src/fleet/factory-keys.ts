@@ -2,7 +2,6 @@
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
 import { encodeCbor } from "../base/encoding/cbor.js";
-import type { CertifiedKey } from "../base/encoding/certified-key.js";
 import { parsePem } from "../base/encoding/pem.js";
 import type { Account } from "../ledger/account.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
@@ -19,27 +18,27 @@ import { deliverPatiently } from "./deliveries.js";
 import { readKeyBlock, subjectLabel } from "./inventory/key-cell.js";
 import { ListProblem } from "./inventory/list-source.js";
 import { signByAccount } from "./registrar.js";
+import { listedKeyHash } from "./tls-only-keys.js";
 
-/** Returns the factory key of a device, by its index. */
-export type FactoryKeyOf = (index: number) => CertifiedKey | undefined;
+/** Returns the hash of a device's factory key, by its index. */
+export type FactoryKeyOf = (index: number) => Uint8Array | undefined;
 
-/** Returns the manifest keys, except keys derived from a pre-shared key, which have no factory certificate. */
+/** Returns the listed keys, except keys derived from a pre-shared key, which have no factory certificate. */
 export async function keysOfManifest(batch: BatchFolder): Promise<FactoryKeyOf> {
   const records = await batch.records();
   return (index) => {
-    const { joinMethod, key } = decodeRecord(records, index - batch.facts.base);
-    return joinMethod === JOIN_METHOD.preSharedKey ? undefined : key;
+    const record = decodeRecord(records, index - batch.facts.base);
+    return record.joinMethod === JOIN_METHOD.preSharedKey ? undefined : listedKeyHash(record);
   };
 }
 
 /**
- * Assigns certificates to devices by the serialNumber of their subject, or else its commonName. Unlike a manifest, they
- * may have keys of RSA and P-384.
+ * Assigns certificates to devices by the serialNumber of their subject, or else its commonName.
  * @param devices indexes by serial number
  * @throws SwarmkeepError `bad-factory-certificate`; Refusal `malformed`
  */
 export function keysOfCertificates(text: string, devices: ReadonlyMap<string, number>): FactoryKeyOf {
-  const keys = new Map<number, CertifiedKey>();
+  const keys = new Map<number, Uint8Array>();
   const seen = new Set<string>();
   for (const [position, block] of parsePem(text).entries()) {
     try {
@@ -50,7 +49,7 @@ export function keysOfCertificates(text: string, devices: ReadonlyMap<string, nu
         throw new ListProblem(`has the serial number ${quotedText(serial)}, which the batch lacks`);
       if (keys.has(index) || seen.has(name))
         throw new ListProblem("repeats the serial number or the key of an earlier one");
-      keys.set(index, key);
+      keys.set(index, hashOfKey(key));
       seen.add(name);
     } catch (error) {
       throw error instanceof ListProblem ? badCertificate(`block ${position + 1} ${error.message}`) : error;
@@ -105,7 +104,7 @@ export async function giveFactoryKeys(
   for (let first = base; first < end; first += PAGE_DEVICES) {
     const keys = Array.from({ length: Math.min(PAGE_DEVICES, end - first) }, (_, i) => keyOf(first + i));
     listed += keys.filter(Boolean).length;
-    const keyHashes = keys.map((key) => (key === undefined ? null : hashOfKey(key)));
+    const keyHashes = keys.map((key) => key ?? null);
     const content = { page: pageOf(first), deviceClass, scope, certifies, needsLabel, keyHashes };
     const values = { fleetId, ruleHash: keccak_256(encodeFactoryKeys(content)), issued };
     const signature = await signByAccount(ledger, wallet, "fleets", "HostNameRule", values);

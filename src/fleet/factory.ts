@@ -47,6 +47,7 @@ import {
   manifestOf,
 } from "./batch-folder.js";
 import { INVENTORY_FILE } from "./inventory/inventory-file.js";
+import type { PackedKeys } from "./inventory/packed.js";
 
 /** Maximum number of devices whose folders are written immediately; others are written on request. */
 export const MAXIMUM_DELIVERIES = 10_000;
@@ -60,7 +61,9 @@ export type DeviceLot =
   /** The factory generates pre-shared keys, from which devices derive their other keys. */
   | { readonly join: "pre-shared-key"; readonly count: number }
   /** The keys were generated elsewhere. */
-  | { readonly join: "identity-key" | "csr"; readonly publicKeys: Pick<readonly DeviceKey[], "length" | "at"> };
+  | { readonly join: "identity-key" | "csr"; readonly publicKeys: ListedKeys };
+
+type ListedKeys = Pick<readonly DeviceKey[], "length" | "at"> & Partial<Pick<PackedKeys, "hashAt">>;
 
 export interface BatchOptions
   extends Pick<BatchFacts, "lastingNames" | "firstBoot" | "lineFleet" | "mark" | "replaces">, DeliveredTrust {
@@ -86,7 +89,7 @@ export interface BatchOptions
   /** Returns the device root, with which a device finds and decrypts its shards. If absent, deliveries contain none. */
   readonly shardRoot?: ((meshId: Uint8Array, device: number) => Promise<Uint8Array>) | undefined;
   readonly deviceCost?: KdfCost;
-  /** Number of devices, from the first, that get a folder; by default all, up to the maximum. */
+  /** Number of devices, from the first, that get a folder; by default all, up to the maximum, unless some cannot run the agent. */
   readonly deliveries?: number;
   /** Content of the inventory file, with a row for each device. */
   readonly inventory?: Uint8Array | undefined;
@@ -124,8 +127,9 @@ export async function provisionBatch(path: string, order: BatchOptions): Promise
     deviceClass: order.deviceClass,
     scope: order.scope,
     lifetimeSeconds: order.lifetimeSeconds,
+    ...(made.tlsOnlyKeys > 0 && { tlsOnlyKeys: made.tlsOnlyKeys }),
     ...(order.lastingNames && { lastingNames: order.lastingNames }),
-    deliveries: order.deliveries ?? (count <= MAXIMUM_DELIVERIES ? count : 0),
+    deliveries: order.deliveries ?? (count <= MAXIMUM_DELIVERIES && made.tlsOnlyKeys === 0 ? count : 0),
     ...(order.firstBoot === undefined && order.lots.every((lot) => "publicKeys" in lot) && { hasFactoryKeys: true }),
     ...(order.firstBoot && { firstBoot: order.firstBoot, deliveries: 0 }),
     ...(order.lineFleet !== undefined && { lineFleet: order.lineFleet }),
@@ -145,6 +149,7 @@ export async function provisionBatch(path: string, order: BatchOptions): Promise
 }
 
 interface Made {
+  readonly tlsOnlyKeys: number;
   readonly privateKeys: ReadonlyMap<number, KeyObject>;
   readonly preSharedKeys: ReadonlyMap<number, Uint8Array>;
 }
@@ -157,16 +162,18 @@ function makeDevices(lots: readonly DeviceLot[], records: Uint8Array): Made {
   const privateKeys = new Map<number, KeyObject>();
   const preSharedKeys = new Map<number, Uint8Array>();
   const salts = new Uint8Array(32 * SALTS_AT_ONCE);
-  let position = 0;
+  let [position, tlsOnlyKeys] = [0, 0];
   for (const lot of lots) {
     for (let i = 0; i < sizeOf(lot); i++, position++) {
       const slot = position % SALTS_AT_ONCE;
       if (slot === 0) randomFillSync(salts);
-      const salt = salts.subarray(32 * slot, 32 * slot + 32);
+      const keyHash = "publicKeys" in lot ? lot.publicKeys.hashAt?.(i) : undefined;
+      if (keyHash !== undefined) tlsOnlyKeys++;
+      const salt = keyHash ?? salts.subarray(32 * slot, 32 * slot + 32);
       encodeRecord({ joinMethod: JOIN_METHOD_BITS[lot.join], key: keyOf(lot, i, position), salt }, records, position);
     }
   }
-  return { privateKeys, preSharedKeys };
+  return { privateKeys, preSharedKeys, tlsOnlyKeys };
 
   function keyOf(lot: DeviceLot, i: number, at: number): DeviceKey {
     if ("publicKeys" in lot) return lot.publicKeys.at(i) as DeviceKey;

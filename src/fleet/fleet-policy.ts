@@ -89,7 +89,7 @@ export function expectCsrPermitted(policy: FleetPolicy, what: string): void {
  * @throws SwarmkeepError `join-method`, `lifetime-too-short`, `scope-not-allowed`
  */
 export async function expectBatchFits(batch: BatchFolder, policy: FleetPolicy): Promise<void> {
-  if ((await positionsJoiningBy(batch, JOIN_METHOD.csr)).length > 0)
+  if (batch.facts.tlsOnlyKeys !== undefined || (await positionsJoiningBy(batch, JOIN_METHOD.csr)).length > 0)
     expectCsrPermitted(policy, "devices of this batch");
   expectTermsFit(batch.facts, policy);
 }

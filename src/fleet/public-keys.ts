@@ -9,7 +9,7 @@ import { Refusal } from "../base/encoding/refusal.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { decodeText } from "../base/statements/text.js";
 import { RowLocations, readDeviceList } from "./inventory/device-list.js";
-import { readKeyBlock } from "./inventory/key-cell.js";
+import { manifestKeyIn, readKeyBlock } from "./inventory/key-cell.js";
 import { type RowOptions, isPlainPem } from "./inventory/list-rows.js";
 import { ListProblem, type ListSource } from "./inventory/list-source.js";
 
@@ -25,7 +25,7 @@ export async function addPublicKeys(
   options: RowOptions = {},
 ): Promise<void> {
   try {
-    await readDeviceList(source, ["key"], options, ({ found }) => found && keys.push(found.key), places);
+    await readDeviceList(source, ["key"], options, ({ found }) => found && keys.push(manifestKeyIn(found)), places);
   } catch (error) {
     throw error instanceof ListProblem ? bad(source.path, error.message, error.advice) : error;
   }

@@ -7,6 +7,7 @@ import { MAXIMUM_OWN_NAMES } from "../base/statements/x509.js";
 import { ownNameUntil, patternName, patternValue } from "../ca/core/names/device-names.js";
 import type { RightsBesideHosts } from "../ca/core/names/name-grants.js";
 import { type Inventory, type InventoryDevice, openInventory } from "./inventory/inventory.js";
+import { FORMER_NAME } from "./inventory/labels.js";
 import type { IsRevoked } from "./revocation.js";
 import { type SerialNumbers, type ValueSource, fleetsWithValues } from "./serial-file.js";
 import { SETTINGS, type SettingName, TEMPLATED, filled } from "./setting-kinds.js";
@@ -38,6 +39,8 @@ export interface SettingPlan {
   readonly source: ValueSource;
   /** The earliest expiry of the grants that cover the planned values, in seconds since 1970. */
   until: number;
+  /** Set if the values are the common names that a batch has brought from its former CA. */
+  areFormerNames?: boolean;
 }
 
 export interface SettingsPlan {
@@ -63,7 +66,7 @@ async function openSettings(folder: string, { fleetId, choices = {} }: SettingsR
       const { pattern, hostPatterns, inventoryFrom, removed } = table.stored;
       const choice = name === "serialNumbers" ? undefined : choices[name];
       const source = { pattern: (choice ?? pattern) || undefined, hostPatterns, inventoryFrom, removed };
-      const plan = { table, source, until: Infinity };
+      const plan = { table, source, until: Infinity, areFormerNames: false };
       return [name, plan] as const;
     }),
   );
@@ -87,7 +90,13 @@ export async function hasDeviceSettings(folder: string, fleetId: number): Promis
 /** @throws SwarmkeepError if a choice fits no device: `bad-serials`, `bad-common-name`, `bad-host-name` */
 export async function planSettings(inputs: PlanInputs, request: SettingsRequest): Promise<SettingsPlan> {
   const settings = await openSettings(inputs.folder, request);
-  if (request.choices === undefined && !NAMES.some((name) => isInUse(settings[name].source))) {
+  const { commonNames } = settings;
+  if (request.batch !== undefined && commonNames.source.pattern === undefined) {
+    const { batches } = await openInventory(inputs.folder, undefined, [request.batch]);
+    commonNames.areFormerNames = batches.some(({ columns }) => columns.includes(FORMER_NAME));
+  }
+  const isUsed = commonNames.areFormerNames || NAMES.some((name) => isInUse(settings[name].source));
+  if (request.choices === undefined && !isUsed) {
     return { settings, problems: [] };
   }
   const planner = new Planner(inputs, request, settings);
@@ -182,19 +191,21 @@ class Planner {
   async #planValue(name: (typeof TEMPLATED)[number], device: InventoryDevice): Promise<void> {
     const [plan, { index }] = [this.#settings[name], device];
     const { table, source } = plan;
-    if (source.pattern === undefined) {
+    const pattern = plan.areFormerNames && device.columns[FORMER_NAME] ? `{${FORMER_NAME}}` : source.pattern;
+    if (pattern === undefined) {
       if (this.#request.choices?.[name] === false) table.set(index, "");
       return;
     }
     const { setting } = table;
-    const result = filled(source.pattern, device);
+    const result = filled(pattern, device);
     if ("lack" in result) {
       if (!setting.isRequired) table.set(index, "");
       return this.#note(name, index, result.lack, setting.isRequired);
     }
     this.#found.add(name);
     const rights = await (this.#rights ??= this.#inputs.rights());
-    this.#trying(name, index, true, () => {
+    // A device that cannot keep its former name moves in with the default one.
+    this.#trying(name, index, !plan.areFormerNames, () => {
       const value = setting.valueOf(result.text, index);
       plan.until = Math.min(plan.until, setting.until?.(value, rights) ?? Infinity);
       table.set(index, value);
@@ -295,8 +306,8 @@ class Planner {
   }
 
   #dropConflicts(name: SettingName, holderOf: (key: string) => number | undefined): void {
-    const dropped = this.#settings[name].table.dropConflicts(holderOf);
-    for (const [index, problem] of dropped) this.#note(name, index, problem, true);
+    const { table, areFormerNames } = this.#settings[name];
+    for (const [index, problem] of table.dropConflicts(holderOf)) this.#note(name, index, problem, !areFormerNames);
   }
 
   #note(setting: PlanProblem["setting"], device: number, problem: string, isFatal: boolean): void {

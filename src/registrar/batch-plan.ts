@@ -10,10 +10,13 @@ import { JOIN_METHOD_BITS, type JoinMethod } from "../ca/client/provisioning/pro
 import { FIRST_BOOT_CLIENTS, type FirstBootClient, NO_KEY } from "../ca/core/first-boot.js";
 import { type BatchFolder, MAXIMUM_LASTING_NAMES } from "../fleet/batch-folder.js";
 import { type BatchOptions, type DeviceLot, expectBatchSize, provisionBatch } from "../fleet/factory.js";
+import { readFormerAuthorities } from "../fleet/former-ca/authorities.js";
+import { earlierDevices } from "../fleet/former-ca/earlier-devices.js";
+import { type FormerCa, describeLeftOut } from "../fleet/former-ca/selection.js";
 import { grantedScopes } from "../fleet/grants.js";
 import { RowLocations } from "../fleet/inventory/device-list.js";
 import { importRows } from "../fleet/inventory/given-rows.js";
-import { type ImportedList, importInventory } from "../fleet/inventory/import.js";
+import { type NewList, importInventory } from "../fleet/inventory/import.js";
 import type { ListSource } from "../fleet/inventory/list-source.js";
 import { PackedKeys } from "../fleet/inventory/packed.js";
 import { addPublicKeys } from "../fleet/public-keys.js";
@@ -40,12 +43,15 @@ export interface BatchPlan {
       "firstBoot" | "lastingNames" | "deviceClass" | "scope" | "lifetimeSeconds" | "replaces" | "mark"
     >;
   /** How `inventory` was read. */
-  readonly list: ImportedList | undefined;
+  readonly list: NewList | undefined;
   readonly warnings: readonly string[];
 }
 
-/** @throws SwarmkeepError for every error in the request */
-export async function planBatch(request: ProvisionRequest): Promise<BatchPlan> {
+/**
+ * @param folder the registrar's, whose devices are left out of a former CA's list
+ * @throws SwarmkeepError for every error in the request
+ */
+export async function planBatch(request: ProvisionRequest, folder?: string): Promise<BatchPlan> {
   const { batch: name, firstBoot, lastingNames } = request;
   const terms = {
     deviceClass: expectWhole(request.deviceClass ?? 0, "deviceClass", 0xff),
@@ -57,7 +63,7 @@ export async function planBatch(request: ProvisionRequest): Promise<BatchPlan> {
   if (lastingNames !== undefined) expectLastingNames(lastingNames);
   const keyType = KEY_TYPE[expectChoice(request.keyType ?? "ed25519", "keyType", ["ed25519", "p256"])];
   const { list, ...devices } = await during("reading the list", (report) =>
-    devicesOf(request, keyType, (share) => report("", share)),
+    devicesOf(request, folder, keyType, (share) => report("", share)),
   );
   const count = expectBatchSize(devices.lots);
   const isTypeUnused = keyType !== KEY_TYPE.ed25519 && !devices.lots.some((lot) => "keyType" in lot);
@@ -66,6 +72,7 @@ export async function planBatch(request: ProvisionRequest): Promise<BatchPlan> {
       ? ["--key-type has no effect, since no identity key is generated for this list"]
       : []),
     ...(firstBoot === "est" ? [ANY_KEY_WARNING] : []),
+    ...(list === undefined ? [] : certificateWarnings(list)),
   ];
   return { name, count, order: { ...terms, ...devices, ...(lastingNames && { lastingNames }) }, list, warnings };
 }
@@ -94,7 +101,7 @@ export function provisionPlanned(
       const batch = await during("provisioning", (onProgress) =>
         provisionBatch(batchPath(registrar, name), { ...options, onProgress }),
       );
-      return describeBatch(plan, batch, granted, master !== undefined);
+      return describeBatch(plan, batch, granted, master !== undefined && batch.facts.tlsOnlyKeys === undefined);
     });
     return written.finally(() => master?.close());
   });
@@ -120,6 +127,24 @@ export function describeBatch(
   };
 }
 
+function certificateWarnings({ leftOut, expired, tlsOnlyKeys }: NewList): string[] {
+  if (leftOut !== undefined) return leftOut.map((group) => `left out ${describeLeftOut(group)}`);
+  if (expired + tlsOnlyKeys === 0) return [];
+  const ended = expired === 0 ? "" : `${expired} of the certificates have expired, and `;
+  return [
+    `${ended}no certificate was checked for revocation: all these devices can enrol. --former-ca leaves out revoked and expired ones, and keeps common names`,
+  ];
+}
+
+async function formerCaOf(
+  { formerCa, batch }: ProvisionRequest,
+  folder: string | undefined,
+): Promise<FormerCa | undefined> {
+  if (formerCa === undefined) return undefined;
+  const authorities = readFormerAuthorities(formerCa, Date.now() / 1000);
+  return { authorities, findEarlier: folder === undefined ? () => undefined : await earlierDevices(folder, batch) };
+}
+
 function expectLastingNames(names: readonly string[]): void {
   for (const name of names) parseEndpoint(name);
   if (names.length <= MAXIMUM_LASTING_NAMES) return;
@@ -131,15 +156,18 @@ function expectLastingNames(names: readonly string[]): void {
 
 async function devicesOf(
   request: ProvisionRequest,
+  folder: string | undefined,
   keyType: KeyType,
   onProgress: (share: number) => void,
-): Promise<Devices & { readonly list?: ImportedList }> {
+): Promise<Devices & { readonly list?: NewList }> {
   const { devices, inventory, identityKeys, preSharedKeys, publicKeys, csr, join, firstBoot } = request;
   if (
     [devices, inventory, identityKeys ?? preSharedKeys ?? publicKeys ?? csr].filter((one) => one !== undefined).length >
     1
   )
     throw conflict("a batch takes its devices from one source", "Give either rows, or an inventory, or keys.");
+  if (request.formerCa !== undefined && inventory === undefined)
+    throw conflict("--former-ca needs --inventory", "Give the devices' certificates with --inventory.");
   if (join !== undefined && firstBoot !== undefined)
     throw conflict("join and firstBoot exclude each other", "Leave out one of them.");
   if (join !== undefined) expectChoice(join, "join", Object.keys(JOIN_METHOD_BITS) as JoinMethod[]);
@@ -149,7 +177,7 @@ async function devicesOf(
       ? lotOf(keys, count, join ?? "identity-key", keyType)
       : firstBootLot(keys, count, firstBoot);
   if (inventory !== undefined) {
-    const list = await importInventory(inventory, listOptions);
+    const list = await importInventory(inventory, { ...listOptions, formerCa: await formerCaOf(request, folder) });
     return { lots: [listedLot(list.keys, list.reading.devices)], inventory: list.inventory, list };
   }
   if (devices !== undefined && request.columns === undefined) {

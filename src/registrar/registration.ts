@@ -84,14 +84,21 @@ export async function foundFleet(step: RegistrationStep, terms: FleetTerms): Pro
       );
     }
     expectSamePolicy(terms, policy, registered);
-    return { registered: known, warnings: [] };
+    return withSettings(step, known);
   }
   if (terms.compactOnly !== true) await expectX509BeforeRegistration(ledger, policy);
   const grantId = terms.grant === undefined ? undefined : BigInt(terms.grant);
   const registered = await turn.sending(connection, (sender) =>
     registerFleet(ledger, sender, batch, { grantId, policy }),
   );
-  return { registered, warnings: [] };
+  return withSettings(step, registered);
+}
+
+/** Sends the settings of a registered batch's devices. A new fleet has only the names from a former CA. */
+async function withSettings({ turn, connection, name }: RegistrationStep, registered: Registered): Promise<Outcome> {
+  const settings = settingsContext(connection.ledger, turn.registrar);
+  const report = await updateDeviceSettings(settings, { fleetId: registered.fleetId, batch: name });
+  return { registered, warnings: settingWarnings(report) };
 }
 
 /** A repeated registration only completes the first one. @throws SwarmkeepError `option-unused` */
@@ -114,10 +121,9 @@ export async function appendToFleet(step: RegistrationStep, fleetId: number): Pr
   const { ledger } = connection;
   if (known === undefined) await expectBatchFits(batch, await policyOf(ledger, fleetId));
   else if (known.fleetId !== fleetId) throw unusedOption("--fleet", `on a batch that is in fleet ${known.fleetId}`);
-  const [settings, request] = [settingsContext(ledger, turn.registrar), { fleetId, batch: name }];
-  if (known === undefined) await checkDeviceSettings(settings, request);
+  if (known === undefined) await checkDeviceSettings(settingsContext(ledger, turn.registrar), { fleetId, batch: name });
   const registered = await turn.sending(connection, (sender) => appendBatch(ledger, sender, batch, fleetId));
-  return { registered, warnings: settingWarnings(await updateDeviceSettings(settings, request)) };
+  return withSettings(step, registered);
 }
 
 /** Sends the keys of a registered batch to the validators, and describes the registration. */

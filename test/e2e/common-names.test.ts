@@ -14,6 +14,7 @@ import { codeOf } from "../errors.js";
 import { run, withTool } from "../tools.js";
 import { type Device, SCOPE, openFrom, untilRead } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { followMovingIn } from "./moving-in.js";
 import { grantNames } from "./own-names.js";
 import { command, succeed } from "./processes.js";
 import { Programs } from "./tls-programs.js";
@@ -47,6 +48,17 @@ describe("a fleet with common names and certificates of a year", () => {
     return devices.at(-1) as Device;
   }
 
+  let agentFolder: string | undefined;
+  async function writeTlsFiles(out: string): Promise<void> {
+    if (agentFolder === undefined) {
+      const { agent, path } = await open("first", 0);
+      await agent.close();
+      devices.pop();
+      agentFolder = path;
+    }
+    await succeed(["device", "run", `--data=${agentFolder}`, `--out=${out}`, "--once"]);
+  }
+
   before("the registration is refused until the policy allows X.509", async () => {
     mesh = await sharedMesh("four");
     mkdirSync(file());
@@ -71,10 +83,7 @@ describe("a fleet with common names and certificates of a year", () => {
 
   withTool("mosquitto_pub", "mosquitto", () => {
     it("mosquitto takes the name as the user, and EST renews it", async () => {
-      const { agent, path } = await open("first", 0);
-      await agent.close();
-      devices.pop();
-      await succeed(["device", "run", `--data=${path}`, `--out=${file("tls")}`, "--once"]);
+      await writeTlsFiles(file("tls"));
       const [roots, chain, key] = [file("tls", "ca.crt"), file("tls", "tls.crt"), file("tls", "tls.key")];
       const shown = ["--cert", chain, "--key", key];
       const broker = await programs.mosquitto(file("tls"));
@@ -124,6 +133,16 @@ describe("a fleet with common names and certificates of a year", () => {
         expect(subject).to.match(/^CN=Meter_A$/m);
         expect((Date.parse(validTo) - Date.parse(validFrom)) / 1000).to.be.above(364 * DAY);
       }
+    });
+  });
+
+  withTool("vault", "moving in", () => {
+    withTool("mosquitto_pub", "moving in", () => {
+      it("follows the guide that moves a fleet from Vault, while mosquitto accepts each device after every step", async function () {
+        this.timeout(600_000);
+        await writeTlsFiles(file("guide", "mesh"));
+        await followMovingIn(mesh, programs, file("registrar"), file("guide"));
+      });
     });
   });
 

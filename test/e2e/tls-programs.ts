@@ -34,6 +34,7 @@ export function postgresProgram(name: string): string {
 }
 
 export interface Running {
+  readonly pid: number;
   /** Resolves when the program has printed a match. */
   until(printed: RegExp): Promise<string>;
 }
@@ -68,7 +69,10 @@ export class Programs {
       if (pattern.test(output)) return output;
       throw new Error(output);
     };
-    return { until: (pattern) => eventually(`${program} prints ${pattern}`, () => printed(pattern)) };
+    return {
+      pid: child.pid as number,
+      until: (pattern) => eventually(`${program} prints ${pattern}`, () => printed(pattern)),
+    };
   }
 
   /** Starts HAProxy, which demands a certificate under the root, and answers with its common name. @returns its port */

@@ -32,6 +32,7 @@ import { provisionBatch } from "../../src/fleet/factory.js";
 import { saveInventory } from "../../src/fleet/inventory/import.js";
 import { InventoryWriter } from "../../src/fleet/inventory/inventory-file.js";
 import { MAXIMUM_ADDITIONS, storeChange, storeSerials, storedSerials } from "../../src/fleet/serial-file.js";
+import { FORMER_NAME } from "../../src/fleet/inventory/labels.js";
 import type { SettingChoices } from "../../src/fleet/settings-plan.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { TEST_MESH } from "../base/runtime/test-mesh-file.js";
@@ -55,10 +56,10 @@ const ACCOUNTS = [1, 2, 3, 4].map((seat) => toBeHex(seat, 20));
 const { key } = ed25519Holder("settings");
 
 /** @param rows `serial,name,Host,IP` */
-function inventoryOf(rows: readonly string[]): Uint8Array {
+function inventoryOf(rows: readonly string[], headings = ["Host", "IP"]): Uint8Array {
   const writer = new InventoryWriter();
   for (const [serial = "", ...others] of rows.map((row) => row.split(","))) writer.add([serial, "", ...others]);
-  return writer.finish(["Host", "IP"]);
+  return writer.finish(headings);
 }
 
 /** A registrar's folder, and a committee whose first member keeps the pages that it gets. */
@@ -108,7 +109,7 @@ class Site {
   }
 
   /** Checks, registers and names a batch, whose name is its first index. */
-  async append(rows: readonly string[], fleetId = 1): Promise<SettingsReport> {
+  async append(rows: readonly string[], fleetId = 1, headings?: string[]): Promise<SettingsReport> {
     const base = this.#base;
     this.#base += 256;
     const batch = await provisionBatch(join(this.path, "batches", String(base)), {
@@ -122,7 +123,7 @@ class Site {
       validators: [],
       accounts: [],
       deliveries: 0,
-      inventory: inventoryOf(rows),
+      inventory: inventoryOf(rows, headings),
     } as never);
     const request = { fleetId, batch: String(base) };
     await checkDeviceSettings(this.#context, request);
@@ -132,6 +133,11 @@ class Site {
 
   update(choices?: SettingChoices, fleetId = 1): Promise<SettingsReport> {
     return updateDeviceSettings(this.#context, { fleetId, ...(choices && { choices }) });
+  }
+
+  /** Repeats the registration of the first batch. */
+  registerAgain(): Promise<SettingsReport> {
+    return updateDeviceSettings(this.#context, { fleetId: 1, batch: "0" });
   }
 
   /** Replaces the inventory of the first batch. */
@@ -156,6 +162,36 @@ const problemsOf = ({ problems }: SettingsReport): string[] =>
 
 describe("the settings of a fleet's devices", () => {
   after(removeScratchFolders);
+
+  it("keeps the common names of a former CA that are granted and free, and reports the others", async () => {
+    const site = new Site(await scratchFolder());
+    const moveIn = (...names: string[]) =>
+      site.append(
+        names.map((name) => `,label,${name}`),
+        1,
+        [FORMER_NAME],
+      );
+    const first = await moveIn("pump", "a.other.test", "two words", "", "PUMP");
+    expect(problemsOf(first)).to.deep.equal(["commonNames 1", "commonNames 2", "commonNames 4"]);
+    expect(problemsOf(await moveIn("valve", "Pump"))).to.deep.equal(["commonNames 257"]);
+    await site.append([A]);
+    await site.update();
+    expect(site.values(COMMON_NAMES)).to.equal("0=pump 256=valve");
+    await site.update({ commonNames: "n{index}" });
+    await moveIn("fan");
+    expect(site.values(COMMON_NAMES)).to.contain("768=n768");
+  });
+
+  it("fails a batch whose former names do not arrive, and sends them at each repetition", async () => {
+    const site = new Site(await scratchFolder());
+    site.member = "failing";
+    expect(await codeOf(site.append([",,pump"], 1, [FORMER_NAME]))).to.equal("too-few-validators");
+    site.member = "current";
+    for (const uploads of [1, 2]) {
+      await site.registerAgain();
+      expect([site.uploads.length, site.values(COMMON_NAMES)]).to.deep.equal([uploads, "0=pump"]);
+    }
+  });
 
   it("sends every setting of a later batch, and no page of an earlier one", async () => {
     const site = await siteWith(ALL);

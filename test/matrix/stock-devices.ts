@@ -15,6 +15,11 @@ abstract class StockDevice extends Device {
   protected async manufacture(): Promise<string[]> {
     await this.makeKey("tls/tls.key");
     await copyFile(this.mesh.path("roots", ROOT_FILES[this.setup.issuer]), this.path("tls/ca.crt"));
+    return this.listed();
+  }
+
+  /** Returns the options of `fleet provision`, once the device has its key. */
+  protected listed(): Promise<string[]> {
     return this.withoutKey("est");
   }
 
@@ -55,14 +60,25 @@ export class EstDevice extends StockDevice {
     await this.write("tls/tls.crt", [own, issuer].join(""));
   }
 
+  /** The inventory can have the certificate of an RSA key, whose device then needs no further command. */
+  get #isListedByCertificate(): boolean {
+    return this.setup.key === "RSA key" && this.setup.enrolment === "factory certificate";
+  }
+
+  async #factoryCertificate(): Promise<string> {
+    const text = await generate("self-signed", this.credentials.key, this.path("template"), { cn: this.name });
+    return this.write("factory.pem", text);
+  }
+
+  protected override async listed(): Promise<string[]> {
+    return this.#isListedByCertificate ? [`--inventory=${await this.#factoryCertificate()}`] : super.listed();
+  }
+
   async enrol(): Promise<void> {
     if (this.setup.enrolment === "EST code") return this.#certify("simpleenroll", { password: await this.newCode() });
     const { key } = this.credentials;
-    const chain = await this.write(
-      "factory.pem",
-      await generate("self-signed", key, this.path("template"), { cn: this.name }),
-    );
-    await this.byRegistrar(`fleet factory-keys ${this.name} --certificates`, chain);
+    const chain = await this.#factoryCertificate();
+    if (!this.#isListedByCertificate) await this.byRegistrar(`fleet factory-keys ${this.name} --certificates`, chain);
     await this.#certify("simpleenroll", { own: { key, chain } });
   }
 

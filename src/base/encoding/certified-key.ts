@@ -50,7 +50,7 @@ export function expectDeviceKey(key: CertifiedKey): DeviceKey {
   const name = key.type === "rsa" ? "RSA" : "P-384";
   throw new Refusal("wrong-kind", `the public key has the type ${name}; expected Ed25519 or P-256`, {
     advice:
-      "Use a P-256 or Ed25519 key. Others are certified only by ACME, and by EST with a one-time code, a factory certificate (`fleet factory-keys --certificates`) or a renewal.",
+      "Use a P-256 or Ed25519 key. Others are certified only by ACME, and by EST with a one-time code, a certificate in the list of `fleet provision --inventory` or a renewal.",
   });
 }
 

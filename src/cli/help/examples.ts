@@ -68,6 +68,7 @@ export const EXAMPLES: readonly string[] = [
   "fleet init --mesh mesh.json",
   "fleet init --scope grp:plant --indexes 10000",
   "fleet provision lamps --identity-keys 100 --scope grp:plant",
+  "fleet provision moved --inventory issued.pem --former-ca former-ca.pem --scope grp:plant",
   "fleet inventory lamps lamps.xlsx --column serial=S/N",
   "fleet register lamps --quota 8",
   "fleet append more-lamps --fleet 1",

@@ -51,7 +51,7 @@ async function commonName(context: CommandContext, options: CommonNameOptions, f
       context.print(
         { fleet: fleetId, pattern, devices: names.size, until, missed: settings?.missed ?? [], settings },
         [
-          `common name  ${visibleText(pattern ?? "the default, below swarm.internal")}`,
+          `common name  ${visibleText(pattern ?? `${first ? "that of a former CA, or else " : ""}the default, below swarm.internal`)}`,
           ...(first === undefined
             ? []
             : [`devices      ${names.size}, each from its next certificate on; device ${first[0]} is ${first[1]}`]),

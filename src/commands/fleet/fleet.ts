@@ -3,7 +3,8 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { needsAgent } from "../../fleet/agent-need.js";
-import { openBatchFolder } from "../../fleet/batch-folder.js";
+import { decodeRecord, openBatchFolder } from "../../fleet/batch-folder.js";
+import { isTlsOnly } from "../../fleet/tls-only-keys.js";
 import { writeProvisioning } from "../../fleet/factory.js";
 import { withLedger } from "../../committee/client/ledger.js";
 import { MAXIMUM_SCOPES } from "../../operator/proposals/kinds/grant.js";
@@ -187,13 +188,11 @@ async function exportDevices(
         });
       }
       const positions = indexes.map((index) => index - base);
-      await writeProvisioning(
-        batch.file,
-        await batch.records(),
-        batch.facts,
-        await provisioningContext(ledger),
-        positions,
-      );
+      const records = await batch.records();
+      const tlsOnly = positions.find((position) => isTlsOnly(decodeRecord(records, position).key));
+      if (tlsOnly !== undefined)
+        throw needsAgent("provisioning files", `device ${base + tlsOnly}`, "an RSA or P-384 key");
+      await writeProvisioning(batch.file, records, batch.facts, await provisioningContext(ledger), positions);
       const files = positions.map((position) => batch.file("devices", String(position), "provisioning.json"));
       context.print({ files }, files.join("\n"));
     }),

@@ -7,7 +7,9 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { collectGarbage } from "../../base/runtime/memory.js";
 import { LIFETIMES, parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { readPassphrase } from "../../base/runtime/passphrase.js";
-import { type CommandContext, action } from "../../terminal/command.js";
+import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import { decodeText } from "../../base/statements/text.js";
+import { MAXIMUM_FORMER_CA_BYTES } from "../../fleet/former-ca/authorities.js";
 import { withSession } from "../shared/sessions.js";
 import { JOIN_METHOD_BITS, type JoinMethod } from "../../ca/client/provisioning/provisioning.js";
 import { NEW_BATCH_ROLES } from "../../fleet/inventory/import.js";
@@ -25,8 +27,12 @@ export function registerProvision(group: Command): void {
     .addOption(
       new Option(
         "--inventory <file>",
-        "the factory's list of the devices, with or without their public keys: CSV, xlsx or PEM",
+        "the list of the devices, with or without their public keys or certificates: CSV, xlsx or PEM",
       ).conflicts(["identityKeys", "preSharedKeys", "publicKeys", "csr"]),
+    )
+    .option(
+      "--former-ca <file>",
+      "certificates and CRLs, in PEM, of the CA that issued those in --inventory: leaves out revoked and expired ones, and keeps common names",
     )
     .addOption(
       new Option("--join <method>", "how the devices of --inventory join; by default identity-key").choices(
@@ -66,6 +72,7 @@ export function registerProvision(group: Command): void {
 
 interface ProvisionOptions extends ListFlags {
   readonly inventory?: string;
+  readonly formerCa?: string;
   readonly join?: JoinMethod;
   readonly firstBoot?: FirstBootClient;
   readonly identityKeys: string;
@@ -81,14 +88,17 @@ interface ProvisionOptions extends ListFlags {
 }
 
 async function provision(context: CommandContext, options: ProvisionOptions, name = ""): Promise<void> {
-  const plan = await planBatch(await requestOf(options, name));
+  const ownFolder = options.formerCa === undefined ? undefined : context.dataFolder("registrar");
+  const plan = await planBatch(await requestOf(options, name), ownFolder);
   const { count: total, list, order } = plan;
   const { firstBoot, lastingNames } = order;
   const shown = list && describeList(list);
+  const { leftOut, tlsOnlyKeys = 0 } = list ?? {};
   const isGenerated = list !== undefined && !order.lots.some((lot) => "publicKeys" in lot);
   for (const warning of plan.warnings) warn(context, warning);
   const listLines = [
     ...(shown?.lines ?? []),
+    ...(leftOut ? [`keys         ${total} of the former CA's certificates; none is generated`] : []),
     ...(firstBoot ? ["keys         made at first boot; after the registration, `fleet code` issues the codes"] : []),
     ...(isGenerated
       ? [`keys         generated here: ${options.join === "pre-shared-key" ? "pre-shared" : options.keyType}`]
@@ -96,7 +106,7 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
   ];
   if (options.dryRun === true) {
     const text = [...listLines, `devices      ${total}; nothing was stored (--dry-run)`].join("\n");
-    return context.print({ batch: name, count: total, inventory: shown?.value }, text);
+    return context.print({ batch: name, count: total, inventory: shown?.value, leftOut }, text);
   }
   // Free the list parser's tables before passphrase hashing allocates its 134 MB.
   if (total > LARGE_BATCH) collectGarbage();
@@ -108,13 +118,17 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
     provisionPlanned(session, plan, devicePassphrase),
   );
   const { base, count, manifestRoot, folder, shardRoots, isGranted } = result;
+  const deliveries =
+    tlsOnlyKeys === 0
+      ? "; the delivery of each device is in devices/<position>"
+      : `; ${tlsOnlyKeys} devices have RSA or P-384 keys and need EST, and \`fleet export\` writes deliveries for the others`;
   context.print(
-    { ...result, inventory: shown?.value },
+    { ...result, inventory: shown?.value, leftOut },
     [
       ...listLines,
       `devices      ${base} to ${base + count - 1}`,
       `manifest     ${manifestRoot}`,
-      `folder       ${folder}${firstBoot ? "" : "; the delivery of each device is in devices/<position>"}`,
+      `folder       ${folder}${firstBoot ? "" : deliveries}`,
       `first start  devices look for the mesh at today's validators${lastingNames ? ` and at ${lastingNames.join(", ")}` : "; for long storage, add a DNS name with --lasting-name"}`,
       firstBoot
         ? "shards       each device requests its shard root at its first use"
@@ -142,6 +156,9 @@ async function requestOf(options: ProvisionOptions, batch: string): Promise<Prov
     lastingNames: options.lastingName,
     keyType: keyTypeOf(options.keyType),
     ...reading,
+    ...(options.formerCa !== undefined && {
+      formerCa: decodeText(await readInput(options.formerCa, MAXIMUM_FORMER_CA_BYTES)),
+    }),
     ...(options.column !== undefined && { columns }),
   };
   if (inventory !== undefined) return { ...terms, inventory: await listSourceOf(inventory) };

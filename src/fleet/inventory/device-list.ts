@@ -22,6 +22,8 @@ const MAXIMUM_PROBLEMS = 10;
 
 export interface ListOptions extends RowOptions {
   readonly columns?: ColumnChoices | undefined;
+  /** Decides whether a valid row becomes a device. The caller reports the others, even if none remains. */
+  readonly admits?: ((device: ListedDevice, place: string) => boolean) | undefined;
 }
 
 /** How a list was read. */
@@ -73,14 +75,22 @@ export async function readDeviceList(
     rate: (rows) => rateAsDevices(rows, givenHeadings(choices)),
     isAscii: wanted.length === 1,
     begin(format) {
-      const begun = (list = new DeviceList({ path: source.path, format, wanted, choices, take, places }));
+      const begun = (list = new DeviceList({
+        path: source.path,
+        format,
+        wanted,
+        choices,
+        take,
+        places,
+        admits: options.admits,
+      }));
       return (row) => begun.add(row);
     },
   });
   return (list as DeviceList).end();
 }
 
-interface ListRequest {
+interface ListRequest extends Pick<ListOptions, "admits"> {
   readonly path: string;
   readonly format: ListFormat;
   readonly wanted: readonly Role[];
@@ -96,6 +106,7 @@ class DeviceList {
   readonly #keys: Partial<Record<FoundKey["form"], number>> = {};
   #table: DeviceTable | undefined;
   #devices = 0;
+  #leftOut = 0;
   #characters = 0;
 
   constructor(order: ListRequest) {
@@ -111,7 +122,7 @@ class DeviceList {
   end(): ListReading {
     const table = this.#table ?? (this.#sample.length > 0 ? this.#begin() : undefined);
     if (this.#problems.length > 0) throw this.#refusal("");
-    if (table === undefined || this.#devices === 0) {
+    if (table === undefined || this.#devices + this.#leftOut === 0) {
       throw new ListProblem(
         `it contains no ${this.#order.wanted.length === 1 ? "key" : "device"}`,
         "Export the list again.",
@@ -137,7 +148,7 @@ class DeviceList {
   }
 
   #read(table: DeviceTable, row: Row): void {
-    const { places, take } = this.#order;
+    const { places, take, admits } = this.#order;
     const number = places.lines.push(row.line) - 1;
     // Count empty cells too: they take no bytes in a workbook, so the file size does not limit them.
     for (const cell of row.cells) this.#characters += cell.length + 1;
@@ -145,6 +156,7 @@ class DeviceList {
     try {
       const device = table.read(row);
       if (device === undefined) return void places.lines.pop();
+      if (admits?.(device, places.of(number)) === false) return void this.#leftOut++;
       this.#expectUnique(device, number);
       take(device);
       if (device.found) this.#keys[device.found.form] = (this.#keys[device.found.form] ?? 0) + 1;

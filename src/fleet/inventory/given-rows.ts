@@ -3,7 +3,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quotedText } from "../../base/statements/text.js";
 import { namesSecret } from "./headings.js";
 import { InventoryWriter } from "./inventory-file.js";
-import { readKeyCell } from "./key-cell.js";
+import { manifestKeyIn, readKeyCell } from "./key-cell.js";
 import { comparable, macAddressOf } from "./labels.js";
 import { ListProblem, MAXIMUM_COLUMNS, MAXIMUM_ROW_LENGTH, cleanCell } from "./list-source.js";
 import { NumbersByValue, PackedKeys } from "./packed.js";
@@ -49,7 +49,7 @@ export function importRows(rows: readonly DeviceRow[]): { readonly keys: PackedK
       expectUnique("MAC address", "mac", comparable("mac", cells[1]));
       if ((row.key === undefined) !== (rows[0]?.key === undefined))
         throw new ListProblem("differs from the first in having a key", "Give a key for all devices, or for none.");
-      const key = row.key === undefined ? undefined : readKeyCell(textOf(row.key, "key")).key;
+      const key = row.key === undefined ? undefined : manifestKeyIn(readKeyCell(textOf(row.key, "key")));
       expectUnique("key", "key", key?.bytes);
       if (key !== undefined) keys.push(key);
       writer.add(cells);

@@ -1,17 +1,21 @@
 /** Turns a factory's list into an inventory: for a new batch, or for one that exists. */
+import { isDeviceKey } from "../../base/encoding/certified-key.js";
 import * as v from "../../base/encoding/schema.js";
 import { writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quotedText } from "../../base/statements/text.js";
-import { type BatchFolder, decodeRecord } from "../batch-folder.js";
+import type { BatchFolder } from "../batch-folder.js";
+import { type FormerCa, type LeftOut, commonNameOf, selectDevices } from "../former-ca/selection.js";
 import type { SerialNumbers } from "../serial-file.js";
+import { lookupBytes } from "../tls-only-keys.js";
 import { type ListOptions, type ListReading, readDeviceList } from "./device-list.js";
 import type { ListedDevice } from "./device-table.js";
 import { ROLES, type Role } from "./headings.js";
 import { INVENTORY_FILE, type InventoryRow, InventoryWriter } from "./inventory-file.js";
-import { comparable } from "./labels.js";
+import { hasExpired } from "./key-cell.js";
+import { FORMER_NAME, LABELS, comparable } from "./labels.js";
 import { ListProblem, type ListSource } from "./list-source.js";
-import { NumbersByValue, PackedKeys } from "./packed.js";
+import { NumbersByValue, PackedKeys, visitKeys } from "./packed.js";
 
 export const NEW_BATCH_ROLES: readonly Role[] = ROLES.filter((role) => role !== "index");
 /** Number of rows shown after an import, so that the user notices a wrong column or encoding. */
@@ -25,21 +29,54 @@ export interface ImportedList {
   readonly inventory: Uint8Array;
 }
 
+export interface NewList extends ImportedList {
+  /** Empty if the list has none. */
+  readonly keys: PackedKeys;
+  /** Number of devices with RSA or P-384 keys. */
+  readonly tlsOnlyKeys: number;
+  /** Number of devices whose certificates have ended; always 0 with a former CA. */
+  readonly expired: number;
+  /** With a former CA, the certificates that have become no devices. */
+  readonly leftOut: readonly LeftOut[] | undefined;
+}
+
+export interface NewListOptions extends ListOptions {
+  /** Selects the devices in good standing, and stores their common names. */
+  readonly formerCa?: FormerCa | undefined;
+  /** Seconds since 1970. */
+  readonly now?: number;
+}
+
 /**
- * Reads the list of a new batch; `keys` is empty if it has none.
- * @throws SwarmkeepError `bad-inventory`, `repeated-public-key`
+ * Reads the list of a new batch.
+ * @throws SwarmkeepError `bad-inventory`, `repeated-public-key`, `bad-former-ca`
  */
-export async function importInventory(
-  source: ListSource,
-  options: ListOptions = {},
-): Promise<ImportedList & { readonly keys: PackedKeys }> {
+export async function importInventory(source: ListSource, options: NewListOptions = {}): Promise<NewList> {
+  const { formerCa, now = Date.now() / 1000 } = options;
   const [keys, writer, examples] = [new PackedKeys(), new InventoryWriter(), [] as InventoryRow[]];
-  const reading = await readDeviceList(source, NEW_BATCH_ROLES, options, ({ found, row }) => {
-    if (found !== undefined) keys.push(found.key);
-    if (examples.length < EXAMPLES) examples.push(row);
-    writer.add(row);
-  }).catch((error: unknown) => Promise.reject(badInventory(source, error)));
-  return { reading, examples, keys, inventory: writer.finish(reading.kept) };
+  let [tlsOnlyKeys, expired] = [0, 0];
+  try {
+    const selection = formerCa && (await selectDevices(source, NEW_BATCH_ROLES, options, formerCa, now));
+    const reading = await readDeviceList(
+      source,
+      NEW_BATCH_ROLES,
+      { ...options, admits: selection?.admits },
+      (device) => {
+        const { found, row } = device;
+        if (found !== undefined) {
+          keys.push(found.key);
+          tlsOnlyKeys += Number(!isDeviceKey(found.key));
+          expired += Number(hasExpired(found, now));
+        }
+        if (examples.length < EXAMPLES) examples.push(row);
+        writer.add(selection ? row.toSpliced(LABELS.length, 0, commonNameOf(device)) : row);
+      },
+    );
+    const inventory = writer.finish(selection ? [FORMER_NAME, ...reading.kept] : reading.kept);
+    return { reading, examples, keys, inventory, tlsOnlyKeys, expired, leftOut: selection?.leftOut };
+  } catch (error) {
+    throw badInventory(source, error);
+  }
 }
 
 export interface MatchedList extends ImportedList {
@@ -59,7 +96,8 @@ export async function matchInventory(
   options: ListOptions = {},
 ): Promise<MatchedList> {
   const { base, count } = batch.facts;
-  const positions = await positionsOfKeys(batch);
+  const positions = new NumbersByValue();
+  await visitKeys(batch, (key, position) => positions.claim("key", key, position));
   const [writer, examples] = [new InventoryWriter(), [] as InventoryRow[]];
   /** Out-of-order rows as JSON, buffered by position until the earlier rows are written. */
   const waiting = new Map<number, string>();
@@ -74,7 +112,7 @@ export async function matchInventory(
   const positionOf = ({ found, index }: ListedDevice): number => {
     matchedBy = found !== undefined ? "key" : index !== undefined ? "index" : "order";
     if (found !== undefined) {
-      const position = positions.get("key", found.key.bytes);
+      const position = positions.get("key", lookupBytes(found.key));
       if (position !== undefined) return position;
       throw new ListProblem("has a key of no device of this batch", "Choose the batch that was made from this list.");
     }
@@ -107,16 +145,6 @@ export async function matchInventory(
   } catch (error) {
     throw badInventory(source, error);
   }
-}
-
-async function positionsOfKeys(batch: BatchFolder): Promise<NumbersByValue> {
-  const positions = new NumbersByValue();
-  for (let from = 0; from < batch.facts.count; from += 4_096) {
-    const count = Math.min(4_096, batch.facts.count - from);
-    const records = await batch.someRecords(from, count);
-    for (let i = 0; i < count; i++) positions.claim("key", decodeRecord(records, i).key.bytes, from + i);
-  }
-  return positions;
 }
 
 function expectSerial(listed: string, registered: string | undefined, index: number): void {

@@ -4,7 +4,7 @@ import { ECDH, createPublicKey } from "node:crypto";
 import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { isEd25519Key } from "../../base/crypto/points.js";
-import { type CertifiedKey, expectDeviceKey, readTlsOnlyKey } from "../../base/encoding/certified-key.js";
+import { type CertifiedKey, expectDeviceKey, isDeviceKey, readTlsOnlyKey } from "../../base/encoding/certified-key.js";
 import type { DeviceKey } from "../../base/encoding/cose-key.js";
 import { DER, DerReader, derOid, readSequence } from "../../base/encoding/der.js";
 import { type PemBlock, parsePem } from "../../base/encoding/pem.js";
@@ -18,12 +18,15 @@ import { REQUEST_LABELS, verifyCertificateRequest } from "../../ca/core/x509/pkc
 import { deviceKeyOf } from "../../ca/client/provisioning/identity.js";
 import { ListProblem, cleanCell } from "./list-source.js";
 
-export interface FoundKey<Key = DeviceKey> {
-  readonly key: Key;
+export interface FoundKey {
+  readonly key: CertifiedKey;
   readonly form: "point" | "public key" | "request" | "certificate";
   /** The DER subject and issuer, if the key came from a request or certificate. */
   readonly subject?: Uint8Array;
   readonly issuer?: Uint8Array;
+  /** A certificate as a whole, and its field Validity. */
+  readonly der?: Uint8Array;
+  readonly validity?: Uint8Array;
 }
 
 /** A long number that a spreadsheet has cut to 15 digits or fewer. */
@@ -61,16 +64,17 @@ function withoutSpaces(cell: string): string {
 export function bytesIn(cell: string): Uint8Array {
   const text = withoutSpaces(cell);
   const digits = HEX.exec(text)?.[1];
-  return digits === undefined ? Buffer.from(text, "base64") : Buffer.from(digits, "hex");
+  return digits === undefined ? Buffer.from(text, "base64") : hexToBytes(digits.slice(digits.length % 2));
 }
 
 export const isP256X = (bytes: Uint8Array): boolean =>
   bytes.length === 32 && p256Key(Uint8Array.of(2, ...bytes)) !== undefined;
 
-/** Returns undefined if the cell has no valid key. */
+/** Returns undefined if the cell has no valid Ed25519 or P-256 key. */
 export function keyIn(cell: string): FoundKey | undefined {
   try {
-    return looksLikeKey(cell) ? readKeyCell(cell) : undefined;
+    const found = looksLikeKey(cell) ? readKeyCell(cell) : undefined;
+    return found && isDeviceKey(found.key) ? found : undefined;
   } catch (error) {
     if (error instanceof ListProblem) return undefined;
     throw error;
@@ -138,14 +142,19 @@ function p256Key(point: Uint8Array): DeviceKey | undefined {
   }
 }
 
-function ofDevice(found: FoundKey<CertifiedKey>): FoundKey {
-  const key = reading(() => expectDeviceKey(found.key));
+/** Returns the key if a manifest can hold it. @throws ListProblem */
+export const manifestKeyIn = ({ key }: FoundKey): DeviceKey => reading(() => expectDeviceKey(key));
+
+/** Only a certificate may have an RSA or P-384 key, since its device can enrol with that certificate. */
+function ofDevice(found: FoundKey): FoundKey {
+  if (found.form === "certificate" && !isDeviceKey(found.key)) return found;
+  const key = manifestKeyIn(found);
   if (key.type === KEY_TYPE.p256 || isEd25519Key(key.bytes)) return { ...found, key };
   throw new ListProblem(`has a ${found.form} whose key is not a point of Ed25519`);
 }
 
-/** Reads the key in a PEM block. Unlike `readKeyCell`, also accepts P-384 and RSA. @throws ListProblem */
-export function readKeyBlock({ label, der }: PemBlock): FoundKey<CertifiedKey> {
+/** Reads the key in a PEM block. Unlike `readKeyCell`, accepts P-384 and RSA in every form. @throws ListProblem */
+export function readKeyBlock({ label, der }: PemBlock): FoundKey {
   if (PEM_LABELS.includes(label)) return readKeyObject(der);
   const advice = label.includes("PRIVATE") ? ONLY_PUBLIC : undefined;
   throw new ListProblem(`is a ${quotedText(label)}; expected PUBLIC KEY, CERTIFICATE REQUEST or CERTIFICATE`, advice);
@@ -154,7 +163,7 @@ export function readKeyBlock({ label, der }: PemBlock): FoundKey<CertifiedKey> {
 /**
  * Verifies a request's signature. A certificate only carries a key and names: its issuer and its dates are not checked.
  */
-function readKeyObject(der: Uint8Array): FoundKey<CertifiedKey> {
+function readKeyObject(der: Uint8Array): FoundKey {
   return reading(() => {
     const outer = readSequence(der, "DER", "object");
     if (outer.has(DER.integer)) throw new ListProblem("has a private key", ONLY_PUBLIC);
@@ -169,9 +178,9 @@ function readKeyObject(der: Uint8Array): FoundKey<CertifiedKey> {
       return { key, subject, form: "request" };
     }
     const issuer = inner.whole(DER.sequence);
-    inner.whole(DER.sequence);
+    const validity = inner.whole(DER.sequence);
     const subject = inner.whole(DER.sequence);
-    return { key: readCertifiedKey(inner), subject, issuer, form: "certificate" };
+    return { key: readCertifiedKey(inner), subject, issuer, der, validity, form: "certificate" };
   });
 }
 
@@ -197,6 +206,19 @@ function reading<Value>(read: () => Value): Value {
       `has an unusable key: ${error.message}`,
       error instanceof SwarmkeepError ? error.advice : undefined,
     );
+  }
+}
+
+/** Whether a key came from a certificate that has ended. Unreadable dates, which some factories write, count as valid. */
+export function hasExpired({ validity }: FoundKey, now: number): boolean {
+  if (validity === undefined) return false;
+  try {
+    const times = readSequence(validity, "certificate", "validity");
+    times.any();
+    return times.time() < now;
+  } catch (error) {
+    if (error instanceof SwarmkeepError) return false;
+    throw error;
   }
 }
 

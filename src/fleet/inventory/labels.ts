@@ -3,6 +3,9 @@
 export const LABELS = ["serial", "mac", "name"] as const;
 export type Label = (typeof LABELS)[number];
 
+/** Heading of the column with the common names of a former CA. Only a batch that has moved in has it. */
+export const FORMER_NAME = "former common name";
+
 const PAIRS = /^[0-9a-f]{1,2}(?:([:\-. ])[0-9a-f]{1,2})(?:\1[0-9a-f]{1,2}){4}(?:(?:\1[0-9a-f]{1,2}){2})?$/;
 const GROUPS = /^(?:0x)?(?:[0-9a-f]{4}[:\-. ]?){2,3}[0-9a-f]{4}$|^[0-9a-f]{6}[:-][0-9a-f]{6}$/;
 

@@ -1,24 +1,51 @@
 /** Collections for millions of devices, as flat bytes: objects and strings would take five times the memory. */
 import { createHash } from "node:crypto";
 
-import type { DeviceKey } from "../../base/encoding/cose-key.js";
+import { type CertifiedKey, type DeviceKey, isDeviceKey } from "../../base/encoding/certified-key.js";
 import { KEY_TYPE } from "../../base/statements/cose.js";
+import { type BatchFolder, decodeRecord } from "../batch-folder.js";
+import { TLS_ONLY_KEY, lookupBytes, recordLookupBytes } from "../tls-only-keys.js";
 
 const KEYS_IN_PAGE = 4_096;
 const KEY_LENGTH = 33;
+const HASHED = 1;
 
-/** A list of keys. The first byte tells the type: a compressed P-256 point begins with 2 or 3. */
+/** Passes the bytes by which each key of a batch is found, with its position. */
+export async function visitKeys(
+  batch: BatchFolder,
+  visit: (key: Uint8Array, position: number) => unknown,
+): Promise<void> {
+  for (let from = 0; from < batch.facts.count; from += KEYS_IN_PAGE) {
+    const count = Math.min(KEYS_IN_PAGE, batch.facts.count - from);
+    const records = await batch.someRecords(from, count);
+    for (let i = 0; i < count; i++) visit(recordLookupBytes(decodeRecord(records, i)), from + i);
+  }
+}
+
+/**
+ * A list of keys. The first byte tells the type: 0 for Ed25519, 1 for the hash of an RSA or P-384 key, and 2 or 3 for
+ * a compressed P-256 point.
+ */
 export class PackedKeys {
   readonly #pages: Uint8Array[] = [];
   length = 0;
 
-  push({ bytes }: DeviceKey): void {
+  push(key: CertifiedKey): void {
     if (this.length % KEYS_IN_PAGE === 0) this.#pages.push(new Uint8Array(KEYS_IN_PAGE * KEY_LENGTH));
-    this.#slot(this.length++).set(bytes, KEY_LENGTH - bytes.length);
+    const [slot, bytes] = [this.#slot(this.length++), lookupBytes(key)];
+    if (!isDeviceKey(key)) slot[0] = HASHED;
+    slot.set(bytes, KEY_LENGTH - bytes.length);
+  }
+
+  /** Returns the hash of an RSA or P-384 key, for which `at` returns the manifest's placeholder. */
+  hashAt(position: number): Uint8Array | undefined {
+    const slot = this.#slot(position);
+    return slot[0] === HASHED ? slot.subarray(1) : undefined;
   }
 
   at(position: number): DeviceKey {
     const slot = this.#slot(position);
+    if (slot[0] === HASHED) return TLS_ONLY_KEY;
     return slot[0] === 0
       ? { type: KEY_TYPE.ed25519, bytes: slot.slice(1) }
       : { type: KEY_TYPE.p256, bytes: slot.slice() };

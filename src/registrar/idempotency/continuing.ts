@@ -83,7 +83,7 @@ async function provisionOnce(
   request: ProvisionRequest,
   attempt: Attempt<string>,
 ): Promise<ProvisionResult> {
-  const plan = await planBatch(request);
+  const plan = await planBatch(request, session.folder);
   const mark = await noted(attempt, async () => randomUUID());
   try {
     return await provisionPlanned(session, { ...plan, order: { ...plan.order, mark } }, request.devicePassphrase);

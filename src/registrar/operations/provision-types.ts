@@ -19,6 +19,11 @@ export interface ProvisionRequest {
   readonly devices?: readonly DeviceRow[] | undefined;
   /** A factory's list, in CSV, xlsx or PEM. */
   readonly inventory?: ListSource | undefined;
+  /**
+   * The certificates and CRLs, in PEM, of the CA that issued the certificates in `inventory`. Only devices in good
+   * standing move in, and they keep their common names. Warnings name the others.
+   */
+  readonly formerCa?: string | undefined;
   /** How the devices of `devices` or `inventory` join; by default `identity-key`. */
   readonly join?: JoinMethod | undefined;
   /** The devices of `devices` or `inventory` make their keys at first boot, and enrol with a code. */

@@ -5,7 +5,7 @@ import type { ProvisionRequest, ProvisionResult } from "./provision-types.js";
 
 /**
  * Creates a batch in the registrar's folder: keys, the manifest, and a delivery for each device. It sends nothing.
- * @throws SwarmkeepError `batch-exists`, `bad-name`, `bad-scope`, `bad-inventory`, `repeated-public-key`,
+ * @throws SwarmkeepError `batch-exists`, `bad-name`, `bad-scope`, `bad-inventory`, `bad-former-ca`, `repeated-public-key`,
  *   `bad-batch-size`, `conflicting-option`, `folder-locked`; errors of the ledger
  * @example
  * ```ts
@@ -16,5 +16,5 @@ import type { ProvisionRequest, ProvisionResult } from "./provision-types.js";
  * ```
  */
 export async function provision(session: RegistrarSession, request: ProvisionRequest): Promise<ProvisionResult> {
-  return provisionPlanned(session, await planBatch(request), request.devicePassphrase);
+  return provisionPlanned(session, await planBatch(request, session.folder), request.devicePassphrase);
 }

@@ -8,11 +8,11 @@ import { commandsFrom, wordsOf } from "../../../src/cli/help/help.js";
 import { wholeProgram } from "../../../src/cli/program.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type ByHand, follow } from "./follow.js";
-import { ON_FOUNDED_MESH, ON_ONE_MACHINE, TUTORIAL } from "./pages.js";
+import { MOVING_IN, ON_FOUNDED_MESH, ON_ONE_MACHINE, TUTORIAL } from "./pages.js";
 import { stepsOf } from "./steps.js";
 import { Terminal } from "./terminal.js";
 
-const PAGES = [TUTORIAL, ...ON_ONE_MACHINE, ...ON_FOUNDED_MESH];
+const PAGES = [TUTORIAL, ...ON_ONE_MACHINE, ...ON_FOUNDED_MESH, MOVING_IN];
 /** test/docs/pages.test.ts gives the commands of these to the program's parser. */
 const MOST_BLOCKS_NOT_RUN = 4;
 const text = (page: string): string => readFileSync(page, "utf8");

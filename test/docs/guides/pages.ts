@@ -15,5 +15,8 @@ export const ON_FOUNDED_MESH = [
   "docs/operate/recover.md",
 ] as const;
 
+/** Followed with the real Vault and mosquitto by test/e2e/common-names.test.ts. */
+export const MOVING_IN = "docs/other-software/move-in.md";
+
 /** This section needs a mesh of an older version, and is followed by test/e2e/upgrade-guide.soak.ts instead. */
 export const ON_STORED_UP = { page: "docs/operate/upgrade.md", section: "The mesh of `up`" } as const;

@@ -14,6 +14,7 @@ import { Wallet } from "ethers";
 
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
 import type { DeviceKey } from "../../../src/base/encoding/cose-key.js";
+import { hashOfKey } from "../../../src/ca/core/enrolment-codes.js";
 import { giveFactoryKeys, keysOfCertificates } from "../../../src/fleet/factory-keys.js";
 import { applierTo, registerFleet, transferFleet } from "../../ledger/support/events.js";
 import { CERTIFIES } from "../../../src/ca/core/names/factory-keys.js";
@@ -219,7 +220,7 @@ describe("keys of EST clients", () => {
         const give = (seconds: number, base: number, choice: object) => {
           const batch = { facts: { base, count: 1, deviceClass: 0, scope: SCOPE } } as never;
           const clock = mock.method(Date, "now", () => seconds * 1000).mock;
-          const order = { batch, fleetId: 1, keyOf: () => key, ...choice };
+          const order = { batch, fleetId: 1, keyOf: () => hashOfKey(key), ...choice };
           return giveFactoryKeys(ledger as never, validators as never, registrar, order).finally(() => clock.restore());
         };
         await give(NOW, BASE, {});
@@ -308,7 +309,7 @@ describe("keys of EST clients", () => {
 
       it("is assigned to a device by its serial number", async () => {
         const { cert } = await factory("rsa");
-        expect(keysOfCertificates(cert, new Map([["A7", 9]]))(9)).to.deep.equal(await keyOf("rsa"));
+        expect(keysOfCertificates(cert, new Map([["A7", 9]]))(9)).to.deep.equal(hashOfKey(await keyOf("rsa")));
         expect(() => keysOfCertificates(cert, new Map())).to.throw('block 1 has the serial number "A7"');
         expect(() => keysOfCertificates(cert + cert, new Map([["A7", 9]]))).to.throw("block 2 repeats");
       });

@@ -13,6 +13,7 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import { readIfPresent } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { decodeRecord, deliveryPath, manifestOf, openBatchFolder } from "../../../fleet/batch-folder.js";
+import { isTlsOnly } from "../../../fleet/tls-only-keys.js";
 import type { Batch } from "../../../ledger/projection.js";
 import { batchesOfFleet } from "../../../committee/client/mesh-state.js";
 import type { ShardContext } from "../../keys/derivation.js";
@@ -93,7 +94,8 @@ export async function rootRecipients(
   }
   return (device) => {
     const part = parts.find(({ first, end }) => device >= first && device < end);
-    return part && decodeRecord(part.records, device - part.base).key;
+    const key = part && decodeRecord(part.records, device - part.base).key;
+    return key && isTlsOnly(key) ? undefined : key;
   };
 }
 
