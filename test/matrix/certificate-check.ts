@@ -14,7 +14,7 @@ const SLACK_SECONDS = 900;
 const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo) / 1000;
 
 export async function checkCertificate(device: Device): Promise<void> {
-  const { setup, publicKey, ownName } = device;
+  const { setup, publicKey, ownName, listed } = device;
   const [own, issuer = own] = await certificatesIn(device.credentials.chain);
   expect(own.publicKey.asymmetricKeyType, "key").to.equal(KEY_TYPES[setup.key]);
   expect(publicKey?.equals(own.publicKey), "certifies the device's key").not.to.equal(false);
@@ -23,6 +23,10 @@ export async function checkCertificate(device: Device): Promise<void> {
   if (ownName !== undefined) {
     expect(own.subjectAltName, "names").to.include(`DNS:${ownName}`);
     if (setup.enrolment !== "ACME") expect(own.subject, "subject").to.include(`CN=${ownName}`);
+  }
+  if (listed !== undefined) {
+    const found = { host: own.checkHost(listed.host), address: own.checkIP(listed.address) };
+    expect(found, "names from the inventory").to.deep.equal(listed);
   }
 
   expect(endOf(own), "ends no later than its issuer").to.be.at.most(endOf(issuer));

@@ -19,6 +19,9 @@ export async function certificatesIn(path: string): Promise<[X509Certificate, ..
   return parsePem(await readFile(path, "utf8")).map(({ der }) => new X509Certificate(der)) as [X509Certificate];
 }
 
+/** Returns the first two bytes of the addresses that a registrar is granted. */
+export const networkOf = (registrar: string): string => (registrar === "registrar" ? "10.1" : "10.2");
+
 export abstract class Device {
   readonly mesh: Mesh;
   readonly setup: Setup;
@@ -31,6 +34,8 @@ export abstract class Device {
   publicKey: KeyObject | undefined;
   /** The name that its certificates have to have in its registrar's domain. */
   ownName: string | undefined;
+  /** The host name and the address that its certificates have to have from the inventory. */
+  listed: { readonly host: string; readonly address: string } | undefined;
   hasPolicy = false;
   /** The pin of its client of custody, if that cannot read the device's key. */
   custodyClient: string | undefined;
@@ -117,7 +122,13 @@ export abstract class Device {
   }
 
   async rename(domain: string): Promise<void> {
-    await this.byRegistrar(`fleet host-names ${this.fleet} --pattern d{index}.${domain}`);
+    const [host, address] = [`h${this.index}.${domain}`, `${networkOf(this.registrar)}.${this.index >> 8}.1`];
+    const list = await this.write("hosts.csv", `serial,FQDN,IP\n${this.name},${host},${address}\n`);
+    await this.byRegistrar(`fleet inventory ${this.name} --replace`, list);
+    await this.byRegistrar(
+      `fleet host-names ${this.fleet} --pattern d{index}.${domain} --name-column FQDN --address-column IP`,
+    );
+    this.listed = { host, address };
     await this.byRegistrar(`fleet common-name ${this.fleet} --pattern d{index}.${domain}`);
     this.ownName = `d${this.index}.${domain}`;
   }

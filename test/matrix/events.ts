@@ -9,7 +9,7 @@ import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { weightedCandidates } from "../../src/operator/validators/seats.js";
 import { endEpoch } from "../e2e/epochs.js";
 import { type Case, hasAgent } from "./choices.js";
-import { type Device, certificatesIn } from "./device.js";
+import { type Device, certificatesIn, networkOf } from "./device.js";
 import { GRANT, type Mesh } from "./mesh.js";
 import { PARTS, setPolicy, verifyRecord } from "./parts.js";
 import { type Verifier } from "./verifiers.js";
@@ -52,16 +52,17 @@ async function expectHeld(what: string, attempt: Promise<unknown>): Promise<void
 }
 
 const domainOf = (registrar: string): string => `${registrar}.test`;
+const spacesOf = (registrar: string): string[] => [domainOf(registrar), `${networkOf(registrar)}.0.0/16`];
 
 async function grantDomains({ mesh, verifier }: Stage, devices: readonly Device[]): Promise<void> {
   const registrars = [...new Set(devices.map((one) => one.registrar))];
   if (registrars.length === 0) return;
-  await mesh.as("founder", "mesh names permit", ...registrars.map(domainOf));
+  await mesh.as("founder", "mesh names permit", ...registrars.flatMap(spacesOf));
   await mesh.settle();
   for (const one of registrars)
     await mesh.decide(
       "mesh grant",
-      `--registrar ${await mesh.accountOf(one)} --domain ${domainOf(one)} --lifetime 800d`,
+      `--registrar ${await mesh.accountOf(one)} --domain ${spacesOf(one).join(" ")} --lifetime 800d`,
     );
   await mesh.untilNextHead();
   await mesh.until("the verifier's ca.crt permits the names", async () => {
