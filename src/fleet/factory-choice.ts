@@ -5,7 +5,6 @@
  */
 import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { hashOfKey } from "../ca/core/enrolment-codes.js";
 import { type BatchFolder, MAXIMUM_BATCH } from "./batch-folder.js";
 import type { FactoryKeyOptions } from "./factory-keys.js";
 
@@ -28,9 +27,9 @@ export async function storeFactoryChoice({ batch, keyOf, anyKey, needsLabel }: F
   const content = earlier?.length === lengthOf(batch) ? earlier : new Uint8Array(lengthOf(batch));
   let isWithdrawn = true;
   for (let position = 0; position < batch.facts.count; position++) {
-    const key = keyOf(batch.facts.base + position);
-    if (key === undefined) continue;
-    content.set(hashOfKey(key), 1 + HASH_LENGTH * position);
+    const keyHash = keyOf(batch.facts.base + position);
+    if (keyHash === undefined) continue;
+    content.set(keyHash, 1 + HASH_LENGTH * position);
     isWithdrawn = false;
   }
   content[0] = (anyKey ? FLAG.anyKey : 0) | (needsLabel ? FLAG.needsLabel : 0) | (isWithdrawn ? FLAG.isWithdrawn : 0);

@@ -26,10 +26,11 @@ const ANY_ROOT = `0x${"11".repeat(32)}`;
 export async function expectWayPermitted(
   ledger: MeshLedger,
   { fleetId, batch }: Predecessor,
-  { credential }: Way,
+  { credential, lot }: Way,
 ): Promise<void> {
+  const isTlsOnly = "publicKeys" in lot && lot.publicKeys.hashAt?.(0) !== undefined;
   const { firstBoot } = batch.facts;
-  const isByEst = firstBoot === "est" || (credential?.kind === "code" && firstBoot !== "agent");
+  const isByEst = isTlsOnly || firstBoot === "est" || (credential?.kind === "code" && firstBoot !== "agent");
   if (!isByEst && credential?.kind !== "acme") return;
   const policy = await policyOf(ledger, fleetId);
   await expectX509(ledger, policy);

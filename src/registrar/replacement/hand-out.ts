@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { hashOfKey } from "../../ca/core/enrolment-codes.js";
 import { makeAcmeCredential } from "../../fleet/acme-credential.js";
 import { type BatchFolder, FIRST_BOOT_FILE, deliveryPath } from "../../fleet/batch-folder.js";
 import { giveCode } from "../../fleet/enrolment-code.js";
@@ -73,7 +74,7 @@ async function listFactoryKey(
   if (key === undefined || !permitsCsr(await policyOf(ledger, fleetId))) return {};
   const isListed = key.form === "certificate" || (batch.facts.hasFactoryKeys === true && !factory.isWithdrawn);
   const { anyKey, needsLabel } = factory;
-  const order = { batch, fleetId, anyKey, needsLabel, keyOf: () => (isListed ? key.key : undefined) };
+  const order = { batch, fleetId, anyKey, needsLabel, keyOf: () => (isListed ? hashOfKey(key.key) : undefined) };
   await storeFactoryChoice(order);
   if (!isListed) return {};
   try {

@@ -2,11 +2,11 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { hashOfKey } from "../../ca/core/enrolment-codes.js";
 import { type BatchFolder, decodeRecord, openBatchFolder } from "../../fleet/batch-folder.js";
 import { type FactoryChoice, factoryChoiceOf } from "../../fleet/factory-choice.js";
 import { type Inventory, type InventoryDevice, openInventory } from "../../fleet/inventory/inventory.js";
 import { revokedAlready } from "../../fleet/revocation.js";
+import { listedKeyHash } from "../../fleet/tls-only-keys.js";
 import { batchPath } from "../batches.js";
 import type { Connection } from "../connections.js";
 import { findDevices } from "../devices.js";
@@ -62,7 +62,7 @@ async function predecessorAt(turn: RegistrarSession, inventory: Inventory, index
 }
 
 export async function listedHashOf(batch: BatchFolder, index: number): Promise<string> {
-  return bytesToHex(hashOfKey(decodeRecord(await batch.someRecords(index - batch.facts.base, 1), 0).key));
+  return bytesToHex(listedKeyHash(decodeRecord(await batch.someRecords(index - batch.facts.base, 1), 0)));
 }
 
 /**

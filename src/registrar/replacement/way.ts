@@ -1,7 +1,6 @@
 /** Derives from a device and a request how the successor gets its key and enrols. */
 import { existsSync } from "node:fs";
 
-import { type CertifiedKey, expectDeviceKey } from "../../base/encoding/certified-key.js";
 import { parsePem } from "../../base/encoding/pem.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -28,7 +27,7 @@ const LIFETIMES = {
 
 export interface Way {
   readonly lot: DeviceLot;
-  readonly key: FoundKey<CertifiedKey> | undefined;
+  readonly key: FoundKey | undefined;
   readonly credential: { readonly kind: "code" | "acme"; readonly lifetimeSeconds: number } | undefined;
 }
 
@@ -63,13 +62,13 @@ export function wayOf(predecessor: Predecessor, request: ReplaceRequest): Way {
   return { lot: lotOf(predecessor, key), key, credential };
 }
 
-function lotOf({ device, batch }: Predecessor, key: FoundKey<CertifiedKey> | undefined): DeviceLot {
+function lotOf({ device, batch }: Predecessor, key: FoundKey | undefined): DeviceLot {
   if (device.joinMethod === JOIN_METHOD.preSharedKey) return { join: "pre-shared-key", count: 1 };
   const join = device.joinMethod === JOIN_METHOD.csr ? "csr" : "identity-key";
   if (batch.facts.firstBoot !== undefined) return { join, publicKeys: [NO_KEY] };
   if (key === undefined) return { join: "identity-key", keyType: device.key.type, count: 1 };
   const publicKeys = new PackedKeys();
-  publicKeys.push(expectDeviceKey(key.key));
+  publicKeys.push(key.key);
   return { join, publicKeys };
 }
 
@@ -83,7 +82,7 @@ function hasOwnKey({ device, batch }: Predecessor): boolean {
 }
 
 /** @param isForEst whether the key stays out of the manifest, and so may be of RSA or P-384 in any form */
-function readKey(text: string, isForEst: boolean): FoundKey<CertifiedKey> {
+function readKey(text: string, isForEst: boolean): FoundKey {
   try {
     if (typeof text !== "string" || text.length > MAXIMUM_KEY_LENGTH)
       throw new ListProblem(`is not a text of at most ${MAXIMUM_KEY_LENGTH} characters`);
