@@ -1,6 +1,5 @@
 /** Scenario: a factory line adds devices with codes, and its process is killed at each step of each operation. */
 import { spawn } from "node:child_process";
-import { X509Certificate } from "node:crypto";
 import { once as event } from "node:events";
 import { mkdir, readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -24,6 +23,7 @@ import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { openInventory } from "../../src/fleet/inventory/inventory.js";
 import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
+import { storedSerials } from "../../src/fleet/serial-file.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { codeOf } from "../errors.js";
 import { IS_LONG_RUN } from "../long-run.js";
@@ -112,8 +112,7 @@ describe("a factory line on a mesh", () => {
     const devices = (await Promise.all(sent)).flatMap((answer) => answer.devices);
     expect([await nonce(), new Set(devices.map(({ code }) => code)).size]).to.deep.equal([before + 1, 16]);
     await enrol(devices[15]);
-    const certificate = new X509Certificate(await readFile(path(`tls-${devices[15].index}`, "tls.crt")));
-    expect(certificate.subject).to.include(`serialNumber=${serials[15]}`);
+    expect((await storedSerials(session.folder, fleet)).serials.get(devices[15].index)).to.equal(serials[15]);
 
     const [{ code }] = (await once(session, { caller: "line", key: "kept" }, "add", withCode(newName()))).devices;
     for (const entry of await readdir(session.folder, { recursive: true, withFileTypes: true })) {
