@@ -17,8 +17,13 @@ const TIMEOUT_MILLISECONDS = 20_000;
 /** Maximum number of committee changes across which one upload is retried. */
 const MAXIMUM_CHANGES = 3;
 
-/** Refusals of validators that have not read the batch's registration yet, or limit the rate of deliveries. */
-const TRANSIENT_ERRORS: ReadonlySet<string> = new Set(["not-registrar", "unknown-device", "too-many-requests"]);
+/** Refusals of validators that have not read the batch's registration yet, limit the rate of deliveries, or shed load. */
+const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([
+  "not-registrar",
+  "unknown-device",
+  "too-many-requests",
+  "overloaded",
+]);
 const RETRIES = { attempts: 6, milliseconds: 2_000 } as const;
 
 export interface Delivery {
