@@ -27,6 +27,15 @@ import type { RuleStore } from "./rule-store.js";
 
 const SILENCE_SECONDS = 60;
 
+/** Spares each ACME challenge a comparison with every value of a registrar that may have a million devices. */
+const valueSets = new WeakMap<DevicePage, ReadonlySet<string>>();
+
+function hasAny(page: DevicePage, wanted: readonly string[]): boolean {
+  const values = valueSets.get(page) ?? new Set(page.values);
+  valueSets.set(page, values);
+  return wanted.some((name) => values.has(name));
+}
+
 export interface NamingOptions extends Pick<IssuingOptions, "signingStatus" | "replication" | "nowSeconds"> {
   readonly hostNames: RuleStore<HostNameRule>;
   readonly serials: RuleStore<DevicePage>;
@@ -150,11 +159,11 @@ export class Naming {
       [DNS_NAMES, dnsNames],
       [IP_ADDRESSES, addresses],
     ] as const) {
-      const wanted = new Set(names.filter((name) => kind.isValue(name) && !own.includes(name)));
-      for (const { rule } of wanted.size === 0 ? [] : book.store.all().map(({ record }) => record)) {
-        if (registrarOf(rule.fleetId) !== registrar) continue;
+      const wanted = names.filter((name) => kind.isValue(name) && !own.includes(name));
+      for (const { rule } of wanted.length === 0 ? [] : book.store.all().map(({ record }) => record)) {
+        if (registrarOf(rule.fleetId) !== registrar || !hasAny(rule, wanted)) continue;
         const first = rule.page * PAGE_DEVICES;
-        const at = rule.values.findIndex((value, i) => wanted.has(value) && !bitmap.isRevoked(first + i));
+        const at = rule.values.findIndex((value, i) => wanted.includes(value) && !bitmap.isRevoked(first + i));
         if (at === -1 || book.find(rule.page) === undefined) continue;
         throw nameRefused(
           rule.values[at] as string,
