@@ -73,7 +73,9 @@ async function openSettings(folder: string, { fleetId, choices = {} }: SettingsR
   const settings = Object.fromEntries(plans) as Record<SettingName, (typeof plans)[number][1]>;
   const [serials, hosts] = [settings.serialNumbers, settings.dnsNames.source];
   hosts.hostPatterns = choices.hostPatterns ?? hosts.hostPatterns;
-  if (serials.table.stored.serials.size > 0) serials.source.inventoryFrom ??= 0;
+  // A table of an earlier version does not say which numbers were removed, so only later devices are added to it.
+  const { serials: stored } = serials.table.stored;
+  if (stored.size > 0) serials.source.inventoryFrom ??= [...stored.keys()].reduce((a, b) => Math.max(a, b)) + 1;
   if (hosts.hostPatterns?.some((pattern) => pattern.includes("{serial}"))) serials.source.inventoryFrom = 0;
   if (choices.serialNumbers === "inventory") Object.assign(serials.source, { inventoryFrom: 0, removed: undefined });
   return settings;

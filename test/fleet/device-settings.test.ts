@@ -269,6 +269,13 @@ describe("the settings of a fleet's devices", () => {
     expect(site.values(SERIALS)).to.equal("256=B2");
   });
 
+  it("does not bring back a serial number that an earlier version has removed", async () => {
+    const site = await siteWith();
+    await storeSerials(site.path, 1, { issued: 1, serials: new Map([[1, "B2"]]) });
+    await site.update();
+    expect(site.values(SERIALS)).to.equal("");
+  });
+
   it("changes only the listed devices for a table of serial numbers, and keeps a removal", async () => {
     const site = await siteWith({ serialNumbers: new Map([[0, "X9"]]), commonNames: "cn-{serial}" });
     await site.append(["C3", "D4"]);
