@@ -81,7 +81,10 @@ async function inventory(
   });
 }
 
-/** Updates the whole fleet, since a device of another batch may be waiting for a name that this list has freed. */
+/**
+ * Updates the whole fleet, since a device of another batch may be waiting for a name that this list has freed. The
+ * command also has to work without a network, and then only warns.
+ */
 async function followInventory(
   context: CommandContext,
   registrar: RegistrarFolder,
@@ -91,10 +94,12 @@ async function followInventory(
   return withLedger(registrar.mesh, (ledger) =>
     updateDeviceSettings(settingsContext(ledger, registrar), { fleetId }),
   ).catch((error: unknown) => {
+    const isOffline = error instanceof SwarmkeepError && error.kind === "network";
     warn(
       context,
-      "the inventory is stored, but certificates do not follow it yet. Run this command again with --replace",
+      `the inventory is stored, but certificates do not follow it yet${isOffline ? `: ${error.message}` : ""}. Run this command again with --replace`,
     );
+    if (isOffline) return undefined;
     throw error;
   });
 }

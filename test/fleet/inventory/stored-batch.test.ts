@@ -1,10 +1,14 @@
 /** An inventory for a batch that Swarmkeep 0.2.0 stored. */
+import { once } from "node:events";
 import { readFile, stat, writeFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 
 import { expect } from "chai";
 
 import { openDeviceFinder } from "../../../src/fleet/answers/device-finder.js";
+import { storeSerials } from "../../../src/fleet/serial-file.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { codeOf } from "../../errors.js";
@@ -52,5 +56,22 @@ describe("a batch that Swarmkeep 0.2.0 stored", () => {
     expect(await codeOf(find("001"))).to.equal("ambiguous-device");
     expect(await stored()).to.deep.equal(before);
     expect((await stat(file("inventory.bin"))).mode & 0o777).to.equal(0o600);
+  });
+
+  it("gets one without a ledger although its fleet has serial numbers, and warns that they lag", async () => {
+    const [registrar, list] = [join(folder, "up", "registrar"), join(folder, "offline.csv")];
+    await storeSerials(registrar, 1, { issued: 1, serials: new Map([[0, "A"]]) });
+    await writeFile(list, "serial\nA\nB\nC\n");
+    const firewall = createServer((_, response) => response.writeHead(403).end()).listen(0, "127.0.0.1");
+    await once(firewall, "listening");
+    const mesh = JSON.parse(await readFile(join(registrar, "mesh.json"), "utf8")) as object;
+    const rpc = [`http://127.0.0.1:${(firewall.address() as AddressInfo).port}`];
+    await writeFile(join(registrar, "mesh.json"), JSON.stringify({ ...mesh, rpc }));
+    const { code, stderr } = await swarmkeepInProcess(
+      ["fleet", "inventory", "lamps", list, "--replace", "--data", registrar],
+      { SWARMKEEP_PASSPHRASE: (await readFile(join(folder, "up", "passphrase"), "utf8")).trim() },
+    ).finally(() => firewall.close());
+    expect(code, stderr).to.equal(0);
+    expect(stderr).to.include("certificates do not follow it yet");
   });
 });
