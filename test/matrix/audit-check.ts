@@ -32,7 +32,8 @@ export async function checkAudit(device: Device): Promise<AuditEntry[]> {
     key: createHash("sha256")
       .update(own.publicKey.export({ format: "der", type: "spki" }))
       .digest("hex"),
-    commonName: /^CN=(.*)/m.exec(own.subject)?.[1] ?? null,
+    // The record has the Ed25519 original. A server's has no common name, and only its twin gets one.
+    commonName: device.setup.enrolment === "ACME" ? null : /^CN=(.*)/m.exec(own.subject)?.[1],
     names: own.subjectAltName?.match(/(?<=DNS:|IP Address:)[^,]+/g),
   });
   const proof = FIRST_PROOFS[device.setup.enrolment];
