@@ -133,10 +133,12 @@ export function judgeProofs<Code extends EnrolmentCode>(
       "Request a certificate with CA:FALSE, and get the CA certificate from another issuer.",
     );
   }
-  // Only a handshake renews a key before that is due, and only a handshake counts as evidence of a clone.
+  // Only a handshake renews a key before that is due, and only a handshake counts as evidence of a clone. A new key
+  // gets to the handshake anyway, unless a code or a manifest enrols it.
   const needsHandshake = (current: DeviceCertificate): boolean =>
     handshake !== undefined &&
-    ((isSameKey(current.key, csr.key) && rules.now < repeatableFrom(current)) || rules.hasOtherKey?.(current) === true);
+    isSameKey(current.key, csr.key) &&
+    (rules.now < repeatableFrom(current) || rules.hasOtherKey?.(current) === true);
   let best: { readonly use: number; readonly error: unknown } | undefined;
   for (const proof of proofsOf({ certificate, handshake, code, factory }, rules.trust.meshId, needsHandshake)) {
     let isProven = false;

@@ -440,6 +440,19 @@ describe("keys of EST clients", () => {
       expect(lastOrder().handshake).to.equal(undefined);
     });
 
+    it("a device with two keys renews by its handshake, and still enrols a new key by its code", async () => {
+      const own = shown("p256", await certificateOf("p256"));
+      await send("simplereenroll", await csrOf("next"), own);
+      await (await judged(lastOrder())).claim?.();
+      world.now = NOW + 450;
+      expect(await send("simplereenroll", await csrOf("p256"), own)).to.equal(FORWARDED);
+      expect(lastOrder().handshake).not.to.equal(undefined);
+      const csr = await csrOf("ed25519");
+      await world.service.codes.take(codesMessage([[BASE, "code", decodeCertificateRequest(csr).key]]));
+      expect(await send("simpleenroll", csr, { ...own, auth: `${BASE}:code` })).to.equal(FORWARDED);
+      expect(lastOrder().code?.characters).to.equal("code");
+    });
+
     it("a member gets no key certified without a handshake of that device with itself, and only one with it", async () => {
       const [certificate, other] = [await certificateOf("p256"), await certificateOf("p384")];
       await send("simplereenroll", await csrOf("next"), shown("p256", certificate));
