@@ -51,10 +51,12 @@ export async function openAuditSources(
   { wallet, address }: Pick<RegistrarFolder, "wallet" | "address">,
 ): Promise<AuditSources> {
   const { endpoint } = ledger;
+  // Events after this block could concern a batch that the state lacks, and would be skipped for good.
+  const newest = await timedBlock(endpoint, "latest");
   const { projection, snapshotBlock } = await readMeshState(ledger);
   const depth = Number(projection.genesis?.parameters.finalityBlocks ?? 0);
-  const newest = await timedBlock(endpoint, depth === 0 ? "finalized" : "latest");
-  const final = depth === 0 ? newest : await timedBlock(endpoint, Math.max(0, newest.number - depth));
+  const finalised = await timedBlock(endpoint, depth === 0 ? "finalized" : Math.max(0, newest.number - depth));
+  const final = finalised.number < newest.number ? finalised : newest;
   const unlessPruned = (error: unknown): undefined => {
     if (!isHistoryMissing(error)) throw error;
   };
