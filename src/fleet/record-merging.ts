@@ -132,7 +132,9 @@ export function revocationNotesIn(reports: readonly Report[], f: number): Revoca
  */
 export function disputedTimes(reports: readonly Report[], f: number, absent: number): number[] {
   if (absent === 0 && reports.every(({ begins }) => begins === 0)) return [];
-  const revocations = new Set(reports.flatMap(({ entries }) => revocationsIn(entries).map(revocationNote)));
+  // A request for a revocation is no entry: the ledger shows whether it took effect.
+  const revoked = reports.flatMap(({ entries }) => revocationsIn(entries)).filter(({ kind }) => kind === "certificate");
+  const revocations = new Set(revoked.map(revocationNote));
   return [...countsOf(reports)].flatMap(([entry, count]) => {
     if (count > f || (isMark(entry) && !revocations.has(entry))) return [];
     const unable = reports.filter(({ begins }) => begins === null || begins > timeOf(entry)).length;

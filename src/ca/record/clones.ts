@@ -34,6 +34,8 @@ export type Clone = {
 interface Span {
   readonly held: Renewable;
   readonly next: Renewable;
+  /** The `certificateReference` of `held`. Every pair of spans compares it, so it is computed only once. */
+  readonly reference: string;
 }
 
 /** Returns the longest lasting sign of a clone. @param certificates those of one device, ascending by time */
@@ -43,8 +45,9 @@ export function cloneIn(certificates: readonly Renewable[]): Clone | undefined {
   const renewals = certificates.filter(({ details }) => details?.isFresh === true);
   const byReference = new Map(renewals.map((one) => [certificateReference(one.serial, one.notBefore), one]));
   const spans = renewals.slice(-COMPARED).flatMap((next): Span | [] => {
-    const held = byReference.get(next.details?.reference ?? "");
-    return held === undefined ? [] : { held, next };
+    const reference = next.details?.reference ?? "";
+    const held = byReference.get(reference);
+    return held === undefined ? [] : { held, next, reference };
   });
   let clone: Clone | undefined;
   for (const first of spans) {
@@ -63,11 +66,10 @@ function areCrossing(first: Span, second: Span): boolean {
   const [start, end] = [second.held.notBefore, second.next.notBefore];
   if (first.held.notBefore > start || start >= first.next.notBefore || first.next.notBefore > end) return false;
   // A request that a member has delayed can overtake the device's retry.
-  return first.held.key !== second.held.key && !renews(first.held, second.held) && !renews(second.held, first.held);
+  return first.held.key !== second.held.key && !follows(first, second) && !follows(second, first);
 }
 
-const renews = ({ details }: Renewable, { serial, notBefore }: Renewable): boolean =>
-  details?.reference === certificateReference(serial, notBefore);
+const follows = ({ held }: Span, { reference }: Span): boolean => held.details?.reference === reference;
 
 /** An EST client may keep a key for each issuer. An agent has one key for both. */
 const areOfTwoIssuers = (a: Renewable, b: Renewable): boolean =>

@@ -164,6 +164,10 @@ export function revocationNote({ kind, index, time, subject }: RevocationNote): 
   return certificateEntry({ index, notBefore: time, expires: time, serial: subject, key, way: "coap" });
 }
 
+/** Whether an entry notes a request for a device's revocation. It needs no quota, and need never be submitted. */
+export const isRequestNote = (entry: Entry): boolean =>
+  revocationsIn([entry]).some(({ kind }) => kind !== "certificate");
+
 export function revocationsIn(entries: readonly Entry[]): RevocationNote[] {
   return entries.flatMap((entry) => {
     if (!entry.startsWith(REVOCATION_START, 64) || !isNote(entry)) return [];

@@ -7,14 +7,15 @@ import { ZeroAddress, ZeroHash } from "ethers";
 
 import { standardNames } from "../../../src/base/encoding/x509/x509-names.js";
 import { COPYING_SUFFIX } from "../../../src/base/runtime/sqlite-store.js";
-import { RECORD_KEPT } from "../../../src/ca/record/entries.js";
-import { codeReference, revocationsIn } from "../../../src/ca/record/notes.js";
+import { entryOfFacts } from "../../../src/ca/node/record/certificate-log.js";
+import { RECORD_KEPT, isNote } from "../../../src/ca/record/entries.js";
+import { codeReference, detailNotes, detailsIn, revocationsIn } from "../../../src/ca/record/notes.js";
 import { auditText } from "../../../src/commands/fleet/audit.js";
 import { authorOf, noteCodes } from "../../../src/registrar/audit/orders.js";
 import { auditEntries } from "../../../src/registrar/audit/read.js";
 import { AuditStore } from "../../../src/registrar/audit/store.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
-import { NOW, REGISTRAR, RIVAL, RecordMesh, down } from "../../ca/node/record/record-mesh.js";
+import { NOW, REGISTRAR, RIVAL, RecordMesh, down, factsOf } from "../../ca/node/record/record-mesh.js";
 import { type Signing, fingerprint, signAt } from "../../ca/node/record/signed.js";
 import { AuditWorld, entriesIn, folderAt } from "./world.js";
 
@@ -45,6 +46,8 @@ describe("the audit record", () => {
       await issued.store.write(() => undefined);
     }
   }
+  const rowsOf = (member: number, index: number) =>
+    mesh.at(member).issued.certificates.page({ from: index, to: index + 1 }, 0).entries;
   const sweep = () => atMembers([1, 2, 3, 4], ({ certificates }) => certificates.forget(world.now));
 
   it("keeps the names, the key and the giver of the code with which each certificate was issued", async () => {
@@ -157,7 +160,7 @@ describe("the audit record", () => {
       for (let i = 0; i < 9; i++)
         certificates.noteRevocation({ kind: "device", index: 0, time: NOW + 60 + i, subject: hex });
     });
-    expect(revocationsIn(mesh.at(1).issued.certificates.ofDevice(0))).to.have.length(5);
+    expect(revocationsIn(rowsOf(1, 0))).to.have.length(5);
     expect((await world.collected("type", "certificate", "orderedBy", "names")).slice(2)).to.deep.equal([
       ["certificate-revocation", hex, "acme-client", ["www.example.test"]],
     ]);
@@ -168,10 +171,7 @@ describe("the audit record", () => {
     const hidden = await sign({ index: 2, signers: [2, 3], commonName: "true" });
     await sign({ index: 3, signers: [2, 3, 4], commonName: "true" });
     const { certificates, store } = mesh.at(1).issued;
-    const renamed = mesh
-      .at(2)
-      .issued.certificates.ofDevice(3)
-      .map((entry) => entry.replace("74727565", "66616b65"));
+    const renamed = rowsOf(2, 3).map((entry) => entry.replace("74727565", "66616b65"));
     await store.write(() => certificates.add(renamed));
     expect(await world.collected("device", "commonName", "isConfirmed")).to.deep.equal([
       [2, "true", false],
@@ -179,7 +179,7 @@ describe("the audit record", () => {
     ]);
     expect(await world.gaps()).to.deep.equal([]);
     // The daily reading finds what a late repeat has completed.
-    await certificates.store(mesh.at(2).issued.certificates.ofDevice(hidden.index));
+    await certificates.store(rowsOf(2, hidden.index));
     for (const time of [600, DAY]) await (world.pass(time), world.collect());
     expect(await world.collected("isConfirmed")).to.deep.equal([[true], [true]]);
   });
@@ -195,6 +195,29 @@ describe("the audit record", () => {
     expect(await world.gaps()).to.deep.equal([
       { type: "gap", time: notBefore, until: notBefore + 1, fleet: 1, reason: "disputed" },
     ]);
+  });
+
+  it("reports no gap for a request for a revocation that has reached one member while another is down", async () => {
+    const { hex: subject, notBefore: time } = await sign();
+    await atMembers([1], ({ certificates }) =>
+      certificates.noteRevocation({ kind: "device", index: 0, time, subject }),
+    );
+    mesh.at(3).answer = down;
+    world.pass(300);
+    expect(await world.collected("device")).to.deep.equal([[0]]);
+    expect(await world.gaps()).to.deep.equal([]);
+  });
+
+  it("lets no notes displace a certificate from a page, from which handovers and CRLs are made", async () => {
+    const names = Array.from({ length: 100 }, (_, i) => `${i}.${"a".repeat(40)}.example.test`);
+    const { certificates } = mesh.at(1).issued;
+    const issued = Array.from({ length: 1_010 }, (_, k) => entryOfFacts(0, factsOf(0, k, NOW + k, "acme")));
+    const details = { proof: "acme-credential", scope: "", hasStandardNames: false, names } as const;
+    await certificates.store(issued.flatMap((entry) => [entry, ...detailNotes(entry, 1, details)]));
+    const rows = rowsOf(1, 0);
+    expect(rows.filter((entry) => !isNote(entry))).to.deep.equal(issued);
+    expect(detailsIn(rows)(issued.at(-1) as string)?.names[0]).to.equal(names[0]);
+    expect(certificates.ofDevice(0)).to.deep.equal(issued);
   });
 
   it("catches up after an outage of members, which it reports meanwhile", async () => {

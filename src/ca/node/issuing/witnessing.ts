@@ -7,8 +7,9 @@ import { pause, seconds } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { Pace } from "../../../base/runtime/pace.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
-import { END_OF_INDEXES, isNote } from "../../record/entries.js";
+import { END_OF_INDEXES, type Entry, isNote } from "../../record/entries.js";
 import { type RecordSource, countsOf, witnessesOf } from "../../record/merging.js";
+import { isRequestNote } from "../../record/notes.js";
 import { FellowMembers, type FellowOptions } from "./fellow-members.js";
 import type { IssuedStore } from "./issued-store.js";
 
@@ -88,7 +89,9 @@ async function copySigned(
     const signed = [...witnessesOf(reports)].flatMap(([entry, count]) => (count >= t && !held.has(entry) ? entry : []));
     const noted = new Set(reports.find(({ name }) => name === account)?.entries.filter(isNote));
     const counts = countsOf(reports.map(({ entries }) => ({ entries: entries.filter(isNote) })));
-    const notes = [...counts].flatMap(([note, count]) => (count > f && !noted.has(note) ? note : []));
+    // Copies of requests would outlast the few that their signers keep, and so grow without a limit.
+    const isWanted = (note: Entry): boolean => !noted.has(note) && !isRequestNote(note);
+    const notes = [...counts].flatMap(([note, count]) => (count > f && isWanted(note) ? note : []));
     await issued.certificates.store([...signed, ...notes]);
     from = end;
   }

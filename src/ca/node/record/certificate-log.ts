@@ -9,6 +9,7 @@ import type { SqliteStore } from "../../../base/runtime/sqlite-store.js";
 import { suggestsClone } from "../../record/clones.js";
 import {
   type Entry,
+  NOTE_START,
   RECORD_KEPT,
   type Way,
   byDevice,
@@ -23,14 +24,18 @@ import {
   timeOf,
   twinEndMark,
 } from "../../record/entries.js";
-import { type RevocationNote, revocationNote, revocationsIn, twinNote } from "../../record/notes.js";
+import { REVOCATION_START, type RevocationNote, isRequestNote, revocationNote, twinNote } from "../../record/notes.js";
 import { type DeviceRange, LAST_SHOWN, PAGE_BYTES } from "../../record/pages.js";
-import { ALL_DEVICES, EntryTable, type Slice, inSlices, keyOf, timeFrom } from "./entry-table.js";
+import { ALL_DEVICES, EntryTable, type Filter, type Slice, inSlices, keyOf, timeFrom } from "./entry-table.js";
 
 /** Seconds for which entries are also stored in the small table `recent`, so that polling needs no full scan. */
 const RECENT_SECONDS = 600;
 /** Number of requests for its revocation that are noted for a device, which need not submit any of them. */
 const NOTED_REQUESTS = 4;
+/** `isNote` in SQL. */
+const IS_NOTE = `substr(entry, 33, 5) >= x'${NOTE_START}0' AND substr(entry, 65) = x'04'`;
+const NO_NOTES: Filter = { where: `NOT (${IS_NOTE})`, values: [] };
+const REVOCATION_NOTES: Filter = { where: `substr(entry, 33, 5) = x'${REVOCATION_START}'`, values: [] };
 
 /** The fields of a certificate that the record keeps. */
 export interface CertificateFacts {
@@ -69,8 +74,8 @@ export class CertificateLog {
   /** @param recentFrom the last result of `forgetRecent`; 0 before the first */
   constructor(store: SqliteStore, recentFrom: number) {
     this.#store = store;
-    this.#all = new EntryTable(store, "certificates", "certificates");
-    this.#recent = new EntryTable(store, "recent", "certificates");
+    this.#all = new EntryTable(store, "certificates", "certificates", IS_NOTE);
+    this.#recent = new EntryTable(store, "recent", "certificates", IS_NOTE);
     this.#recentFrom = recentFrom;
   }
 
@@ -120,8 +125,8 @@ export class CertificateLog {
   /** Notes a revocation for the registrar. Nothing waits for the write, since a full disk must not delay a revocation. */
   noteRevocation(note: RevocationNote): void {
     const write = (): void => {
-      const requests = revocationsIn(this.ofDevice(note.index)).filter(({ kind }) => kind !== "certificate");
-      const surplus = note.kind === "certificate" ? [] : requests.slice(0, 1 - NOTED_REQUESTS).map(revocationNote);
+      const earlier = note.kind === "certificate" ? [] : this.#all.ofDevice(note.index, REVOCATION_NOTES);
+      const surplus = earlier.filter(isRequestNote).slice(0, 1 - NOTED_REQUESTS);
       this.#all.remove(surplus);
       this.#recent.remove(surplus);
       this.add([revocationNote(note)]);
@@ -137,8 +142,9 @@ export class CertificateLog {
     return this.store([hearsayOf(entryOfFacts(index, { ...facts, notBefore: termStart }))]);
   }
 
+  /** Returns a device's certificates and marks. Notes are left out, since a certificate can have over a hundred. */
   ofDevice(index: number): readonly Entry[] {
-    return this.#all.ofDevice(index);
+    return this.#all.ofDevice(index, NO_NOTES);
   }
 
   page(range: DeviceRange, since: number): Slice {

@@ -43,10 +43,14 @@ export class EntryTable {
   readonly #store: SqliteStore;
   readonly #name: string;
   readonly #table: Table;
+  readonly #optional: string;
 
-  /** @param name of a table without rowid whose primary key is the column `entry` */
-  constructor(store: SqliteStore, name: string, table: Table) {
-    [this.#store, this.#name, this.#table] = [store, name, table];
+  /**
+   * @param name of a table without rowid whose primary key is the column `entry`
+   * @param optional a condition in SQL for the rows that must never displace others from a page
+   */
+  constructor(store: SqliteStore, name: string, table: Table, optional = "0") {
+    [this.#store, this.#name, this.#table, this.#optional] = [store, name, table, optional];
   }
 
   /**
@@ -68,7 +72,12 @@ export class EntryTable {
     if (complete > 0) return { entries: entries.slice(0, complete), end };
     // If one device has more entries than fit into a response, return its newest entries.
     const most = Math.floor((MAXIMUM_PAGE_BYTES - 256) / length);
-    return { entries: this.#select(end, end + 1, filter, `DESC LIMIT ${most}`).reverse(), end: end + 1 };
+    const newest = (where: string, count: number): Entry[] =>
+      this.#select(end, end + 1, { ...filter, where: `${filter.where} AND ${where}` }, `DESC LIMIT ${count}`);
+    const needed = newest(`NOT (${this.#optional})`, most);
+    // Optional rows leave half of the response free, for the devices that a caller puts in front of this one.
+    const room = Math.max(0, Math.floor(most / 2) - needed.length);
+    return { entries: needed.concat(newest(`(${this.#optional})`, room)).sort(), end: end + 1 };
   }
 
   /** Yields all pages of a range, as background work. */
@@ -87,8 +96,8 @@ export class EntryTable {
     return this.#entries(`entry > ? AND ${where} ORDER BY entry LIMIT ${limit}`, [bytesOf(entry || "00"), ...values]);
   }
 
-  ofDevice(index: number): Entry[] {
-    return this.#select(index, index + 1, ANY, "");
+  ofDevice(index: number, filter = ANY): Entry[] {
+    return this.#select(index, index + 1, filter, "");
   }
 
   /** Inserts entries, ignoring duplicates. Like `remove`, it must be called within a database write. */

@@ -9,7 +9,7 @@ import { CrlRoom, type FittedEntries } from "../../core/crl-room.js";
 import { firstKeptPeriod } from "../../core/issuance-rules.js";
 import { type SerialOf, meshSerials } from "../../core/mesh-serials.js";
 import { periodAt, slack, spanOf } from "../../core/periods.js";
-import { type Entry, byDevice, certificateOf, deviceOf, isMark } from "../../record/entries.js";
+import { type Entry, byDevice, certificateOf, deviceOf, isMark, isNote } from "../../record/entries.js";
 import { type Gap, overlapOf } from "../../record/gaps.js";
 import type { IssuedStore } from "../issuing/issued-store.js";
 import { type HeadDevice, type ListedDevices, WORD_DEVICES, rankOf } from "./listed-devices.js";
@@ -87,6 +87,8 @@ export function positionsOf(
   const { index, periods, quota } = device;
   const [open, likely, found] = [new Set<string>(), new Set<number>(), new Set<number>()];
   for (const entry of entries) {
+    // The note of a revocation may have a digest as its serial, for which all positions would be searched.
+    if (isNote(entry)) continue;
     const { serial, notBefore, expires, way } = certificateOf(entry);
     if ((way !== "unknown" || isMark(entry)) && expires + slack(times) <= head.issued) continue;
     open.add(serial);

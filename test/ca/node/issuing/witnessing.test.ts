@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { expect } from "chai";
 
+import { revocationsIn } from "../../../../src/ca/record/notes.js";
 import { ValidatorsRecord } from "../../../../src/fleet/answers/validators-record.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { NOW, RecordMesh, down, until } from "../record/record-mesh.js";
@@ -57,6 +58,19 @@ describe("a request that too few members signed", () => {
     for (const isOver = () => readings > 12; !isOver(); await nextTurn()) await mesh.time.advance(30_000);
     mesh.at(2).answer = down;
     expect(await newest(mesh)).to.deep.equal([0, 0, false]);
+  });
+
+  it("for a revocation is not copied, unlike the note of a revoked certificate", async () => {
+    const mesh = await RecordMesh.found();
+    for (const { issued } of [mesh.at(1), mesh.at(2)]) {
+      for (const kind of ["device", "certificate"] as const)
+        issued.certificates.noteRevocation({ kind, index: 7, time: NOW, subject: "1".repeat(32) });
+      await issued.store.write(() => undefined);
+    }
+    const copied = () => revocationsIn(mesh.at(4).issued.certificates.page({ from: 7, to: 8 }, 0).entries);
+    await mesh.time.advance(30_000);
+    await until(() => copied().length > 0);
+    expect(copied().map(({ kind }) => kind)).to.deep.equal(["certificate"]);
   });
 
   it("does not become one by handovers, but when it is repeated and signed", async () => {

@@ -136,7 +136,7 @@ describe("two keys of one device", () => {
   it("leaves the details of other devices out of the fleet's list", async () => {
     await renew(await enrol(1, { signers: [4] }), 2, { signers: [4] });
     const { certificates } = mesh.at(4).issued;
-    expect(certificates.ofDevice(index).filter(isNote)).to.have.length(2);
+    expect(certificates.page({ from: index, to: index + 1 }, 0).entries.filter(isNote)).to.have.length(2);
     expect(certificates.last({ from: index, to: index + 1 }).entries.map(isNote)).to.deep.equal([false, false]);
   });
 });
