@@ -3,7 +3,9 @@ import { delayObserver } from "../base/runtime/activity.js";
 import { makeFolder } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { lockHolder, waitForLock } from "../base/runtime/lock.js";
+import { FairQueue } from "../base/runtime/work-queue.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
+import type { RegistrarFolder } from "../fleet/registrar-folder.js";
 import { batchesOfDevices, expectRegistrar } from "../fleet/registrar.js";
 import { expectNotRevoked, heldAlready, holdDevices, partsToHold } from "../fleet/revocation.js";
 import type { Receipt } from "../ledger/sender.js";
@@ -18,6 +20,10 @@ import { waitingFor } from "./turns.js";
 const MAXIMUM_DEVICES = 1_000_000;
 /** Time after which a change goes ahead without the lock, so that a hung process cannot block a revocation. */
 const PATIENCE_MILLISECONDS = 60_000;
+
+const queues = new WeakMap<RegistrarFolder, FairQueue>();
+
+type ChangeKind = "revocation" | "hold" | "release";
 
 interface Change<Kind> {
   readonly kind: Kind;
@@ -36,34 +42,59 @@ export function expectDeviceCount({ devices }: DevicesRequest): void {
  * which it reads stay true. It does not wait for the folder's turn: a revocation must not queue behind a large batch.
  */
 export function changeListing<T extends object>(
-  session: RegistrarSession,
+  outer: RegistrarSession,
+  kind: ChangeKind,
   request: DevicesRequest,
   work: (connection: Connection, indexes: readonly number[], author: string) => Promise<T>,
 ): Promise<T & Pick<ChangeResult, "warnings">> {
-  return session.connected(async (connection) => {
+  return outer.inSteps(async (session) => {
     expectDeviceCount(request);
+    const { registrar } = session;
     const author = authorOf(request);
-    const { indexes, warnings } = await findIndexes(session.registrar, request.devices, request);
-    const folder = session.registrar.folder.file("locks", "revocations");
-    await makeFolder(folder);
-    const warn = delayObserver();
-    const holder = warn && (await lockHolder(folder));
-    if (holder !== undefined)
-      warn?.(
-        waitingFor(
-          `${holder.description} revokes, holds or releases devices`,
-          `or in ${PATIENCE_MILLISECONDS / 1_000} s at the latest`,
-        ),
-      );
-    const lock = await waitForLock(folder, PATIENCE_MILLISECONDS).catch((error: unknown) => {
-      if (!(error instanceof SwarmkeepError && error.code === "folder-locked")) throw error;
-    });
-    try {
-      return { ...(await work(connection, indexes, author)), warnings };
-    } finally {
-      await lock?.release();
-    }
+    const { indexes, warnings } = await findIndexes(registrar, request.devices, request);
+    const result = await queueOf(registrar).run(`${kind} ${author}`, () =>
+      withLock(registrar, () => session.connected((connection) => work(connection, indexes, author))),
+    );
+    return { ...result, warnings };
   });
+}
+
+/**
+ * Lets one change of a session at a time wait for the lock. Otherwise all changes of a long backlog would go ahead
+ * together, and choose the same nonce. Authors take turns, so that none can delay another's revocation by a backlog.
+ */
+function queueOf(registrar: RegistrarFolder): FairQueue {
+  const whenFull = (): SwarmkeepError =>
+    new SwarmkeepError("too many revocations, holds and releases wait for their turn", {
+      kind: "environment",
+      code: "folder-locked",
+      advice: "Nothing was changed. Name many devices in one request, or try again later.",
+    });
+  const queue = queues.get(registrar) ?? new FairQueue(1, whenFull, undefined, PATIENCE_MILLISECONDS);
+  queues.set(registrar, queue);
+  return queue;
+}
+
+async function withLock<T>(registrar: RegistrarFolder, work: () => Promise<T>): Promise<T> {
+  const folder = registrar.folder.file("locks", "revocations");
+  await makeFolder(folder);
+  const warn = delayObserver();
+  const holder = warn && (await lockHolder(folder));
+  if (holder !== undefined)
+    warn?.(
+      waitingFor(
+        `${holder.description} revokes, holds or releases devices`,
+        `or in ${PATIENCE_MILLISECONDS / 1_000} s at the latest`,
+      ),
+    );
+  const lock = await waitForLock(folder, PATIENCE_MILLISECONDS).catch((error: unknown) => {
+    if (!(error instanceof SwarmkeepError && error.code === "folder-locked")) throw error;
+  });
+  try {
+    return await work();
+  } finally {
+    await lock?.release();
+  }
 }
 
 /**
@@ -73,12 +104,7 @@ export function changeListing<T extends object>(
 export async function inParts<T>(
   { account, registrar }: RegistrarSession,
   ledger: MeshLedger,
-  {
-    kind,
-    author,
-    parts,
-    runPart,
-  }: Change<"revocation" | "hold" | "release"> & { readonly parts: readonly (readonly number[])[] },
+  { kind, author, parts, runPart }: Change<ChangeKind> & { readonly parts: readonly (readonly number[])[] },
   work: (part: readonly number[]) => Promise<T>,
 ): Promise<T[]> {
   // A single transaction fails as a whole. With several, a foreign device has to be found before the first.

@@ -18,7 +18,7 @@ export type HoldResult = ChangeResult & {
  * ```
  */
 export function hold(session: RegistrarSession, request: DevicesRequest, runPart?: PartRunner): Promise<HoldResult> {
-  return changeListing(session, request, async (connection, indexes, author) => {
+  return changeListing(session, "hold", request, async (connection, indexes, author) => {
     const { changed, ...result } = await changeHolds(session, connection, { kind: "hold", author, indexes, runPart });
     return { held: changed, ...result };
   });

@@ -27,7 +27,7 @@ export function release(
   request: DevicesRequest,
   runPart?: PartRunner,
 ): Promise<ReleaseResult> {
-  return changeListing(session, request, async (connection, indexes, author) => {
+  return changeListing(session, "release", request, async (connection, indexes, author) => {
     const { bitmap } = (await readMeshState(connection.ledger, { contracts: ["attestations"] })).projection;
     const { changed, ...result } = await changeHolds(session, connection, {
       kind: "release",

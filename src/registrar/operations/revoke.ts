@@ -35,7 +35,7 @@ export async function revoke(
   runPart?: PartRunner,
 ): Promise<RevokeResult> {
   const reason = revocationReason(request.reason ?? "unspecified");
-  return changeListing(session, request, async ({ ledger, validators }, indexes, author) => {
+  return changeListing(session, "revocation", request, async ({ ledger, validators }, indexes, author) => {
     const already = await revokedAlready(ledger, indexes);
     const revoked = without(indexes, already);
     if (revoked.length === 0) return { revoked, already, transactions: [], signedAfter: 0, minedAfter: 0 };
