@@ -28,11 +28,10 @@ export function batchPath(registrar: RegistrarFolder, name: string): string {
   return join(batchesFolder(registrar), name);
 }
 
-/** @throws SwarmkeepError `bad-name`, `batch-damaged`; `no-batch`, also for a batch of a fleet outside `withinFleets` */
+/** @throws SwarmkeepError `bad-name`, `batch-damaged`; `no-batch`, also for a batch in none of `withinFleets` */
 export async function openBatch(registrar: RegistrarFolder, name: string, confined: Confined): Promise<BatchFolder> {
   const batch = await openBatchFolder(batchPath(registrar, name));
-  const { registered } = batch.facts;
-  if (registered !== undefined && !isWithin(confined, registered.fleetId)) throw noBatch(batch.path);
+  if (!isWithin(confined, batch.facts.registered?.fleetId)) throw noBatch(batch.path);
   return batch;
 }
 

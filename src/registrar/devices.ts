@@ -48,7 +48,9 @@ export async function findDevices(
   names: readonly DeviceName[],
   search: DeviceSearch = {},
 ): Promise<NamedDevices> {
-  const named = await findInFolder(registrar, names, search).catch((error: unknown) => despiteDamage(error, names));
+  const named = await findInFolder(registrar, names, search).catch((error: unknown) =>
+    despiteDamage(error, names, search),
+  );
   if (search.withinFleets === undefined || named.devices.every(({ device }) => device !== undefined)) return named;
   const { projection } = await withLedger(registrar.mesh, readMeshState);
   const outside = named.devices.findIndex(({ index }) => !isWithin(search, projection.batchOf(BigInt(index))?.fleetId));
@@ -83,12 +85,14 @@ function noneIfUnreachable(error: unknown): [] {
 }
 
 /** Accepts indexes even if the inventory is damaged, so that a stolen device can be revoked at once. */
-function despiteDamage(error: unknown, names: readonly DeviceName[]): NamedDevices {
+function despiteDamage(error: unknown, names: readonly DeviceName[], { withinFleets }: Confined): NamedDevices {
   const isDamage = error instanceof SyntaxError || (error instanceof SwarmkeepError && error.kind === "environment");
   if (!isDamage) throw error;
   const indexes = names.map((name) => Number(/^index:([0-9]{1,9})$/.exec(textOfName(name))?.[1]));
   if (indexes.some(Number.isNaN)) throw error;
-  return { devices: indexes.map((index) => ({ index, by: "index", device: undefined })), warnings: [error.message] };
+  // The error names a file, which may be of another fleet's batch.
+  const warning = withinFleets === undefined ? error.message : "a batch in the registrar's folder cannot be read";
+  return { devices: indexes.map((index) => ({ index, by: "index", device: undefined })), warnings: [warning] };
 }
 
 /** Returns the indexes of the named devices, each once. A list of indexes needs no search. */

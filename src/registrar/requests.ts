@@ -10,7 +10,7 @@ import { quotedText } from "../base/statements/text.js";
 export type DeviceName = string | number;
 
 export interface Confined {
-  /** Limits the operation to these fleets. Other fleets, with their batches and devices, appear not to exist. */
+  /** Limits the operation to these fleets. Other fleets, their devices, and unregistered batches appear not to exist. */
   readonly withinFleets?: readonly number[] | undefined;
   /**
    * Who orders a code, a revocation, a hold or a release, for the audit record: up to 200 characters, such as

@@ -1,5 +1,6 @@
 /** The registrar's operations and their commands on a ledger in this process. No validator answers. */
 import { generateKeyPairSync } from "node:crypto";
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -22,6 +23,7 @@ import {
 } from "../../src/api/registrar.js";
 import { observeDelays } from "../../src/base/runtime/activity.js";
 import { takeLock } from "../../src/base/runtime/lock.js";
+import { FACTS_FILE } from "../../src/fleet/batch-folder.js";
 import { MAXIMUM_ROWS } from "../../src/fleet/inventory/given-rows.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { PASSPHRASE, expectSentence } from "../cli/command-line.js";
@@ -187,6 +189,12 @@ describe("a registrar's operations", () => {
     await expectAlike((batch) => code(session, { batch, withinFleets }), "rows", "none");
     await expectAlike((batch) => list(session, { batch, withinFleets }), "rows", "none");
     await expectAlike((batch) => register(session, { batch, fleet: a.fleet, withinFleets }), "rows", "none");
+    await provision(session, { batch: "waiting", scope, devices: [{ serialNumber: "W-0" }], firstBoot: "agent" });
+    await expectAlike((batch) => register(session, { batch, fleet: a.fleet, withinFleets }), "waiting", "none");
+    await expectAlike((batch) => code(session, { batch, withinFleets }), "waiting", "none");
+    await expectAlike((device) => code(session, { device, withinFleets }), "W-0", "C-1");
+    await rm(join(world.path, "batches", "waiting"), { recursive: true });
+    expect(await register(session, { batch: "a", fleet: a.fleet, withinFleets })).to.include({ gasUsed: null });
     await expectAlike((fleet) => register(session, { batch: "a", fleet, withinFleets }), b.fleet, 77);
     await expectAlike((fleet) => list(session, { fleet, withinFleets }), b.fleet, 77);
     expect(await codeOf(register(session, { batch: "a", withinFleets }))).to.equal("unknown-fleet");
@@ -197,6 +205,36 @@ describe("a registrar's operations", () => {
     expect(devices.map(({ fleet }) => fleet)).to.deep.equal([3, 3, 3, 3, 3]);
     expect(warnings.filter((one) => /batch|fleet [^3]/.test(one))).to.deep.equal([]);
     expect((await list(session, { withinFleets: [] })).devices).to.deep.equal([]);
+  });
+
+  it("names a damaged batch in no warning of a request that is limited to some fleets", async () => {
+    const damaged = join(world.path, "batches", "of-another");
+    await mkdir(damaged);
+    try {
+      await mkdir(join(damaged, FACTS_FILE));
+      const warningsOf = async (withinFleets?: number[]) =>
+        (await release(session, { devices: [`index:${a.base}`], withinFleets })).warnings;
+      expect((await warningsOf()).join()).to.contain("of-another");
+      expect(await warningsOf([a.fleet])).to.deep.equal(["a batch in the registrar's folder cannot be read"]);
+      expect(await codeOf(hold(session, { devices: [b.base], withinFleets: [a.fleet] }))).to.equal("no-such-device");
+    } finally {
+      await rm(damaged, { recursive: true });
+    }
+  });
+
+  it("lets one change at a time wait for the lock, and another author's pass a backlog", async () => {
+    await mkdir(join(world.path, "locks", "revocations"), { recursive: true });
+    const lock = await takeLock(join(world.path, "locks", "revocations"));
+    const waits: SwarmkeepError[] = [];
+    const warned = new Promise((resolve) => observeDelays((warning) => resolve(waits.push(warning))));
+    const ended: string[] = [];
+    const changes = ["a 1", "a 2", "a 3", "a 4", "b 1"].map((name) =>
+      release(session, { devices: [a.base], orderedBy: name[0] }).then(() => ended.push(name)),
+    );
+    await warned.finally(() => lock.release());
+    await Promise.all(changes).finally(() => observeDelays(undefined));
+    expect(ended).to.deep.equal(["a 1", "b 1", "a 2", "a 3", "a 4"]);
+    expect(waits).to.have.length(1);
   });
 
   it("holds and releases only the devices whose state changes, also in simultaneous calls", async () => {

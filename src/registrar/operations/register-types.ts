@@ -20,7 +20,7 @@ export interface FleetTerms {
 }
 
 export interface RegisterRequest extends Confined {
-  /** The name of a provisioned batch. */
+  /** The name of a provisioned batch. With `withinFleets`, only an earlier registration can be completed. */
   readonly batch: string;
   /** The fleet to which the batch is appended. Without it the batch founds a fleet, which `withinFleets` forbids. */
   readonly fleet?: number | undefined;

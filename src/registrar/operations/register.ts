@@ -41,7 +41,7 @@ export async function register(session: RegistrarSession, request: RegisterReque
       // registered.
       const known = await placeOf(ledger, found);
       const owner = (known ?? found.facts.registered)?.fleetId;
-      if (owner !== undefined && !isWithin(request, owner)) throw noBatch(path);
+      if (!isWithin(request, owner)) throw noBatch(path);
       let batch: BatchFolder = found;
       if (request.rebase === true && owner === undefined) {
         const base = await nextBase(ledger);
