@@ -15,11 +15,11 @@ abstract class StockDevice extends Device {
   protected async manufacture(): Promise<string[]> {
     await this.makeKey("tls/tls.key");
     await copyFile(this.mesh.path("roots", ROOT_FILES[this.setup.issuer]), this.path("tls/ca.crt"));
-    return this.listed();
+    return this.inventory();
   }
 
   /** Returns the options of `fleet provision`, once the device has its key. */
-  protected listed(): Promise<string[]> {
+  protected inventory(): Promise<string[]> {
     return this.withoutKey("est");
   }
 
@@ -70,8 +70,8 @@ export class EstDevice extends StockDevice {
     return this.write("factory.pem", text);
   }
 
-  protected override async listed(): Promise<string[]> {
-    return this.#isListedByCertificate ? [`--inventory=${await this.#factoryCertificate()}`] : super.listed();
+  protected override async inventory(): Promise<string[]> {
+    return this.#isListedByCertificate ? [`--inventory=${await this.#factoryCertificate()}`] : super.inventory();
   }
 
   async enrol(): Promise<void> {
