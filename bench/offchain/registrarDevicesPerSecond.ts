@@ -102,7 +102,9 @@ async function devicesPerSecond(url: string, token: string, count: number): Prom
     batches.add(batch);
   };
   const serials = Array.from({ length: count }, (_, i) => `SN-${i}`);
-  const time = await seconds(() => inParallel(serials, CONNECTIONS, add)).finally(() => agent.destroy());
+  const time = await seconds(async () => void (await inParallel(serials, CONNECTIONS, add))).finally(() =>
+    agent.destroy(),
+  );
   if (indexes.size !== count) throw new Error(`${count} devices got ${indexes.size} indexes`);
   console.error(`${count} devices in ${batches.size} batches`);
   return count / time;

@@ -48,7 +48,7 @@ describe("a factory line on a mesh", () => {
   const batches = async (): Promise<number> => Number((await mesh.ledger.contracts.fleets.fleetOf(fleet)).batches);
   const nonce = (): Promise<number> => mesh.ledger.endpoint.provider.getTransactionCount(session.account);
   const withCode = (serialNumber: string) => ({ fleet, devices: [{ serialNumber }], withCodes: true });
-  const newDevice = async (): Promise<AddedDevice> => (await add(session, withCode(newName()))).devices[0];
+  const newDevice = async (): Promise<AddedDevice> => (await add(session, withCode(newName()))).devices[0]!;
 
   async function done(folder: string, ...words: string[]): Promise<string> {
     const outcome = await swarmkeepInProcess([`--data=${path(folder)}`, ...words], {
@@ -111,10 +111,10 @@ describe("a factory line on a mesh", () => {
     expect(await codeOf(sent.pop() as Promise<unknown>)).to.equal("bad-serials");
     const devices = (await Promise.all(sent)).flatMap((answer) => answer.devices);
     expect([await nonce(), new Set(devices.map(({ code }) => code)).size]).to.deep.equal([before + 1, 16]);
-    await enrol(devices[15]);
-    expect((await storedSerials(session.folder, fleet)).serials.get(devices[15].index)).to.equal(serials[15]);
+    await enrol(devices[15]!);
+    expect((await storedSerials(session.folder, fleet)).serials.get(devices[15]!.index)).to.equal(serials[15]);
 
-    const [{ code }] = (await once(session, { caller: "line", key: "kept" }, "add", withCode(newName()))).devices;
+    const { code } = (await once(session, { caller: "line", key: "kept" }, "add", withCode(newName()))).devices[0]!;
     for (const entry of await readdir(session.folder, { recursive: true, withFileTypes: true })) {
       if (entry.isFile()) expect(await readFile(join(entry.parentPath, entry.name), "latin1")).not.to.include(code);
     }
@@ -123,7 +123,7 @@ describe("a factory line on a mesh", () => {
   for (const step of IS_LONG_RUN ? [...LINE_FAILPOINTS, "batch.before-rename"] : ["line.after-codes"]) {
     it(`registers a device once, with a code that enrols it, after a kill at ${step}`, async () => {
       const [serial, before] = [newName(), await batches()];
-      const [device] = (await (await killed(step, "add", withCode(serial)))()).devices;
+      const device = (await (await killed(step, "add", withCode(serial)))()).devices[0]!;
       const found = await (await openInventory(session.folder)).find(serial);
       expect([await batches(), ...found.map((one) => one.device.index)]).to.deep.equal([before + 1, device.index]);
       await enrol(device);

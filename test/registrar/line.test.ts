@@ -77,7 +77,7 @@ describe("a factory line", () => {
     const { send } = prototype;
     prototype.send = async ({ to, data }) => {
       prototype.send = send;
-      await meanwhile(() => mesh.registrar.sendTransaction({ to, data }));
+      await meanwhile(() => mesh.registrar.sendTransaction({ to: to ?? null, data }));
       throw new LedgerError("outcome-unknown", "the outcome of the transaction is unknown");
     };
   }
@@ -130,7 +130,7 @@ describe("a factory line", () => {
     await hold(session, { devices: ["A-1"] });
     expect((await errorOf(add(session, requestOf("A-1")))).message).to.include("device 257 already has");
     await revoke(mesh, [1], [1n << 1n]);
-    const [{ index }] = (await add(session, requestOf("A-1"))).devices;
+    const { index } = (await add(session, requestOf("A-1"))).devices[0]!;
     expect((await errorOf(add(session, requestOf("A-1")))).message).to.include(`device ${index} already has`);
   });
 
@@ -140,9 +140,9 @@ describe("a factory line", () => {
     const [keyed, plain] = await Promise.all([add(session, { fleet, devices }), add(session, requestOf("K-3"))]);
     expect(keyed.refused.map(({ position }) => position)).to.deep.equal([1]);
     expect(keyed.batch).not.to.equal(plain.batch);
-    const { index, enrolment } = decodeProvisioning(Buffer.from(keyed.devices[1].provisioning ?? ""), "answer");
-    expect([index, enrolment.fleetId]).to.deep.equal([keyed.devices[1].index, fleet]);
-    expect(Buffer.from(other.split("\n")[1], "base64").subarray(-32)).to.deep.equal(Buffer.from(enrolment.key.bytes));
+    const { index, enrolment } = decodeProvisioning(Buffer.from(keyed.devices[1]!.provisioning ?? ""), "answer");
+    expect([index, enrolment.fleetId]).to.deep.equal([keyed.devices[1]!.index, fleet]);
+    expect(Buffer.from(other.split("\n")[1]!, "base64").subarray(-32)).to.deep.equal(Buffer.from(enrolment.key.bytes));
   });
 
   it("refuses wrong requests before it writes or sends anything", async () => {
@@ -151,7 +151,7 @@ describe("a factory line", () => {
     const cases: [Partial<AddRequest>, string][] = [
       [{ devices: [] }, "bad-number"],
       [{ devices: [null as never] }, "bad-number"],
-      [{ devices: Array(ADD_LIMITS.devices + 1).fill(one.devices[0]) }, "bad-number"],
+      [{ devices: Array(ADD_LIMITS.devices + 1).fill(one.devices[0]!) }, "bad-number"],
       [{ devices: [{ serialNumber: "C-0", columns }] }, "bad-number"],
       [{ devices: [{ serialNumber: "C".repeat(ADD_LIMITS.characters) }] }, "bad-inventory"],
       [{ devices: [{ serialNumber: "C-0", key: "no key" }] }, "bad-inventory"],
@@ -170,7 +170,7 @@ describe("a factory line", () => {
     intercepted.set("eth_estimateGas", (ask) => takeIndexes().then(ask));
     const { devices } = await add(session, requestOf("D-0"));
     expect(intercepted.size).to.equal(0);
-    expect(await indexesOf("D-0")).to.deep.equal([devices[0].index]);
+    expect(await indexesOf("D-0")).to.deep.equal([devices[0]!.index]);
     expect((await readdir(join(session.folder, "batches"))).filter((name) => name.startsWith("."))).to.deep.equal([]);
   });
 
@@ -190,7 +190,7 @@ describe("a factory line", () => {
       // Another request comes first, and has to settle the interrupted batch.
       await add(session, requestOf(`after one that ${fate}`));
       const answer = await send();
-      expect(await indexesOf(fate)).to.deep.equal([answer.devices[0].index]);
+      expect(await indexesOf(fate)).to.deep.equal([answer.devices[0]!.index]);
       expect(await send()).to.deep.equal(answer);
     });
   }
@@ -209,7 +209,7 @@ describe("a factory line", () => {
     const send = () => once(session, idOf("reorganised"), "add", requestOf("R-0"));
     expect(await codeOf(send())).to.equal("batch-reorganised");
     const { devices } = await send();
-    expect(await indexesOf("R-0")).to.deep.equal([devices[0].index]);
+    expect(await indexesOf("R-0")).to.deep.equal([devices[0]!.index]);
   });
 
   it("does not let a repeated hold undo a later release, whether the first had its answer or not", async () => {

@@ -159,7 +159,7 @@ describe("a registrar's answers", () => {
       [1, 3],
     ]);
     for (const filter of [{}, { states: ["active" as const] }, { from: 3 }, { search: "0419" }]) {
-      const [whole, paged]: unknown[][] = [[], []];
+      const [whole, paged]: [unknown[], unknown[]] = [[], []];
       for await (const device of answers.devices(filter)) whole.push(device);
       for await (const device of answers.firstDevices(filter, 1)) paged.push(device);
       expect(paged).to.deep.equal(whole).and.not.to.deep.equal([]);
