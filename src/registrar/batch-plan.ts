@@ -11,7 +11,7 @@ import { FIRST_BOOT_CLIENTS, type FirstBootClient, NO_KEY } from "../ca/core/fir
 import { type BatchFolder, MAXIMUM_LASTING_NAMES } from "../fleet/batch-folder.js";
 import { type BatchOptions, type DeviceLot, expectBatchSize, provisionBatch } from "../fleet/factory.js";
 import { readFormerAuthorities } from "../fleet/former-ca/authorities.js";
-import { earlierDevices } from "../fleet/former-ca/earlier-devices.js";
+import { earlierDevices, watchMovingIn } from "../fleet/former-ca/earlier-devices.js";
 import { type FormerCa, describeLeftOut } from "../fleet/former-ca/selection.js";
 import { grantedScopes } from "../fleet/grants.js";
 import { RowLocations } from "../fleet/inventory/device-list.js";
@@ -45,6 +45,8 @@ export interface BatchPlan {
   /** How `inventory` was read. */
   readonly list: NewList | undefined;
   readonly warnings: readonly string[];
+  /** Refuses the plan if the folder has outdated it. */
+  readonly expectCurrent?: (() => Promise<void>) | undefined;
 }
 
 /**
@@ -62,6 +64,8 @@ export async function planBatch(request: ProvisionRequest, folder?: string): Pro
   expectName(name);
   if (lastingNames !== undefined) expectLastingNames(lastingNames);
   const keyType = KEY_TYPE[expectChoice(request.keyType ?? "ed25519", "keyType", ["ed25519", "p256"])];
+  const expectCurrent =
+    request.formerCa === undefined || folder === undefined ? undefined : await watchMovingIn(folder, name);
   const { list, ...devices } = await during("reading the list", (report) =>
     devicesOf(request, folder, keyType, (share) => report("", share)),
   );
@@ -74,7 +78,14 @@ export async function planBatch(request: ProvisionRequest, folder?: string): Pro
     ...(firstBoot === "est" ? [ANY_KEY_WARNING] : []),
     ...(list === undefined ? [] : certificateWarnings(list)),
   ];
-  return { name, count, order: { ...terms, ...devices, ...(lastingNames && { lastingNames }) }, list, warnings };
+  return {
+    name,
+    count,
+    order: { ...terms, ...devices, ...(lastingNames && { lastingNames }) },
+    list,
+    warnings,
+    expectCurrent,
+  };
 }
 
 /** Writes the batch, in a turn. @param devicePassphrase by default the folder's */
@@ -85,6 +96,7 @@ export function provisionPlanned(
 ): Promise<ProvisionResult> {
   const { name, order } = plan;
   return session.inTurn(async (turn) => {
+    await plan.expectCurrent?.();
     const { registrar } = turn;
     const master = order.firstBoot ? undefined : await findMaster(registrar);
     const written = turn.connected(async ({ ledger }) => {

@@ -3,6 +3,7 @@ import { type KeyObject, X509Certificate, constants, verify } from "node:crypto"
 
 import { bytesToNumberBE, hexToNumber } from "@noble/curves/utils.js";
 
+import { equalBytes } from "../../base/crypto/bytes.js";
 import { DER, DerReader, dottedOid, readSequence } from "../../base/encoding/der.js";
 import { type PemBlock, parsePem } from "../../base/encoding/pem.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -13,7 +14,8 @@ import { when } from "../../base/statements/time.js";
 export const MAXIMUM_FORMER_CA_BYTES = 64 << 20;
 /** Limit of its certificates and CRLs together. */
 const MAXIMUM_BLOCKS = 64;
-const DELTA_CRL = "2.5.29.27";
+/** The extensions deltaCRLIndicator and issuingDistributionPoint, which some CAs fail to mark as critical. */
+const LIMITING = ["2.5.29.27", "2.5.29.28"];
 const HASHES = ["sha256", "sha384", "sha512"];
 const PADDINGS = [constants.RSA_PKCS1_PADDING, constants.RSA_PKCS1_PSS_PADDING];
 
@@ -86,7 +88,7 @@ export function readFormerAuthorities(text: string, now: number): FormerAuthorit
   return named;
 }
 
-/** Gives a CRL to each authority whose key has signed it. */
+/** Gives a CRL to each authority that it names, and whose key has signed it. Several CAs may share a key. */
 function addCrl({ der, name }: PemBlock, authorities: readonly FormerAuthority[], now: number): void {
   const outer = readSequence(der, "CRL", "list");
   const signed = outer.whole(DER.sequence);
@@ -102,7 +104,7 @@ function addCrl({ der, name }: PemBlock, authorities: readonly FormerAuthority[]
   const fields = new DerReader(signed, "CRL").enter(DER.sequence, "content");
   if (fields.has(DER.integer)) fields.any();
   fields.whole(DER.sequence);
-  fields.whole(DER.sequence);
+  const issuer = fields.whole(DER.sequence);
   fields.time();
   const nextUpdate = fields.has(DER.utcTime) || fields.has(DER.generalizedTime) ? fields.time() : Infinity;
   const again = "Export the CA's current, complete CRL.";
@@ -117,7 +119,15 @@ function addCrl({ der, name }: PemBlock, authorities: readonly FormerAuthority[]
   const partial = fields.done ? undefined : limitingExtension(fields.enter(DER.context(0), "extensions"));
   if (partial !== undefined)
     throw badFormerCa(`${name} is a delta or partial CRL, with the extension ${partial}`, again);
-  for (const { crls } of signers) crls.push(serials);
+  for (const { certificate, crls } of signers) if (equalBytes(subjectOf(certificate), issuer)) crls.push(serials);
+}
+
+function subjectOf({ raw }: X509Certificate): Uint8Array {
+  const fields = readSequence(raw, "certificate", "certificate").enter(DER.sequence, "content");
+  if (fields.has(DER.context(0))) fields.any();
+  // The serial number, the algorithm, the issuer and the validity.
+  for (let i = 0; i < 4; i++) fields.any();
+  return fields.whole(DER.sequence);
 }
 
 /** Critical extensions limit a CRL to some certificates, or to the changes since another one. */
@@ -125,7 +135,7 @@ function limitingExtension(field: DerReader): string | undefined {
   for (const extensions = field.enter(DER.sequence, "list"); !extensions.done;) {
     const extension = extensions.enter(DER.sequence, "extension");
     const oid = dottedOid(extension.whole(DER.oid));
-    if (extension.isTrue() || oid === DELTA_CRL) return oid;
+    if (extension.isTrue() || LIMITING.includes(oid)) return oid;
   }
   return undefined;
 }

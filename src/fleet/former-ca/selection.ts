@@ -11,7 +11,7 @@ import type { Role } from "../inventory/headings.js";
 import { subjectLabel } from "../inventory/key-cell.js";
 import { ListProblem, type ListSource, SPLIT } from "../inventory/list-source.js";
 import { type FormerAuthority, badFormerCa, endOf, isRevokedBy, issuerOf } from "./authorities.js";
-import type { FindEarlier } from "./earlier-devices.js";
+import { type FindEarlier, identityOf } from "./earlier-devices.js";
 
 /** Limit of the certificates in one list, of which each takes some 300 bytes of memory. */
 const MAXIMUM_CERTIFICATES = 1_000_000;
@@ -62,6 +62,8 @@ interface Candidate extends LeftOutCertificate {
   readonly digest: string;
   readonly notBefore: number;
   readonly isRevoked: boolean;
+  /** The digest of its key, if a batch has that key. */
+  readonly keyHere: string | undefined;
 }
 
 export const commonNameOf = ({ found }: ListedDevice): string =>
@@ -89,6 +91,7 @@ export async function selectDevices(
     groups.set(reason, group);
   };
   const newest = new Map<string, Candidate>();
+  const olderRevoked: [identity: string, Candidate][] = [];
   let rows = 0;
   const judge = (device: ListedDevice, place: string): void => {
     if (++rows > MAXIMUM_CERTIFICATES) throw new ListProblem(`is beyond the limit of ${MAXIMUM_CERTIFICATES}`, SPLIT);
@@ -100,25 +103,31 @@ export async function selectDevices(
     if (issuer === undefined) return leave("other-issuer", listed);
     if (certificate.keyUsage?.some((usage) => FOR_CLIENTS.includes(usage)) === false) return leave("server", listed);
     if (issuer.crls.length === 0) throw lacksCrl(issuer, place);
-    const batch = findEarlier(device, listed.commonName);
+    const earlier = findEarlier(device, listed.commonName);
     const candidate = {
       ...listed,
-      ...(batch !== undefined && { batch }),
+      ...(earlier && { batch: earlier.batch }),
+      keyHere: earlier?.hasKey && device.found ? digestOf(device.found.key.bytes) : undefined,
       digest: digestOf(certificate.raw),
       notBefore: Date.parse(certificate.validFrom),
       isRevoked: isRevokedBy(issuer, certificate),
     };
-    const [serial] = device.row;
-    const identity = serial ? `serial ${serial}` : listed.commonName ? `name ${listed.commonName}` : candidate.digest;
+    const identity = identityOf(device.row[0], listed.commonName) ?? candidate.digest;
     const rival = newest.get(identity);
     const isNewer = rival === undefined || compareAge(candidate, rival) > 0;
     if (isNewer) newest.set(identity, candidate);
     const older = isNewer ? rival : candidate;
-    if (older !== undefined) leave(older.isRevoked ? "revoked" : "superseded", older);
+    if (older?.isRevoked) olderRevoked.push([identity, older]);
+    else if (older !== undefined) leave("superseded", older);
   };
   const admits = (device: ListedDevice, place: string): boolean => (judge(device, place), false);
   await readDeviceList(source, roles, { ...options, admits }, () => undefined);
 
+  // After a leak the former CA certifies a new key, while the device here still has the revoked one.
+  for (const [identity, one] of olderRevoked) {
+    const isKeyGivenUp = one.keyHere !== undefined && one.keyHere !== newest.get(identity)?.keyHere;
+    leave(isKeyGivenUp ? "revoked-after-move" : "revoked", one);
+  }
   const selected = new Set<string>();
   for (const one of newest.values()) {
     if (one.batch !== undefined) leave(one.isRevoked ? "revoked-after-move" : "moved-before", one);

@@ -15,7 +15,7 @@ import {
   namesOther,
   namesSecret,
 } from "./headings.js";
-import { keyIn, looksDamaged, looksLikeKey } from "./key-cell.js";
+import { bytesIn, keyIn, looksDamaged, looksLikeKey } from "./key-cell.js";
 import { type KeyEvidence, isKeyObject, keyEvidenceOf } from "./key-evidence.js";
 import { ListProblem, type Row } from "./list-source.js";
 
@@ -167,9 +167,11 @@ function keyColumn(
   const isShaped = (column: number): boolean => cellsOf(column).some(looksLikeKey);
   const possible = free.filter((column) => mayHaveKeys(headingOf(column)));
   const named = possible.filter((column) => certaintyOf("key", headingOf(column)) > 0);
+  const hasOnlyKeys = (column: number): boolean => cellsOf(column).every((cell) => keyIn(cell) !== undefined);
   const hasKeys = (column: number): boolean =>
     evidence.get(column) === "keys" ||
-    (evidence.get(column) === "few keys" && (isKeysOnly || named.includes(column) || mentionsKey(headingOf(column))));
+    (evidence.get(column) === "few keys" &&
+      (isKeysOnly || named.includes(column) || mentionsKey(headingOf(column)) || hasOnlyKeys(column)));
   const namedWithKeys = named.filter(hasKeys);
   const unnamed = named.some(isShaped) ? [] : possible.filter(hasKeys);
   // A column with few keys counts as a rival, since it may be the intended one.
@@ -208,10 +210,19 @@ function keyColumn(
       possible.find((column) => headingOf(column) === "" && cellsOf(column).some(looksDamaged));
     if (last !== undefined) return last;
   }
+  // Only a heading with a role overrides a column that is full of keys, and only if these are points of 32 bytes.
+  const proven = having("keys", labelled).filter(
+    (column) =>
+      hasOnlyKeys(column) &&
+      (ROLES.every((role) => certaintyOf(role, headingOf(column)) === 0) ||
+        cellsOf(column).some((cell) => isKeyObject(cell) || bytesIn(cell).length !== 32)),
+  );
+  expectOneKey(headings, rows, proven, false, place);
+  if (proven[0] !== undefined) return proven[0];
   const disguised = open.find((column) =>
     labelled.includes(column)
       ? cellsOf(column).some(isKeyObject)
-      : evidence.get(column) === "keys" && cellsOf(column).every((cell) => keyIn(cell) !== undefined),
+      : evidence.get(column) === "keys" && hasOnlyKeys(column),
   );
   if (disguised === undefined) return undefined;
   throw new ListProblem(

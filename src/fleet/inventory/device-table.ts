@@ -244,7 +244,8 @@ export class DeviceTable {
     if (!looksLikeKey(cell)) {
       const other = cells.findIndex((one) => keyIn(one) !== undefined);
       // A stray separator in an earlier cell shifts the key. That is harmless if only keys are imported.
-      const isMoved = other > column && cells.length - other === this.#model.cells.length - column;
+      const mayBeKey = other !== -1 && (other > column || !looksLikeKey(this.#model.cells[other] ?? ""));
+      const isMoved = mayBeKey && cells.length - other === this.#model.cells.length - column;
       if (isMoved && this.#isKeysOnly) return readKeyCell(cells[other] as string);
       if (other !== -1)
         throw new ListProblem(`has a key in column ${other + 1}, but other rows in column ${column + 1}`);

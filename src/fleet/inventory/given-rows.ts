@@ -4,7 +4,7 @@ import { quotedText } from "../../base/statements/text.js";
 import { namesSecret } from "./headings.js";
 import { InventoryWriter } from "./inventory-file.js";
 import { manifestKeyIn, readKeyCell } from "./key-cell.js";
-import { comparable, macAddressOf } from "./labels.js";
+import { FORMER_NAME, comparable, macAddressOf } from "./labels.js";
 import { ListProblem, MAXIMUM_COLUMNS, MAXIMUM_ROW_LENGTH, cleanCell } from "./list-source.js";
 import { NumbersByValue, PackedKeys } from "./packed.js";
 
@@ -84,6 +84,8 @@ function columnOf(heading: string, headings: Map<string, number>): number {
   if (known !== undefined) return known;
   if (heading === "" || heading.length > MAXIMUM_HEADING)
     throw new ListProblem(`has the heading ${quotedText(heading)}; a heading has 1 to ${MAXIMUM_HEADING} characters`);
+  if (heading === FORMER_NAME)
+    throw new ListProblem(`has the reserved heading ${quotedText(heading)}`, "Choose another heading.");
   if (namesSecret(heading))
     throw new ListProblem(`seems to have a secret in ${quotedText(heading)}, and an inventory is not encrypted`);
   if (headings.size === MAXIMUM_COLUMNS) throw new ListProblem(`has a column beyond the limit of ${MAXIMUM_COLUMNS}`);

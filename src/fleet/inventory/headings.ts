@@ -72,7 +72,7 @@ export function cellularColumn(headings: readonly string[]): number | undefined 
 /** Whether a heading names an identifier without a role, such as `certificateId`. */
 export const namesIdentifier = (heading: string): boolean => IDENTIFIER.test(wordsOf(heading));
 
-/** Whether a heading names another role or an identifier. The column's content then never gives it this role. */
+/** Whether a heading names another role or an identifier. */
 export function namesOther(role: Role, heading: string): boolean {
   if (certaintyOf(role, heading) > 0) return false;
   return namesIdentifier(heading) || ROLES.some((other) => certaintyOf(other, heading) > 0);

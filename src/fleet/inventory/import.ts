@@ -10,7 +10,7 @@ import type { SerialNumbers } from "../serial-file.js";
 import { lookupBytes } from "../tls-only-keys.js";
 import { type ListOptions, type ListReading, readDeviceList } from "./device-list.js";
 import type { ListedDevice } from "./device-table.js";
-import { ROLES, type Role } from "./headings.js";
+import { ROLES, type Role, isSameHeading } from "./headings.js";
 import { INVENTORY_FILE, type InventoryRow, InventoryWriter } from "./inventory-file.js";
 import { hasExpired } from "./key-cell.js";
 import { FORMER_NAME, LABELS, comparable } from "./labels.js";
@@ -72,7 +72,8 @@ export async function importInventory(source: ListSource, options: NewListOption
         writer.add(selection ? row.toSpliced(LABELS.length, 0, commonNameOf(device)) : row);
       },
     );
-    const inventory = writer.finish(selection ? [FORMER_NAME, ...reading.kept] : reading.kept);
+    const kept = reading.kept.map((heading) => (isSameHeading(heading, FORMER_NAME) ? `${heading} (listed)` : heading));
+    const inventory = writer.finish(selection ? [FORMER_NAME, ...kept] : kept);
     return { reading, examples, keys, inventory, tlsOnlyKeys, expired, leftOut: selection?.leftOut };
   } catch (error) {
     throw badInventory(source, error);

@@ -1,5 +1,6 @@
 import { constants, createHash } from "node:crypto";
 import { join } from "node:path";
+import { mock } from "node:test";
 
 import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
@@ -13,14 +14,16 @@ import { provisionBatch } from "../../../src/fleet/factory.js";
 import { expectBatchFits } from "../../../src/fleet/fleet-policy.js";
 import { readFormerAuthorities } from "../../../src/fleet/former-ca/authorities.js";
 import { earlierDevices } from "../../../src/fleet/former-ca/earlier-devices.js";
+import { importRows } from "../../../src/fleet/inventory/given-rows.js";
 import { type NewList, importInventory, matchInventory } from "../../../src/fleet/inventory/import.js";
 import { openInventory } from "../../../src/fleet/inventory/inventory.js";
 import { readPublicKeys } from "../../../src/fleet/public-keys.js";
 import { TLS_ONLY_KEY } from "../../../src/fleet/tls-only-keys.js";
+import { planBatch, provisionPlanned } from "../../../src/registrar/batch-plan.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { errorOf } from "../../errors.js";
-import { expectRefused, sourceOf } from "../inventory/lists.js";
-import { KEY_PAIRS, MadeCa, NOW, extension } from "./made-ca.js";
+import { expectRefused, read, sourceOf } from "../inventory/lists.js";
+import { type Fields, KEY_PAIRS, MadeCa, NOW, extension } from "./made-ca.js";
 
 describe("the certificates of a former CA", () => {
   let pairs: ReturnType<typeof KEY_PAIRS.rsa>[];
@@ -126,6 +129,8 @@ describe("the certificates of a former CA", () => {
     const list = [
       ca.issue("retired", { from: -5 }),
       ca.issue("retired", { isRevoked: true }),
+      ca.issue("recased", { from: -5, serialNumber: "ab" }),
+      ca.issue("recased", { isRevoked: true, serialNumber: "AB" }),
       ca.issue("tie"),
       ca.issue("tie", { isRevoked: true }),
       ca.issue("repaired", { from: -5, isRevoked: true }),
@@ -134,6 +139,7 @@ describe("the certificates of a former CA", () => {
     ];
     for (const order of [list, list.toReversed()])
       expect(namesOf(await select(order))).to.have.members(["repaired", "shared", "shared"]);
+    expect((await select(list)).keys.length).to.equal(3);
   });
 
   it("are checked against CRLs of RSA, RSA-PSS, ECDSA and Ed25519, also of an intermediate CA", async () => {
@@ -155,6 +161,7 @@ describe("the certificates of a former CA", () => {
       [ca.certificate + new MadeCa().crl(), "a CRL that none of the file's certificates has signed"],
       [ca.certificate + ca.crl({ to: -1 }), "a CRL that expired at"],
       [ca.certificate + ca.crl({ extensions: [delta] }), "a delta or partial CRL"],
+      [ca.certificate + ca.crl({ extensions: [extension("2.5.29.28", derSequence())] }), "a delta or partial CRL"],
       [ca.certificate + pem("X509 CRL", derSequence()), "is damaged"],
       [ca.file().slice(0, -40), "is damaged"],
       [ca.file() + revoked.file(), "is revoked"],
@@ -169,6 +176,9 @@ describe("the certificates of a former CA", () => {
       expect(message).to.contain(problem);
       expect(code).to.equal("bad-former-ca");
     }
+    const [one, other] = ["One", "Other"].map((name) => new MadeCa(name, pairs[2])) as [MadeCa, MadeCa];
+    const ofSharedKey = select([one.issue("stolen", { isRevoked: true })], one.certificate + other.file());
+    expect((await errorOf(ofSharedKey)).message).to.contain('it has no CRL of "CN=One"');
     expect((await errorOf(select(["serial\nA-1\n"]))).message).to.contain("line 2 has no certificate");
     expect((await errorOf(select(list, new MadeCa().file()))).message).to.contain(
       'it has no device to move in; left out: 1 not signed by the former CA ("pump")',
@@ -193,5 +203,39 @@ describe("the certificates of a former CA", () => {
       "revoked-after-move": ["pump-3"],
     });
     expect(later.leftOut?.[0]?.certificates[0]?.batch).to.equal("first");
+  });
+
+  it("name a device whose key here was revoked and replaced, but not one that was renewed with that key", async () => {
+    const [leaked, kept] = pairs.map(({ publicKey: key }) => ({ key })) as [Fields, Fields];
+    await provision("first", await select([ca.issue("leaked", leaked), ca.issue("kept", kept)]));
+    const list = [
+      ca.issue("leaked", { ...leaked, from: -5, isRevoked: true }),
+      ca.issue("leaked"),
+      ca.issue("kept", { ...kept, from: -5, isRevoked: true }),
+      ca.issue("kept", kept),
+      ca.issue("new"),
+    ];
+    for (const order of [list, list.toReversed()])
+      expect(leftOutOf(await select(order))).to.deep.include({ "revoked-after-move": ["leaked"], revoked: ["kept"] });
+  });
+
+  it("give their own names, whatever columns a list or a program has", async () => {
+    const table = `Former common name,Certificate\nother,"${ofEachType()[0]}"`;
+    await provision("first", await select([table]));
+    const { columns } = (await (await openInventory(folder)).device(256)) ?? expect.fail();
+    expect({ ...columns }).to.deep.equal({ "former common name": "pump-0", "Former common name (listed)": "other" });
+    expect((await read("serial,former common name\n1,other")).kept).to.deep.equal(["former common name (listed)"]);
+    expect(() => importRows([{ columns: { "former common name": "other" } }])).to.throw("reserved heading");
+  });
+
+  it("are not stored if another batch has moved in since they were read", async () => {
+    const list = ofEachType();
+    const request = { batch: "second", scope: "grp:plant", inventory: sourceOf(list.join("")), formerCa: ca.file() };
+    const clock = mock.method(Date, "now", () => NOW * 1000).mock;
+    const plan = await planBatch(request, folder).finally(() => clock.restore());
+    await plan.expectCurrent?.();
+    await provision("first", await select(list));
+    const session = { passphrase: "", inTurn: (act: () => unknown) => act() };
+    expect((await errorOf(provisionPlanned(session as never, plan))).message).to.contain("first has moved in");
   });
 });

@@ -31,8 +31,9 @@ describe("the role of a column", () => {
   });
   after(removeScratchFolders);
 
-  it("follows a heading that names another role or an identifier, whatever its values are", async () => {
-    for (const values of [[POINTS[0]], POINTS, IDS, [POINTS[0], ...IDS]]) {
+  it("follows a heading that names another role or an identifier", async () => {
+    expect(await uses(lines("Name", ...POINTS))).to.equal("name");
+    for (const values of [[POINTS[0]], IDS, [POINTS[0], ...IDS]]) {
       for (const [heading, use] of Object.entries({ Name: "name", "Device ID": "serial", certificateId: "serial" }))
         expect(await uses(lines(heading, ...values)), heading).to.equal(use);
       for (const [heading, use] of Object.entries({ Name: "name", "Device ID": "kept", certificateId: "kept" }))
@@ -61,9 +62,31 @@ describe("the role of a column", () => {
     expect(await uses(lines(...numbered(IDS)), { columns: { serial: "1" } })).to.equal("serial,kept");
   });
 
+  it("is that of keys in a short list that has nothing else there, as in earlier releases", async () => {
+    for (const points of [POINTS.slice(0, 1), POINTS.slice(0, 2)]) {
+      for (const list of [lines(...points), lines(...numbered(points)), lines("serial,Thing", ...numbered(points))]) {
+        for (const keys of [(await read(list)).keys, await readPublicKeys(Buffer.from(list), "keys")])
+          expect(
+            keys.map(({ bytes }) => bytesToHex(bytes)),
+            list,
+          ).to.deep.equal(points);
+      }
+    }
+    const shifted = lines("serial,key", `SN-0,${DIGITS[0]}`, DIGITS[1], `SN-2,${DIGITS[2]}`);
+    expect(await readPublicKeys(Buffer.from(shifted), "keys")).to.deep.equal(KEYS);
+  });
+
+  it("is that of keys if identifiers cannot be such keys by chance, as in earlier releases", async () => {
+    expect(await uses(lines("serial,Node ID", ...numbered(POINTS)))).to.equal("serial,key");
+    expect(await uses(lines("Node ID", ...POINTS))).to.equal("key");
+    expect(await uses(lines("Device ID", DIGITS[0]))).to.equal("key");
+    const request = pem("CERTIFICATE REQUEST", makeCsr(HOLDERS[0]));
+    expect((await read(`Device ID,site\n"${request}",a`)).keys).to.deep.equal([KEYS[0]]);
+  });
+
   it("is left to the user if too few values tell keys from identifiers", async () => {
-    for (const list of [lines(POINTS[0]), lines("serial,Thing", ...numbered(POINTS.slice(0, 2)))])
-      await expectRefused(list, "too few values to tell Ed25519 keys from identifiers");
+    const mixed = lines("serial,Thing", ...numbered([POINTS[0], "f".repeat(64)]));
+    await expectRefused(mixed, "too few values to tell Ed25519 keys from identifiers");
     expect(await uses(POINTS[0], { columns: { key: "1" } })).to.equal("key");
     expect(await uses(POINTS[0], { columns: { key: "none" } })).to.equal("serial");
     expect(await uses(lines("serial,Ed25519", ...numbered([POINTS[0]])))).to.equal("serial,key");
@@ -82,7 +105,7 @@ describe("the role of a column", () => {
 
   it("is never that of a label for PEM", async () => {
     const request = pem("CERTIFICATE REQUEST", makeCsr(HOLDERS[0]));
-    await expectRefused(`Device ID,site\n"${request}",a`, "its heading names something else");
+    await expectRefused(`Device ID,site\n"${request}",a\nA-2,b`, "its heading names something else");
     const key = pem("PUBLIC KEY", subjectPublicKeyInfo(HOLDERS[0].key));
     await expectRefused(key, "has no serial number or name beside its key", { columns: { key: "none" } });
   });

@@ -144,10 +144,8 @@ describe("a factory's list", () => {
           return [text, `"${text}"`, text.replaceAll("\n", " "), text.replaceAll("\n", "\\n")];
         }),
       ];
-      for (const [i, cell] of cells.entries()) {
-        // The first five cells have the point alone. One point of Ed25519 could be an identifier.
-        const heading = i < 5 && whole === undefined ? "key" : "data";
-        const { keys, examples } = await importInventory(sourceOf(`serial;${heading};name\nA-1;${cell};gate`));
+      for (const cell of cells) {
+        const { keys, examples } = await importInventory(sourceOf(`serial;data;name\nA-1;${cell};gate`));
         expect([keys.length && keys.at(0), examples], cell).to.deep.equal([key, [["A-1", "", "gate"]]]);
       }
     }
