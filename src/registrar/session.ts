@@ -67,8 +67,8 @@ export class RegistrarSession {
     if (this.#turn?.isOver === false) return work(this);
     return this.#tracked(() =>
       this.#parts.turns.run(async () => {
-        // Sealing fails if the passphrase was changed since the session began, which would make new files unreadable.
-        this.registrar.sealer.seal("turn", new Uint8Array());
+        // After a change of the passphrase, files that this session seals would be unreadable.
+        this.registrar.sealer.expectCurrent();
         const turn = { isOver: false };
         return work(new RegistrarSession(this.#parts, turn)).finally(() => (turn.isOver = true));
       }),

@@ -64,6 +64,8 @@ export interface Sealer {
   read(path: string, purpose: string): Promise<Uint8Array>;
   /** Same as `read`, but returns `undefined` if the file does not exist. */
   readIfPresent(path: string, purpose: string): Promise<Uint8Array | undefined>;
+  /** @throws SwarmkeepError `passphrase-changed` if the folder's passphrase is no longer this sealer's */
+  expectCurrent(): void;
   /** Erases the sealing key; nothing can be sealed or read afterwards. */
   wipe(): void;
 }
@@ -193,6 +195,7 @@ function sealerOf(sealingKey: Uint8Array, expectCurrent?: () => void): Sealer {
     return Buffer.from(hkdfSync("sha256", sealingKey, salt, `${TAG.sealedFile}|${purpose}`, KEY_LENGTH));
   };
   const sealer: Sealer = {
+    expectCurrent: () => expectCurrent?.(),
     seal(purpose, secret) {
       expectCurrent?.();
       const salt = randomBytes(SALT_LENGTH);
