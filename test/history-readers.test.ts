@@ -24,6 +24,7 @@ const READERS: Readonly<Record<string, string>> = {
   "ledger/state-follower.ts": "since a snapshot; all if there is none",
   "committee/client/mesh-state.ts": "since a snapshot; all if the mesh is young or there is none",
   "operator/proposals/kinds/grant.ts": "that of its own transaction",
+  "registrar/idempotency/holds.ts": "since an interrupted request, whose key lasts a day",
   "shards/client/former-versions.ts": "since a move, for a version that ended long ago",
   "custody/client/directory-updates.ts": "backwards, as far as the node has them",
   "demo/rotation-story.ts": "those of a mesh of minutes",

@@ -57,7 +57,9 @@ describe("the transactions that daemons send automatically", () => {
   });
 
   it("puts a spending limit on every transaction sender outside commands and development chains", () => {
-    const commands = /^(cli|commands|demo|local|operator\/mesh)\/|^committee\/client\/dev-account|\/deployment\.ts$/;
+    // A registrar's session sends only what a command, a program or a request of the API orders.
+    const commands =
+      /^(cli|commands|demo|local|operator\/mesh)\/|^committee\/client\/dev-account|^registrar\/session|\/deployment\.ts$/;
     const makers = sources.filter(
       ({ name, text }) =>
         !commands.test(name) && /withSender\(|new (Transaction|Shared)Sender\(|\.send\("eth_send/.test(text),
