@@ -56,7 +56,8 @@ async function answer<T>(
     now,
     root: current.notAfter,
     company: async () => fetchCompanyEnd(trust, await documentHolders(meshLedger, "committee")),
-    issuerChain: async () => (await fetchDocument(kind, await documentHolders(meshLedger, "committee"))).newest,
+    issuerChain: async () =>
+      (await fetchDocument(kind, await documentHolders(meshLedger, "committee"), "quorum")).newest,
   });
   try {
     return await work(

@@ -65,7 +65,7 @@ export async function acceptCompanyChain(work: CompanyWork, files: readonly Comp
   const publisher = publisherOf(work);
   const [last, { current, others, issuers }, { names = [] }] = [
     await publisher.newest(),
-    await rootsToLink(work),
+    await rootsToLink(work, false),
     await mesh.keys(),
   ];
   const roots = [current.root, ...others.map(({ root }) => root)] as const;
@@ -87,16 +87,29 @@ export async function followCompanyChain(work: CompanyWork): Promise<CompanyChan
   const publisher = publisherOf(work);
   // A mesh without a company chain does not need the quorum that `newest` asks for.
   if ((await knownCompanyChain(keeper, mesh)) === undefined) return undefined;
-  const [last, { current, others }] = [await publisher.newest(), await rootsToLink(work)];
+  const last = await publisher.newest();
+  const own = last?.path[0];
+  if (last === undefined || own === undefined || now > companyEnd(last)) return undefined;
+  const isByPrevious = !isSameKey(own.key, decodeX509Certificate(mesh.rootCertificate, "root").key);
+  const { current, others } = await rootsToLink(work, isByPrevious);
   const all = [current, ...others];
-  const certified = all.find(({ root }) => last?.path[0] !== undefined && isSameKey(root.key, last.path[0].key));
-  if (last === undefined || certified === undefined || now > companyEnd(last)) return undefined;
+  const certified = all.find(({ root }) => isSameKey(root.key, own.key));
+  if (certified === undefined) return undefined;
   const roots = all.map(({ root }) => root);
   if (isComplete(publisher, last, roots)) return publish(work, last, undefined);
-  const signer = certified === current ? keeper.root : await keeper.root.openOther(certified.root.encoded);
-  if (certified !== current && signer.keptIn === "elsewhere") return undefined;
+  if (!isByPrevious) return publish(work, last, (number) => linked(last.path, all, keeper.root, number));
   const limited = all.map(({ root, until }) => ({ root, until: Math.min(until, certified.until) }));
-  return publish(work, last, (number) => linked(last.path, limited, signer, number));
+  let content: Content;
+  try {
+    const signer = await keeper.root.openOther(certified.root.encoded);
+    if (signer.keptIn === "elsewhere") return undefined;
+    content = await linked(last.path, limited, signer, last.sequence + 1);
+  } catch (error) {
+    // A lost token must not stop the replacement of its key. The deadline `company-chain` then warns.
+    if (error instanceof SwarmkeepError) return undefined;
+    throw error;
+  }
+  return publish(work, last, async () => content);
 }
 
 /** Publishes a version without certificates, which outranks all earlier ones. @throws SwarmkeepError `no-company-chain` */
@@ -132,12 +145,17 @@ function isComplete(
   return !publisher.isReplaced(chain) && roots.every((root) => isLinked(chain, root));
 }
 
-/** Returns the root in force, and the other roots under which the mesh issues. */
-async function rootsToLink({ keeper, mesh, now }: CompanyWork) {
+/**
+ * Returns the root in force, and the other roots under which the mesh issues.
+ * @param isByPrevious whether the replaced root key signs the links
+ */
+async function rootsToLink({ keeper, mesh, now }: CompanyWork, isByPrevious: boolean) {
   const publisher = new DocumentPublisher(chainKind(mesh, nativeSignatures), keeper.folder.path, mesh);
   const newest = await publisher.newest();
-  // A thief of the replaced key may have published a P-256 root of its own.
-  const chain = newest && mesh.wasRootStolen === true && publisher.isReplaced(newest) ? undefined : newest;
+  // A link cannot be revoked, so the key in force links no P-256 root that only a replaced key vouches for: that root
+  // may be a thief's, or about to be replaced as stolen.
+  const isVouchedFor = newest && (!publisher.isReplaced(newest) || (isByPrevious && mesh.wasRootStolen !== true));
+  const chain = isVouchedFor ? newest : undefined;
   const former = mesh.replacedRoots?.at(-1);
   const others: (Linked | undefined)[] = [
     former && ifRunning({ root: decodeX509Certificate(former, "root"), until: mesh.overlapUntil ?? 0 }, now),

@@ -18,7 +18,7 @@ export async function fetchCompanyEnd(
   holders: readonly DocumentHolder[],
 ): Promise<number> {
   const kind = companyChainKind(trust, nativeSignatures);
-  const { newest } = await fetchDocument(kind, holders);
+  const { newest } = await fetchDocument(kind, holders, "quorum");
   if (!newest?.path.length) return Infinity;
   return Math.min(companyEnd(newest), kind.isReplaced(newest) ? trust.overlapUntil : Infinity);
 }

@@ -2,12 +2,15 @@
  * Fetches the root-signed documents (the issuer chain and the first root's CRL) from validators, and publishes them
  * there. The documents are verified by their signatures, so no validator has to be trusted.
  */
+import { setMaxListeners } from "node:events";
+
 import { lacks } from "../../base/compat/peer.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { createClient } from "../../base/net/client.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
+import { MINIMUM_COMMITTEE, quorumOf } from "../../base/statements/quorum.js";
 import { type MeshLedger, VALIDATOR_STATES } from "../../committee/client/ledger.js";
 import { MAXIMUM_BUNDLE_LENGTH } from "../../ca/core/bundle.js";
 import { hasNoDocument, underRootInForce } from "../../ca/core/issuer/chain.js";
@@ -22,7 +25,7 @@ export interface DocumentHolder {
   readonly endpoint: string;
   readonly isInOffice: boolean;
   /** GET, or POST with a body. @throws SwarmkeepError of kind `network`; RemoteError */
-  request(path: string, body?: Uint8Array): Promise<Uint8Array>;
+  request(path: string, body?: Uint8Array, signal?: AbortSignal): Promise<Uint8Array>;
 }
 
 /** Returns the members of the committee, and with `all` the other registered validators too. */
@@ -44,17 +47,23 @@ export async function documentHolders(
       account,
       endpoint,
       isInOffice,
-      request: (path, body) => requestOnce(endpoint, fromHex0x(tlsPin), path, body),
+      request: (path, body, signal) => requestOnce(endpoint, fromHex0x(tlsPin), path, body, signal),
     };
   });
 }
 
-async function requestOnce(endpoint: string, pin: Uint8Array, path: string, body?: Uint8Array): Promise<Uint8Array> {
+async function requestOnce(
+  endpoint: string,
+  pin: Uint8Array,
+  path: string,
+  body?: Uint8Array,
+  signal?: AbortSignal,
+): Promise<Uint8Array> {
   const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin } });
   try {
     const limits = { maximumAnswerBytes: MAXIMUM_ANSWER_BYTES, timeoutMilliseconds: TIMEOUT_MILLISECONDS };
     const request = body === undefined ? { method: "GET" as const } : { method: "POST" as const, body };
-    return (await client.request({ path, ...request, ...limits })).body;
+    return (await client.request({ path, ...request, ...limits, ...(signal && { signal }) })).body;
   } finally {
     client.close();
   }
@@ -71,14 +80,24 @@ export interface Fetched<T> {
   readonly answeringMembers: number;
 }
 
-/** Asks each of these validators for its version of the document. */
+/**
+ * Asks each of these validators for its version of the document.
+ * @param awaited `quorum` waits only for n - f of a committee, which include an honest holder of a published version
+ */
 export async function fetchDocument<T extends Signed>(
   kind: DocumentKind<T>,
   holders: readonly DocumentHolder[],
+  awaited: "all" | "quorum" = "all",
 ): Promise<Fetched<T>> {
-  const answers = await Promise.allSettled(
-    holders.map(async (each) => kind.verify(await each.request(underRootInForce(kind.path)))),
-  );
+  const stop = new AbortController();
+  setMaxListeners(0, stop.signal);
+  let missing = awaited === "all" ? Infinity : quorumOf(Math.max(holders.length, MINIMUM_COMMITTEE)).a;
+  const count = (): void => void (--missing === 0 && stop.abort());
+  const ask = async (holder: DocumentHolder): Promise<T> =>
+    kind.verify(await holder.request(underRootInForce(kind.path), undefined, stop.signal));
+  const asked = holders.map(ask);
+  for (const answer of asked) answer.then(count, (error: unknown) => hasNoDocument(error) && count());
+  const answers = await Promise.allSettled(asked);
   const valid = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value as T] : []));
   const answering = answers.flatMap((one, i) =>
     one.status === "fulfilled" || hasNoDocument(one.reason) ? [holders[i]] : [],

@@ -1,16 +1,20 @@
 /** The founder puts a mesh under a company's CA. OpenSSL and Vault are that CA, and OpenSSL judges the chains. */
 import { generateKeyPairSync, sign } from "node:crypto";
+import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
+import { type AddressInfo, type Socket, createServer } from "node:net";
 import { basename, join } from "node:path";
 
 import { expect } from "chai";
 
 import { pem } from "../../../src/base/encoding/pem.js";
-import { decodeX509Certificate } from "../../../src/base/encoding/x509/x509.js";
+import { decodeX509Certificate, encodeX509Certificate } from "../../../src/base/encoding/x509/x509.js";
 import { createCrossCertificate, createRootCertificate } from "../../../src/base/encoding/x509/x509-root.js";
+import { createClient } from "../../../src/base/net/client.js";
+import { parseEndpoint } from "../../../src/base/net/endpoint.js";
 import { seconds, systemClock } from "../../../src/base/runtime/clock.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
-import type { SwarmkeepError } from "../../../src/base/statements/errors.js";
+import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { rootsPem } from "../../../src/ca/client/roots/device-roots.js";
 import {
   type CompanyChain,
@@ -18,6 +22,8 @@ import {
   certificatesAbove,
   companyChainKind,
   companyEnd,
+  createCompanyChain,
+  isLinked,
 } from "../../../src/ca/core/company/company-chain.js";
 import { deviceKeyOf } from "../../../src/ca/client/provisioning/identity.js";
 import { RootDocument } from "../../../src/ca/node/issuer/root-document.js";
@@ -34,6 +40,8 @@ import {
 } from "../../../src/operator/company/company-operator.js";
 import { companyFiles, fetchCompanyEnd } from "../../../src/operator/company/company-report.js";
 import { createCompanyRequest } from "../../../src/operator/company/company-request.js";
+import type { DocumentHolder } from "../../../src/operator/issuer/document-holders.js";
+import { IssuerOperator } from "../../../src/operator/issuer/issuer-operator.js";
 import { fetchRootDocuments, issuerReport } from "../../../src/operator/issuer/issuer-report.js";
 import { renewFirstRootCrl } from "../../../src/operator/issuer/root-lists.js";
 import { addLaterRoot, adoptRoot, createRoot, openRoot } from "../../../src/operator/mesh/root-ca.js";
@@ -324,6 +332,78 @@ function withOpenssl(): void {
     expect(await codeOf(acceptCompanyChain(next, filesOf([old, company.certificate])))).to.equal("bad-company-chain");
     await signAndAccept({}, next);
     expect(served().links.map(({ key }) => key)).to.deep.equal([next.keeper.root.key]);
+  });
+
+  it("links no P-256 root with the new key that only the replaced key vouches for", async () => {
+    await world.operator().add({});
+    await signAndAccept();
+    const next = await replaceRoot(100 * DAY);
+    const hasLink = (): boolean => isLinked(served(), world.served().root);
+    await followCompanyChain(next);
+    expect(hasLink(), "by the previous key").to.equal(true);
+    await signAndAccept({}, next);
+    await followCompanyChain(next);
+    expect(hasLink(), "by the new key").to.equal(false);
+    await new IssuerOperator({ ...next, now: () => next.now }).followFirstRoot();
+    await followCompanyChain(next);
+    expect(hasLink(), "once the new key has signed the issuer chain").to.equal(true);
+  });
+
+  it("lets a replacement proceed with a warning if the previous key's token is lost", async () => {
+    await signAndAccept();
+    const next = await replaceRoot(100 * DAY);
+    const lost = new SwarmkeepError("no such token", { kind: "environment", code: "no-token", advice: "" });
+    const openOther = async () => ({
+      ...world.keeper.root,
+      keptIn: "token" as const,
+      sign: () => Promise.reject(lost),
+    });
+    const keeper = { ...next.keeper, root: { ...next.keeper.root, openOther } };
+    expect(await followCompanyChain({ ...next, keeper })).to.equal(undefined);
+    expect(await warnings(next.now, next.mesh)).to.contain("does not cover");
+  });
+
+  it("is refused by validators if a link has a name that reports cannot print", async () => {
+    const { root } = world.keeper;
+    const { company: chain } = await signAndAccept();
+    const link = chain.links[0] ?? expect.fail();
+    // The first part of the name becomes a SEQUENCE instead of a SET.
+    const tbs = Buffer.from(link.tbs);
+    tbs[tbs.indexOf(link.subject) + 2] = 0x30;
+    const forged = { ...link, encoded: encodeX509Certificate(tbs, root.key.type, await root.sign("link", tbs)) };
+    const { encoded } = await createCompanyChain({ ...chain, sequence: 2, links: [forged] }, (message) =>
+      root.sign("chain", message),
+    );
+    expect(await codeOf((world.validators[0] ?? expect.fail()).company.take(encoded))).to.equal("malformed");
+  });
+
+  it("does not make a registrar's report wait for a member that never answers", async () => {
+    const mesh = { ...world.mesh(), overlapUntil: 0 };
+    const sockets: Socket[] = [];
+    const silent = createServer((socket) => sockets.push(socket)).listen(0, "127.0.0.1");
+    await once(silent, "listening");
+    const endpoint = parseEndpoint(`127.0.0.1:${(silent.address() as AddressInfo).port}`);
+    const client = createClient({ endpoint, trust: { kind: "pin", pin: new Uint8Array(32) } });
+    const ends: string[] = [];
+    const hanging: DocumentHolder = {
+      ...(mesh.holders[0] ?? expect.fail()),
+      request: (path, _body, signal) =>
+        client.request({ method: "GET", path, ...(signal && { signal }) }).then(
+          ({ body }) => body,
+          (error: Error) => (ends.push(error.name), Promise.reject(error)),
+        ),
+    };
+    try {
+      const holders = [hanging, ...mesh.holders.slice(1)];
+      expect(await fetchCompanyEnd(mesh, holders)).to.equal(Infinity);
+      await signAndAccept();
+      expect(await fetchCompanyEnd(mesh, holders)).to.equal(companyEnd(served()));
+      expect(ends).to.deep.equal(["AbortError", "AbortError"]);
+    } finally {
+      client.close();
+      for (const socket of sockets) socket.destroy();
+      silent.close();
+    }
   });
 
   it("asks an external root for each signature once", async () => {

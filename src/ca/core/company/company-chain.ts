@@ -16,6 +16,7 @@ import {
   decodeX509Certificate,
   isIssuedBy,
 } from "../../../base/encoding/x509/x509.js";
+import { nameText } from "../../../base/encoding/x509/x509-directory-names.js";
 import { TAG } from "../../../base/statements/tags.js";
 import type { ChainTrust } from "../issuer/chain.js";
 import { type DocumentKind, underAnyRoot } from "../issuer/document-kinds.js";
@@ -145,6 +146,8 @@ function verifyCompanyChain(encoded: Uint8Array, trust: ChainTrust, signatures: 
   if ((own === undefined) !== (read.links.length === 0) || (own === undefined) !== (read.crl === null))
     throw malformed(FIELD, "must have certificates, links and a CRL, or none of them");
   const links = read.links.map((one) => decodeX509Certificate(one, `${FIELD}.links`));
+  // Reports print these names, and must not fail on one that a thief of the root key has made up.
+  for (const { subject } of links) nameText(subject);
   if (own !== undefined && !links.every((link) => isSignedBy(link, own, signatures)))
     throw new Refusal("bad-signature", "a link is not signed by the certified key", { field: `${FIELD}.links` });
   const crl = own && read.crl ? verifyRootCrl(read.crl, own, signatures) : undefined;
