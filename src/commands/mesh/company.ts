@@ -58,6 +58,7 @@ function request(context: CommandContext, { out }: { readonly out: string }): Pr
         `request      ${out}`,
         `sign it as   a CA with keyCertSign, cRLSign and a path length of at least ${NEEDED_PATH_LENGTH}`,
         `names        constraints have to permit ${[domain, ...names].join(", ")}, URIs at ${domain}, and any subject`,
+        "peers        prepare those with GnuTLS, which refuses the longer chain without the company's root: docs/operate/company-root.md",
         `next         ${context.next("mesh company accept")} CERTIFICATE.pem COMPANY-CAS.pem`,
       ].join("\n"),
     );
