@@ -39,11 +39,12 @@ export async function lineageOf(
   const inventory = await openInventory(turn.folder);
   const named = await predecessorAt(turn, inventory, index);
   const { replaces } = named.batch.facts;
+  // In doubt, the name means the successor: a replacement too many costs an index, and one too few leaves a leaked key.
   const isRepeated =
     replaces !== undefined &&
     by !== "index" &&
     (await revokedAlready(connection.ledger, [index])).length === 0 &&
-    !(await recordedCertificates(turn, connection, named.fleetId, index))?.length;
+    (await recordedCertificates(turn, connection, named.fleetId, index))?.length === 0;
   return { inventory, predecessor: isRepeated ? await predecessorAt(turn, inventory, replaces) : named, warnings };
 }
 
