@@ -79,15 +79,16 @@ export async function deliver(
 
 /** Calls `deliver`, and retries for some seconds while validators return transient errors. */
 export function deliverPatiently(...message: Parameters<typeof deliver>): Promise<readonly Delivery[]> {
+  const delayAfter = (error: unknown): number | undefined =>
+    refusalsIn(error).some((code) => TRANSIENT_ERRORS.has(code)) ? RETRIES.milliseconds : undefined;
   return retry(() => deliver(...message), { attempts: RETRIES.attempts, delayAfter });
 }
 
-function delayAfter(error: unknown): number | undefined {
+/** Returns the codes of the members' errors, if `error` is that of a failed upload. */
+export function refusalsIn(error: unknown): string[] {
   const { cause } = error as Error;
   const errors: unknown[] = cause instanceof AggregateError ? cause.errors : [];
-  return errors.some((one) => one instanceof SwarmkeepError && TRANSIENT_ERRORS.has(one.code))
-    ? RETRIES.milliseconds
-    : undefined;
+  return errors.flatMap((one) => (one instanceof SwarmkeepError ? [one.code] : []));
 }
 
 function expectQuorum(given: readonly Delivery[], t: number, what: string): readonly Delivery[] {

@@ -81,6 +81,12 @@ describe("a backend that drives the registrar", () => {
     );
   });
 
+  it("gives a device several codes within a second", async () => {
+    const ask = () => done(backend, `POST /v1/fleets/${own.fleet}/code`, { device: "A/2" });
+    const answers = await Promise.all([ask(), ask(), ask()]);
+    expect(new Set(answers.map(({ codes }) => codes[0].code)).size).to.equal(3);
+  });
+
   it("gives the thief of one fleet's token that fleet's devices, and nothing of another by any name", async () => {
     const thief = await callerWith("thief", `--fleet ${own.fleet} --allow ${OPERATIONS.slice(2).join(" ")}`);
     const at = `/v1/fleets/${own.fleet}`;

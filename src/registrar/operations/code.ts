@@ -4,6 +4,8 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { checkedScope } from "../../base/runtime/option-values.js";
 import type { FirstBootClient } from "../../ca/core/first-boot.js";
 import { noSuchDevice } from "../../fleet/answers/device-finder.js";
+import { retry } from "../../base/runtime/retry.js";
+import { refusalsIn } from "../../fleet/deliveries.js";
 import { type GivenCode, giveCodes } from "../../fleet/enrolment-code.js";
 import { readKeyToCertify } from "../../fleet/public-keys.js";
 import { authorOf, noteCodes } from "../audit/orders.js";
@@ -72,13 +74,19 @@ export async function code(session: RegistrarSession, request: CodeRequest): Pro
     const name = request.batch ?? found?.device?.batch;
     if (name === undefined) throw device === undefined ? nothingNamed() : noSuchDevice(String(device), undefined);
     const batch = named ?? (await openBatch(registrar, name, request));
-    const given = await turn.connected(async ({ ledger, validators }) =>
-      giveCodes(ledger, await validators(), registrar.wallet, batch, {
-        ...order,
-        note: (codes) => noteCodes(registrar.folder, author, "code", codes),
-        ...(found && { index: found.index }),
-      }),
-    );
+    const give = (): Promise<GivenCode[]> =>
+      turn.connected(async ({ ledger, validators }) =>
+        giveCodes(ledger, await validators(), registrar.wallet, batch, {
+          ...order,
+          note: (codes) => noteCodes(registrar.folder, author, "code", codes),
+          ...(found && { index: found.index }),
+        }),
+      );
+    // Validators order a device's first-boot codes by their second, and refuse another one of the same second.
+    const given = await retry(give, {
+      attempts: 2,
+      delayAfter: (error) => (refusalsIn(error).includes("record-outdated") ? 1_000 : undefined),
+    });
     const failed = given.flatMap(({ validators }) => validators.filter(({ error }) => error !== undefined));
     return {
       batch: name,
