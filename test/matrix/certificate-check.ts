@@ -4,6 +4,7 @@ import type { X509Certificate } from "node:crypto";
 import { expect } from "chai";
 
 import { show } from "../../src/api/registrar.js";
+import { expectUnderCompany } from "./company.js";
 import { type Device, certificatesIn } from "./device.js";
 
 const KEY_TYPES = { "Ed25519 key": "ed25519", "P-256 key": "ec", "token key": "ec", "RSA key": "rsa" };
@@ -28,6 +29,8 @@ export async function checkCertificate(device: Device): Promise<void> {
     const found = { host: own.checkHost(listed.host), address: own.checkIP(listed.address) };
     expect(found, "names from the inventory").to.deep.equal(listed);
   }
+
+  if (device.mesh.company !== undefined) await expectUnderCompany(device.mesh, device.credentials.chain);
 
   expect(endOf(own), "ends no later than its issuer").to.be.at.most(endOf(issuer));
   // A policy cuts certificates to the day for which its records last.

@@ -8,7 +8,8 @@ import { Wallet } from "ethers";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { weightedCandidates } from "../../src/operator/validators/seats.js";
 import { endEpoch } from "../e2e/epochs.js";
-import { type Case, hasAgent } from "./choices.js";
+import { CHOICES, type Case, hasAgent } from "./choices.js";
+import { expectNoAuthority, expectUnderCompany, goUnderCompany } from "./company.js";
 import { type Device, certificatesIn, networkOf } from "./device.js";
 import { GRANT, type Mesh } from "./mesh.js";
 import { PARTS, setPolicy, verifyRecord } from "./parts.js";
@@ -69,6 +70,17 @@ async function grantDomains({ mesh, verifier }: Stage, devices: readonly Device[
     await verifier.look();
     return verifier.permits(domainOf(registrars[0] as string));
   });
+}
+
+/** From here on, the check of each certificate includes the path to the company's root. */
+async function joinCompany({ mesh, verifier }: Stage): Promise<void> {
+  await goUnderCompany(mesh);
+  // An agent needs no renewal.
+  await verifier.look();
+  for (const issuer of CHOICES.issuer)
+    await expectUnderCompany(mesh, verifier.path(issuer, "tls.crt"), verifier.path(issuer, "crl.pem"));
+  await expectNoAuthority(mesh, verifier);
+  expect(await failureOf(mesh.as("founder", "mesh names permit plant.example"))).to.include("root-forbids-name");
 }
 
 function afterProbation(mesh: Mesh): Promise<void> {
@@ -205,6 +217,10 @@ export const EVENTS: Readonly<Record<Case["event"], MeshEvent>> = {
         await verifier.look();
         return hasNewRoot(verifier);
       });
+      if (mesh.company === undefined) return;
+      // The previous key keeps all roots under the company's, until the company has certified the new one.
+      for (const issuer of CHOICES.issuer) await expectUnderCompany(mesh, verifier.path(issuer, "tls.crt"));
+      await goUnderCompany(mesh);
     },
     /** Stock clients keep the former root, which the overlap has to serve. */
     async confirm(device) {
@@ -212,9 +228,11 @@ export const EVENTS: Readonly<Record<Case["event"], MeshEvent>> = {
     },
   },
 
+  /** The mesh goes under a company's root first, which would cost further cases as an event of its own. */
   "new name": {
     async happen(stage) {
       const { devices, each } = stage;
+      await joinCompany(stage);
       await grantDomains(stage, devices);
       await each((device) => device.rename(domainOf(device.registrar)));
     },

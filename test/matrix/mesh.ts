@@ -23,6 +23,7 @@ import { ON_DEMAND } from "../e2e/epochs.js";
 import { type NameServer, startNameServer } from "../e2e/name-server.js";
 import { finalisePromptly } from "../e2e/prompt-finality.js";
 import { PASSPHRASE, eventually } from "../e2e/waiting.js";
+import type { OpensslCa } from "../operator/company/openssl-ca.js";
 import type { Case } from "./choices.js";
 import { swarmkeep } from "./commands.js";
 
@@ -63,6 +64,8 @@ export class Mesh {
   readonly validators: Validator[] = [];
   chain!: Endpoint;
   names!: NameServer;
+  /** The company's root and intermediate CA, once the mesh is under them. */
+  company: readonly [OpensslCa, OpensslCa] | undefined;
 
   constructor(folder: string) {
     this.#folder = folder;

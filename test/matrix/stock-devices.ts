@@ -55,9 +55,12 @@ export class EstDevice extends StockDevice {
   async #certify(operation: string, proof: { password: string } | { own: Credentials }): Promise<void> {
     const body = (await this.request({ cn: `subject ${this.#subjects}` })).toString("base64");
     const [own] = (await this.#ask(operation, { body, ...proof })) as [X509Certificate];
-    const authorities = await this.#ask("cacerts");
-    const issuer = authorities.find((one) => own.verify(one.publicKey) && !one.verify(one.publicKey));
-    await this.write("tls/tls.crt", [own, issuer].join(""));
+    const authorities = await this.#ask(this.mesh.company ? "company/cacerts" : "cacerts");
+    const chainFrom = (below: X509Certificate): X509Certificate[] => {
+      const issuer = authorities.find((one) => one.issuer !== one.subject && below.checkIssued(one));
+      return [below, ...(issuer === undefined ? [] : chainFrom(issuer))];
+    };
+    await this.write("tls/tls.crt", chainFrom(own).join(""));
   }
 
   /** The inventory can have the certificate of an RSA key, whose device then needs no further command. */

@@ -58,9 +58,11 @@ export class OpensslCa {
     return openssl(["x509", "-req", ...own, "-days", "3650", ...source, ...options], request);
   }
 
-  /** Returns a copy of a certificate, with its names, key and extensions, that this CA has signed. @param key its file */
-  async copyOf(certificate: string, key: string): Promise<string> {
-    return this.sign(await openssl(["x509", "-x509toreq", "-copy_extensions", "copy", "-key", key], certificate));
+  /** Signs a certificate's names and extensions for another key. Both keys are paths: its private key, and that public key. */
+  async copyOf(certificate: string, key: string, otherKey: string): Promise<string> {
+    return this.sign(await openssl(["x509", "-x509toreq", "-copy_extensions", "copy", "-key", key], certificate), {
+      options: ["-force_pubkey", otherKey],
+    });
   }
 
   /** Returns the CA's CRL, after revoking a certificate if one is given. */
