@@ -59,9 +59,11 @@ export class Verifier extends AgentDevice {
   /** Mutual TLS, in which the server checks CRLs. */
   async handshake(client: Device): Promise<void> {
     const file = (name: string): string => this.path(client.setup.issuer, name);
-    const [key, cert, ca, lists] = await Promise.all(
-      ["tls.key", "tls.crt", "ca.crt", "crl.pem"].map((name) => readFile(file(name), "utf8")),
+    const [key, ca, lists] = await Promise.all(
+      ["tls.key", "ca.crt", "crl.pem"].map((name) => readFile(file(name), "utf8")),
     );
+    // GnuTLS does not find the mesh's CAs within a chain to a company's root (docs/operate/company-root.md).
+    const cert = (await certificatesIn(file("tls.crt"))).slice(0, this.mesh.company && 2).join("");
     const options = {
       key,
       cert,
