@@ -81,8 +81,26 @@ export async function followMovingIn(
     const renewal = await terminal.type("bash enrol.sh meter_rsa");
     expect(renewal.code, renewal.output()).to.equal(0);
     await expectAccepted("after a renewal");
+    await expectRsaByCode(terminal, `swarmkeep --data ${registrar} fleet`);
   } finally {
     await terminal.close();
     await vault.server.stop();
   }
+}
+
+/** An RSA device has no delivery, and its code enrols its own key alone. */
+async function expectRsaByCode(terminal: Terminal, fleet: string): Promise<void> {
+  const output = async (line: string): Promise<string> => (await terminal.type(line)).output();
+  expect(await output(`${fleet} export moved --device meter_p256`)).to.contain("provisioning.json");
+  const refusal = await output(`${fleet} export moved --device meter_rsa`);
+  const index = /device (\d+) has an RSA/.exec(refusal)?.[1] ?? expect.fail(refusal);
+  const made = await terminal.type(`${fleet} code moved --device meter_rsa --out rsa.code`);
+  expect(made.code, made.output()).to.equal(0);
+  const enrol = (folder: string): Promise<string> =>
+    output(
+      `curl -sS --cacert mesh/ca.crt -u "${index}:$(cat rsa.code)" --data-binary @${folder}/request -w ' status %{http_code}\\n' ` +
+        `-H 'content-type: application/pkcs10' "https://$EST/.well-known/est/simpleenroll"`,
+    );
+  expect(await enrol("meter_stolen")).to.contain("status 403");
+  expect(await enrol("meter_rsa")).to.contain("status 200");
 }
