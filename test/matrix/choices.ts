@@ -9,7 +9,7 @@ export const CHOICES = {
   issuer: ["ed25519", "p256"],
   lifetime: ["1d", "365d"],
   part: ["TLS", "messages", "shards", "sealing", "custody", "attestation"],
-  event: ["hold", "new policy", "transfer", "move", "new name", "new root", "re-key", "rotation"],
+  event: ["hold", "new policy", "transfer", "move", "new name", "replacement", "new root", "re-key", "rotation"],
 } as const;
 
 export type Case = { readonly [Row in keyof typeof CHOICES]: (typeof CHOICES)[Row][number] };

@@ -5,6 +5,7 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { parsePem } from "../../src/base/encoding/pem.js";
 import { subjectPublicKeyInfo } from "../../src/base/encoding/public-key-info.js";
 import { openTokenRoot } from "../../src/ca/client/roots/root-token.js";
+import type { ReplaceResult } from "../../src/registrar/operations/replace-types.js";
 import type { Setup } from "./choices.js";
 import { type Credentials, TOKEN } from "./gnutls.js";
 import { type Mesh, SCOPE } from "./mesh.js";
@@ -25,8 +26,11 @@ export const networkOf = (registrar: string): string => (registrar === "registra
 export abstract class Device {
   readonly mesh: Mesh;
   readonly setup: Setup;
-  /** Also its serial number, and the name of its batch. */
+  /** Also its serial number. */
   readonly name: string;
+  batch: string;
+  /** The label of its key in the token. */
+  label: string;
   registrar = "registrar";
   fleet = 0;
   index = 0;
@@ -39,13 +43,19 @@ export abstract class Device {
   hasPolicy = false;
   /** The pin of its client of custody, if that cannot read the device's key. */
   custodyClient: string | undefined;
+  /** The result of `fleet replace`, until the successor has enrolled with it. */
+  protected handed: ReplaceResult | undefined;
 
   constructor(mesh: Mesh, setup: Setup, name: string) {
-    [this.mesh, this.setup, this.name] = [mesh, setup, name];
+    [this.mesh, this.setup, this.name, this.batch, this.label] = [mesh, setup, name, name, name];
   }
 
   /** Makes the key, and returns the options of `fleet provision`. */
   protected abstract manufacture(): Promise<string[]>;
+  /** Makes the successor's key, and returns the options of `fleet replace`. The device keeps its present key. */
+  protected abstract repair(label: string): Promise<string[]>;
+  /** Erases the predecessor's files, and installs the key that `repair` has made. */
+  protected abstract reset(): Promise<void>;
   /** Gets the first certificate. */
   abstract enrol(): Promise<void>;
   /** Does what the device does regularly. */
@@ -72,7 +82,7 @@ export abstract class Device {
   }
 
   get credentials(): Credentials {
-    const inToken = `pkcs11:token=${TOKEN.token};object=${this.name};type=private`;
+    const inToken = `pkcs11:token=${TOKEN.token};object=${this.label};type=private`;
     return {
       key: this.setup.key === "token key" ? inToken : this.path("tls/tls.key"),
       chain: this.path("tls/tls.crt"),
@@ -84,9 +94,9 @@ export abstract class Device {
   }
 
   /** @param file for a key that is not in a token */
-  protected async makeKey(file: string): Promise<KeyObject> {
+  protected async makeKey(file: string, label = this.label): Promise<KeyObject> {
     if (this.setup.key === "token key") {
-      const { key } = await openTokenRoot({ ...TOKEN, key: this.name }, "create");
+      const { key } = await openTokenRoot({ ...TOKEN, key: label }, "create");
       return (this.publicKey = createPublicKey({
         key: Buffer.from(subjectPublicKeyInfo(key)),
         format: "der",
@@ -116,6 +126,22 @@ export abstract class Device {
     [this.fleet, this.index] = [Number(fleet), Number(base)];
   }
 
+  /** Has the registrar replace the device, which does not know of that yet. */
+  async replace(): Promise<void> {
+    const options = await this.repair(`${this.name}-next`);
+    this.handed = await this.byRegistrar<ReplaceResult>(`fleet replace index:${this.index} --yes`, ...options);
+  }
+
+  /** Enrols as the successor, with nothing from the registrar but the result of `replace`. */
+  async succeed(): Promise<void> {
+    const { successor, batch } = this.handed as ReplaceResult;
+    this.ownName &&= this.ownName.replace(`d${this.index}.`, `d${successor}.`);
+    [this.index, this.batch, this.label] = [successor, batch, `${this.name}-next`];
+    await this.reset();
+    await this.enrol();
+    this.handed = undefined;
+  }
+
   /** Signs the fleet's settings, which a new registrar has to repeat. */
   async configure(): Promise<void> {
     if (this.setup.issuer === "p256") await this.byRegistrar(`fleet issuer ${this.fleet} --default p256`);
@@ -124,7 +150,7 @@ export abstract class Device {
   async rename(domain: string): Promise<void> {
     const [host, address] = [`h${this.index}.${domain}`, `${networkOf(this.registrar)}.${this.index >> 8}.1`];
     const list = await this.write("hosts.csv", `serial,FQDN,IP\n${this.name},${host},${address}\n`);
-    await this.byRegistrar(`fleet inventory ${this.name} --replace`, list);
+    await this.byRegistrar(`fleet inventory ${this.batch} --replace`, list);
     await this.byRegistrar(
       `fleet host-names ${this.fleet} --pattern d{index}.${domain} --name-column FQDN --address-column IP`,
     );
@@ -134,6 +160,7 @@ export abstract class Device {
   }
 
   protected async newCode(): Promise<string> {
-    return (await this.byRegistrar<{ code: string }>(`fleet code ${this.name} --device index:${this.index}`)).code;
+    if (this.handed !== undefined) return this.handed.code?.code as string;
+    return (await this.byRegistrar<{ code: string }>(`fleet code ${this.batch} --device index:${this.index}`)).code;
   }
 }

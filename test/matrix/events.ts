@@ -6,13 +6,14 @@ import { expect } from "chai";
 import { Wallet } from "ethers";
 
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
+import type { DeviceReport } from "../../src/fleet/answers/answers.js";
 import { weightedCandidates } from "../../src/operator/validators/seats.js";
 import { endEpoch } from "../e2e/epochs.js";
 import { CHOICES, type Case, hasAgent } from "./choices.js";
 import { expectNoAuthority, expectUnderCompany, goUnderCompany } from "./company.js";
 import { type Device, certificatesIn, networkOf } from "./device.js";
 import { GRANT, type Mesh } from "./mesh.js";
-import { PARTS, setPolicy, verifyRecord } from "./parts.js";
+import { PARTS, failureOf, setPolicy, verifyRecord } from "./parts.js";
 import { type Verifier } from "./verifiers.js";
 
 export interface Stage {
@@ -44,8 +45,6 @@ async function changeHold({ mesh, verifier, devices }: Stage, change: "hold" | "
     );
   });
 }
-
-export const failureOf = (attempt: Promise<unknown>): Promise<string> => attempt.then(() => "it worked", String);
 
 async function expectHeld(what: string, attempt: Promise<unknown>): Promise<void> {
   const outcome = await failureOf(attempt);
@@ -235,6 +234,32 @@ export const EVENTS: Readonly<Record<Case["event"], MeshEvent>> = {
       await joinCompany(stage);
       await grantDomains(stage, devices);
       await each((device) => device.rename(domainOf(device.registrar)));
+    },
+  },
+
+  replacement: {
+    async happen({ mesh, verifier, each }) {
+      const replaced: Device[] = [];
+      await each((device) => device.replace().then(() => replaced.push(device)));
+      await mesh.settle();
+      await mesh.untilListed();
+      await mesh.until("the CRLs list the predecessors", async () => {
+        await verifier.look();
+        return (await Promise.all(replaced.map((one) => verifier.lists(one)))).every(Boolean);
+      });
+      await each(async (device) => {
+        const [part, { publicKey }] = [PARTS[device.setup.part], await device.certificate()];
+        expect(await failureOf(part.use(device, verifier)), "the predecessor's use").to.match(/revoked/i);
+        expect(await failureOf(device.renew()), "the predecessor's renewal").to.match(/revoked/i);
+        await device.succeed();
+        expect((await device.certificate()).publicKey.equals(publicKey), "has the former key").to.equal(false);
+        await part.resume?.(device, verifier);
+      });
+    },
+    async confirm(device) {
+      const { predecessor } = await device.byRegistrar<DeviceReport>(`fleet show index:${device.index}`);
+      expect(predecessor?.state).to.equal("revoked");
+      expect(predecessor?.certificates.length, "the predecessor's certificates").to.be.above(0);
     },
   },
 

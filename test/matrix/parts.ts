@@ -13,6 +13,8 @@ interface Part {
   prepare?(device: Device, verifier: Verifier): Promise<unknown>;
   /** Repeats the registrar's regular work after an event. */
   refresh?(device: Device): Promise<unknown>;
+  /** Checks what a successor has lost, and sets the part up for it. */
+  resume?(device: Device, verifier: Verifier): Promise<unknown>;
   /** Has to fail while the device is held. */
   use(device: Device, verifier: Verifier): Promise<unknown>;
 }
@@ -55,6 +57,29 @@ export async function verifyRecord(device: Device, verifier: Verifier): Promise<
 
 const newContent = (device: Device): Promise<string> => device.write("content", randomUUID());
 
+export const failureOf = (attempt: Promise<unknown>): Promise<string> => attempt.then(() => "it worked", String);
+
+/** Runs a command in the device's client of custody. A successor has a new one. */
+const asClient = <T>({ mesh, name, index }: Device, words: string, ...more: string[]): Promise<T> =>
+  mesh.as<T>(`${name}/keys-${index}`, words, ...more);
+
+async function identifyClient(device: Device): Promise<void> {
+  const { pin } = await asClient<{ pin: string }>(device, "keys init --fast-keystore");
+  if (device.setup.key === "token key") {
+    device.custodyClient = pin;
+    await device.look();
+  }
+  await asClient(device, "keys identify --tls-folder", device.path("tls"));
+}
+
+async function createKey(device: Device): Promise<void> {
+  const { mesh, batch: name, index } = device;
+  const custodians = mesh.validators.slice(0, 3).map(({ custodian }) => custodian);
+  await mesh.as("customer", `keys create ${name} --user device:${index} --custodian`, ...custodians);
+  await mesh.as("customer", `keys show ${name} --out`, device.path("key"));
+  await asClient(device, `keys add ${name}`, device.path("key"));
+}
+
 export const PARTS: Readonly<Record<Case["part"], Part>> = {
   TLS: {
     use: (device, verifier) =>
@@ -64,7 +89,7 @@ export const PARTS: Readonly<Record<Case["part"], Part>> = {
   messages: {
     async prepare(device) {
       if (!hasAgent(device.setup))
-        await device.byRegistrar(`fleet export ${device.name} --device index:${device.index}`);
+        await device.byRegistrar(`fleet export ${device.batch} --device index:${device.index}`);
     },
     async use(device, verifier) {
       await device.run("message sign --audience plant", await newContent(device), "--out", device.path("message"));
@@ -75,6 +100,7 @@ export const PARTS: Readonly<Record<Case["part"], Part>> = {
 
   shards: {
     prepare: firstShards,
+    resume: firstShards,
     refresh: generateShards,
     async use(device, verifier) {
       const [content, signature] = [await newContent(device), device.path("signature")];
@@ -95,6 +121,14 @@ export const PARTS: Readonly<Record<Case["part"], Part>> = {
       await firstShards(device);
       await device.run("device seal", await device.write("first", device.name), "--out", device.path("first.sealed"));
     },
+    async resume(device) {
+      const [sealed, opened] = [device.path("first.sealed"), device.path("opened")];
+      await firstShards(device);
+      expect(await failureOf(device.run("device open", sealed, "--out", opened))).to.match(/device \d+/);
+      await device.byRegistrar("shards open", sealed, "--out", opened);
+      await rm(sealed);
+      await device.run("device seal", opened, "--out", sealed);
+    },
     refresh: generateShards,
     async use(device) {
       const [content, sealed, opened] = [await newContent(device), device.path("sealed"), device.path("opened")];
@@ -108,23 +142,22 @@ export const PARTS: Readonly<Record<Case["part"], Part>> = {
 
   custody: {
     async prepare(device) {
-      const { mesh, name, index } = device;
-      const custodians = mesh.validators.slice(0, 3).map(({ custodian }) => custodian);
-      const { pin } = await mesh.as<{ pin: string }>(`${name}/keys`, "keys init --fast-keystore");
-      if (device.setup.key === "token key") {
-        device.custodyClient = pin;
-        await device.look();
-      }
-      await mesh.as(`${name}/keys`, "keys identify --tls-folder", device.path("tls"));
-      await mesh.as("customer", `keys create ${name} --user device:${index} --custodian`, ...custodians);
-      await mesh.as("customer", `keys show ${name} --out`, device.path("key"));
-      await mesh.as(`${name}/keys`, `keys add ${name}`, device.path("key"));
+      await identifyClient(device);
+      await createKey(device);
+    },
+    async resume(device) {
+      await identifyClient(device);
+      await asClient(device, "keys add former", device.path("key"));
+      expect(await failureOf(asClient(device, "keys sign former", await newContent(device)))).to.match(
+        /"code":"custody-user"/,
+      );
+      await rm(device.path("key"));
+      await createKey(device);
     },
     async use(device) {
-      const { mesh, name } = device;
       const content = await newContent(device);
-      const { signature } = await mesh.as<{ signature: string }>(`${name}/keys`, `keys sign ${name}`, content);
-      await mesh.as("customer", `keys verify ${name}`, content, signature);
+      const { signature } = await asClient<{ signature: string }>(device, `keys sign ${device.batch}`, content);
+      await device.mesh.as("customer", `keys verify ${device.batch}`, content, signature);
     },
   },
 

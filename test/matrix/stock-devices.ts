@@ -1,5 +1,5 @@
 /** Devices that have only a stock client of EST or ACME. They trust the root that they got from the factory. */
-import { copyFile, readFile } from "node:fs/promises";
+import { copyFile, readFile, rename } from "node:fs/promises";
 import { Agent } from "node:https";
 import { X509Certificate } from "node:crypto";
 
@@ -21,6 +21,15 @@ abstract class StockDevice extends Device {
   /** Returns the options of `fleet provision`, once the device has its key. */
   protected inventory(): Promise<string[]> {
     return this.withoutKey("est");
+  }
+
+  protected async repair(label: string): Promise<string[]> {
+    await this.makeKey("next.key", label);
+    return [];
+  }
+
+  protected async reset(): Promise<void> {
+    if (this.setup.key !== "token key") await rename(this.path("next.key"), this.credentials.key);
   }
 
   protected get server() {
@@ -68,8 +77,8 @@ export class EstDevice extends StockDevice {
     return this.setup.key === "RSA key" && this.setup.enrolment === "factory certificate";
   }
 
-  async #factoryCertificate(): Promise<string> {
-    const text = await generate("self-signed", this.credentials.key, this.path("template"), { cn: this.name });
+  async #factoryCertificate(key = this.credentials.key): Promise<string> {
+    const text = await generate("self-signed", key, this.path("template"), { cn: this.name });
     return this.write("factory.pem", text);
   }
 
@@ -81,8 +90,17 @@ export class EstDevice extends StockDevice {
     if (this.setup.enrolment === "EST code") return this.#certify("simpleenroll", { password: await this.newCode() });
     const { key } = this.credentials;
     const chain = await this.#factoryCertificate();
-    if (!this.#isListedByCertificate) await this.byRegistrar(`fleet factory-keys ${this.name} --certificates`, chain);
+    if (this.handed === undefined && !this.#isListedByCertificate)
+      await this.byRegistrar(`fleet factory-keys ${this.batch} --certificates`, chain);
     await this.#certify("simpleenroll", { own: { key, chain } });
+  }
+
+  protected override async repair(label: string): Promise<string[]> {
+    await super.repair(label);
+    if (this.setup.enrolment === "EST code") return [];
+    const key =
+      this.setup.key === "token key" ? this.credentials.key.replace(this.label, label) : this.path("next.key");
+    return ["--key", await this.#factoryCertificate(key)];
   }
 
   /** RSA and Ed25519 repeat the bytes of the last request. The same certificate is a valid answer, unless it is outdated. */
@@ -115,9 +133,23 @@ export class AcmeDevice extends StockDevice {
   override async configure(): Promise<void> {
     await super.configure();
     const binding = await this.byRegistrar<Binding & { deviceDomain: string }>(
-      `fleet acme ${this.name} --device index:${this.index}`,
+      `fleet acme ${this.batch} --device index:${this.index}`,
     );
     this.#domain = binding.deviceDomain;
+    await this.#createAccount(binding);
+  }
+
+  protected override async repair(label: string): Promise<string[]> {
+    return [...(await super.repair(label)), "--credential=acme"];
+  }
+
+  protected override async reset(): Promise<void> {
+    await super.reset();
+    this.#domain = this.#domain.replace(/\d+/, String(this.index));
+    await this.#createAccount(this.handed?.acme as Binding);
+  }
+
+  async #createAccount(binding: Binding): Promise<void> {
     this.#user = new AcmeUser(await this.#directory());
     accepted(await this.#user.register(binding));
   }
