@@ -1,6 +1,6 @@
 /** `add` and `once` on a ledger in this process, whose requests the tests can intercept. No validator answers. */
 import { generateKeyPairSync } from "node:crypto";
-import { readdir } from "node:fs/promises";
+import { readdir, rename } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -20,6 +20,7 @@ import {
 import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { decodeProvisioning } from "../../src/ca/client/provisioning/provisioning.js";
+import { openBatchFolder } from "../../src/fleet/batch-folder.js";
 import { openInventory } from "../../src/fleet/inventory/inventory.js";
 import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
 import { LedgerError } from "../../src/ledger/errors.js";
@@ -194,6 +195,42 @@ describe("a factory line", () => {
       expect(await send()).to.deep.equal(answer);
     });
   }
+
+  it("keeps a mined batch that a lagging node does not show", async () => {
+    const send = () => once(session, idOf("lagging"), "add", requestOf("L-0"));
+    const before = await chain("eth_blockNumber");
+    const lagInHistory = (): void => {
+      intercepted.set("eth_blockNumber", async () => (lagInHistory(), before));
+    };
+    intercepted.set("eth_getTransactionReceipt", (ask) => {
+      lagInHistory();
+      intercepted.set("eth_call", async () => word(0));
+      return ask();
+    });
+    try {
+      expect(await codeOf(send())).to.equal("batch-unseen");
+      // The next round sees that the indexes are taken, but not by which batch.
+      expect(await codeOf(send())).to.equal("batch-unseen");
+    } finally {
+      intercepted.clear();
+    }
+    const { devices } = await send();
+    expect(await indexesOf("L-0")).to.deep.equal([devices[0].index]);
+  });
+
+  it("registers nothing while the folder lacks the fleet's newest batch, as after a restore", async () => {
+    const { batch, devices } = await add(session, requestOf("M-0"));
+    const [path, aside] = [join(session.folder, "batches", batch), join(await scratchFolder(), batch)];
+    await rename(path, aside);
+    expect(await codeOf(add(session, requestOf("M-0")))).to.equal("batch-missing");
+    // It comes back as `register` leaves a batch if it is killed after its transaction.
+    const folder = await openBatchFolder(aside);
+    const { lineFleet: _, ...facts } = folder.facts;
+    await folder.save({ ...facts, registered: undefined });
+    await rename(aside, path);
+    expect((await errorOf(add(session, requestOf("M-0")))).message).to.include(`device ${devices[0].index} already`);
+    await (await openBatchFolder(path)).save(folder.facts);
+  });
 
   it("gives no answer for a batch that a reorganisation drops, and registers it for the repetition", async () => {
     const snapshot = await chain("evm_snapshot");

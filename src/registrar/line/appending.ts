@@ -6,10 +6,14 @@ import { toHex0x } from "../../base/encoding/hex.js";
 import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
 import { type MeshLedger, assertNotMoving } from "../../committee/client/ledger.js";
-import { type BatchFacts, type BatchFolder, discardBatch } from "../../fleet/batch-folder.js";
+import { readMeshState } from "../../committee/client/mesh-state.js";
+import { type BatchFacts, type BatchFolder, discardBatch, openBatchFolder } from "../../fleet/batch-folder.js";
+import { placeIn } from "../../fleet/batch-places.js";
 import { expectRoom } from "../../fleet/grants.js";
-import { appendBatch, placeOf } from "../../fleet/registrar.js";
+import { type Inventory, openInventory } from "../../fleet/inventory/inventory.js";
+import { appendBatch } from "../../fleet/registrar.js";
 import { batchHash } from "../../ledger/fleet-hashes.js";
+import { batchPath } from "../batches.js";
 import type { Connection } from "../connections.js";
 import type { RegistrarSession } from "../session.js";
 
@@ -55,22 +59,22 @@ export async function appendNew(
     base,
     count,
   ]);
-  let refusal: SwarmkeepError | undefined;
-  try {
-    const call = { to: ledger.addresses.fleets, data, action: "append the batch" };
-    const { blockNumber } = await turn.sending(connection, (sender) => sender.send(call));
-    failpoint("line.after-transaction");
-    const facts = { ...batch.facts, registered };
-    if (await isOnLedger(ledger, facts)) return { batch: await batch.save(facts), block: blockNumber };
-  } catch (error) {
-    if (!hasCode(error, "reverted")) throw error;
-    refusal = error;
-  }
-  const found = await keepIfRegistered(ledger, batch);
-  if (found !== undefined) return { batch: found, block: 0 };
-  if (refusal === undefined || refusal.details["error"] === "BaseMoved") throw baseMoved(base);
-  await expectRoom(ledger, (await fleets.fleetOf(registered.fleetId)).grantId, count);
-  throw refusal;
+  const call = { to: ledger.addresses.fleets, data, action: "append the batch" };
+  const { blockNumber } = await turn
+    .sending(connection, (sender) => sender.send(call))
+    .catch(async (error: unknown) => {
+      if (!hasCode(error, "reverted")) throw error;
+      await discardBatch(batch);
+      if (error.details["error"] === "BaseMoved") throw baseMoved(base);
+      await expectRoom(ledger, (await fleets.fleetOf(registered.fleetId)).grantId, count);
+      throw error;
+    });
+  failpoint("line.after-transaction");
+  const facts = { ...batch.facts, registered };
+  if (await isOnLedger(ledger, facts)) return { batch: await batch.save(facts), block: blockNumber };
+  const found = await keepIfRegistered(ledger, batch, true);
+  if (found === undefined) throw baseMoved(base);
+  return { batch: found, block: blockNumber };
 }
 
 /**
@@ -83,14 +87,66 @@ export async function settleBatch(turn: RegistrarSession, connection: Connection
     await turn.sending(connection, (sender) => appendBatch(ledger, sender, batch, batch.facts.lineFleet as number));
   } catch (error) {
     if (!isRefusal(error)) throw error;
-    await keepIfRegistered(ledger, batch);
+    const isTaken = hasCode(error, "base-moved") && Number(error.details["found"]) >= batch.facts.base;
+    await keepIfRegistered(ledger, batch, isTaken);
   }
 }
 
-async function keepIfRegistered(ledger: MeshLedger, batch: BatchFolder): Promise<BatchFolder | undefined> {
-  const found = await placeOf(ledger, batch);
-  if (found === undefined) await discardBatch(batch);
-  return found?.batch;
+/**
+ * @param isTaken whether a node has reported a batch at these indexes. Another node behind the same address may not have
+ *   that block yet, so the batch is removed only if the history shows another one in its place
+ * @throws SwarmkeepError `batch-unseen`
+ */
+async function keepIfRegistered(
+  ledger: MeshLedger,
+  batch: BatchFolder,
+  isTaken: boolean,
+): Promise<BatchFolder | undefined> {
+  const { projection } = await readMeshState(ledger);
+  const registered = placeIn(projection, batch.facts);
+  if (registered !== undefined) return batch.save({ ...batch.facts, registered });
+  if (isTaken && projection.batchOf(BigInt(batch.facts.base)) === undefined) throw unseen(batch.facts.base);
+  await discardBatch(batch);
+  return undefined;
+}
+
+/**
+ * Checks that the folder has the fleet's newest batch. A restored one may not, and would register its devices again.
+ * @param batch its number. A fleet's first batch is not from a line, and may be in another folder
+ * @returns the inventory with that batch
+ * @throws SwarmkeepError `batch-missing`
+ */
+export async function withNewestBatch(
+  turn: RegistrarSession,
+  ledger: MeshLedger,
+  inventory: Inventory,
+  { fleetId, batch }: NonNullable<BatchFacts["registered"]>,
+): Promise<Inventory> {
+  const places = inventory.batches.map(({ facts }) => facts.registered);
+  if (batch === 0 || places.some((one) => one?.fleetId === fleetId && one.batch === batch)) return inventory;
+  // A registration may have been interrupted after its transaction.
+  for (const { name, facts } of inventory.batches.filter((one) => one.facts.registered === undefined)) {
+    const placed = { ...facts, registered: { fleetId, batch } };
+    if (!(await isOnLedger(ledger, placed))) continue;
+    await (await openBatchFolder(batchPath(turn.registrar, name))).save(placed);
+    return openInventory(turn.folder);
+  }
+  throw new SwarmkeepError(`this folder lacks batch ${batch} of fleet ${fleetId}, which may have these devices`, {
+    kind: "environment",
+    code: "batch-missing",
+    advice:
+      "Restore the fleet's newer batches. If they are lost, register a batch with `swarmkeep fleet register --fleet` to go on without them.",
+    details: { fleetId, batch },
+  });
+}
+
+function unseen(base: number): SwarmkeepError {
+  return new SwarmkeepError(`the ledger's node does not show the batch with the indexes from ${base} on yet`, {
+    kind: "network",
+    code: "batch-unseen",
+    advice: "Repeat the request with the same idempotency key.",
+    details: { base },
+  });
 }
 
 function baseMoved(base: number): SwarmkeepError {

@@ -18,7 +18,7 @@ import { nextBase } from "../../fleet/registrar.js";
 import { batchPath } from "../batches.js";
 import type { Connection } from "../connections.js";
 import type { RegistrarSession } from "../session.js";
-import { type Appended, appendNew, settleBatch } from "./appending.js";
+import { type Appended, appendNew, settleBatch, withNewestBatch } from "./appending.js";
 import { refuseDuplicates } from "./duplicates.js";
 import { type FleetFacts, fleetFacts, provisioningOf, settingsContextOf } from "./mesh-facts.js";
 import type { Order, Placement } from "./order.js";
@@ -64,6 +64,8 @@ export class Round {
       const batch = await openBatchFolder(batchPath(this.#turn.registrar, name));
       this.#outcomes.mined({ name, batch, block: 0, fleet, placements, isContinued: true });
     }
+    const newest = { fleetId, batch: fleet.nextBatch - 1 };
+    inventory = await withNewestBatch(this.#turn, this.#connection.ledger, inventory, newest);
     const first = inventory.batches.find(({ facts }) => facts.registered?.fleetId === fleetId)?.facts;
     const kinds = new Map<string, { readonly terms: Terms; readonly orders: Order[] }>();
     for (const order of orders.filter((one) => !isPlaced(one))) {
