@@ -141,7 +141,7 @@ describe("a factory line on a mesh", () => {
     const answer = await once(session, id, "add", request);
     await done("registrar", "backup", `--out=${path("backup")}`);
     await done("restored", "restore", path("backup"));
-    await writeFile(path("next"), "another passphrase");
+    await writeFile(path("next"), "another passphrase", { mode: 0o600 });
     await done("restored", "passphrase", "change", `--new-passphrase-file=${path("next")}`);
     const restored = await openRegistrar(path("restored"), "another passphrase");
     expect(await once(restored, id, "add", request).finally(() => restored.close())).to.deep.equal(answer);
