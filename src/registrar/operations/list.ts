@@ -33,7 +33,7 @@ export type ListResult = {
  * const first = await list(session, { fleet, search: "SN-", limit: 3 });
  * first.devices.map(({ serialNumber }) => serialNumber); // => ["SN-1", "SN-2", "SN-3"]
  * const second = await list(session, { fleet, search: "SN-", cursor: first.next ?? undefined });
- * [second.devices.length, second.next]; // => [1, null]
+ * [second.devices[0]?.serialNumber, second.next]; // => ["SN-4", null]
  * ```
  */
 export async function list(session: RegistrarSession, request: ListRequest = {}): Promise<ListResult> {
