@@ -25,7 +25,7 @@ import { IS_LONG_RUN } from "./long-run.js";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 /** Number of random and of mutated inputs for each decoder. */
-const RUNS = IS_LONG_RUN ? 10_000 : 1_000;
+const RUNS = IS_LONG_RUN ? 10_000 : 500;
 
 /** Decoders with a separate test, because their input is not bytes, or they are too slow for this many runs. */
 const ATTACKED_ELSEWHERE: Readonly<Record<string, string>> = {

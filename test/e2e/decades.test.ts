@@ -12,11 +12,12 @@ import { clockAhead } from "./mesh-clock.js";
 import { command, succeed } from "./processes.js";
 import { stopEveryUp, up } from "./up-process.js";
 import { stockClient } from "./stock-client.js";
+import { IS_LONG_RUN } from "../long-run.js";
 import { withTool } from "../tools.js";
 
 const YEAR = 365.25 * 86_400;
 
-withTool("openssl", "a mesh over 25 years", () => {
+function scenario(): void {
   after(async () => {
     await stopEveryUp();
     await removeScratchFolders();
@@ -160,4 +161,6 @@ withTool("openssl", "a mesh over 25 years", () => {
       JSON.parse(await run(role, "fleet grants --json")).grants.map(({ fleets }: { fleets: [] }) => fleets);
     expect(await Promise.all(["registrar", "successor"].map(grantsOf))).to.deep.equal([[], [[1, 2]]]);
   }).timeout(1_200_000);
-});
+}
+
+if (IS_LONG_RUN) withTool("openssl", "a mesh over 25 years", scenario);

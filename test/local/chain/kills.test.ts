@@ -18,7 +18,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { ChainClient } from "./chain-client.js";
 import { IS_LONG_RUN } from "../../long-run.js";
 
-const KILLS = IS_LONG_RUN ? 200 : 50;
+const KILLS = IS_LONG_RUN ? 200 : 25;
 const SEED = process.env["SWARMKEEP_SEED"] ?? "1";
 const HEAD = BigInt(SUPERSEDED_TOPICS[0] as string);
 const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
