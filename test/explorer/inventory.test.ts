@@ -44,8 +44,7 @@ const PAGES = fileURLToPath(new URL("../../dist/pages", import.meta.url));
 const NOW = 10 * Math.floor(Date.now() / 10_000);
 const MARKUP = '<img src=x onerror="document.title=1">';
 const NAMES = ["Harbour lamp", MARKUP, "W".repeat(700), "\u202egnp.exe", "مصباح الميناء 7", "=1+1"];
-const REMEDY =
-  "Give the genuine device a new key with `swarmkeep fleet replace index:5`, which revokes both of these.";
+const REMEDY = "Give the genuine device a new key with `swarmkeep fleet replace index:5`, which revokes both of these.";
 const STATES: readonly DeviceState[] = ["active", "overdue", "never-enrolled", "revoked", "expired", "active"];
 
 function deviceOf(index: number): DeviceReport {

@@ -215,7 +215,7 @@ describe("a factory line", () => {
       intercepted.clear();
     }
     const { devices } = await send();
-    expect(await indexesOf("L-0")).to.deep.equal([devices[0].index]);
+    expect(await indexesOf("L-0")).to.deep.equal([devices[0]!.index]);
   });
 
   it("registers nothing while the folder lacks the fleet's newest batch, as after a restore", async () => {
@@ -228,7 +228,7 @@ describe("a factory line", () => {
     const { lineFleet: _, ...facts } = folder.facts;
     await folder.save({ ...facts, registered: undefined });
     await rename(aside, path);
-    expect((await errorOf(add(session, requestOf("M-0")))).message).to.include(`device ${devices[0].index} already`);
+    expect((await errorOf(add(session, requestOf("M-0")))).message).to.include(`device ${devices[0]!.index} already`);
     await (await openBatchFolder(path)).save(folder.facts);
   });
 

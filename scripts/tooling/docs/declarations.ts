@@ -49,7 +49,8 @@ function partsOf(node: Node, end = node.end): [string, string] {
 
 function memberOf(member: Parts): string[] {
   const [trivia, text] = partsOf(member, (member.body ?? (member.type && member.initializer))?.pos);
-  if (/^(private |protected |((static|readonly|async|get|set) |\*)*#)/.test(text) || trivia.includes("@internal")) return [];
+  if (/^(private |protected |((static|readonly|async|get|set) |\*)*#)/.test(text) || trivia.includes("@internal"))
+    return [];
   const [comment] = /\/\*\*[^]*\*\//.exec(trivia) ?? [];
   return [...(comment === undefined ? [] : [`  ${comment}`]), `  ${text.replace(/\s*[=;]$/, "")};`];
 }
