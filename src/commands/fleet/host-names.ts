@@ -130,11 +130,13 @@ async function print(
       `own names    ${patterns.join(", ") || (nameColumn === null ? "none" : "no pattern")}`,
       ...(nameColumn === null ? [] : [`DNS name     from the column ${visibleText(nameColumn)}`]),
       ...(addressColumn === null ? [] : [`IP address   from the column ${visibleText(addressColumn)}`]),
+      ...(settings === undefined ? [] : reportSettings(context, settings)),
+      "",
+      "The rule for further names that clients ask for:",
       `allowed      ${allowed.length === 0 ? "none" : `${allowed.join(", ")}, below each device's own name`}`,
       `others       ${dropsOthers ? "are omitted" : "are refused, with the whole request"}`,
       `since        ${issued === undefined ? "the fleet was registered; no rule is set" : when(issued)}`,
       ...missed.map((account) => `not there    ${account} does not have it yet, and will fetch it when needed`),
-      ...(settings === undefined ? [] : reportSettings(context, settings)),
     ].join("\n"),
   );
 }
