@@ -3,6 +3,12 @@ import { pageOf } from "../ca/core/names/device-page.js";
 import { type SerialNumbers, type StoredSerials, storedSerials } from "./serial-file.js";
 import type { Setting } from "./setting-kinds.js";
 
+/** A value that a device cannot get, and the device that is entitled to it. */
+export interface Conflict {
+  readonly holder: number;
+  readonly value: string;
+}
+
 /** Finds devices by their value, in a table that only grows. */
 class ByKey {
   readonly #indexes = new Map<string, number[]>();
@@ -77,20 +83,21 @@ export class SettingTable {
    * Drops each change that would give a device the value of another. Such a device keeps its stored value, which a
    * third device may in turn have wanted. Devices can exchange their values.
    * @param holderOf returns the device that is entitled to a value
-   * @returns the problem of each dropped change, by device index
+   * @returns the conflict of each dropped change, by device index
    */
-  dropConflicts(holderOf: (key: string) => number | undefined): Map<number, string> {
-    const problems = new Map<number, string>();
+  dropConflicts(holderOf: (key: string) => number | undefined): Map<number, Conflict> {
+    const conflicts = new Map<number, Conflict>();
     const waiting = [...this.changed.keys()];
     for (const index of waiting) {
       const value = this.changed.get(index);
-      const holder = value ? holderOf(this.setting.keyOf(value)) : undefined;
+      if (!value) continue;
+      const holder = holderOf(this.setting.keyOf(value));
       if (holder === undefined || holder === index) continue;
-      problems.set(index, `devices ${holder} and ${index} would both be ${value}`);
+      conflicts.set(index, { holder, value });
       this.changed.delete(index);
       const kept = this.stored.serials.get(index);
       for (const other of kept === undefined ? [] : this.#claimantsOf(this.setting.keyOf(kept))) waiting.push(other);
     }
-    return problems;
+    return conflicts;
   }
 }

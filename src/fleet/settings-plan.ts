@@ -11,7 +11,7 @@ import { FORMER_NAME } from "./inventory/labels.js";
 import type { IsRevoked } from "./revocation.js";
 import { type SerialNumbers, type ValueSource, fleetsWithValues } from "./serial-file.js";
 import { SETTINGS, type SettingName, TEMPLATED, filled } from "./setting-kinds.js";
-import { SettingTable } from "./setting-table.js";
+import { type Conflict, SettingTable } from "./setting-table.js";
 
 /** New choices for a whole fleet. A template is text with headings of the inventory in braces; false removes it. */
 export interface SettingChoices extends Readonly<Partial<Record<(typeof TEMPLATED)[number], string | false>>> {
@@ -32,6 +32,8 @@ export interface PlanProblem {
   readonly error: SwarmkeepError;
   /** Whether the problem is a reason to refuse a choice or a new batch. Otherwise the device only lacks a value. */
   readonly isFatal: boolean;
+  /** Set if the problem is that another device has the value. */
+  readonly conflict?: Conflict | undefined;
 }
 
 export interface SettingPlan {
@@ -285,9 +287,9 @@ class Planner {
       if (other === index || !this.#isLiving(other)) continue;
       // Without its serial number, the device does not get this name.
       const isOfSerial = pattern.includes("{serial}") && serials.changed.delete(index);
-      const problem = `devices ${other} and ${index} would both be ${name}`;
+      const conflict = { holder: other, value: name };
       const isChosen = this.#request.choices?.hostPatterns !== undefined;
-      return this.#note(isOfSerial && !isChosen ? "serialNumbers" : "hostPatterns", index, problem, true);
+      return this.#note(isOfSerial && !isChosen ? "serialNumbers" : "hostPatterns", index, conflict, true);
     }
   }
 
@@ -309,18 +311,20 @@ class Planner {
 
   #dropConflicts(name: SettingName, holderOf: (key: string) => number | undefined): void {
     const { table, areFormerNames } = this.#settings[name];
-    for (const [index, problem] of table.dropConflicts(holderOf)) this.#note(name, index, problem, !areFormerNames);
+    for (const [index, conflict] of table.dropConflicts(holderOf)) this.#note(name, index, conflict, !areFormerNames);
   }
 
-  #note(setting: PlanProblem["setting"], device: number, problem: string, isFatal: boolean): void {
+  #note(setting: PlanProblem["setting"], device: number, problem: string | Conflict, isFatal: boolean): void {
     const { bad } = SETTINGS[setting === "hostPatterns" ? "dnsNames" : setting];
     // A million devices may have the same problem, and few are shown.
     this.problems.push({
       setting,
       device,
       isFatal,
+      conflict: typeof problem === "string" ? undefined : problem,
       get error() {
-        return bad(problem);
+        if (typeof problem === "string") return bad(problem);
+        return bad(`devices ${problem.holder} and ${device} would both be ${problem.value}`);
       },
     });
   }

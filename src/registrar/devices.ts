@@ -55,7 +55,7 @@ export async function findDevices(
   const { projection } = await withLedger(registrar.mesh, readMeshState);
   const outside = named.devices.findIndex(({ index }) => !isWithin(search, projection.batchOf(BigInt(index))?.fleetId));
   if (outside === -1) return named;
-  throw noSuchDevice(String(names[outside]), search.batch);
+  throw noSuchDevice(String(names[outside]), search.batch, search.withinFleets);
 }
 
 async function findInFolder(

@@ -237,6 +237,18 @@ describe("the life cycle of devices", () => {
       expect(screen).to.match(new RegExp(`^replaces +device ${pump}, revoked .*keyCompromise\\n +[0-9a-f]{32} `, "m"));
     });
 
+    it("an added device with a taken name is refused in terms of its request", async () => {
+      const devices = [row("S-8", "gate"), row("S-9", "")];
+      const { code: name, message, advice } = await errorOf(operations.add(session, { fleet, devices }));
+      expect([name, message]).to.deep.equal([
+        "bad-common-name",
+        `devices[0] with the serial number "S-8": device ${pump + 2} already has gate.${DOMAIN}`,
+      ]);
+      expect(advice).to.match(/^Correct this device in the request/);
+      const nameless = await errorOf(operations.add(session, { fleet, devices: devices.slice(1) }));
+      expect(nameless.message).to.match(/^devices\[0\] .*"S-9": .* this device has no value for "name"/);
+    });
+
     it("a revoked device cannot be released, and a later batch takes its names", async () => {
       await succeed(words("revoke", "--device=S-2", "--hold"));
       await provision(session, { batch: "spare", scope: SCOPE, devices: [row("S-2", "camera")], ...terms });
@@ -296,7 +308,7 @@ describe("the life cycle of devices", () => {
         expect(await refusalOf({ device: pump + 3, key: String(leaked.certificate) })).to.equal("same-key");
 
         const done = JSON.parse(await succeed(words("fleet", "replace", "S-4", `--key=${file("next.pem")}`)));
-        expect(done).to.include({ hasFactoryKey: true, code: null, delivery: null });
+        expect(done).to.include({ hasFactoryKey: true, code: null, delivery: null, provisioning: null });
         await settle();
         const client = new EstClient(mesh);
         expect(await client.ask("simpleenroll", leaked)).to.equal("revoked");

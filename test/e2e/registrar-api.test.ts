@@ -1,8 +1,11 @@
 /** Scenario: a backend drives `fleet run` by its API, and a thief has the token of one fleet. */
+import { generateKeyPairSync } from "node:crypto";
 import { readFile } from "node:fs/promises";
+import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { decodeProvisioning } from "../../src/ca/client/provisioning/provisioning.js";
 import { OPERATIONS } from "../../src/registrar/http/tokens.js";
 import { type Caller, callerOf } from "../registrar/http/client.js";
 import { expectNoSecret } from "../secrets.js";
@@ -148,10 +151,24 @@ describe("a backend that drives the registrar", () => {
     secrets.push(coded.codes[0].code, replaced.code.code);
     expect(JSON.stringify(answers)).not.to.match(/hidden/i);
     expect([listed.devices.length, shown.device.index, replaced.predecessor]).to.deep.equal([3, own.base, own.base]);
+    const firstBoot = join(registrar.folder, "batches", replaced.batch, "first-boot.json");
+    expect(replaced.provisioning).to.equal(await readFile(firstBoot, "utf8"));
     expect([revoked.revoked, added.fleet]).to.deep.equal([[own.base + 2], own.fleet]);
     expect((await thief(`POST ${at}/release`, { devices: [`index:${own.base + 2}`] })).outcome).to.equal("409 revoked");
     await registrar.command("fleet token revoke thief");
     expect((await thief(`GET ${at}/devices`)).outcome).to.equal("401 bad-token");
+  });
+
+  it("returns the provisioning file of a successor with its own key", async () => {
+    const [first, next] = [1, 2].map(() =>
+      generateKeyPairSync("ed25519").publicKey.export({ format: "der", type: "spki" }),
+    ) as [Buffer, Buffer];
+    const at = `POST /v1/fleets/${own.fleet}`;
+    await done(backend, `${at}/devices`, { devices: [{ serialNumber: "K/1", key: first.toString("base64") }] });
+    const replaced = await done(backend, `${at}/replace`, { device: "K/1", key: next.toString("base64") });
+    const { index, enrolment } = decodeProvisioning(Buffer.from(replaced.provisioning), "answer");
+    expect([index, enrolment.fleetId]).to.deep.equal([replaced.successor, own.fleet]);
+    expect(Buffer.from(enrolment.key.bytes)).to.deep.equal(next.subarray(-32));
   });
 
   it("stops in order, and has logged no token and no code", async () => {

@@ -185,6 +185,10 @@ describe("a registrar's operations", () => {
     for (const operation of [show, code]) {
       await expectAlike((device) => operation(session, { device, withinFleets }), "B-1", "C-1");
       await expectAlike((device) => operation(session, { device, withinFleets }), b.base, 99_999);
+      for (const device of ["B-1", b.base]) {
+        const { message } = await errorOf(operation(session, { device, withinFleets }));
+        expect(message).to.contain(`no device of fleet ${a.fleet} is known as`);
+      }
     }
     await expectAlike((batch) => code(session, { batch, withinFleets }), "rows", "none");
     await expectAlike((batch) => list(session, { batch, withinFleets }), "rows", "none");

@@ -46,13 +46,17 @@ export class DeviceFinder {
   readonly #hasLabels: boolean;
   readonly #ofCertificate: CertificateLookup;
   readonly #revokedAmong: RevocationLookup;
+  /** The fleets to which the inventory is limited. */
+  readonly fleets: readonly number[] | undefined;
 
   constructor(
     inventory: Inventory,
     hasLabels: boolean,
     ofCertificate: CertificateLookup,
     revokedAmong: RevocationLookup,
+    fleets: readonly number[] | undefined,
   ) {
+    this.fleets = fleets;
     this.#revokedAmong = revokedAmong;
     this.inventory = inventory;
     this.#hasLabels = hasLabels;
@@ -90,7 +94,7 @@ export class DeviceFinder {
     const index = serial && (await this.#ofCertificate(serial));
     if (index !== undefined) return at(index, "cert");
     if (isDigits && mayBeSerial) throw padded(text);
-    throw noSuchDevice(given, batch);
+    throw noSuchDevice(given, batch, this.fleets);
   }
 
   /** Leaves out the revoked devices. If all are revoked, it keeps those that have not passed their labels on. */
@@ -133,7 +137,7 @@ export async function openDeviceFinder(
   for (const fleetId of new Set(inventory.batches.flatMap(({ facts }) => facts.registered?.fleetId ?? []))) {
     hasLabels ||= (await storedSerials(path, fleetId)).serials.size > 0;
   }
-  return new DeviceFinder(inventory, hasLabels, ofCertificate, revokedAmong);
+  return new DeviceFinder(inventory, hasLabels, ofCertificate, revokedAmong, fleets);
 }
 
 /** Whether a text is a number with leading zeros, which serial numbers have and indexes do not. */
@@ -183,8 +187,10 @@ function notRegistered(text: string, { batch }: InventoryDevice): SwarmkeepError
   });
 }
 
-export function noSuchDevice(text: string, batch: string | undefined): SwarmkeepError {
-  const which = batch === undefined ? "of this registrar" : `of the batch ${batch}`;
+/** @param fleets those to which the search was limited */
+export function noSuchDevice(text: string, batch: string | undefined, fleets?: readonly number[]): SwarmkeepError {
+  const limited = fleets?.length === 1 ? `of fleet ${fleets[0]}` : "of the request's fleets";
+  const which = batch === undefined ? (fleets ? limited : "of this registrar") : `of the batch ${batch}`;
   return new SwarmkeepError(`no device ${which} is known as ${quotedText(text)}`, {
     kind: "usage",
     code: "no-such-device",

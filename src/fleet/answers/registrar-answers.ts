@@ -21,7 +21,7 @@ import {
   type Revocation,
   type ShardStanding,
 } from "./answers.js";
-import type { DeviceFinder } from "./device-finder.js";
+import { type DeviceFinder, noSuchDevice } from "./device-finder.js";
 import {
   type DeviceRecord,
   NO_RECORD,
@@ -291,6 +291,8 @@ export class RegistrarAnswers implements FleetAnswers {
   #batchOf(index: number): OwnBatch {
     const batch = this.#batches.find(({ base, count }) => base <= index && index < base + count);
     if (batch !== undefined) return batch;
+    const { fleets } = this.#sources.finder;
+    if (fleets !== undefined) throw noSuchDevice(String(index), undefined, fleets);
     throw usage("no-such-device", `this registrar has no device ${index}`, "`swarmkeep fleet list` shows its indexes.");
   }
 

@@ -23,6 +23,7 @@ import * as s from "./schema.js";
 const IN_FLEET = s.object({ fleet: FLEET });
 const CODE_LIFETIME = s.integer("Validity of a code; by default one day", 60, MAXIMUM_CODE_LIFETIME);
 const MISSED = s.list("The validators that did not take the codes or names; a quorum has them", s.string("An account"));
+const PROVISIONING = s.nullable(s.string("Content of the agent's provisioning file; null for clients of EST"));
 const DEVICES = s.list("The devices", DEVICE, LIMITS.devices);
 const CHANGE = {
   already: s.list("The devices that were in this state before", INDEX),
@@ -70,7 +71,7 @@ const ADD = route({
         serialNumber: s.string("As in the request"),
         index: INDEX,
         code: s.nullable(s.string("A secret; null without `withCodes`")),
-        provisioning: s.nullable(s.string("Content of the agent's provisioning file; null for clients of EST")),
+        provisioning: PROVISIONING,
       }),
     ),
     refused: s.list(
@@ -202,6 +203,7 @@ const REPLACE = route({
     successor: s.integer("Index of the new device"),
     batch: s.string("Name of the batch that contains only the successor"),
     isRepeated: s.boolean("Whether an earlier request had registered the successor"),
+    provisioning: PROVISIONING,
     code: s.nullable(s.object({ code: s.string("A secret"), expires: s.integer("End of the code") })),
     acme: s.nullable(
       s.object({

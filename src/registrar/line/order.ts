@@ -5,11 +5,13 @@ import type { DeviceKey } from "../../base/encoding/cose-key.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { checkedScope } from "../../base/runtime/option-values.js";
 import { isJsonObject } from "../../base/statements/json.js";
+import { quotedText } from "../../base/statements/text.js";
 import { MAXIMUM_CODE_LIFETIME } from "../../ca/core/enrolment-codes.js";
 import { FIRST_BOOT_CLIENTS } from "../../ca/core/first-boot.js";
 import { importRows } from "../../fleet/inventory/given-rows.js";
 import { comparable } from "../../fleet/inventory/labels.js";
 import { cleanCell } from "../../fleet/inventory/list-source.js";
+import type { PlanProblem } from "../../fleet/settings-plan.js";
 import { authorOf } from "../audit/orders.js";
 import type { Attempt } from "../idempotency/request-log.js";
 import type { AddRequest, NewDevice, RefusedDevice } from "../operations/add-types.js";
@@ -127,6 +129,23 @@ export function badDevice(row: number, problem: string, advice: string): Swarmke
     code: "bad-inventory",
     advice,
     details: { row },
+  });
+}
+
+/** Restates a problem in terms of the request, since the indexes from `base` on belong to a discarded batch. */
+export function badSetting({ position, row }: Entry, problem: PlanProblem, base: number): SwarmkeepError {
+  const { device, error, conflict: taken } = problem;
+  const holder = taken && taken.holder < base ? `device ${taken.holder}` : "another device that is being added";
+  const reason = taken
+    ? `${holder} already has ${taken.value}`
+    : error.message.replace(`device ${device} `, "this device ");
+  const correct = "Correct this device in the request, and send it with a new idempotency key.";
+  return new SwarmkeepError(`devices[${position}] with the serial number ${quotedText(row.serialNumber)}: ${reason}`, {
+    kind: error.kind,
+    code: error.code,
+    // That advice says who can grant the name.
+    advice: error.code === "name-not-allowed" ? `${correct} ${error.advice}` : correct,
+    details: { row: position },
   });
 }
 

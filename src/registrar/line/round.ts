@@ -21,7 +21,7 @@ import type { RegistrarSession } from "../session.js";
 import { type Appended, appendNew, settleBatch, withNewestBatch } from "./appending.js";
 import { refuseDuplicates } from "./duplicates.js";
 import { type FleetFacts, fleetFacts, provisioningOf, settingsContextOf } from "./mesh-facts.js";
-import type { Order, Placement } from "./order.js";
+import { type Order, type Placement, badSetting } from "./order.js";
 
 /** How often a batch is made anew because another registrar has taken its indexes. */
 const BASE_ATTEMPTS = 10;
@@ -124,10 +124,10 @@ export class Round {
     if (problems.length > 0) {
       await discardBatch(batch);
       const entries = orders.flatMap((order) => order.entries);
-      for (const { device, error } of problems) {
-        const entry = entries[device - facts.base];
-        if (entry === undefined) throw error;
-        entry.order.refuse(entry.position, error);
+      for (const problem of problems) {
+        const entry = entries[problem.device - facts.base];
+        if (entry === undefined) throw problem.error;
+        entry.order.refuse(entry.position, badSetting(entry, problem, facts.base));
       }
       return this.#place(orders, facts, fleet);
     }

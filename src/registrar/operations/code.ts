@@ -72,7 +72,8 @@ export async function code(session: RegistrarSession, request: CodeRequest): Pro
     const { devices, warnings } = await findDevices(registrar, device === undefined ? [] : [device], request);
     const [found] = devices;
     const name = request.batch ?? found?.device?.batch;
-    if (name === undefined) throw device === undefined ? nothingNamed() : noSuchDevice(String(device), undefined);
+    if (name === undefined)
+      throw device === undefined ? nothingNamed() : noSuchDevice(String(device), undefined, request.withinFleets);
     const batch = named ?? (await openBatch(registrar, name, request));
     const give = (): Promise<GivenCode[]> =>
       turn.connected(async ({ ledger, validators }) =>

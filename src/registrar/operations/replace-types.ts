@@ -34,6 +34,8 @@ export type ReplaceResult = {
   readonly isRepeated: boolean;
   /** The folder of the successor's delivery, or its `first-boot.json`; null if it cannot run the agent. */
   readonly delivery: string | null;
+  /** The content of the delivery's provisioning file, or null. A key that was generated here is only in the delivery. */
+  readonly provisioning: string | null;
   /** A secret, of which the registrar keeps no copy. `expires` is in seconds since 1970. */
   readonly code: { readonly code: string; readonly expires: number } | null;
   /** The external account binding. `hmacKey` is a secret, of which the registrar keeps no copy. */

@@ -1,7 +1,10 @@
 /** Gives a registered successor the means to enrol. */
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 
+import { readLimited } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { decodeText } from "../../base/statements/text.js";
 import { hashOfKey } from "../../ca/core/enrolment-codes.js";
 import { makeAcmeCredential } from "../../fleet/acme-credential.js";
 import { type BatchFolder, FIRST_BOOT_FILE, deliveryPath } from "../../fleet/batch-folder.js";
@@ -29,9 +32,12 @@ interface Successor {
 
 export const NOTHING: HandedOut = { code: null, acme: null, hasFactoryKey: false, warnings: [] };
 
-export function deliveryOf(batch: BatchFolder): string | null {
-  const path = batch.facts.firstBoot ? batch.file(FIRST_BOOT_FILE) : batch.file(...deliveryPath(0));
-  return existsSync(path) ? path : null;
+export async function deliveryOf(batch: BatchFolder): Promise<Pick<ReplaceResult, "delivery" | "provisioning">> {
+  const { firstBoot } = batch.facts;
+  const delivery = firstBoot ? batch.file(FIRST_BOOT_FILE) : batch.file(...deliveryPath(0));
+  const file = firstBoot ? delivery : join(delivery, "provisioning.json");
+  if (!existsSync(file)) return { delivery: null, provisioning: null };
+  return { delivery, provisioning: decodeText(await readLimited(file)) };
 }
 
 /** @throws SwarmkeepError `too-few-validators` */

@@ -75,7 +75,7 @@ export async function carryOut(
     successor,
     batch: successorName(predecessor),
     isRepeated,
-    delivery: deliveryOf(batch),
+    ...(await deliveryOf(batch)),
     ...handed,
     warnings: [
       ...lineage.warnings,
