@@ -224,7 +224,7 @@ describe("devices that make their key at first boot", () => {
     it("refuses another policy or fleet for a batch that is registered", async () => {
       for (const words of [
         ["register", "lamps", "--quota=9"],
-        ["append", "lamps", "--fleet=9"],
+        ["append", "lamps", "--fleet=9999"],
       ])
         expect((await tried("registrar", "fleet", ...words)).stderr).to.include("(option-unused)");
     });
