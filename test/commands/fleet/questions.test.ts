@@ -140,7 +140,7 @@ describe("a device on the command line", () => {
       ["2", "held-for-attestation", "2027-01-15T07:43:40Z", ""],
       ["513", "revoked", "2027-01-15T07:43:50Z", "keyCompromise"],
     ]);
-    const remedies = ["swarmkeep fleet provision", "--release --device index:1", "passes an attestation", "try again"];
+    const remedies = ["fleet replace index:0", "--release --device index:1", "passes an attestation", "try again"];
     for (const [index, remedy] of remedies.entries()) {
       expect(rows[index]).to.include({
         "refusal reason": "the reason of revoked",
