@@ -22,6 +22,12 @@ export class AgentDevice extends Device {
 
   protected async reset(): Promise<void> {
     for (const name of ["agent", "tls"]) await rm(this.path(name), { recursive: true });
+    await this.#sendChannelKeys();
+  }
+
+  /** Stands in for `fleet run`: members refuse channel keys until the batch's registration is final. */
+  async #sendChannelKeys(): Promise<void> {
+    if (this.setup.enrolment === "pre-shared key") await this.byRegistrar(`fleet keys ${this.batch}`);
   }
 
   protected async manufacture(): Promise<string[]> {
@@ -32,7 +38,7 @@ export class AgentDevice extends Device {
 
   override async configure(): Promise<void> {
     await super.configure();
-    if (this.setup.enrolment === "pre-shared key") await this.byRegistrar(`fleet keys ${this.batch}`);
+    await this.#sendChannelKeys();
   }
 
   async enrol(): Promise<void> {
