@@ -106,8 +106,11 @@ function addCrl({ der, name }: PemBlock, authorities: readonly FormerAuthority[]
   fields.whole(DER.sequence);
   const issuer = fields.whole(DER.sequence);
   fields.time();
-  const nextUpdate = fields.has(DER.utcTime) || fields.has(DER.generalizedTime) ? fields.time() : Infinity;
   const again = "Export the CA's current, complete CRL.";
+  // RFC 5280, 5.1.2.5, requires the field. Without it, a CRL of any age would pass.
+  if (!fields.has(DER.utcTime) && !fields.has(DER.generalizedTime))
+    throw badFormerCa(`${name} is a CRL without nextUpdate, so it may be outdated`, again);
+  const nextUpdate = fields.time();
   if (nextUpdate < now) throw badFormerCa(`${name} is a CRL that expired at ${when(nextUpdate)}`, again);
   const serials = new Set<bigint>();
   if (fields.has(DER.sequence)) {

@@ -84,7 +84,7 @@ export class MadeCa {
       this.#scheme[0],
       this.#name,
       derTime(NOW - 2 * DAY),
-      derTime(NOW + to * DAY),
+      ...(to === Infinity ? [] : [derTime(NOW + to * DAY)]),
       ...(this.#revoked.length === 0 ? [] : [derSequence(...this.#revoked)]),
       ...(extensions.length === 0 ? [] : [der(DER.context(0), derSequence(...extensions))]),
     );

@@ -160,6 +160,7 @@ describe("the certificates of a former CA", () => {
       [ca.certificate, 'it has no CRL of "CN=Former CA", which issued block 1'],
       [ca.certificate + new MadeCa().crl(), "a CRL that none of the file's certificates has signed"],
       [ca.certificate + ca.crl({ to: -1 }), "a CRL that expired at"],
+      [ca.certificate + ca.crl({ to: Infinity }), "a CRL without nextUpdate"],
       [ca.certificate + ca.crl({ extensions: [delta] }), "a delta or partial CRL"],
       [ca.certificate + ca.crl({ extensions: [extension("2.5.29.28", derSequence())] }), "a delta or partial CRL"],
       [ca.certificate + pem("X509 CRL", derSequence()), "is damaged"],
