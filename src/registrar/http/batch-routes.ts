@@ -2,6 +2,7 @@
 import { JOIN_METHOD_BITS, type JoinMethod } from "../../ca/client/provisioning/provisioning.js";
 import { MAXIMUM_LASTING_NAMES } from "../../fleet/batch-folder.js";
 import { MAXIMUM_SCOPES } from "../../operator/proposals/kinds/grant.js";
+import { expectNoSuccessorName } from "../replacement/successor.js";
 import { INDEX, WARNINGS } from "./device-schemas.js";
 import { LIMITS } from "./limits.js";
 import { BATCH, DEVICE_TERMS, FLEET, ROW, SCOPE, SERIAL_NUMBER, lifetime } from "./request-schemas.js";
@@ -43,7 +44,10 @@ const PROVISION = route({
     isGranted: s.boolean("Whether a grant of the registrar covers the scope"),
     warnings: WARNINGS,
   }),
-  perform: (call) => write(call, "provision", call.body),
+  async perform(call) {
+    expectNoSuccessorName(call.body.batch);
+    return write(call, "provision", call.body);
+  },
 });
 
 const TERMS = s.object(

@@ -20,6 +20,17 @@ import type { Way } from "./way.js";
 
 export const successorName = ({ device }: Predecessor): string => `replaces-${device.index}`;
 
+/** Keeps a batch from taking a successor's name, which would block that replacement. @throws SwarmkeepError `bad-name` */
+export function expectNoSuccessorName(name: string): void {
+  // Some file systems ignore case.
+  if (!/^replaces-\d+$/i.test(name)) return;
+  throw new SwarmkeepError(`the name ${name} is reserved for the replacement of a device`, {
+    kind: "usage",
+    code: "bad-name",
+    advice: "Choose another name for the batch.",
+  });
+}
+
 /**
  * Returns the batch of an earlier attempt if it is on the ledger, or if a transaction for it may still be mined.
  * Otherwise it erases that batch, whose keys were never handed out.
