@@ -111,8 +111,10 @@ export async function inParts<T>(
   if (parts.length > 1) await expectRegistrar(ledger, parts.flat(), account);
   const done: T[] = [];
   for (const [i, devices] of parts.entries()) {
-    await noteOrder(registrar.folder, author, kind, devices, ledger);
-    const send = (): Promise<T> => work(devices);
+    const send = async (): Promise<T> => {
+      await noteOrder(registrar.folder, author, kind, devices, ledger);
+      return work(devices);
+    };
     done.push(await (runPart?.({ number: i + 1, parts: parts.length, devices }, send) ?? send()));
   }
   return done;

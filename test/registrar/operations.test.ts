@@ -23,14 +23,19 @@ import {
 } from "../../src/api/registrar.js";
 import { observeDelays } from "../../src/base/runtime/activity.js";
 import { takeLock } from "../../src/base/runtime/lock.js";
+import { createLogger } from "../../src/base/runtime/log.js";
 import { FACTS_FILE } from "../../src/fleet/batch-folder.js";
 import { MAXIMUM_ROWS } from "../../src/fleet/inventory/given-rows.js";
+import { LIMITS } from "../../src/registrar/http/limits.js";
+import { startApi } from "../../src/registrar/http/server.js";
+import { createToken } from "../../src/registrar/http/tokens.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { PASSPHRASE, expectSentence } from "../cli/command-line.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { revoke as revokeOnLedger } from "../contracts/move-fixture.js";
 import { codeOf, errorOf } from "../errors.js";
 import { type ShardWorld, openShardWorld } from "../shards/client/registrar/shard-world.js";
+import { callerOf } from "./http/client.js";
 
 const scope = "grp:city";
 const publicKey = (): string =>
@@ -311,5 +316,42 @@ describe("a registrar's operations", () => {
       expect((await command(words)).stdout).to.equal(
         "unchanged    the batch a has no pre-shared keys, and so no channel keys\n",
       );
+  });
+
+  it("limits the holds and releases that one token has the account pay for, and nothing else", async () => {
+    const { fleet } = await add("c", rowsOf("C"));
+    await add("d", rowsOf("D"), fleet);
+    const { holds } = LIMITS;
+    Object.assign(LIMITS, { holds: 3 });
+    const log = createLogger({ name: "api", level: "silent" });
+    const api = await startApi(session, { host: "127.0.0.1", port: 0 }, log).finally(() =>
+      Object.assign(LIMITS, { holds }),
+    );
+    async function holderOf(name: string) {
+      const rights = { fleets: [fleet], operations: ["hold", "release", "revoke"] };
+      const call = callerOf(api.url, await createToken(session.registrar.folder, name, rights));
+      return (operation: string, devices: string[], key?: string) =>
+        call(`POST /v1/fleets/${fleet}/${operation}`, { devices }, key ? { "idempotency-key": key } : {});
+    }
+    try {
+      const [thief, other] = [await holderOf("thief"), await holderOf("other")];
+      const before = await nonce();
+      const first = await thief("hold", ["C-1", "C-2", "D-1"], "first");
+      expect(first.body.transactions).to.have.length(2);
+      // The limit is reached between the two transactions of this request.
+      const refused = await thief("release", ["C-1", "D-1"], "second");
+      expect(refused.outcome).to.equal("429 token-spending-limit");
+      expect(Number(refused.headers["retry-after"])).to.be.within(1, LIMITS.holdSeconds);
+      expect((await thief("hold", ["C-3"])).outcome).to.equal("429 token-spending-limit");
+      expect(await nonce()).to.equal(before + 3);
+
+      expect((await thief("hold", ["C-1", "C-2", "D-1"], "first")).body).to.deep.equal(first.body);
+      expect((await thief("hold", ["C-2"])).body.already).to.have.length(1);
+      expect((await other("release", ["C-1", "D-1"])).body.released).to.have.length(1);
+      // The revocation gets as far as the validators, of which none answers.
+      expect((await thief("revoke", ["C-3"])).status).to.equal(503);
+    } finally {
+      await api.close();
+    }
   });
 });

@@ -13,6 +13,7 @@ import type { Logger } from "../../base/runtime/log.js";
 import type { RegistrarSession } from "../session.js";
 import { Logins, type OpenRequests, expectNoBrowser, expectRight } from "./access.js";
 import { JSON_ERRORS, answerTo, noRoute, stopped } from "./errors.js";
+import { HoldAllowances } from "./hold-allowances.js";
 import { LIMITS } from "./limits.js";
 import { DESCRIPTION_PATH, openApiText } from "./openapi.js";
 import { type Route, WRITING_HEADERS } from "./route.js";
@@ -32,6 +33,7 @@ export interface AppOptions {
 export function createApp(options: AppOptions): FastifyInstance {
   const { server, hasTls, session, log, stopping } = options;
   const logins = new Logins(session.registrar.folder);
+  const allowances = new HoldAllowances();
   const callers = new WeakMap<FastifyRequest, string>();
 
   function refuse(raised: unknown, request: FastifyRequest, reply: FastifyReply): void {
@@ -70,7 +72,7 @@ export function createApp(options: AppOptions): FastifyInstance {
   const description = openApiText(ROUTES);
   app.get(DESCRIPTION_PATH, (_request, reply) => reply.type("application/json").send(description));
   for (const route of ROUTES) {
-    addRoute(app, route, options, async (request) => {
+    addRoute(app, route, options, allowances, async (request) => {
       const token = await logins.tokenOf(request.headers.authorization, request.ip);
       callers.set(request, token.name);
       return token;
@@ -83,6 +85,7 @@ function addRoute(
   app: FastifyInstance,
   route: Route,
   { session, open, log, stopping }: AppOptions,
+  allowances: HoldAllowances,
   tokenOf: (request: FastifyRequest) => Promise<Token>,
 ): void {
   const { operation, method, url, params = object({}), query = object({}), body, answer } = route;
@@ -103,7 +106,8 @@ function addRoute(
       if (stopping.aborted) throw stopped();
       const call = { session, params: request.params, query: request.query, body: request.body, caller: token.name };
       const idempotencyKey = request.headers["idempotency-key"]?.toString();
-      const result = await open.run(token, () => route.perform({ ...call, idempotencyKey }));
+      const chargeHold = allowances.of(token.name);
+      const result = await open.run(token, () => route.perform({ ...call, idempotencyKey, chargeHold }));
       const fields = { request: request.id, address: request.ip, token: token.name, fleet: fleetOf(request) };
       log[body === undefined ? "debug" : "info"]({ ...fields, operation }, "request answered");
       return result;

@@ -27,7 +27,7 @@ export const STATUS_MEANINGS = {
   413: "The body is too large",
   415: "The body is not application/json",
   422: "A value cannot be used, or the idempotency key belongs to another request",
-  429: "Too many failed logins or open requests; repeat after Retry-After",
+  429: "Too many failed logins, open requests, or holds and releases; repeat after Retry-After",
   503: "The ledger, the validators or the registrar's folder are unavailable; repeat with the same idempotency key",
 } as const;
 

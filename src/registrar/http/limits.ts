@@ -5,6 +5,9 @@ export const LIMITS = {
   devices: 1_000,
   /** Failed logins of one address: at once, and again in each minute. */
   failedLogins: 20,
+  /** A token's allowance for holds and releases. It covers any one request, and regains one unit in `holdSeconds`. */
+  holds: 1_000,
+  holdSeconds: 600,
   /** Operations in progress. */
   open: 256,
   openPerToken: 64,

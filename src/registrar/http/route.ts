@@ -1,6 +1,7 @@
 /** The form of a route: an operation of the registrar, with the schemas of its request and its answer. */
 import type { WritingOperations } from "../idempotency/once-types.js";
-import { once } from "../idempotency/once.js";
+import { onceInParts } from "../idempotency/once.js";
+import type { PartRunner } from "../operations/changes.js";
 import type { RegistrarSession } from "../session.js";
 import * as s from "./schema.js";
 import type { Operation } from "./tokens.js";
@@ -24,6 +25,8 @@ export interface Call<Params, Query, Body> {
   /** The name of the token. */
   readonly caller: string;
   readonly idempotencyKey: string | undefined;
+  /** Charges a transaction of a hold or release to the token. */
+  readonly chargeHold: PartRunner;
 }
 
 export interface Route<Params = unknown, Query = unknown, Body = unknown, Answer = unknown> {
@@ -47,13 +50,11 @@ export function route<Params, Query, Body, Answer>(definition: Route<Params, Que
 
 /** Runs a writing operation in the name of the token, and only once for an idempotency key. */
 export function write<Name extends keyof WritingOperations>(
-  { session, caller, idempotencyKey: key }: Call<unknown, unknown, unknown>,
+  { session, caller, idempotencyKey: key, chargeHold }: Call<unknown, unknown, unknown>,
   operation: Name,
   request: WritingOperations[Name]["request"],
 ): Promise<WritingOperations[Name]["result"]> {
   const orderedBy = `token:${caller}`;
-  return once(session, key === undefined ? undefined : { caller: orderedBy, key }, operation, {
-    ...request,
-    orderedBy,
-  });
+  const id = key === undefined ? undefined : { caller: orderedBy, key };
+  return onceInParts(session, id, operation, { ...request, orderedBy }, chargeHold);
 }

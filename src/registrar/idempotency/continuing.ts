@@ -15,7 +15,7 @@ import { batchPath } from "../batches.js";
 import { findDevices, findIndexes } from "../devices.js";
 import { addOnLine } from "../line/line.js";
 import { expectDeviceCount, without } from "../listing-changes.js";
-import type { ChangeResult, DevicesRequest } from "../operations/changes.js";
+import type { ChangeResult, DevicesRequest, PartRunner } from "../operations/changes.js";
 import { type CodeRequest, type CodeResult, code } from "../operations/code.js";
 import { hold } from "../operations/hold.js";
 import type { ProvisionRequest, ProvisionResult } from "../operations/provision-types.js";
@@ -34,6 +34,7 @@ type Continuable<Name extends keyof WritingOperations> = (
   session: RegistrarSession,
   request: WritingOperations[Name]["request"],
   attempt: Attempt<never>,
+  runHold: PartRunner | undefined,
 ) => Promise<WritingOperations[Name]["result"]>;
 
 const UNLISTED = "an interrupted attempt has changed some of the devices, and its transactions are not listed";
@@ -44,17 +45,18 @@ export const CONTINUABLE: { readonly [Name in keyof WritingOperations]: Continua
   register: (session, request, attempt) => noted(attempt, async () => true).then(() => register(session, request)),
   add: addOnLine,
   code: codeOnce,
-  async hold(session, request, attempt) {
+  async hold(session, request, attempt, runHold) {
     const { devices, done, report } = await untouched(session, request, attempt, "Held");
-    const result = devices.length === 0 ? { ...NOTHING, held: [] } : await hold(session, { ...request, devices });
+    const result =
+      devices.length === 0 ? { ...NOTHING, held: [] } : await hold(session, { ...request, devices }, runHold);
     return { ...result, ...report(result), held: [...done, ...result.held] };
   },
-  async release(session, request, attempt) {
+  async release(session, request, attempt, runHold) {
     const { devices, done, report } = await untouched(session, request, attempt, "Released");
     const result =
       devices.length === 0
         ? { ...NOTHING, released: [], heldForAttestation: [] }
-        : await release(session, { ...request, devices });
+        : await release(session, { ...request, devices }, runHold);
     return { ...result, ...report(result), released: [...done, ...result.released] };
   },
   revoke: revokeOnce,

@@ -2,6 +2,7 @@
 import { systemClock } from "../../base/runtime/clock.js";
 import { blockTime } from "../../committee/client/ledger.js";
 import { REQUESTS_FOLDER, type RegistrarFolder } from "../../fleet/registrar-folder.js";
+import type { PartRunner } from "../operations/changes.js";
 import { expectChoice } from "../requests.js";
 import type { RegistrarSession } from "../session.js";
 import { CONTINUABLE } from "./continuing.js";
@@ -32,11 +33,24 @@ export function once<Name extends keyof WritingOperations>(
   operation: Name,
   request: WritingOperations[Name]["request"],
 ): Promise<WritingOperations[Name]["result"]> {
+  return onceInParts(outer, id, operation, request, undefined);
+}
+
+/** @internal The same as `once`. @param runHold wraps each transaction of a hold or release */
+export function onceInParts<Name extends keyof WritingOperations>(
+  outer: RegistrarSession,
+  id: IdempotencyKey | undefined,
+  operation: Name,
+  request: WritingOperations[Name]["request"],
+  runHold: PartRunner | undefined,
+): Promise<WritingOperations[Name]["result"]> {
   return outer.inSteps(async (session) => {
     expectChoice<string>(operation, "operation", Object.keys(CONTINUABLE));
     const act = CONTINUABLE[operation];
-    if (id === undefined) return act(session, request, { earlier: undefined, note: async () => undefined });
-    return logOf(session).once(id, { operation, request }, (attempt) => act(session, request, attempt as never));
+    if (id === undefined) return act(session, request, { earlier: undefined, note: async () => undefined }, runHold);
+    return logOf(session).once(id, { operation, request }, (attempt) =>
+      act(session, request, attempt as never, runHold),
+    );
   });
 }
 

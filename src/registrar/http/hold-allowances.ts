@@ -1,0 +1,32 @@
+/**
+ * Limits what a token's holds and releases cost the account. Only these two operations can be repeated without end: a
+ * device is revoked once, and the grant limits the batches of the other operations.
+ */
+import { HttpError } from "../../base/net/error-body.js";
+import { TokenBuckets } from "../../base/net/token-buckets.js";
+import { revocationEntries } from "../../ca/core/revocation.js";
+import type { PartRunner } from "../operations/changes.js";
+import { LIMITS } from "./limits.js";
+
+export class HoldAllowances {
+  readonly #left = new TokenBuckets({ burst: LIMITS.holds, perSecond: 1 / LIMITS.holdSeconds });
+
+  /**
+   * Returns a function that charges each transaction before it is sent. Its gas grows with the words of the revocation
+   * list that it writes, so each word costs one unit. The function throws HttpError `token-spending-limit`.
+   */
+  of(token: string): PartRunner {
+    return async ({ devices }, send) => {
+      const retryAfter = this.#left.take(token, revocationEntries(devices).words.length);
+      if (retryAfter === 0) return send();
+      throw new HttpError(`the token ${token} has used up its allowance for holds and releases`, {
+        status: 429,
+        kind: "refused",
+        code: "token-spending-limit",
+        advice:
+          "Repeat the request after the time in Retry-After to change the remaining devices, or use `swarmkeep revoke` with --hold or --release. Revocations are not limited.",
+        retryAfter,
+      });
+    };
+  }
+}
