@@ -15,6 +15,7 @@ import {
   type CertificateDetails,
   type RevocationNote,
   detailsIn,
+  isDetailNote,
   revocationNote,
   revocationsIn,
   twinNote,
@@ -44,7 +45,10 @@ export interface IssuedCertificate {
   readonly twinEnd?: number;
   /** Set if more than f members report the twin, and their version notes it. */
   readonly isTwinConfirmed?: true;
-  /** The names and the proof, if more than f members report them. Older versions record none. */
+  /**
+   * The names and the proof, if more than f members report them. The proof is `unknown` if they agree only on the
+   * names. Older versions record neither.
+   */
   readonly details?: CertificateDetails;
   /** The number of members that report the certificate, always more than f. */
   readonly witnesses: number;
@@ -84,7 +88,7 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
   const marks = new Set(entries.filter(isMark));
   // The entries ascend, so the latest end of a certificate's twins remains.
   const twinEnds = new Map([...marks].map((mark) => [withoutKey(mark), twinEndOf(mark)]));
-  const detailsOf = detailsIn(entries);
+  const detailsOf = agreedDetails(reports, f, counts, detailsIn(entries));
   const certificates = entries
     .filter((entry) => !marks.has(entry))
     .map((entry): IssuedCertificate => {
@@ -113,6 +117,48 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
     ...bySerialAlone(reports, detailed, f).map(({ entry, witnesses }) => withoutDetails(entry, witnesses)),
   ];
   return all.sort((a, b) => a.index - b.index || a.notBefore - b.notBefore || (a.serial < b.serial ? -1 : 1));
+}
+
+type FindDetails = ReturnType<typeof detailsIn>;
+
+const hasNames = ({ hasStandardNames, names }: CertificateDetails): boolean => hasStandardNames || names.length > 0;
+
+function withProof(details: CertificateDetails): CertificateDetails {
+  const { isFresh: _, ...rest } = details;
+  return rest;
+}
+
+function withoutProof(details: CertificateDetails): CertificateDetails {
+  const { reference: _, ...rest } = withProof(details);
+  return { ...rest, proof: "unknown" };
+}
+
+/**
+ * A dishonest collector can show each signer another valid proof, so that their notes differ. Their names still agree,
+ * since each signer reads them from the bytes that it signs. For such a certificate this compares the members' details
+ * field by field.
+ * @param confirmed finds the details in the notes that more than f members report
+ */
+function agreedDetails(
+  reports: readonly Report[],
+  f: number,
+  counts: ReadonlyMap<Entry, number>,
+  confirmed: FindDetails,
+): FindDetails {
+  const differing = new Set<string>();
+  for (const [entry, count] of counts) if (count <= f && isDetailNote(entry)) differing.add(withoutKey(entry));
+  if (differing.size === 0) return confirmed;
+  const members = reports.map(({ entries }) => detailsIn(entries.filter((one) => differing.has(withoutKey(one)))));
+  return (certificate) => {
+    const found = confirmed(certificate);
+    if (!differing.has(withoutKey(certificate)) || (found && hasNames(found))) return found;
+    const all = members.flatMap((detailsOf) => detailsOf(certificate) ?? []);
+    const candidates = [withProof, withoutProof]
+      .flatMap((fieldsOf) => agreedByMoreThan(f, all.map(fieldsOf), (one) => JSON.stringify(one)))
+      // Confirmed details without names are those of the compact form, which only names can improve.
+      .filter((one) => found === undefined || hasNames(one));
+    return candidates.find(hasNames) ?? candidates[0] ?? found;
+  };
 }
 
 function withoutDetails(entry: Entry, witnesses: number): IssuedCertificate {

@@ -110,7 +110,7 @@ export function detailsIn(entries: readonly Entry[]): (certificate: Entry) => Ce
   const whole = new Map<string, string>();
   let [start, data] = ["-", ""];
   for (const entry of entries) {
-    if (!entry.startsWith(DETAILS_START, 64) || !isNote(entry)) continue;
+    if (!isDetailNote(entry)) continue;
     if (!entry.startsWith(start)) [start, data] = [entry.slice(0, 78), ""];
     const position = Number.parseInt(entry.slice(78, 80), 16);
     if (position % LAST_PART !== data.length / PART_DIGITS) continue;
@@ -122,6 +122,8 @@ export function detailsIn(entries: readonly Entry[]): (certificate: Entry) => Ce
     return found === undefined ? undefined : detailsOf(found);
   };
 }
+
+export const isDetailNote = (entry: Entry): boolean => entry.startsWith(DETAILS_START, 64) && isNote(entry);
 
 function detailsOf(data: string): CertificateDetails {
   const [flags, reference] = [Number.parseInt(data.slice(0, 2), 16), data.slice(2, 2 + REFERENCE_DIGITS)];

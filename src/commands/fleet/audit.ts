@@ -116,7 +116,7 @@ export function auditTask(options: KeepOptions): DaemonTask {
 }
 
 const gapInWords = ({ fleet, time, until, reason }: AuditGap): string =>
-  `the audit record of fleet ${fleet} may lack entries from ${when(time)} to ${when(until)}: ${GAP_REASONS[reason]}`;
+  `the audit record of fleet ${fleet} may lack ${reason === "incomplete" ? "fields of " : ""}entries from ${when(time)} to ${when(until)}: ${GAP_REASONS[reason]}`;
 
 type Line = AuditEntry | AuditGap;
 

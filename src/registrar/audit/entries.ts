@@ -58,12 +58,13 @@ export const GAP_REASONS = {
   "not-collected": "nothing was collected for so long that the validators may have deleted certificates",
   "not-recorded": "the validators' own record is incomplete",
   disputed: "some validators did not answer, and too few of the others report an entry",
+  incomplete: "too few validators agree on the names or the proof of a certificate",
   "ledger-pruned": "the ledger's nodes have deleted the events",
   transferred: "the fleet has gone to another registrar since its last collection",
   pending: "these entries have not been collected yet",
 } as const;
 
-/** A time in which entries of a fleet may be missing. */
+/** A time in which entries of a fleet may be missing or incomplete. */
 export type AuditGap = {
   readonly type: "gap";
   readonly time: number;

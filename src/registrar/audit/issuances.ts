@@ -67,8 +67,7 @@ function issuanceOf(store: AuditStore, one: IssuedCertificate, fleet: number, la
   const wasGiven = proof === "code" || proof === "acme-credential";
   return {
     ...entry,
-    orderedBy: wasGiven ? store.giverOf(device, proof, reference) : "device",
-    proof,
+    ...(proof !== "unknown" && { proof, orderedBy: wasGiven ? store.giverOf(device, proof, reference) : "device" }),
     scope,
     commonName: details.commonName ?? standard[0] ?? null,
     serialNumber: details.serialNumber ?? null,

@@ -29,11 +29,14 @@ const FIELDS = [
 const COMPLETED = ["orderedBy", "proof", "scope", "commonName", "serialNumber", "names"] as const;
 const columns = (names: readonly string[]): string => names.map((name) => `"${name}"`).join();
 const ENDS = "max(time, coalesce(expires, 0))";
+/** A certificate whose names are unknown has no proof either. */
+const IS_INCOMPLETE = "type = 'issuance' AND proof IS NULL";
 
 const SCHEMA = `CREATE TABLE IF NOT EXISTS entries (id, ${columns(FIELDS)});
   CREATE UNIQUE INDEX IF NOT EXISTS byTime ON entries (time, device, id);
   CREATE INDEX IF NOT EXISTS byDevice ON entries (device, time, id);
   CREATE INDEX IF NOT EXISTS byEnd ON entries (${ENDS});
+  CREATE INDEX IF NOT EXISTS incomplete ON entries (fleet, time) WHERE ${IS_INCOMPLETE};
   CREATE TABLE IF NOT EXISTS orders (device, action, reference, block, time, orderedBy,
     PRIMARY KEY (device, action, reference, block)) WITHOUT ROWID;
   CREATE INDEX IF NOT EXISTS byAge ON orders (time) WHERE action != 'acme-credential';
@@ -198,8 +201,12 @@ export class AuditStore {
     });
   }
 
+  /** Returns the stored gaps, and one for each fleet and day with incomplete entries, which ends when they are completed. */
   gaps(): AuditGap[] {
-    const rows = this.#all("SELECT 'gap' AS type, time, until, fleet, reason FROM gaps ORDER BY time, fleet");
+    const rows = this.#all(`SELECT 'gap' AS type, time, until, fleet, reason FROM gaps
+      UNION ALL SELECT 'gap', min(time), max(time) + 1, fleet, 'incomplete' FROM entries INDEXED BY incomplete
+        WHERE ${IS_INCOMPLETE} GROUP BY fleet, CAST(time / 86400 AS INTEGER)
+      ORDER BY time, fleet`);
     return rows.map((row) => ({ ...row }) as unknown as AuditGap);
   }
 

@@ -9,7 +9,13 @@ import { standardNames } from "../../../src/base/encoding/x509/x509-names.js";
 import { COPYING_SUFFIX } from "../../../src/base/runtime/sqlite-store.js";
 import { entryOfFacts } from "../../../src/ca/node/record/certificate-log.js";
 import { RECORD_KEPT, isNote } from "../../../src/ca/record/entries.js";
-import { codeReference, detailNotes, detailsIn, revocationsIn } from "../../../src/ca/record/notes.js";
+import {
+  type CertificateDetails,
+  codeReference,
+  detailNotes,
+  detailsIn,
+  revocationsIn,
+} from "../../../src/ca/record/notes.js";
 import { auditText } from "../../../src/commands/fleet/audit.js";
 import { authorOf, noteCodes } from "../../../src/registrar/audit/orders.js";
 import { auditEntries } from "../../../src/registrar/audit/read.js";
@@ -182,6 +188,44 @@ describe("the audit record", () => {
     await certificates.store(rowsOf(2, hidden.index));
     for (const time of [600, DAY]) await (world.pass(time), world.collect());
     expect(await world.collected("isConfirmed")).to.deep.equal([[true], [true]]);
+  });
+
+  it("keeps the names, and reports a missing proof, if a member shows each signer another proof", async () => {
+    const text = { scope: "grp:city", hasStandardNames: true, commonName: "pump", names: ["pump.example.test"] };
+    const compact = { scope: "grp:city", hasStandardNames: false, names: [] };
+    const renewal = { proof: "certificate", reference: "01".repeat(8) } as const;
+    /** Members 2 and 3 sign with the lying member 1, which reports nothing. */
+    async function signWith(index: number, ...notes: [member: number, form: number, details: CertificateDetails][]) {
+      world.pass(1);
+      const entry = entryOfFacts(index, factsOf(index, 0, world.now, "est"));
+      for (const [member, form, details] of notes)
+        await mesh.at(member).issued.certificates.store([entry, ...detailNotes(entry, form, details)]);
+      return world.now;
+    }
+    await signWith(1, [2, 1, { ...text, ...renewal }], [3, 1, { ...text, ...renewal, isFresh: true }]);
+    const first = await signWith(2, [2, 1, { ...text, ...renewal }], [3, 1, { ...text, proof: "manifest-key" }]);
+    await signWith(
+      3,
+      [2, 0, { ...compact, ...renewal }],
+      [3, 0, { ...compact, ...renewal }],
+      [2, 1, { ...text, ...renewal }],
+      [3, 1, { ...text, proof: "manifest-key" }],
+    );
+    const last = await signWith(
+      4,
+      [1, 1, { ...text, ...renewal, commonName: "fake" }],
+      [3, 1, { ...text, ...renewal }],
+    );
+    expect(await world.collected("device", "commonName", "proof", "orderedBy")).to.deep.equal([
+      [1, "pump", "certificate", "device"],
+      [2, "pump", null, null],
+      [3, "pump", null, null],
+      [4, null, null, null],
+    ]);
+    expect((await entriesIn(world.folder))[1]?.names).to.include("pump.example.test");
+    expect(await world.gaps()).to.deep.equal([
+      { type: "gap", time: first, until: last + 1, fleet: 1, reason: "incomplete" },
+    ]);
   });
 
   it("reports a gap if one signer hides a certificate while another is down", async () => {
