@@ -77,6 +77,8 @@ const CODES = {
     "network",
     "Look these hashes up at a node of the chain before you repeat the command: the transaction may have taken effect.",
   ],
+  /** an earlier command made an equal payment long ago, and never reported it; `details` has `transaction` and `path` */
+  "paid-before": ["usage", "If you meant that payment, nothing is left to do. To pay again, remove its file first."],
   /** a daemon's transaction exceeds what its operator has allowed */
   "spending-limit": [
     "environment",

@@ -15,6 +15,7 @@ import { QUANTITY, readAnswer } from "./answers.js";
 import type { Endpoint } from "./endpoint.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 import { LedgerError, isTransientLedgerError } from "./errors.js";
+import { timedBlock } from "./finality.js";
 import { noticingHalt } from "./halt-notice.js";
 import { HeadSignal } from "./heads.js";
 import { finalNumber, nonceUse } from "./nonce-use.js";
@@ -32,6 +33,8 @@ const bumped = (fee: bigint): bigint => fee + fee / 8n + 1n;
 const MAXIMUM_DOUBTS = 10;
 /** Nonces that one call may lose to other transactions of the account. */
 const MAXIMUM_NONCES = 8;
+/** An unreported payment of this age may not be the one that a command means. Less than a day, for daily payments. */
+const OLD_PAYMENT_SECONDS = 12 * 3_600;
 
 export interface SenderOptions {
   readonly endpoint: Endpoint;
@@ -134,9 +137,9 @@ export class TransactionSender {
 
   /**
    * Sends a call and resolves once it is mined. Its block need not be final yet.
-   * @throws LedgerError `outcome-unknown` if it may have been mined or may still be. After any other error a payment is
-   * not made: `reverted` if the contract refuses it (before sending, or in the block), `unsendable`, `spending-limit`,
-   * or errors of the endpoint
+   * @throws LedgerError `outcome-unknown` if it may have been mined or may still be; `paid-before` if an earlier command
+   * made it long ago. After any other error a payment is not made: `reverted` if the contract refuses it (before
+   * sending, or in the block), `unsendable`, `spending-limit`, or errors of the endpoint
    */
   async send(call: Call): Promise<Receipt> {
     const terms = [this.#endpoint.chainId, this.address, call.to, call.value, call.data];
@@ -161,7 +164,11 @@ export class TransactionSender {
           throw error;
         })
         .finally(() => this.#underWay.delete(Number(sent.request.nonce)));
-      if (receipt !== undefined) return earlier === undefined ? receipt : { ...receipt, isContinued: true };
+      if (receipt !== undefined) {
+        if (entry === undefined || earlier === undefined) return receipt;
+        await this.#expectRecent(call, sent, receipt, entry);
+        return { ...receipt, isContinued: true };
+      }
       await entry?.remove();
     }
     const message = `other transactions of the account replaced the one to ${call.action} ${MAXIMUM_NONCES} times`;
@@ -227,6 +234,23 @@ export class TransactionSender {
     );
     this.#underWay.add(nonce);
     return { request: this.#request(call, nonce, gasLimit), fees, hashes: [...hashes], entry };
+  }
+
+  /**
+   * Refuses to report an old payment as that of this command. Its entry stays: only a person knows whether a second
+   * payment is meant, and a script that repeats failed commands must not make one.
+   */
+  async #expectRecent(call: Call, sent: Sent, receipt: Receipt, { path }: JournalEntry): Promise<void> {
+    const { transactionHash: transaction, blockNumber } = receipt;
+    const [made, newest] = await Promise.all([
+      timedBlock(this.#endpoint, blockNumber),
+      timedBlock(this.#endpoint, "latest"),
+    ]).catch((error: unknown) => Promise.reject(unknownOutcome(call, sent, error)));
+    const age = newest.timestamp - made.timestamp;
+    if (age < OLD_PAYMENT_SECONDS) return;
+    const message = `this command has paid nothing: an earlier one to ${call.action} made an equal payment ${Math.floor(age / 3_600)} hours ago (${transaction}), and never reported it`;
+    const advice = `If you meant that payment, nothing is left to do. To pay again, remove ${path}, and repeat the command.`;
+    throw new LedgerError("paid-before", message, { transaction, path }, undefined, advice);
   }
 
   #request({ to, data, value = 0n }: Call, nonce: number, gasLimit: bigint): TransactionRequest {

@@ -147,6 +147,30 @@ describe("a payment", () => {
     expect([further.map((one) => one.isContinued), chain.settle().length]).to.deep.equal([[undefined, undefined], 3]);
   });
 
+  it("is neither reported as a new one nor made again 12 hours after its block, until its file is removed", async () => {
+    const chain = new UnreliableChain(wallet.address, 1, CALM);
+    const node = chain.endpoint("node");
+    let age = 0;
+    const send: Endpoint["send"] = async (method, params) => {
+      const answer = await node.send(method, params).finally(() => chain.settle());
+      const isNewest = method === "eth_getBlockByNumber" && params?.[0] === "latest";
+      return isNewest ? { ...(answer as object), timestamp: toBeHex(1 + age) } : answer;
+    };
+    const pay = (report = (receipt: Receipt) => receipt) =>
+      withSender({ ...node, send }, { wallet, payments: folder }, (sender) => sender.send(payment(1)).then(report));
+    const unreported = (): never => {
+      throw new LedgerError("refused", "the node is gone before the report");
+    };
+    for (age of [0, 12 * 3_600 - 1]) expect(await failure(pay(unreported))).to.have.property("code", "refused");
+    age++;
+    await failure(pay());
+    const { code, details } = await failure(pay());
+    expect([code, details["transaction"]]).to.deep.equal(["paid-before", ...chain.settle().map(({ hash }) => hash)]);
+    await rm(String(details["path"]));
+    await pay();
+    expect(chain.settle()).to.have.length(2);
+  });
+
   it("is continued after a revert that a reorganisation undoes, and made anew after a final one", async () => {
     for (const isFinal of [false, true]) {
       const chain = new UnreliableChain(wallet.address, 1, CALM);
