@@ -75,6 +75,15 @@ describe("files for operators", () => {
     }
   });
 
+  it("name the source of each credential, so that a refusal lasts until that file changes", () => {
+    for (const file of systemdFiles()) {
+      const unit = read(systemd, file);
+      for (const [, name = "", path] of unit.matchAll(/^LoadCredential=(\w+):(.*)$/gm)) {
+        expect(unit, file).to.contain(`\nEnvironment=SWARMKEEP_${name.toUpperCase()}_SOURCE=${path}\n`);
+      }
+    }
+  });
+
   it("let the device agent open the TPM, and no other hardware", () => {
     const lines = read(systemd, "swarmkeep-device.service").match(/^(PrivateDevices|Device\w+)=.*/gm);
     expect(lines).to.deep.equal(["DevicePolicy=closed", "DeviceAllow=/dev/tpmrm0 rw"]);

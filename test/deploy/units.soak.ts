@@ -224,6 +224,8 @@ describe("the units of deploy/systemd, set up by their own comments", function (
     await machine.run(`cp -p /etc/swarmkeep/holder.passphrase /root; echo wrong > /etc/swarmkeep/holder.passphrase
       systemctl restart swarmkeep-holder`);
     await expectEndedForGood("holder", "wrong-passphrase");
+    await machine.run("systemctl restart swarmkeep-holder");
+    await expectEndedForGood("holder", "does not try it again");
     await machine.run("cp -p /root/holder.passphrase /etc/swarmkeep");
   });
 

@@ -1,6 +1,6 @@
 /** Constants of PKCS#11 (pkcs11t.h), named as in the standard. */
 
-export const CKF = { serial: 0x4, writable: 0x2, userPinFinalTry: 0x20000 } as const;
+export const CKF = { serial: 0x4, writable: 0x2, userPinCountLow: 0x10000, userPinFinalTry: 0x20000 } as const;
 export const CKU_USER = 1;
 export const CKO = { publicKey: 2, privateKey: 3, secretKey: 4 } as const;
 export const CKK = { ec: 3, genericSecret: 0x10 } as const;

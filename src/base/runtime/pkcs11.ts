@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 
 import { SwarmkeepError } from "../statements/errors.js";
 import { installCommand } from "./installation.js";
-import { expectSafeLogin, recordRefusal } from "./pin-guard.js";
+import { expectSafeLogin, recordRefusal, tryPinAlone } from "./pin-guard.js";
 import { CKA, CKF, CKK, CKM, CKO, CKR, CKU_USER } from "./pkcs11-constants.js";
 
 /** Location of a key. Contains no secret. */
@@ -118,7 +118,7 @@ const CONFINED: readonly (readonly [number, boolean, string])[] = [
  * `pin-locked`, `pin-final-try`, `pin-refused-before`, `token-key-absent`, `token-key-exportable`, `token-failed`
  */
 export async function openTokenKey(place: TokenKeyLocation, pin: string): Promise<TokenKey> {
-  const { sign, close } = keyOf(await loadBinding(place), place, pin, HMAC_SHA256);
+  const { sign, close } = keyOf(await bindingFor(place, pin), place, pin, HMAC_SHA256);
   return { mac: sign, close };
 }
 
@@ -128,7 +128,7 @@ export async function openTokenSigner(
   pin: string,
   curve: TokenCurve = "secp256k1",
 ): Promise<TokenSigner> {
-  const binding = await loadBinding(place);
+  const binding = await bindingFor(place, pin);
   const { sign, close } = keyOf(binding, place, pin, ECDSA);
   try {
     return { publicKey: explained(place, () => publicKeyOf(binding, place, pin, curve)), sign, close };
@@ -148,7 +148,7 @@ export async function createTokenSigner(
   pin: string,
   curve: TokenCurve = "secp256k1",
 ): Promise<boolean> {
-  const binding = await loadBinding(place);
+  const binding = await bindingFor(place, pin);
   return inSession(binding, place, pin, (session) => {
     if (findKey(binding, session, place, CKO.privateKey) !== undefined) return false;
     // OpenSSL and other TLS software find the other half of a key pair by CKA_ID.
@@ -223,7 +223,7 @@ function inSession<T>(binding: Binding, place: TokenKeyLocation, pin: string, wo
  * @throws SwarmkeepError as `openTokenKey`
  */
 export async function createTokenKey(place: TokenKeyLocation, pin: string): Promise<boolean> {
-  const binding = await loadBinding(place);
+  const binding = await bindingFor(place, pin);
   return inSession(binding, place, pin, (session) => {
     if (findKey(binding, session, place, CKO.secretKey) !== undefined) return false;
     binding.C_GenerateKey(session, { mechanism: CKM.genericSecretKeyGen }, [
@@ -325,7 +325,18 @@ async function loadBinding({ module }: TokenKeyLocation): Promise<Binding> {
   }
 }
 
-function openSession(binding: Binding, place: TokenKeyLocation, pin: string): Buffer {
+/** Loads the token's library. A service also tries its PIN here, where it can wait for other services. */
+async function bindingFor(place: TokenKeyLocation, pin: string): Promise<Binding> {
+  const binding = await loadBinding(place);
+  await tryPinAlone(
+    { ...place, pin },
+    () => explained(place, () => (binding.C_GetTokenInfo(slotOf(binding, place)).flags & CKF.userPinCountLow) !== 0),
+    () => inSession(binding, place, pin, () => undefined),
+  );
+  return binding;
+}
+
+function slotOf(binding: Binding, place: TokenKeyLocation): Buffer {
   const slots = binding.C_GetSlotList(true).map((slot) => ({ slot, label: labelOf(binding, slot) }));
   const found = slots.filter(({ label }) => label === place.token);
   const [first, second] = found;
@@ -343,9 +354,14 @@ function openSession(binding: Binding, place: TokenKeyLocation, pin: string): Bu
       details: { ...place },
     });
   }
+  return first.slot;
+}
+
+function openSession(binding: Binding, place: TokenKeyLocation, pin: string): Buffer {
+  const slot = slotOf(binding, place);
   const login = { module: place.module, token: place.token, pin };
-  expectSafeLogin(login, (binding.C_GetTokenInfo(first.slot).flags & CKF.userPinFinalTry) !== 0);
-  const session = binding.C_OpenSession(first.slot, CKF.serial | CKF.writable);
+  expectSafeLogin(login, (binding.C_GetTokenInfo(slot).flags & CKF.userPinFinalTry) !== 0);
+  const session = binding.C_OpenSession(slot, CKF.serial | CKF.writable);
   try {
     binding.C_Login(session, CKU_USER, pin);
   } catch (error) {

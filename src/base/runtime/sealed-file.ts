@@ -12,6 +12,7 @@ import {
   type KeyObject,
   createCipheriv,
   createDecipheriv,
+  createHash,
   createPrivateKey,
   createPublicKey,
   hkdfSync,
@@ -24,9 +25,11 @@ import { dirname } from "node:path";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import * as v from "../encoding/schema.js";
+import { shellWord } from "../statements/shell.js";
 import { TAG } from "../statements/tags.js";
 import { readIfPresent, readLimited, writeAtomically } from "./atomic-file.js";
 import { SwarmkeepError } from "./errors.js";
+import { addToRecord, isRecorded, recordPath, sourceVersion } from "./refusal-record.js";
 import { expectResealed } from "./resealed.js";
 
 /** Cost of scrypt: needs 128 * n * r bytes of memory; n is a power of two. */
@@ -142,14 +145,36 @@ function publicKeyOf(key: KeyObject): string {
   return bytesToHex(createPublicKey(key).export({ format: "der", type: "spki" }).subarray(-KEY_LENGTH));
 }
 
+/**
+ * Returns where and how a service records that this salt refuses this passphrase; undefined if the passphrase has no
+ * known file. The line names all inputs of the check, so that it stops only an attempt that would fail again.
+ */
+function refusalOf({ salt, cost, check }: Header, passphrase: string): { record: string; line: string } | undefined {
+  const record = recordPath("passphrase");
+  const version = record && sourceVersion("passphrase", passphrase);
+  if (record === undefined || version === undefined) return undefined;
+  const header = createHash("sha256").update(salt).update(JSON.stringify(cost)).update(check).digest();
+  return { record, line: `${version} for ${bytesToHex(header)}` };
+}
+
 /** Derives the sealing key of an existing salt. @throws SwarmkeepError `wrong-passphrase` */
 async function checkedKey(path: string, header: Header, passphrase: string): Promise<Uint8Array> {
+  const refusal = refusalOf(header, passphrase);
+  if (refusal !== undefined && isRecorded(refusal.record, refusal.line)) {
+    throw new SwarmkeepError(`the passphrase did not open ${path} before, so this service does not try it again`, {
+      kind: "environment",
+      code: "wrong-passphrase",
+      advice: `Correct the passphrase's file, and restart the service. To try the same one, delete ${shellWord(refusal.record)}.`,
+      details: { path },
+    });
+  }
   const key = await derive(passphrase, header.salt, header.cost);
   const sealer = sealerOf(key, () => expectSalt(path, header.salt));
   try {
     sealer.unseal(CHECK_PURPOSE, header.check, path).fill(0);
   } catch (error) {
     sealer.wipe();
+    if (refusal !== undefined) addToRecord(refusal.record, refusal.line);
     throw new SwarmkeepError(`the passphrase does not open ${path}`, {
       kind: "environment",
       code: "wrong-passphrase",

@@ -55,6 +55,29 @@ describe("a PKCS#11 token", function () {
     expect(await outcomeOf(`${AS_SERVICE} ${USER} ${PIN}`)).to.equal("opened, 0 refused, exit 0");
   });
 
+  describe("of a service whose PIN has a known file", () => {
+    const start = (pin: string, variables = ""): Promise<string> =>
+      outcomeOf(`${variables} SWARMKEEP_PIN_SOURCE=role.pin ${AS_SERVICE} ${USER} ${pin}`);
+    const install = (pin: string): Promise<void> => writeFile(join(folder, "role.pin"), `${pin}\n`);
+    const [OPENED, STOPPED] = ["opened, 0 refused, exit 0", "pin-refused-before, 0 refused, exit 4"];
+
+    afterEach(() => outcomeOf("rm -rf pin-refused pin-attempt"));
+
+    it("sees one wrong login from units that start together, and the right PIN once the file is corrected", async () => {
+      await install("0000");
+      const outcomes = await Promise.all([start("0000", "RIVAL=1"), start("0000", "RIVAL=1")]);
+      expect(outcomes.sort()).to.deep.equal([STOPPED, "wrong-pin, 1 refused, exit 4"]);
+      await install(PIN);
+      expect(await start(PIN)).to.equal(OPENED);
+    });
+
+    it("does not see a wrong PIN again after a kill that has lost the refusal", async () => {
+      await install("0000");
+      expect(await start("0000", "KILLED=1")).to.match(/^, exit/);
+      expect(await start("0000")).to.equal(STOPPED);
+    });
+  });
+
   it("has its final try used only at a terminal", async () => {
     expect(await outcomeOf(`FINAL_TRY=1 ${AS_SERVICE} ${USER} 0000`)).to.equal("pin-final-try, 0 refused, exit 4");
     const atTerminal = `FINAL_TRY=1 script -qec ${shellWord(`${USER} ${PIN}`)} /dev/null`;
