@@ -237,7 +237,7 @@ export class MemberWatch {
    * @param isExpected whether progress is expected, because no other fault is known
    */
   #standstill(isExpected: boolean): Condition | undefined {
-    const { calls, head, clock, elapsed } = this.#options;
+    const { status, calls, head, clock, elapsed } = this.#options;
     const newest = head();
     // A member that joins between two heads may lack the last one.
     const isValid = newest === undefined || newest.expires > seconds(clock);
@@ -250,7 +250,8 @@ export class MemberWatch {
       return conditionOf("network", "it reaches the other members, but none of them reaches its registered address");
     if (this.#slowRolls > 1)
       return conditionOf("network", `its round trips to the other members take more than ${SLOW_SECONDS} s`);
-    if (this.#chain.isHalted) {
+    // A consortium's node sees a halt sooner, by the missing votes. New blocks disprove it: the node may be cut off.
+    if (this.#chain.isHalted || (status.nodes?.isHalted === true && this.#chain.isQuiet)) {
       const quiet = Math.round(this.#chain.quietSeconds);
       return conditionOf(
         "halt",

@@ -95,7 +95,7 @@ function committee() {
       });
       watch.look();
     }
-    return { watch, answer, step, has };
+    return { watch, status, answer, step, has };
   });
   for (const { watch } of members) void watch.run(signal);
 
@@ -156,6 +156,20 @@ describe("the state of a member", () => {
     const { after } = committee();
     await after({});
     for (let i = 0; i < 5; i++) expect(await after({ 1: "trailing" })).to.deep.equal(["lag signs signs signs", true]);
+  });
+
+  it("is halt as soon as its own node finds a halt, unless it sees blocks all the same", async () => {
+    const { after, members, time } = committee();
+    const { watch, status } = members[0] as (typeof members)[number];
+    const nodes = { total: 4, needed: 3, voting: 0, isHalted: true, missing: [] };
+    status.nodes = nodes;
+    expect(await after({})).to.deep.equal(WELL);
+    await time.advance(8_000);
+    expect(watch.look()).to.include({ cause: "halt", isAble: true });
+    for (const count of [{ ...nodes, voting: 3, isHalted: false }, undefined]) {
+      status.nodes = count;
+      expect(watch.look().state).to.equal("signs");
+    }
   });
 
   it("blames no dependency for the time in which the process did not run", async () => {
