@@ -41,8 +41,10 @@ async function status(context: CommandContext, { check = false, wait, ...options
   const deadline = seconds === undefined ? undefined : AbortSignal.timeout(1_000 * seconds);
   const show = async (ledger: MeshLedger): Promise<void> => {
     const known = await localNames(context);
-    const [found, { report, lines, deadlines }] = await Promise.all([meshStatus(ledger, known), issuerStatus(ledger)]);
-    const [ending, leftOut] = await Promise.all([deadlineStatus(ledger, deadlines), leftOutStatus(ledger)]);
+    const rest = issuerStatus(ledger).then((issuer) =>
+      Promise.all([issuer, deadlineStatus(ledger, issuer.deadlines), leftOutStatus(ledger)]),
+    );
+    const [found, [{ report, lines }, ending, leftOut]] = await Promise.all([meshStatus(ledger, known, rest), rest]);
     deadline?.throwIfAborted();
     context.print(
       {

@@ -28,10 +28,11 @@ const SKIPPED_BY_MOVE = 10_000;
 /**
  * Collects the data that `mesh status` shows.
  * @param names unverified names of operators, besides those that validators report
+ * @param otherWork what the caller awaits too before it shows the result, so that the validators' replies are recent then
  */
-export async function meshStatus(ledger: MeshLedger, names: readonly string[] = []) {
+export async function meshStatus(ledger: MeshLedger, names: readonly string[] = [], otherWork?: Promise<unknown>) {
   const { contracts, mesh, endpoint, addresses, places } = ledger;
-  const { anchor, groupKeys, ceremony, registry, revocations, fleets, rotation, measurement, reputation } = contracts;
+  const { anchor, groupKeys, ceremony, registry, revocations, fleets } = contracts;
   const [time, start, parameters, office, running, candidates, head, checkpoint, counts, pool] = await Promise.all([
     blockTime(endpoint),
     anchor.start(),
@@ -70,13 +71,21 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
     finalityBlocks: Number(parameters.finalityBlocks),
   };
   const expected = entries.filter(({ account, state }) => state === "active" || term.committee.includes(account));
-  const replies = await askUntilReady(expected, term);
+  // Read nothing after the replies: they would grow old behind a slow ledger.
+  const reading = Promise.all([
+    keyStanding(ledger),
+    gasPriceOf(endpoint),
+    rootNumber(ledger).then(async (number) => (number === 0 ? mesh.rootFingerprint : pinOf(await readRoots(ledger)))),
+    waitingRoot(ledger),
+    ledger.release(),
+    Promise.all(entries.map(async (entry, rank) => ({ ...entry, ...(await figuresOf(ledger, entry.account, rank)) }))),
+  ]);
+  const replies = await askUntilReady(expected, term, Promise.all([reading, otherWork]));
+  const [{ areStolen, beneficiary }, gasPrice, rootFingerprint, waiting, release, rated] = await reading;
   const reported = [...replies.values()].flatMap((reply) => ("failure" in reply ? [] : (reply.operatorName ?? [])));
   // The ledger has the hash of each name, so a false name is never looked up.
   const known = new Map([...names, ...reported].map((name) => [operatorOf(name), name]));
   const [signing, ledgerNodes] = [signingOf(replies.values(), term), ledgerNodesOf(replies, term)];
-  const { areStolen, beneficiary } = await keyStanding(ledger);
-  const gasPrice = await gasPriceOf(endpoint);
   // Infer how often validators post heads (`postEvery`), which is not on the ledger. Only with a fixed interval do they
   // post a checkpoint with each head.
   const postEvery = head.number !== 0n && head.number === checkpoint.number ? 1 : "auto";
@@ -84,12 +93,12 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
   return {
     meshId: toHex0x(mesh.meshId),
     chainId: mesh.chainId,
-    rootFingerprint: (await rootNumber(ledger)) === 0 ? mesh.rootFingerprint : pinOf(await readRoots(ledger)),
-    waitingRoot: await waitingRoot(ledger),
+    rootFingerprint,
+    waitingRoot: waiting,
     started: Number(start),
     time,
     contracts: { ...addresses },
-    release: await ledger.release(),
+    release,
     /** Number of moves to other contracts, and the trust anchor of a move in progress. */
     moves: places.all.length - 1,
     movingTo: places.next?.obstacle === undefined ? places.next?.anchor : undefined,
@@ -127,16 +136,10 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
             accepted: running.status.accepted.toString(2).replaceAll("0", "").length,
             deadline: Number(running.status.deadline),
           },
-    members: await Promise.all(
-      entries.map(async ({ account, operator, state, stake, endpoint: address, scope }, rank) => {
+    members: rated.map(
+      ({ account, operator, state, stake, endpoint: address, scope, quality, score, weight, balance }) => {
         const reply = replies.get(account);
         const presence: Partial<Presence> = reply === undefined ? {} : presenceOf(account, reply, term);
-        const [quality, score, weight, balance] = await Promise.all([
-          measurement.qualityOf(rank),
-          reputation.scoreOf(account),
-          rotation.weightOf(rank),
-          balanceOf(endpoint, account),
-        ]);
         const { daysLeft, warning } = fundsOf(balance, gasPrice, gas);
         return {
           account,
@@ -165,7 +168,7 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
           /** Set only for validators that are expected to be running. */
           fundsWarning: expected.some((one) => one.account === account) ? warning : undefined,
         };
-      }),
+      },
     ),
     head:
       head.number === 0n
@@ -181,6 +184,16 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
     fleets: fleetCount,
     devices: nextIndex,
   };
+}
+
+async function figuresOf({ contracts, endpoint }: MeshLedger, account: string, rank: number) {
+  const [quality, score, weight, balance] = await Promise.all([
+    contracts.measurement.qualityOf(rank),
+    contracts.reputation.scoreOf(account),
+    contracts.rotation.weightOf(rank),
+    balanceOf(endpoint, account),
+  ]);
+  return { quality, score, weight, balance };
 }
 
 function seatOf(committee: readonly string[], account: string): number | undefined {

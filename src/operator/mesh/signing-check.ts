@@ -1,4 +1,6 @@
 /** Asks validators for their state: the ledger shows a fault only after they have missed a duty. */
+import { setMaxListeners } from "node:events";
+
 import { ZeroAddress } from "ethers";
 
 import { fromHex0x } from "../../base/encoding/hex.js";
@@ -26,6 +28,9 @@ const TIMEOUT_MILLISECONDS = 10_000;
 /** Maximum number of validators that are asked, those in office first: an open mesh may have thousands. */
 const MOST_ASKED = 64;
 
+/** The pause before a validator is asked again, while something else delays the result. */
+const REFRESH_MILLISECONDS = 2_000;
+
 const SETTLING = { milliseconds: 5_000, interval: 500 } as const;
 
 /** A registered validator, as the ledger has it. */
@@ -40,24 +45,37 @@ export type Reply =
   (StatusReport & { readonly version: string; readonly operatorName?: string }) | { readonly failure: string };
 
 /**
- * Requests the status of up to `MOST_ASKED` validators.
- * @returns the replies by account
+ * Requests the status of up to `MOST_ASKED` validators. A silent one takes long, so the others are asked again meanwhile.
+ * @param otherWork the caller's work during which the replies must not grow old; it is awaited too
+ * @returns the latest replies by account
  */
 export async function askValidators(
   validators: readonly Registration[],
   committee: readonly string[],
+  otherWork?: Promise<unknown>,
 ): Promise<ReadonlyMap<string, Reply>> {
   const place = ({ account }: Registration): number => (committee.includes(account) ? 0 : 1);
   const asked = validators.toSorted((a, b) => place(a) - place(b)).slice(0, MOST_ASKED);
-  return new Map(await Promise.all(asked.map(async (one) => [one.account, await replyOf(one)] as const)));
+  const [replies, done] = [new Map<string, Reply>(), new AbortController()];
+  const { signal } = done;
+  setMaxListeners(0, signal);
+  async function ask(validator: Registration): Promise<void> {
+    const reply = await replyOf(validator, signal);
+    if (signal.aborted) return;
+    replies.set(validator.account, reply);
+    void pause(REFRESH_MILLISECONDS, signal).then(() => ask(validator));
+  }
+  await Promise.all([otherWork, ...asked.map(ask)]).finally(() => done.abort());
+  return replies;
 }
 
 /** Calls `askValidators`, and retries for a few seconds while members are still starting or completing a handover. */
 export async function askUntilReady(
   validators: readonly Registration[],
   term: Term,
+  otherWork?: Promise<unknown>,
 ): Promise<ReadonlyMap<string, Reply>> {
-  const replies = new Map(await askValidators(validators, term.committee));
+  const replies = new Map(await askValidators(validators, term.committee, otherWork));
   for (const end = performance.now() + SETTLING.milliseconds; performance.now() < end;) {
     const answering = validators.filter(({ account }) => "seat" in (replies.get(account) ?? {}));
     const reports = [...replies.values()].flatMap((reply) => ("failure" in reply ? [] : reply));
@@ -69,10 +87,10 @@ export async function askUntilReady(
   return replies;
 }
 
-async function replyOf({ endpoint, tlsPin }: Registration): Promise<Reply> {
+async function replyOf({ endpoint, tlsPin }: Registration, signal: AbortSignal): Promise<Reply> {
   try {
     const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin: fromHex0x(tlsPin) } });
-    const request = { method: "GET", path: REPORT_PATH, timeoutMilliseconds: TIMEOUT_MILLISECONDS } as const;
+    const request = { method: "GET", path: REPORT_PATH, timeoutMilliseconds: TIMEOUT_MILLISECONDS, signal } as const;
     const { body, headers } = await client.request(request).finally(() => client.close());
     const operatorName = reportedOperator(headers);
     return { ...decodeStatusReport(body), version: reportedVersion(headers), ...(operatorName && { operatorName }) };

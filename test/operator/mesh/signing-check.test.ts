@@ -1,9 +1,16 @@
 /** Whether a mesh can sign, by the replies of its validators. */
+import { EventEmitter, once } from "node:events";
+
 import { expect } from "chai";
 import { ZeroAddress } from "ethers";
 
-import { type Reply, presenceOf, signingOf } from "../../../src/operator/mesh/signing-check.js";
-import type { Status } from "../../../src/committee/core/api.js";
+import { toHex0x } from "../../../src/base/encoding/hex.js";
+import { formatEndpoint } from "../../../src/base/net/endpoint.js";
+import { startServer } from "../../../src/base/net/server.js";
+import { generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
+import { silentLogger } from "../../../src/base/runtime/log.js";
+import { type Reply, askUntilReady, presenceOf, signingOf } from "../../../src/operator/mesh/signing-check.js";
+import { PATH, type Status, encodeStatus } from "../../../src/committee/core/api.js";
 
 const term = {
   generation: 1,
@@ -58,5 +65,31 @@ describe("the check whether a mesh can sign", () => {
     expect(presenceOf("a", status(1, { blockTime: 8_000 }), term).problem).to.equal("its ledger is 1000 s old");
     expect(presenceOf("a", status(0, { epoch: 4 }), term)).to.deep.equal({ answers: true });
     expect(presenceOf("e", status(0), term)).to.deep.equal({ answers: true });
+  });
+});
+
+describe("the replies of validators", function () {
+  this.timeout(60_000);
+
+  /** Starts a validator that loses its share after its first reply. It never answers a third request. */
+  async function failing() {
+    const [identity, events] = [await tlsIdentity(await generateTlsKey()), new EventEmitter()];
+    const answers = [status(1), status(0)] as Status[];
+    async function handle() {
+      const answer = answers.shift();
+      if (answer !== undefined) return { body: encodeStatus(answer) };
+      events.emit("third");
+      return new Promise<never>(() => undefined);
+    }
+    const routes = [{ method: "GET", path: PATH.status, handle }] as const;
+    const server = await startServer({ port: 0, identity, routes, log: silentLogger });
+    const validator = { account: "a", endpoint: formatEndpoint(server), tlsPin: toHex0x(identity.pin) };
+    return { validator, server, third: once(events, "third") };
+  }
+
+  it("are the latest ones when the caller's other work ends, and no repeated request is awaited", async () => {
+    const { validator, server, third } = await failing();
+    const replies = await askUntilReady([validator], term, third).finally(() => server.close(0));
+    expect(replies.get("a")).to.include({ seat: 0 });
   });
 });
