@@ -26,6 +26,11 @@ export const SNAPSHOT_DEPTH = 3;
  * many blocks, and CometBFT has to replay them.
  */
 export const RETAINED_BLOCKS = 100_000;
+/**
+ * In a replay, geth's head moves once in this many blocks. geth updates its index of logs for each new head, which takes
+ * longer than executing a small block. The number is far below 128, so that geth always keeps the state of its head.
+ */
+const REPLAY_STEP = 32;
 const [OK, REFUSED] = [0, 1];
 const FILTER_BY_ID = "/p2p/filter/id/";
 /** A snapshot has no content: geth fetches the blocks up to the hash that CometBFT's light client has verified. */
@@ -44,13 +49,26 @@ export interface BridgeOptions {
   onRestored(): Promise<void>;
 }
 
-export async function createBridge(options: BridgeOptions): Promise<Application> {
+export interface Bridge extends Application {
+  /** Runs the start of CometBFT, which replays the blocks that geth has lost. geth's head may lag until this resolves. */
+  replay(start: () => Promise<void>): Promise<void>;
+}
+
+export async function createBridge(options: BridgeOptions): Promise<Bridge> {
   const { engine, retainedBlocks = RETAINED_BLOCKS, log } = options;
   let head = await engine.head();
   // geth accepts no transactions from peers until it has received a fork choice update.
   await engine.makeFinal(head.hash);
   let decided = head;
   let offered = "";
+  let isReplaying = false;
+  /** The number of committed blocks above geth's head. */
+  let lag = 0;
+
+  async function moveHead({ hash, number }: Block): Promise<void> {
+    if (!(await engine.makeFinal(hash))) throw new Error(`geth has lost block ${number}`);
+    lag = 0;
+  }
 
   const timeOf = (request: BlockRequest): number => Math.max(head.time + 1, request.time);
   const slotOf = (request: BlockRequest, change: Change | undefined): Slot => {
@@ -75,11 +93,23 @@ export async function createBridge(options: BridgeOptions): Promise<Application>
 
   async function execute(request: BlockRequest): Promise<{ block: Block; change: Change | undefined }> {
     const { proposal, slot } = check(request);
-    await engine.execute(head, slot, proposal);
+    const mayLackState = lag > 0;
+    await engine.execute(head, slot, proposal).catch(async (error: unknown) => {
+      if (!mayLackState || error instanceof InvalidBlock) throw error;
+      // If geth has kept a block but lost its state, it executes the block only when its head moves there.
+      await moveHead(head);
+      await engine.execute(head, slot, proposal);
+    });
     return { block: { ...slot, hash: proposal.blockHash }, change: proposal.change };
   }
 
   return {
+    async replay(start) {
+      isReplaying = true;
+      await start().finally(() => (isReplaying = false));
+      if (lag > 0) await moveHead(head);
+    },
+
     echo: ({ message }) => ({ message }),
     info: () => ({ lastBlockHeight: head.number, lastBlockAppHash: fromHex0x(head.hash) }),
     initChain: () => ({ appHash: fromHex0x(head.hash) }),
@@ -121,7 +151,7 @@ export async function createBridge(options: BridgeOptions): Promise<Application>
     },
 
     async commit() {
-      if (!(await engine.makeFinal(decided.hash))) throw new Error(`geth has lost block ${decided.number}`);
+      if (!isReplaying || ++lag >= REPLAY_STEP) await moveHead(decided);
       head = decided;
       return { retainHeight: Math.max(0, head.number - retainedBlocks) };
     },

@@ -112,7 +112,9 @@ export class Session {
     });
     this.#cleanups.push(await serveAbci(join(sockets, "abci"), bridge, (error) => this.#onBridgeFailure(error)));
     const onLine = (line: string): void => this.#options.engineLog("cometbft", line);
-    this.#supervise("cometbft", await startComet(folder, this.#chain, sockets, trust, signal, onLine));
+    await bridge.replay(async () => {
+      this.#supervise("cometbft", await startComet(folder, this.#chain, sockets, trust, signal, onLine));
+    });
     this.#allow(trust === undefined ? PATIENCE_MILLISECONDS : 3 * PATIENCE_MILLISECONDS);
     return this.#watch(engine);
   }

@@ -6,8 +6,8 @@ import { expect } from "chai";
 import type { NodeProcess } from "../../../src/ledger/node-process.js";
 import { makeFolder } from "../../../src/base/runtime/atomic-file.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
-import type { Application } from "../../../src/chain/bridge/abci.js";
-import { createBridge } from "../../../src/chain/bridge/bridge.js";
+import type { BlockRequest } from "../../../src/chain/bridge/abci.js";
+import { type Bridge, createBridge } from "../../../src/chain/bridge/bridge.js";
 import { Engine } from "../../../src/chain/bridge/engine.js";
 import { MAXIMUM_PROPOSAL_BYTES, decodeProposal, encodeProposal } from "../../../src/chain/bridge/proposal.js";
 import { type ChangeRequest, requestedRoster } from "../../../src/chain/change-request.js";
@@ -20,7 +20,7 @@ import { type Consortium, FOUNDER, approved, changeBy, consortium, skipWithout }
 
 describe("the bridge between CometBFT and geth", function () {
   this.timeout(120_000);
-  let world: Consortium, geth: NodeProcess, socket: GethSocket, engine: Engine, bridge: Application, time: number;
+  let world: Consortium, geth: NodeProcess, socket: GethSocket, engine: Engine, bridge: Bridge, time: number;
   let inForce: Roster;
   let wanted: Change | undefined;
 
@@ -32,7 +32,7 @@ describe("the bridge between CometBFT and geth", function () {
     bridge = await bridgeOn(engine);
   }
 
-  function bridgeOn(used: Engine): Promise<Application> {
+  function bridgeOn(used: Engine): Promise<Bridge> {
     return createBridge({
       engine: used,
       retainedBlocks: 10,
@@ -241,6 +241,35 @@ describe("the bridge between CometBFT and geth", function () {
       await decide(await built({}));
     }
     expect(Number(await engine.send("eth_maxPriorityFeePerGas"))).to.equal(1_000_000);
+  });
+
+  it("moves geth's head in a replay only once in 32 blocks, for a missing state, and at the end", async () => {
+    const first = (await engine.head()).number;
+    const blocks: BlockRequest[] = [];
+    for (; blocks.length < 40; time++) {
+      const proposal = await built({});
+      blocks.push(await request(proposal));
+      await decide(proposal);
+    }
+    const last = await engine.head();
+    await engine.send("debug_setHead", `0x${first.toString(16)}`);
+    let payloads = 0;
+    // geth answers so if it has the parent block without its state, as after a crash.
+    const send: GethSocket["send"] = async (method, ...params) =>
+      method.includes("newPayload") && ++payloads === 4 ? { status: "ACCEPTED" } : socket.send(method, ...params);
+    bridge = await bridgeOn(new Engine({ ...socket, send }));
+    const heads = new Set<number>();
+    await bridge.replay(async () => {
+      for (const block of blocks) {
+        await bridge.finalizeBlock(block);
+        await bridge.commit();
+        heads.add((await engine.head()).number - first);
+      }
+    });
+    expect([...heads]).to.deep.equal([0, 3, 35]);
+    expect(await engine.head()).to.deep.equal(last);
+    await decide(await built({}));
+    expect((await engine.head()).number).to.equal(last.number + 1);
   });
 
   it("admits only known peers to CometBFT", async () => {
