@@ -1,4 +1,4 @@
-/** The device commands, with validators over TLS on loopback. Each has a separate process, except for most errors of usage. */
+/** The device commands, with validators over TLS on loopback. Most run in the process of the test. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { readFileSync, readdirSync } from "node:fs";
@@ -29,7 +29,6 @@ import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { generateDeviceKey } from "../../src/ca/client/provisioning/identity.js";
 import { meshId } from "../ca/core/fixtures.js";
 import { answered } from "../cli/at-terminal.js";
-import { EXIT } from "../cli/command-line.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { program } from "../e2e/program.js";
 import { eventually } from "../e2e/waiting.js";
@@ -77,17 +76,19 @@ describe("commands of a device", function () {
     return { code, signal, stdout, stderr };
   }
 
-  async function succeed(args: readonly string[]): Promise<string> {
-    const { code, stdout, stderr } = await run(args);
+  /** `device run` sets flags of V8 for its whole process, and `device revoke` would ask at the terminal of the test. */
+  const execute = (args: readonly string[]): Promise<Omit<Outcome, "signal">> =>
+    args[1] === "run" || args[1] === "revoke" ? run(args) : swarmkeepInProcess([...globals(), ...args], {});
+
+  async function succeed(args: readonly string[], by = execute): Promise<string> {
+    const { code, stdout, stderr } = await by(args);
     expect(code, stderr).to.equal(0);
     return stdout.trim();
   }
 
   /** Expects one sentence and one line of advice, without a stack. */
   async function fail(args: readonly string[], code: number, name: string): Promise<string> {
-    // `device run` sets flags of V8 for its whole process.
-    const outcome =
-      code === EXIT.usage && args[1] !== "run" ? await swarmkeepInProcess([...globals(), ...args]) : await run(args);
+    const outcome = await execute(args);
     expect(outcome.stderr).to.match(/^error: [^\n]+[^.\n] \([a-z0-9-]+\)\n {2}[^\n]+\n$/);
     expect(outcome.stderr).to.contain(`(${name})`);
     expect(outcome.code).to.equal(code);
@@ -177,7 +178,8 @@ describe("commands of a device", function () {
 
   it("enrol, prove to a verifier that is offline, and renew", async () => {
     await init(identityKey());
-    expect(await succeed(["device", "enroll"])).to.match(/^device 257 is certified for geo:u33d until \d{4}-/);
+    // A separate process has to end although it has connected to validators.
+    expect(await succeed(["device", "enroll"], run)).to.match(/^device 257 is certified for geo:u33d until \d{4}-/);
     const shown = JSON.parse(await succeed(["device", "show", "--json"])) as Record<string, unknown>;
     expect(shown).to.include({ index: 257, state: "certified", joinMethod: "identity-key" });
 

@@ -7,14 +7,16 @@ import { Wallet } from "ethers";
 
 import { type CustodianServer, startCustodians } from "../../custody/client/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
-import { expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { expectSentence } from "../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
 
 describe("swarmkeep keys explain", () => {
   let folder: string;
   let servers: CustodianServer[];
   let file: string;
 
-  const keys = (...words: readonly string[]) => swarmkeep(["keys", ...words, "--data", join(folder, "client")]);
+  const keys = (...words: readonly string[]) =>
+    swarmkeepInProcess(["keys", ...words, "--data", join(folder, "client")]);
   const json = async (...words: readonly string[]): Promise<Record<string, unknown>> => {
     const { code, stdout, stderr } = await keys(...words, "--json");
     expect(code, stderr).to.equal(0);
@@ -83,7 +85,8 @@ describe("swarmkeep keys explain", () => {
   });
 
   it("lets another client sign as an account, with a custodian as coordinator", async () => {
-    const other = (...words: readonly string[]) => swarmkeep(["keys", ...words, "--data", join(folder, "other")]);
+    const other = (...words: readonly string[]) =>
+      swarmkeepInProcess(["keys", ...words, "--data", join(folder, "other")]);
     const wallet = Wallet.createRandom();
     const record = join(folder, "shared.cbor");
     await json("create", "shared", "--custodians", "3", "--candidates", file, "--user", `account:${wallet.address}`);

@@ -22,7 +22,8 @@ import {
 } from "../../custody/client/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type Ran, withTool } from "../../tools.js";
-import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { MAIN, PASSPHRASE, expectSentence } from "../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
 
 /** Custodians that cannot be reached when they are to store their shares. */
 function interrupted(ask: Coordination["ask"]): Coordination["ask"] {
@@ -41,7 +42,8 @@ describe("swarmkeep keys", () => {
   let ssh: string;
   const clock = new FakeClock(Date.now());
 
-  const keys = (...words: readonly string[]) => swarmkeep(["keys", ...words, "--data", join(folder, "client")]);
+  const keys = (...words: readonly string[]) =>
+    swarmkeepInProcess(["keys", ...words, "--data", join(folder, "client")]);
   const json = async (...words: readonly string[]): Promise<Record<string, unknown>> => {
     const { code, stdout, stderr } = await keys(...words, "--json");
     expect(code, stderr).to.equal(0);
@@ -134,7 +136,7 @@ describe("swarmkeep keys", () => {
 
   it("replaces a custodian once another approver has run the same command, and the delay has passed", async () => {
     const own = (...words: readonly string[]) =>
-      swarmkeep(["keys", ...words, "--json", "--data", join(folder, "other")]);
+      swarmkeepInProcess(["keys", ...words, "--json", "--data", join(folder, "other")]);
     const { pin: user } = JSON.parse((await own("init", "--fast-keystore")).stdout) as { pin: string };
     const { pin: customer } = await json("init", "--fast-keystore");
     const [added] = await startCustodians(join(folder, "more"), 1, [String(customer).slice(2)]);
@@ -166,7 +168,7 @@ describe("swarmkeep keys", () => {
     const named = servers.map(({ identity: { pin }, endpoint }) => `${Buffer.from(pin).toString("hex")}@${endpoint}`);
     const created = await json("create", "lost", "--custodian", ...named);
     const [one = "", two = ""] = created["recovery"] as string[];
-    const own = (...words: readonly string[]) => swarmkeep(["keys", ...words, "--data", join(folder, "new")]);
+    const own = (...words: readonly string[]) => swarmkeepInProcess(["keys", ...words, "--data", join(folder, "new")]);
     const { pin } = JSON.parse((await own("init", "--fast-keystore", "--json")).stdout) as { pin: string };
     const handover = ["rotate", "lost", "--customer", pin];
     expect((await own(...handover, "--recovery", one)).stdout).to.contain("awaits 1 more approval");
