@@ -17,6 +17,7 @@ import {
 } from "../../custody/client/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { swarmkeep } from "../../cli/command-line.js";
+import { IS_LONG_RUN } from "../../long-run.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
 const SOURCE = fileURLToPath(new URL("../../../src/base/runtime/atomic-file.ts", import.meta.url));
@@ -26,10 +27,10 @@ const WRITES = [...readFileSync(SOURCE, "utf8").matchAll(/failpoint\("([^"]+)"\)
   .filter((name) => !name.endsWith("erase"));
 /**
  * A rotation writes the key's file three times. It sends each of three custodians eight requests: the last three have them store their
- * shares, store the key's label, and erase older shares.
+ * shares, store the key's label, and erase older shares. The short form has every second kill at a write.
  */
 const FAILPOINTS = [
-  ...WRITES.map((name, i) => `${name}:${1 + (i % 3)}`),
+  ...WRITES.map((name, i) => `${name}:${1 + (i % 3)}`).filter((_, i) => IS_LONG_RUN || i % 2 === 0),
   "client.before-send:17",
   "client.after-answer:22",
 ];
