@@ -13,7 +13,7 @@ import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { TEST_MESH } from "../base/runtime/test-mesh-file.js";
-import { BATCH, PASSPHRASE } from "./provisioning-child.js";
+import { BATCH, PASSPHRASE, runStep } from "./provisioning-child.js";
 import { BUILT_SOURCES } from "../tools.js";
 
 const child = fileURLToPath(new URL("provisioning-child.ts", import.meta.url));
@@ -32,9 +32,9 @@ describe("a factory that is killed", () => {
   });
   afterEach(removeScratchFolders);
 
-  /** Runs a step; returns the signal that ended its process. */
-  async function run(step: "provision" | "register", failpoint?: string): Promise<string | null> {
-    const environment = { ...process.env, ...(failpoint !== undefined && { SWARMKEEP_FAILPOINT: failpoint }) };
+  /** Runs a step in a separate process; returns the signal that ended it. */
+  async function run(step: "provision" | "register", failpoint: string): Promise<string | null> {
+    const environment = { ...process.env, SWARMKEEP_FAILPOINT: failpoint };
     const started = spawn(process.execPath, [...BUILT_SOURCES, child, folder, step, String(COUNT)], {
       env: environment,
       stdio: ["ignore", "inherit", "inherit"],
@@ -65,7 +65,7 @@ describe("a factory that is killed", () => {
     it(`has no batch, and creates it when the command is repeated: ${failpoint}`, async () => {
       expect(await run("provision", failpoint)).to.equal("SIGKILL");
       expect(await readdir(batches)).not.to.include(BATCH);
-      expect(await run("provision")).to.equal(null);
+      await runStep(folder, "provision", COUNT);
       await expectWhole([0]);
     });
   }
@@ -77,10 +77,10 @@ describe("a factory that is killed", () => {
 
   for (const failpoint of ["file-group.before-rename", "file-group.after-rename:20"]) {
     it(`has old or new files of every device, and new ones when the command is repeated: ${failpoint}`, async () => {
-      expect(await run("provision")).to.equal(null);
+      await runStep(folder, "provision", COUNT);
       expect(await run("register", failpoint)).to.equal("SIGKILL");
       await expectWhole([0, 9]);
-      expect(await run("register")).to.equal(null);
+      await runStep(folder, "register", COUNT);
       await expectWhole([9]);
       const files = await readdir(join(batches, BATCH), { recursive: true });
       expect(files.filter((name) => name.endsWith(".tmp"))).to.deep.equal([]);

@@ -14,7 +14,7 @@ import { KEY_TYPE } from "../../src/base/statements/cose.js";
 export const PASSPHRASE = "for registrar and devices";
 export const BATCH = "first";
 
-async function main(path: string, step: string | undefined, count: number): Promise<void> {
+export async function runStep(path: string, step: string | undefined, count: number): Promise<void> {
   const registrar = await openRegistrarFolder(path, PASSPHRASE);
   const context = { mesh: registrar.mesh, periodSeconds: 3_600, validators: ["127.0.0.1:7443"] };
   const batchPath = join(batchesFolder(registrar), BATCH);
@@ -44,5 +44,5 @@ async function main(path: string, step: string | undefined, count: number): Prom
 
 // Mocha loads every file of this folder; only a process that was started for this file runs it.
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  void main(process.argv[2] ?? "", process.argv[3], Number(process.argv[4]));
+  void runStep(process.argv[2] ?? "", process.argv[3], Number(process.argv[4]));
 }

@@ -1,4 +1,4 @@
-/** `attest` in separate processes, with members over TLS on loopback. */
+/** `attest`, with members over TLS on loopback. */
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -21,13 +21,14 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { clockAhead } from "../../e2e/mesh-clock.js";
 import { readVectorBytes, withVectors } from "../../vectors.js";
 import { type Outcome, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
 
 describe("attest", () => {
   let tls: TlsMesh;
   let folder: string;
   const file = (name: string): string => join(folder, name);
   const attest = (...words: readonly string[]): Promise<Outcome> =>
-    swarmkeep(["attest", ...words, "--data", file("device")], { SWARMKEEP_PASSPHRASE: PASSPHRASE, HOME: folder });
+    swarmkeepInProcess(["attest", ...words, "--data", file("device")]);
 
   async function succeed(...words: readonly string[]): Promise<string> {
     const { code, stdout, stderr } = await attest(...words);
@@ -42,7 +43,7 @@ describe("attest", () => {
     const secret = keySecret();
     const provisioning = tls.mesh.provision(secret, { validators: [tls.mesh.validator(1).endpoint] });
     await initDevice(file("device"), PASSPHRASE, provisioning, secret, { cost: LIGHT_KDF });
-    const enrolled = await swarmkeep(["device", "enroll", "--data", file("device")]);
+    const enrolled = await swarmkeepInProcess(["device", "enroll", "--data", file("device")]);
     expect(enrolled.code, enrolled.stderr).to.equal(0);
     await writeFile(file("kernel"), "kernel 1");
   });
@@ -88,7 +89,7 @@ describe("attest", () => {
       // The machine's certificate expires in 2029.
       const environment = { HOME: folder, ...clockAhead(SNP_TIME - Math.floor(Date.now() / 1_000)) };
       expectSentence(await swarmkeep(from, environment), "refused", "machine-in-debug");
-      const { code, stdout, stderr } = await swarmkeep([...from, "--accept-debug"], environment);
+      const { code, stdout, stderr } = await swarmkeepInProcess([...from, "--accept-debug"], environment);
       expect(code, stderr).to.equal(0);
       expect(stdout).to.match(/"launch": \[\s+"b07af962[^]+"milan\.snp": 5,[^]+"acceptDebug": true/);
       expectSentence(await attest("policy", "init", "--from", file("attestation.bin")), "usage", "evidence-files");
@@ -113,7 +114,7 @@ describe("attest", () => {
     const kind = { kind: SOFTWARE.number, measurements, versions: [], statuses: [], acceptsDebug: false };
     tls.mesh.appraisal = encodePolicy({ maximumAge: 3_600, kinds: [kind] });
     const device = (...words: readonly string[]): Promise<Outcome> =>
-      swarmkeep(["device", ...words, "--data", file("device")], { SWARMKEEP_PASSPHRASE: PASSPHRASE, HOME: folder });
+      swarmkeepInProcess(["device", ...words, "--data", file("device")]);
     try {
       const enrolled = await device("enroll", "--evidence", "software", "--file", file("kernel"));
       expect(enrolled.stdout, enrolled.stderr).to.match(/is certified/);

@@ -13,6 +13,7 @@ import { withRegistrar } from "../../../src/commands/shared/sessions.js";
 import { startChain } from "../../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { run, withTool } from "../../tools.js";
 import {
   type CustodianServer,
@@ -30,8 +31,10 @@ describe("swarmkeep with ECDSA keys in custody", () => {
   let [root, account]: Record<string, string>[] = [];
 
   const at = (name: string): string => join(folder, name);
+  const environment = { SWARMKEEP_PASSPHRASE: PASSPHRASE, SWARMKEEP_KEY_PASSPHRASE: "other" };
+  /** The deployment has a separate process, which has to end although it has connected to custodians and a ledger. */
   const command = (data: string, ...words: readonly string[]) =>
-    swarmkeep([...words, "--data", at(data)], { SWARMKEEP_PASSPHRASE: PASSPHRASE, SWARMKEEP_KEY_PASSPHRASE: "other" });
+    (words[1] === "deploy" ? swarmkeep : swarmkeepInProcess)([...words, "--data", at(data)], environment);
   const json = async (data: string, ...words: readonly string[]): Promise<Record<string, string>> => {
     const { code, stdout, stderr } = await command(data, ...words, "--json");
     expect(code, stderr).to.equal(0);

@@ -15,13 +15,17 @@ import { type CustodianServer, startCustodians } from "../../custody/client/cust
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { run, withTool } from "../../tools.js";
 import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
 
 describe("swarmkeep keys import", () => {
   let folder: string;
   let servers: CustodianServer[];
   let custodians: readonly string[];
 
-  const keys = (...words: readonly string[]) => swarmkeep(["keys", ...words, "--data", join(folder, "client")]);
+  const ofClient = (words: readonly string[]) => ["keys", ...words, "--data", join(folder, "client")];
+  const keys = (...words: readonly string[]) => swarmkeepInProcess(ofClient(words));
+  /** For a command that has a standard input, or whose whole output matters, including logs. */
+  const separately = (...words: readonly string[]) => swarmkeep(ofClient(words));
   const json = async (...words: readonly string[]): Promise<Record<string, unknown>> => {
     const { code, stdout, stderr } = await keys(...words, "--json");
     expect(code, stderr).to.equal(0);
@@ -45,7 +49,7 @@ describe("swarmkeep keys import", () => {
     const secret = randomBytes(32);
     const text = bech32.encodeFromBytes("age-secret-key-", secret).toUpperCase();
     await writeFile(join(folder, "secret"), text);
-    const { code, stdout, stderr } = await keys(...imported("silent", join(folder, "secret"), "--delete-source"));
+    const { code, stdout, stderr } = await separately(...imported("silent", join(folder, "secret"), "--delete-source"));
     expect(code, stderr).to.equal(0);
     const scalar = Buffer.from(x25519Secret(secret).scalar);
     const traces = [secret, scalar, Buffer.from(scalar).reverse()].flatMap((bytes) => [
@@ -110,7 +114,7 @@ describe("swarmkeep keys import", () => {
       );
       expectSentence(await keys(...imported("me", join(folder, "other"), "--delete-source")), "usage", "key-exists");
       expect(existsSync(join(folder, "other"))).to.equal(true);
-      expectSentence(await keys(...imported("me", "-", "--delete-source")), "usage", "no-source");
+      expectSentence(await separately(...imported("me", "-", "--delete-source")), "usage", "no-source");
     });
   });
 

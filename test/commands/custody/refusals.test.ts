@@ -28,7 +28,8 @@ import {
   startCustodians,
 } from "../../custody/client/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
-import { PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { PASSPHRASE, expectSentence } from "../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
 
 const DAYS = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 /** A day of the week that is neither today nor next to it. */
@@ -45,7 +46,8 @@ describe("refusals of custodians", () => {
   let token: string;
   let log = "";
 
-  const run = (by: string, ...words: readonly string[]) => swarmkeep(["keys", ...words, "--data", join(folder, by)]);
+  const run = (by: string, ...words: readonly string[]) =>
+    swarmkeepInProcess(["keys", ...words, "--data", join(folder, by)]);
   const create = (name: string, policy: Partial<KeyPolicy>, kind: "ed25519" | "x25519" = "ed25519") =>
     createKey(client, name, { ...newKey(servers, 2, client.folder.identity.pin, policy), kind });
 

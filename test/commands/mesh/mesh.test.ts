@@ -132,6 +132,12 @@ describe("mesh deploy, certify and grant", () => {
     return swarmkeep(["mesh", "deploy", "--data", operator, "--own-node", ...words]);
   }
 
+  /** For mistakes in the founder's own files. */
+  function deployInProcess(...files: string[]): ReturnType<typeof swarmkeep> {
+    const ledger = ["--own-node", "--rpc", chain.url, "--chain-id", "31337"];
+    return swarmkeepInProcess(["mesh", "deploy", "--data", operator, ...ledger, "--member", ...files]);
+  }
+
   async function members(count: number): Promise<string[]> {
     return Promise.all(Array.from({ length: count }, (_, i) => member(folder, i + 1)));
   }
@@ -144,18 +150,14 @@ describe("mesh deploy, certify and grant", () => {
 
   it("refuses too few members before a transaction is sent", async () => {
     const few = await members(3);
-    const outcome = await deploy("--rpc", chain.url, "--chain-id", "31337", "--member", ...few);
+    const outcome = await deployInProcess(...few);
     expectSentence(outcome, "usage", "too-few-members");
     expect(await readdir(operator)).not.to.contain("deployment.json");
   });
 
   it("refuses the same operator twice", async () => {
     const twice = [...(await members(7)), await member(folder, 8, { operator: `0x${"1".padStart(64, "0")}` })];
-    expectSentence(
-      await deploy("--rpc", chain.url, "--chain-id", "31337", "--member", ...twice),
-      "usage",
-      "member-twice",
-    );
+    expectSentence(await deployInProcess(...twice), "usage", "member-twice");
   });
 
   it("refuses another network than the given one", async () => {
@@ -198,7 +200,7 @@ describe("mesh deploy, certify and grant", () => {
 
   it("names the invalid field of a member file", async () => {
     const bad = await member(folder, 9, { account: "0x12" });
-    const outcome = await deploy("--rpc", chain.url, "--chain-id", "31337", "--member", bad);
+    const outcome = await deployInProcess(bad);
     expectSentence(outcome, "usage", "bad-member");
     expect(outcome.stderr).to.contain("account must be an address");
   });
@@ -207,7 +209,7 @@ describe("mesh deploy, certify and grant", () => {
     const path = join(operator, "mesh-parameters.json");
     const good = await readFile(path, "utf8");
     await writeFile(path, good.replace('"headSeconds": 10', '"headSeconds": 11'));
-    const outcome = await deploy("--rpc", chain.url, "--chain-id", "31337", "--member", ...(await members(7)));
+    const outcome = await deployInProcess(...(await members(7)));
     await writeFile(path, good);
     expectSentence(outcome, "usage", "bad-parameters");
     expect(outcome.stderr).to.contain("headSeconds must be a multiple of tickSeconds");
@@ -245,7 +247,9 @@ describe("mesh deploy, certify and grant", () => {
   });
 
   it("refuses a wrong passphrase", async () => {
-    const outcome = await swarmkeep(["mesh", "certify", "--data", operator], { SWARMKEEP_PASSPHRASE: "wrong" });
+    const outcome = await swarmkeepInProcess(["mesh", "certify", "--data", operator], {
+      SWARMKEEP_PASSPHRASE: "wrong",
+    });
     expectSentence(outcome, "environment", "wrong-passphrase");
   });
 

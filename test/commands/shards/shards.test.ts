@@ -20,7 +20,8 @@ import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { createRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
 import { createMaster } from "../../../src/shards/client/registrar/shard-master.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
-import { PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { PASSPHRASE, expectSentence } from "../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { daemon } from "../../e2e/processes.js";
 import { expectNoSecret } from "../../secrets.js";
 
@@ -43,7 +44,7 @@ describe("swarmkeep shards", () => {
     await writeFile(file("signature"), signature);
     const root = Buffer.from(oneTimeRoot(seed, COUNT, KEY_TYPE.ed25519)).toString("hex");
     const verify = (what: string, under: string, ...rest: string[]) =>
-      swarmkeep(["shards", "verify", file(what), "--signature", file("signature"), "--root", under, ...rest]);
+      swarmkeepInProcess(["shards", "verify", file(what), "--signature", file("signature"), "--root", under, ...rest]);
 
     const good = await verify("firmware", root, "--used", file("used.json"));
     expect(good.stderr).to.equal("");
@@ -78,31 +79,50 @@ describe("swarmkeep shards", () => {
 
   it("reports missing settings before it contacts a ledger", async () => {
     const data = ["--data", file("nowhere")];
-    expectSentence(await swarmkeep(["shards", "generate", "--fleet", "1", ...data]), "usage", "no-registrar");
-    expectSentence(await swarmkeep(["shards", "generate", "--fleet", "x", ...data]), "usage", "bad-number");
+    expectSentence(await swarmkeepInProcess(["shards", "generate", "--fleet", "1", ...data]), "usage", "no-registrar");
+    expectSentence(await swarmkeepInProcess(["shards", "generate", "--fleet", "x", ...data]), "usage", "bad-number");
     const scheme = ["--scheme", "xor"];
-    expectSentence(await swarmkeep(["shards", "generate", "--fleet", "1", ...scheme, ...data]), "usage", "bad-choice");
-    expectSentence(await swarmkeep(["shards", "limit", "--scope", "geo:u33", ...data]), "usage", "option-conflict");
-    expectSentence(await swarmkeep(["device", "reconstruct", ...data]), "usage", "no-device");
+    expectSentence(
+      await swarmkeepInProcess(["shards", "generate", "--fleet", "1", ...scheme, ...data]),
+      "usage",
+      "bad-choice",
+    );
+    expectSentence(
+      await swarmkeepInProcess(["shards", "limit", "--scope", "geo:u33", ...data]),
+      "usage",
+      "option-conflict",
+    );
+    expectSentence(await swarmkeepInProcess(["device", "reconstruct", ...data]), "usage", "no-device");
     const holder = ["holder", "init", "--data", join(folder, "holder"), "--fast-keystore"];
-    expectSentence(await swarmkeep(holder), "usage", "missing-mandatory-option-value");
-    expectSentence(await swarmkeep([...holder, "--listen", "nowhere"]), "usage", "bad-endpoint");
-    expectSentence(await swarmkeep([...holder, "--listen", "127.0.0.1:1", "--quota", "0"]), "usage", "bad-number");
+    expectSentence(await swarmkeepInProcess(holder), "usage", "missing-mandatory-option-value");
+    expectSentence(await swarmkeepInProcess([...holder, "--listen", "nowhere"]), "usage", "bad-endpoint");
+    expectSentence(
+      await swarmkeepInProcess([...holder, "--listen", "127.0.0.1:1", "--quota", "0"]),
+      "usage",
+      "bad-number",
+    );
     const listening = [...holder, "--listen", "127.0.0.1:1"];
-    expectSentence(await swarmkeep([...listening, "--ipfs-peer", "127.0.0.1:4001"]), "usage", "option-missing");
-    expectSentence(await swarmkeep([...listening, "--ipfs", "nowhere"]), "usage", "bad-endpoint");
+    expectSentence(
+      await swarmkeepInProcess([...listening, "--ipfs-peer", "127.0.0.1:4001"]),
+      "usage",
+      "option-missing",
+    );
+    expectSentence(await swarmkeepInProcess([...listening, "--ipfs", "nowhere"]), "usage", "bad-endpoint");
     expect(await hasDataFolder(join(folder, "holder"))).to.equal(false);
 
     const ipfs = [...listening, "--ipfs", "127.0.0.1:4001", "--ipfs-peer", "127.0.0.1:4002", "127.0.0.1:4003"];
-    expectSentence(await swarmkeep(ipfs), "usage", "ipfs-network");
+    expectSentence(await swarmkeepInProcess(ipfs), "usage", "ipfs-network");
     const network = join(folder, "swarm.key");
-    const [made, key] = [await swarmkeep([...ipfs, "--ipfs-network", network]), await readFile(network, "utf8")];
+    const [made, key] = [
+      await swarmkeepInProcess([...ipfs, "--ipfs-network", network]),
+      await readFile(network, "utf8"),
+    ];
     expect([made.code, key.length]).to.deep.equal([0, 96]);
     const custodian = [...listening, "--data", join(folder, "custodian"), "--customer", "ab".repeat(32)];
-    expect((await swarmkeep(custodian)).stdout).to.match(
+    expect((await swarmkeepInProcess(custodian)).stdout).to.match(
       /custodian run .*keys create .*--custodian 0x\w{64}@127.0.0.1:1$/m,
     );
-    const again = await swarmkeep([...holder, "--quota", "5000"]);
+    const again = await swarmkeepInProcess([...holder, "--quota", "5000"]);
     expect([again.code, again.stdout], "a second run keeps the key").to.deep.equal([
       0,
       made.stdout.replace(/^network.*\n/m, ""),
@@ -116,12 +136,12 @@ describe("swarmkeep shards", () => {
       ipfs: { listen: "127.0.0.1:4001", peers: ["127.0.0.1:4002", "127.0.0.1:4003"] },
     };
     expect(await settings()).to.deep.equal(kept);
-    expect((await swarmkeep([...holder, "--listen", "127.0.0.1:2"])).code).to.equal(0);
+    expect((await swarmkeepInProcess([...holder, "--listen", "127.0.0.1:2"])).code).to.equal(0);
     expect(await settings()).to.deep.equal({ ...kept, listen: "127.0.0.1:2", endpoint: "127.0.0.1:2" });
     expectNoSecret(await readFile(join(folder, "holder", "ipfs.sealed")), [
       Buffer.from(key.split("\n")[2] ?? "", "hex"),
     ]);
     await writeFile(network, key.slice(1));
-    expectSentence(await swarmkeep([...ipfs, "--ipfs-network", network]), "usage", "ipfs-network");
+    expectSentence(await swarmkeepInProcess([...ipfs, "--ipfs-network", network]), "usage", "ipfs-network");
   });
 });
