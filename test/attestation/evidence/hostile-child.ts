@@ -30,11 +30,11 @@ export interface HostileReport {
 const OVERSIZED = 300_000;
 
 Error.stackTraceLimit = 0;
-const runs = Number(process.argv[2]);
+const [kindRuns, decoderRuns] = [Number(process.argv[2]), Number(process.argv[3])];
 const targets: Record<string, Counts> = {};
 
 /** Yields changed copies of a sample; the last ones are too long, or consist of the largest lengths and deepest nesting. */
-function* inputsFrom(sample: Uint8Array, seed: number): Generator<Uint8Array> {
+function* inputsFrom(sample: Uint8Array, seed: number, runs: number): Generator<Uint8Array> {
   const below = numbers(seed);
   for (let run = 0; run < runs; run++) yield mutate(sample, below);
   // Numbers and lengths at their maximum.
@@ -46,9 +46,9 @@ function* inputsFrom(sample: Uint8Array, seed: number): Generator<Uint8Array> {
   for (const byte of [0x00, 0x30, 0x5b, 0x81, 0xff]) yield new Uint8Array(20_000).fill(byte);
 }
 
-function attack(name: string, sample: Uint8Array, decode: (input: Uint8Array) => unknown): void {
+function attack(name: string, sample: Uint8Array, decode: (input: Uint8Array) => unknown, runs = kindRuns): void {
   const counts = (targets[name] ??= { accepted: 0, refused: 0, longest: 0 });
-  for (const input of inputsFrom(sample, 2 * Object.keys(targets).length)) {
+  for (const input of inputsFrom(sample, 2 * Object.keys(targets).length, runs)) {
     const start = process.cpuUsage();
     try {
       decode(input);
@@ -67,7 +67,8 @@ function attack(name: string, sample: Uint8Array, decode: (input: Uint8Array) =>
 const [kinds, decoders] = [await oneOfEachKind(), [...attestationTargets(), ...innerTargets()]];
 const before = process.resourceUsage().maxRSS;
 for (const { kind, evidence } of kinds) attack(kind.name, evidence, (input) => kind.verify(input, NOW));
-for (const { name, samples, decode } of decoders) for (const sample of samples) attack(name, sample, decode);
+for (const { name, samples, decode } of decoders)
+  for (const sample of samples) attack(name, sample, decode, decoderRuns);
 
 // Changes would otherwise never get to what is parsed after a signature, such as collateral and extensions of certificates.
 for (const verifier of [crypto, crypto.X509Certificate.prototype]) Object.assign(verifier, { verify: () => true });

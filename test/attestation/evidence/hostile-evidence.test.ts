@@ -9,9 +9,12 @@ import { EVIDENCE_KINDS } from "../../../src/attestation/evidence/kinds.js";
 import { attestationTargets, innerTargets } from "./fuzz-targets.js";
 import type { HostileReport } from "./hostile-child.js";
 import { TYPESCRIPT } from "../../tools.js";
+import { IS_LONG_RUN } from "../../long-run.js";
 
 const child = fileURLToPath(new URL("hostile-child.ts", import.meta.url));
-const RUNS = 400;
+const RUNS = IS_LONG_RUN ? 400 : 100;
+/** Decoders are cheap, and some refuse only few changes. */
+const DECODER_RUNS = 400;
 /** Megabytes of heap, of which loading the modules takes most. */
 const HEAP = 96;
 /** Processor time for one input in milliseconds: fifty times the usual one, for collections of garbage in between. */
@@ -20,8 +23,8 @@ const LIMIT = 500;
 const GROWTH = 200;
 
 describe("hostile evidence", () => {
-  it(`is refused with a typed error within ${HEAP} MB and ${LIMIT} ms, ${RUNS} times for each kind and decoder`, async () => {
-    const args = [`--max-old-space-size=${HEAP}`, ...TYPESCRIPT, child, String(RUNS)];
+  it(`is refused with a typed error within ${HEAP} MB and ${LIMIT} ms, ${RUNS} times for each kind and ${DECODER_RUNS} for each decoder`, async () => {
+    const args = [`--max-old-space-size=${HEAP}`, ...TYPESCRIPT, child, String(RUNS), String(DECODER_RUNS)];
     const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 280_000 });
     const { targets, megabytes } = JSON.parse(stdout) as HostileReport;
     const kinds = EVIDENCE_KINDS.map(({ name }) => name);

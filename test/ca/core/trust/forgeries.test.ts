@@ -3,6 +3,8 @@ import { mock } from "node:test";
 
 import { expect } from "chai";
 
+import { nobleBls } from "../../../../src/base/crypto/bls.js";
+import { nobleSignatures } from "../../../../src/base/encoding/signatures.js";
 import { decodeBundle, encodeBundle } from "../../../../src/ca/core/bundle.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { TestMesh } from "../../../device/mesh-fixture.js";
@@ -13,6 +15,14 @@ import { group, link, step, testRoot } from "../roots/root-world.js";
 import { FORGERIES, ownAncestor } from "./forgeries.js";
 import { type ServedMesh, committeeListBy, servedMesh } from "./served-mesh.js";
 import { PROGRAMS, type Verifier, type VerifierKind } from "./verifiers.js";
+import {
+  cached,
+  endSavings,
+  keyOfBytes,
+  replace as replaceFunction,
+  skipDiskSynchronisation,
+  verifyOnce,
+} from "../../../savings.js";
 
 const replace = async ({ world }: ServedMesh, name = "second", overlapUntil?: number) =>
   world.replace(await testRoot(name, 40), overlapUntil);
@@ -47,6 +57,15 @@ describe("every verifier of trust bundles", () => {
   let mesh: ServedMesh;
   let turn = 0;
 
+  before(verifyOnce);
+  before(skipDiskSynchronisation);
+  before(() => {
+    // The gateway and the explorer use the portable implementations.
+    replaceFunction(nobleBls, "verify", cached(nobleBls.verify, keyOfBytes));
+    for (const name of ["verifyEd25519", "verifyP256"] as const)
+      replaceFunction(nobleSignatures, name, cached(nobleSignatures[name], keyOfBytes));
+  });
+  after(endSavings);
   before(async () => {
     devices = await TestMesh.create();
     mock.timers.enable({ apis: ["Date"], now: 1_000 * NOW });

@@ -13,7 +13,7 @@ import { INVARIANTS, type Run, type Violation } from "./state.js";
 import { revokeEnrolledFleet } from "./whole-fleets.js";
 
 const { SWARMKEEP_ISSUANCE_RUNS: RUNS, SWARMKEEP_ISSUANCE_SEED: FIRST_SEED = "1" } = process.env;
-const SEEDS = Array.from({ length: Number(RUNS ?? (IS_LONG_RUN ? 100 : 8)) }, (_, i) => Number(FIRST_SEED) + i);
+const SEEDS = Array.from({ length: Number(RUNS ?? (IS_LONG_RUN ? 100 : 3)) }, (_, i) => Number(FIRST_SEED) + i);
 const STEPS = 80;
 
 function expectOnlyKnownFaults(run: Run): void {

@@ -14,8 +14,12 @@ import { type StoringMember, keyWorld } from "../../../fleet/channel-keys/key-wo
 import { drawsOf } from "./draws.js";
 import { KIND_NAMES, type TestRecord, acknowledged, missing } from "./record-kinds.js";
 import { type Call, RecordMesh, accountOf, away } from "./record-mesh.js";
+import { IS_LONG_RUN } from "../../../long-run.js";
+import { endSavings, skipDiskSynchronisation, verifyOnce } from "../../../savings.js";
 
-const SEEDS = Number(process.env["SWARMKEEP_RECORD_SEEDS"] ?? 4);
+const COUNT = process.env["SWARMKEEP_RECORD_SEEDS"] ?? (IS_LONG_RUN ? 4 : undefined);
+/** The short form has one seed for each size of committee. */
+const SEEDS = COUNT === undefined ? [1, 4] : Array.from({ length: Number(COUNT) }, (_, i) => i + 1);
 const ROTATIONS = 3;
 const LOST = 0.2;
 
@@ -117,9 +121,12 @@ async function campaign(mesh: RecordMesh, seed: number): Promise<void> {
 }
 
 describe("acknowledged records, while all members are replaced", () => {
+  before(verifyOnce);
+  before(skipDiskSynchronisation);
+  after(endSavings);
   afterEach(removeScratchFolders);
 
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of SEEDS) {
     const seats = seed % 4 === 0 ? 7 : 4;
     it(`stay in force with lost messages, a restored member and f dishonest ones (${seats} seats, seed ${seed})`, async () => {
       const mesh = await RecordMesh.found(Array.from({ length: seats }, (_, i) => i + 1));

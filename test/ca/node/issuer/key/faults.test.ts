@@ -11,6 +11,7 @@ import { codeOf } from "../../../../errors.js";
 import { ISSUER_FAILPOINTS } from "./failpoints.js";
 import { KeyMesh, type Link, type Message, type Validator, keyMeshes, lost, newest, shareFiles } from "./key-mesh.js";
 import { IS_LONG_RUN } from "../../../../long-run.js";
+import { endSavings, skipDiskSynchronisation, verifyOnce } from "../../../../savings.js";
 
 const KINDS: readonly Message["kind"][] = [
   "getRecords",
@@ -65,6 +66,10 @@ const provenFaults = (member: Validator): Promise<number> =>
 
 describe("the P-256 issuer's key with faults", () => {
   const open = keyMeshes();
+
+  before(verifyOnce);
+  before(skipDiskSynchronisation);
+  after(endSavings);
 
   for (const [name, fault] of Object.entries(FAULTS)) {
     it(`is handed over and signs if each message of a member is ${name}`, async () => {
@@ -248,7 +253,8 @@ describe("the P-256 issuer's key with faults", () => {
     await mesh.at(1).sign();
   });
 
-  const rotations = IS_LONG_RUN ? 50 : 20;
+  // The short form has each kind of fault once.
+  const rotations = IS_LONG_RUN ? 50 : 10;
   it(`stays the same through ${rotations} rotations with seeded faults`, async () => {
     const mesh = await open(KeyMesh.certified(7));
     const random = seeded(process.env["SWARMKEEP_SEED"] ?? "fifty rotations");
