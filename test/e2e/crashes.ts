@@ -39,6 +39,14 @@ export const LINE_FAILPOINTS = [
   "idempotency.after-answer",
 ] as const;
 
+/** The steps of `fleet replace`, in their order. life-cycle.test.ts kills the command at each. */
+export const REPLACEMENT_FAILPOINTS = [
+  "replace.before-revocation",
+  "replace.after-revocation",
+  "replace.after-registration",
+  "replace.after-hand-out",
+] as const;
+
 /**
  * Failpoints that a validator does not reach within a day; test/base/runtime/kill.test.ts,
  * test/device/revocation/head-file.test.ts, test/fleet/killed-factory.test.ts, test/sealing/client/new-master.test.ts
@@ -63,6 +71,7 @@ export const NOT_IN_A_VALIDATOR = [
   "journal.before-prune",
   "journal.before-truncate",
   "master.before-commit",
+  ...REPLACEMENT_FAILPOINTS,
   "reseal.before-commit",
   "reseal.after-file",
   "reseal.before-erase",

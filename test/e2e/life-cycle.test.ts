@@ -23,6 +23,7 @@ import { revokedAlready } from "../../src/fleet/revocation.js";
 import { codeOf, errorOf } from "../errors.js";
 import { IS_LONG_RUN } from "../long-run.js";
 import { run, withTool } from "../tools.js";
+import { REPLACEMENT_FAILPOINTS } from "./crashes.js";
 import { storeApprovals } from "./approvals.js";
 import { SCOPE, makeFleet, untilRead } from "./devices.js";
 import { EstClient } from "./est-client.js";
@@ -266,11 +267,8 @@ describe("the life cycle of devices", () => {
 
     const KILLS = [
       "batch.before-rename",
-      "replace.before-revocation",
-      "replace.after-revocation",
+      ...REPLACEMENT_FAILPOINTS,
       ...[1, 2, 3, 4, 5, 6].map((count) => `atomic-file.before-rename:${count}`),
-      "replace.after-registration",
-      "replace.after-hand-out",
     ];
     for (const place of KILLS) {
       it(`a command that is killed at ${place} makes one successor when it is repeated`, async () => {
