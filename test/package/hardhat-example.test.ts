@@ -1,6 +1,6 @@
 /** examples/hardhat outside the checkout, installed as its README says, with a tarball of the built package. */
 import { execFile } from "node:child_process";
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
 
@@ -8,9 +8,9 @@ import { expect } from "chai";
 
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { guarded } from "../e2e/processes.js";
+import { packBuild } from "./built-package.js";
 
 interface Manifest {
-  readonly files: readonly string[];
   readonly devDependencies: Readonly<Record<string, string>>;
   readonly optionalDependencies: Readonly<Record<string, string>>;
 }
@@ -32,17 +32,6 @@ async function run(line: string, cwd: string): Promise<string> {
   return stdout;
 }
 
-/** Packs a copy without scripts, which would rebuild `dist` while other tests use it. */
-async function pack(destination: string): Promise<void> {
-  const [copy, manifest] = [await scratchFolder(), manifestIn(".")];
-  const tops = manifest.files
-    .filter((pattern) => !pattern.startsWith("!"))
-    .map((pattern) => pattern.replace(/\/.*/, ""));
-  for (const top of new Set(tops)) cpSync(top, join(copy, top), { recursive: true });
-  writeFileSync(join(copy, "package.json"), JSON.stringify({ ...manifest, scripts: {} }));
-  await run(`npm pack --silent --pack-destination "${destination}"`, copy);
-}
-
 describe("the example Hardhat project", function () {
   this.timeout(900_000);
   after(removeScratchFolders);
@@ -62,7 +51,7 @@ describe("the example Hardhat project", function () {
   it("passes its tests and its type check with the packed package", async () => {
     const project = await scratchFolder();
     cpSync(EXAMPLE, project, { recursive: true });
-    await pack(project);
+    await packBuild(project);
     const [install] = /^npm install .*/m.exec(readFileSync(`${EXAMPLE}/README.md`, "utf8")) ?? [];
     await run(`${install} --no-audit --no-fund --prefer-offline`, project);
     expect(await run("npm test", project)).to.contain("6 passing");

@@ -1,6 +1,7 @@
 /**
  * The installed package, outside the checkout, with the machine's Node (20 in CI) and with the one that runs the
- * tests. It is built from a git address: as a project's dependency, and as the tarball for the other tests.
+ * tests. The long run builds it from a git address: as a project's dependency, and as the tarball for the other tests.
+ * That installs all tools of development several times, so the short run packs the checkout's build.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -16,7 +17,9 @@ import { withMbedTls } from "../coap/clients.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { ON_ONE_MACHINE, TUTORIAL } from "../docs/guides/pages.js";
 import { type TutorialMesh, startTutorial } from "../docs/guides/tutorial.js";
+import { IS_LONG_RUN } from "../long-run.js";
 import { withTool } from "../tools.js";
+import { packBuild } from "./built-package.js";
 import { missingTargets } from "./targets.js";
 
 const CHECKOUT = fileURLToPath(new URL("../../", import.meta.url));
@@ -97,13 +100,12 @@ describe("the package", function () {
   /** Installed with `--omit=optional`, as on a device. */
   let device: string;
 
-  before(async () => {
+  async function installFromGit(): Promise<void> {
     fromGit = await project("from-git");
     address = `git+file://${await repository()}`;
     await run(`${INSTALL} ${address}`, fromGit, OLDER);
 
     // The global installation is made by the commands that the refusal of a git address prints.
-    prefix = await scratchFolder();
     refusal = await outcomeOf(`${INSTALL} --global --prefix ${prefix} ${address}`, prefix, OLDER);
     const { stderr } = refusal;
     const [, pack, install, file = ""] = /(npm pack .*) && (npm install --global (\S+))$/m.exec(stderr) ?? [];
@@ -111,7 +113,16 @@ describe("the package", function () {
     await run(`${pack} --prefer-offline`, prefix, NEWER);
     await run(`${install} --prefer-offline --no-audit --prefix ${prefix}`, prefix, NEWER);
     tarball = join(prefix, file);
+  }
 
+  async function installBuild(): Promise<void> {
+    tarball = await packBuild(prefix);
+    await run(`${INSTALL} --global --prefix ${prefix} ${tarball}`, prefix, NEWER);
+  }
+
+  before(async () => {
+    prefix = await scratchFolder();
+    await (IS_LONG_RUN ? installFromGit() : installBuild());
     full = await project("full", { scripts: { which: "node -p process.execPath" } });
     const peer = join(full, "libp2p");
     await mkdir(peer);
@@ -125,9 +136,9 @@ describe("the package", function () {
   after(removeScratchFolders);
 
   for (const [which, path] of Object.entries({ "the machine's Node": OLDER, "the checkout's Node": NEWER })) {
-    it(`has a program that runs with ${which}, from git, from a tarball and without optional packages`, async () => {
+    it(`has a program that runs with ${which}, however it was installed`, async () => {
       const { version } = JSON.parse(readFileSync(join(CHECKOUT, "package.json"), "utf8")) as { version: string };
-      for (const folder of [fromGit, full, device]) {
+      for (const folder of [...(IS_LONG_RUN ? [fromGit] : []), full, device]) {
         const at = [programs(folder), ...path];
         expect(await run("swarmkeep --version", folder, at)).to.equal(version);
         expect(await run("swarmkeep --help", folder, at)).to.match(/^Usage: swarmkeep/);
@@ -135,9 +146,14 @@ describe("the package", function () {
     });
   }
 
-  it("refuses a global installation from git, and prints commands that install the program", async () => {
-    expect(refusal.code, refusal.stderr).to.equal(1);
-    expect(refusal.stderr).to.contain(`npm pack --allow-git=all "${address}#`);
+  if (IS_LONG_RUN) {
+    it("refuses a global installation from git, and prints the commands that build the package first", () => {
+      expect(refusal.code, refusal.stderr).to.equal(1);
+      expect(refusal.stderr).to.contain(`npm pack --allow-git=all "${address}#`);
+    });
+  }
+
+  it("has a program after a global installation", async () => {
     expect(await run("bin/swarmkeep --help", prefix, OLDER)).to.match(/^Usage: swarmkeep/);
   });
 
