@@ -262,12 +262,17 @@ describe("the Hardhat workflow", function () {
       });
     }
 
-    it("stops with the node, and founds a new mesh with Ignition after the node's restart", async () => {
+    it("stops with the node", async () => {
       await node.interrupt();
       const { code, output } = await deploy.ended;
       expect(code).to.equal(3);
       expect(output).to.contain("no longer answers (node-ended)");
+    });
 
+    // In a short run, test/contracts/Mesh.test.ts deploys the module.
+    if (!IS_LONG_RUN) return;
+
+    it("founds a new mesh with Ignition after the node's restart", async () => {
       await startNode();
       const again = type(WITH_IGNITION);
       expect(await again.prints("runs until Ctrl-C")).to.contain("The node was restarted without its chain");
