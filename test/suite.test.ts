@@ -8,8 +8,11 @@ import { expect } from "chai";
 
 import { canShiftClock } from "../scripts/tooling/test-clock.mjs";
 // @ts-expect-error scripts have no types
+import { longFiles, testFiles } from "../scripts/tooling/test-sources.mjs";
+// @ts-expect-error scripts have no types
 import { machineNeeds, suiteFiles } from "../scripts/tooling/test-suite.mjs";
 import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
+import { PROMISE_TESTS } from "./promises.js";
 
 /** Recorded processor time of the suite's files. With the start of their processes, this fills two cores for about 100 s. */
 const BUDGET_SECONDS = 160;
@@ -32,6 +35,7 @@ async function projectWith(code: string, files: Record<string, string> = {}, var
     "test/suite.txt": "# A comment\n\ntest/chosen.test.ts\n",
     "test/chosen.test.ts": code,
     "test/other.test.ts": 'it("is outside the suite", () => {});',
+    "test/long-run.txt": "",
     "test/durations.json": "{}",
     "test/allowed-skips.json": '[{ "file": "test/chosen.test.ts", "title": "", "reason": "only in test:all" }]',
     ...files,
@@ -147,6 +151,27 @@ describe("the suite of npm test", () => {
       expect(stdout).to.contain("1 passing");
     }
     expect(run("--grep", "no such title").status).to.equal(1);
+  });
+});
+
+describe("the files of the long run", () => {
+  after(removeScratchFolders);
+
+  it("exist, and have no test of a promise", () => {
+    expect(testFiles()).to.include.members(longFiles());
+    const promised = readFileSync(PROMISE_TESTS, "utf8");
+    expect(longFiles().filter((path: string) => promised.includes(path))).to.deep.equal([]);
+  });
+
+  it("run only in a long run, or by their names", async () => {
+    const passes = 'it("passes", () => {});';
+    const files = { "test/part/short.test.ts": passes, "test/part/long.test.ts": passes };
+    const listed = { ...files, "test/long-run.txt": "# A comment\ntest/part/long.test.ts\n" };
+    const short = await projectWith("", listed, { SWARMKEEP_LONG_RUN: "" });
+    expect(short("part").lines.at(-1)).to.equal("1 passed, 0 failed");
+    expect(short("test/part/long.test.ts").stdout).to.contain("1 passing");
+    const long = await projectWith("", listed, { SWARMKEEP_LONG_RUN: "1" });
+    expect(long("part").lines.at(-1)).to.equal("2 passed, 0 failed");
   });
 });
 

@@ -10,7 +10,7 @@
  * `npm run soak -- --matrix 5 [--seed 7]`: that many plans of the matrix of features, in its long form (test/matrix).
  * `npm run soak -- --units`: the units of deploy/systemd in a container. `--npm`: the advice to install, with npm 10 and 12.
  * `npm run soak -- --registrar`: a generated client as a factory line, and schemathesis (test/e2e/registrar-api.soak.ts).
- * `npm run soak -- --long`: the tests that CI runs in a short form, at their full length (test/long-run.ts).
+ * `npm run soak -- --long`: the tests that CI leaves out or runs in a short form, at their full length (test/long-run.ts).
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
 import { spawnSync } from "node:child_process";
@@ -20,7 +20,7 @@ import { parseArgs } from "node:util";
 
 import { npmTool, pythonTool } from "./cached-tools.mjs";
 import { canShiftClock } from "./test-clock.mjs";
-import { testFiles } from "./test-sources.mjs";
+import { longFiles, testFiles } from "./test-sources.mjs";
 
 /** The disks of a campaign's sites are in memory, and its certificates last a day. */
 const MOST_FAULTS = 500;
@@ -129,8 +129,8 @@ function registrarApi() {
 function longRuns() {
   const [other] = upgrade === undefined ? Object.keys(values) : ["upgrade"];
   if (other !== undefined) refuse(`--long excludes --${other}`);
-  const files = testFiles().filter((path) => readFileSync(path, "utf8").includes('/long-run.js"'));
-  for (const path of files) runTests(path, { SWARMKEEP_LONG_RUN: "1" });
+  const withLongForm = testFiles().filter((path) => readFileSync(path, "utf8").includes('/long-run.js"'));
+  for (const path of new Set([...longFiles(), ...withLongForm])) runTests(path, { SWARMKEEP_LONG_RUN: "1" });
 }
 
 function model(option, file, variable) {

@@ -1,7 +1,5 @@
 // The suite of `npm test`: its files, and the rules that make it the same on every machine.
-import { readFileSync } from "node:fs";
-
-import { sourcesOf } from "./test-sources.mjs";
+import { listedFiles, sourcesOf } from "./test-sources.mjs";
 
 export const SUITE = "test/suite.txt";
 
@@ -26,10 +24,7 @@ const COMMENT = /^\s*(\/\/|\/?\*)/;
 /** Variables that the suite inherits: those that Node itself may need, and the seed of the properties. */
 const INHERITED = /^(TMPDIR|TEMP|TMP|SYSTEMROOT|LD_LIBRARY_PATH|NODE_COMPILE_CACHE|SWARMKEEP_SEED)$/i;
 
-export function suiteFiles() {
-  const lines = readFileSync(SUITE, "utf8").split(/\r?\n/);
-  return lines.filter((line) => line !== "" && !line.startsWith("#"));
-}
+export const suiteFiles = () => listedFiles(SUITE);
 
 /** Returns a sentence for each line of a test or of its fixtures that needs more than Node. */
 export function machineNeeds(test) {

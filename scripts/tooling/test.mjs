@@ -12,7 +12,7 @@ import { parseArgs } from "node:util";
 import { runJobs } from "./job-pool.mjs";
 import { canShiftClock, shiftedClock } from "./test-clock.mjs";
 import { batchesOf, isScenario, shardFiles, unexpectedSkips } from "./test-plan.mjs";
-import { sourcesOf, testFiles } from "./test-sources.mjs";
+import { shortFiles, sourcesOf, testFiles } from "./test-sources.mjs";
 import { SUITE, bareEnvironment, machineNeeds, suiteFiles } from "./test-suite.mjs";
 import { briefly, failureOf, totalsOf } from "./test-summary.mjs";
 import { runWatched } from "./watched-process.mjs";
@@ -21,9 +21,10 @@ import { runWatched } from "./watched-process.mjs";
 const CORES = Math.min(availableParallelism(), 8);
 /**
  * Processes at a time. Tests wait for two fifths of their time, so two for each core keep it busy. More would only make
- * each of them slower, and the daemons in tests have the deadlines of real ones.
+ * each of them slower, and the daemons in tests have the deadlines of real ones. A slower scenario also costs more:
+ * an idle mesh of four validators takes an eighth of a core.
  */
-const LIMITS = { all: 2 * CORES, scenarios: Math.floor(1.5 * CORES) };
+const LIMITS = { all: 2 * CORES, scenarios: CORES };
 /** Lower priority of tests that are not scenarios: a third of a scenario's share if both are busy. */
 const NICENESS = 5;
 /**
@@ -65,7 +66,7 @@ const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
 const start = (command, args, options) => runWatched(command, args, { silenceSeconds: SILENCE_SECONDS, ...options });
 const contracts = (mode, options) => start("node", ["scripts/tooling/contracts.mjs", mode], options);
 
-const FILES = testFiles();
+const FILES = process.env.SWARMKEEP_LONG_RUN === "1" ? testFiles() : shortFiles();
 const PARTS = [...new Set(FILES.map((path) => path.split("/")).flatMap((names) => (names[2] ? [names[1]] : [])))];
 
 const { values: options, positionals } = commandLine();
@@ -157,9 +158,9 @@ function lastRun(option) {
 /** Copies the durations of the last run into the repository; those of other files stay. */
 function recordDurations() {
   const durations = { ...readJson(DURATIONS), ...lastRun("--record").durations };
-  const lines = FILES.filter((path) => path in durations).map(
-    (path) => `  "${path}": [${durations[path].map((seconds) => Number(seconds.toFixed(1))).join(", ")}]`,
-  );
+  const lines = testFiles()
+    .filter((path) => path in durations)
+    .map((path) => `  "${path}": [${durations[path].map((seconds) => Number(seconds.toFixed(1))).join(", ")}]`);
   writeFileSync(DURATIONS, `{\n${lines.join(",\n")}\n}\n`);
 }
 

@@ -12,7 +12,6 @@ import { clockAhead } from "./mesh-clock.js";
 import { command, succeed } from "./processes.js";
 import { stopEveryUp, up } from "./up-process.js";
 import { stockClient } from "./stock-client.js";
-import { IS_LONG_RUN } from "../long-run.js";
 import { withTool } from "../tools.js";
 
 const YEAR = 365.25 * 86_400;
@@ -163,4 +162,4 @@ function scenario(): void {
   }).timeout(1_200_000);
 }
 
-if (IS_LONG_RUN) withTool("openssl", "a mesh over 25 years", scenario);
+withTool("openssl", "a mesh over 25 years", scenario);

@@ -13,9 +13,8 @@ import { SlowNetwork, noSlowNetwork } from "./network/slow-network.js";
 import { type Ended, command } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
-import { IS_LONG_RUN } from "../long-run.js";
 
-const [VALIDATORS, QUORUM] = IS_LONG_RUN ? [7, 5] : [4, 3];
+const [VALIDATORS, QUORUM] = [7, 5];
 const FAULTY = VALIDATORS - QUORUM;
 const DEVICES = 5;
 /** In this order: this process with the ledger, the validators, the devices. */

@@ -19,7 +19,6 @@ import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { releasedProgram, releasedVersion } from "../../e2e/released-program.js";
 import { eventually } from "../../e2e/waiting.js";
-import { IS_LONG_RUN } from "../../long-run.js";
 import { type Consortium, FOUNDER, type Site, consortium, rpc, site, skipWithout } from "../sites.js";
 
 const ACCOUNT = "0x70997970C51812dc3A010C7d01b50e0d17dc79C8";
@@ -188,4 +187,4 @@ function scenario(this: Mocha.Suite): void {
   });
 }
 
-if (IS_LONG_RUN) describe("changes of a consortium's ledger", scenario);
+describe("changes of a consortium's ledger", scenario);

@@ -4,7 +4,6 @@ import { fileURLToPath } from "node:url";
 import { expect } from "chai";
 
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
-import { IS_LONG_RUN } from "../../long-run.js";
 import { TYPESCRIPT, run, withTool } from "../../tools.js";
 
 const PROGRAM = fileURLToPath(new URL("life.ts", import.meta.url));
@@ -19,4 +18,4 @@ function defineLife(): void {
   });
 }
 
-if (IS_LONG_RUN) describe("the lives of audited devices", () => withTool("gnutls-cli", "EST clients", defineLife));
+describe("the lives of audited devices", () => withTool("gnutls-cli", "EST clients", defineLife));
