@@ -16,6 +16,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { CustodianServer, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 import { bundle } from "../../e2e/bundle.js";
 import { IS_LONG_RUN } from "../../long-run.js";
+import { withSavings } from "../savings.js";
 
 const CHILD = fileURLToPath(new URL("custodian-child.ts", import.meta.url));
 const SOURCE = fileURLToPath(new URL("../../../src/base/runtime/atomic-file.ts", import.meta.url));
@@ -31,11 +32,17 @@ const OTHERS = {
     "server.before-send",
   ],
 };
+/** One place for each kind of effect: a new file, a request, an erasure, an entry of the log, and an answer. */
+const SHORT_FORM = {
+  coordinate: ["atomic-file.after-rename", "client.after-answer"],
+  serve: ["atomic-file.after-erase", "journal.before-sync", "server.before-send"],
+};
 const MESSAGE = new TextEncoder().encode("a message");
 /** After `TURN` seconds another attempt begins. */
 const [REFRESH, TURN] = [7_200, 301];
 
 describe("a custodian that is killed", () => {
+  withSavings();
   let ahead = 0;
   let path: string;
   let port = "0";
@@ -104,10 +111,14 @@ describe("a custodian that is killed", () => {
     await removeScratchFolders();
   });
 
+  it("has only existing places in the short form", () => {
+    for (const task of ["coordinate", "serve"] as const)
+      expect([...FAILPOINTS, ...OTHERS[task]]).to.include.members(SHORT_FORM[task]);
+  });
+
   for (const task of ["coordinate", "serve"] as const) {
     for (const [i, name] of [...FAILPOINTS, ...OTHERS[task]].entries()) {
-      // Both tasks replace files by the same code, so the short form gives each of them half of those places.
-      if (!IS_LONG_RUN && i < FAILPOINTS.length && i % 2 === (task === "coordinate" ? 0 : 1)) continue;
+      if (!IS_LONG_RUN && !SHORT_FORM[task].includes(name as string)) continue;
       it(`at ${name} while it ${task === "coordinate" ? "coordinates" : "takes part"} goes on with its shares`, async () => {
         const { version } = current.plan;
         ahead += 2 * REFRESH * 1_000;

@@ -8,6 +8,7 @@ import { run } from "./run.js";
 import { sequenceOf } from "./sequence.js";
 import { EVENTS, describeStep } from "./steps.js";
 import { STATES, TABLE } from "./table.js";
+import { withSavings } from "../../savings.js";
 
 /** Seeds whose sequences have shown faults, with the events that lead to these. */
 const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: string[]])[] = [
@@ -74,8 +75,8 @@ const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: s
 ];
 /** The last two add the remaining events. */
 const FIXED_SEEDS = [...REGRESSIONS.map(([seed]) => seed), 346, 84];
-/** A short run takes every other one. */
-const RUN_SEEDS = FIXED_SEEDS.filter((_, i) => IS_LONG_RUN || i % 2 === 0);
+/** Those of a short run have every kind of key, a transit key, a repair, a deletion, a crash and a restore. */
+const RUN_SEEDS = IS_LONG_RUN ? FIXED_SEEDS : [15, 3, 22032, 84];
 const FIXED_LENGTH = 10;
 
 /** @param text such as `7,100-199` */
@@ -93,6 +94,7 @@ function lengthIn(text: string): number {
 }
 
 describe("the life of a custody key", () => {
+  withSavings();
   const length = lengthIn(process.env["SWARMKEEP_MODEL_STEPS"] ?? String(FIXED_LENGTH));
   let ledger: Ledger;
 
