@@ -6,7 +6,6 @@ import { type CeremonyMesh, type Member, Phase, deployMesh, present } from "./ce
 import { FAR, startRekey } from "./generations-fixture.js";
 import { ALL_RELEASES } from "./releases.js";
 import {
-  deployInOffice,
   newKeysToAcknowledge,
   refreshAll,
   resize,
@@ -15,6 +14,8 @@ import {
   takeOffice,
   takeTurn,
 } from "./rotation-fixture.js";
+import { savedInOffice } from "./saved-meshes.js";
+import { saveTransactionTime } from "./savings.js";
 
 const exit = (mesh: CeremonyMesh, { wallet }: Member) => mesh.registry.connect(wallet).exit();
 
@@ -40,8 +41,10 @@ async function startHandover(mesh: CeremonyMesh): Promise<void> {
 }
 
 describe("the second round of invitations", () => {
+  saveTransactionTime();
+
   it("gives no account two seats in a re-key when another invited member exits", async () => {
-    const mesh = await deployInOffice(7);
+    const mesh = await savedInOffice(7);
     await startRekey(mesh);
     expect(await placesAfterLeaving(mesh, exit)).to.deep.equal([2]);
     await mesh.acceptAll();
@@ -55,13 +58,13 @@ describe("the second round of invitations", () => {
   });
 
   it("gives no account two seats in a handover when another invited candidate is removed", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     await startHandover(mesh);
     expect(await placesAfterLeaving(mesh, remove)).to.deep.equal([2]);
   });
 
   it("withdraws the invitation of a candidate that has exited", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     await startHandover(mesh);
     const leaving = present((await mesh.invited())[1], "candidate");
     await mesh.acceptAll([leaving]);
@@ -80,7 +83,7 @@ describe("the second round of invitations", () => {
   }
 
   it("lets a re-key abandon a handover whose new candidates never accept", async () => {
-    const mesh = await deployInOffice(4, 7);
+    const mesh = await savedInOffice(4, 7);
     await resize(mesh, 7n);
     await startHandover(mesh);
     await mesh.acceptAll(mesh.members.filter((member) => !mesh.seated.includes(member)));
@@ -92,7 +95,7 @@ describe("the second round of invitations", () => {
   });
 
   it("does not let a re-key abandon a handover that it has filled", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     await startHandover(mesh);
     await mesh.advanceLate();
     await mesh.seatAll();
@@ -101,8 +104,10 @@ describe("the second round of invitations", () => {
 });
 
 describe("a candidate that is removed after its invitation", () => {
+  saveTransactionTime();
+
   it("takes no office by accepting, and is not invited to the next attempt", async () => {
-    const mesh = await deployInOffice(4, 5);
+    const mesh = await savedInOffice(4, 5);
     await startHandover(mesh);
     const removed = present((await mesh.invited())[0], "candidate");
     await remove(mesh, removed);

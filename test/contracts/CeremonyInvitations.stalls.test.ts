@@ -3,7 +3,9 @@ import { expect } from "chai";
 
 import { type CeremonyMesh, type Member, Phase } from "./ceremony-fixture.js";
 import { generationsOf, startRekey } from "./generations-fixture.js";
-import { deployInOffice, reshareToDealing } from "./rotation-fixture.js";
+import { reshareToDealing } from "./rotation-fixture.js";
+import { savedInOffice } from "./saved-meshes.js";
+import { saveTransactionTime } from "./savings.js";
 
 type Stall = "acknowledge a wrong outcome" | "withhold their signatures";
 
@@ -21,9 +23,11 @@ async function stall(mesh: CeremonyMesh, faulty: readonly Member[], how: Stall):
 }
 
 describe("f + 1 drawn candidates", () => {
+  saveTransactionTime();
+
   for (const how of ["acknowledge a wrong outcome", "withhold their signatures"] as const) {
     it(`are not seated in the next attempt if they ${how}`, async () => {
-      const mesh = await deployInOffice(4, 8);
+      const mesh = await savedInOffice(4, 8);
       await reshareToDealing(mesh);
       const faulty = mesh.seated.slice(0, 2);
       await stall(mesh, faulty, how);
@@ -32,7 +36,7 @@ describe("f + 1 drawn candidates", () => {
   }
 
   it("cannot stall a handover for ever if there is only one other candidate", async () => {
-    const mesh = await deployInOffice(4, 5);
+    const mesh = await savedInOffice(4, 5);
     await reshareToDealing(mesh);
     const drawn = await mesh.rotation.drawn(0, 2);
     // The first two of the draw are the first to be invited again among candidates that have failed.
@@ -44,7 +48,7 @@ describe("f + 1 drawn candidates", () => {
   });
 
   it("cannot prevent a re-key, which abandons a handover once an attempt has failed", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     await reshareToDealing(mesh);
     await expect(startRekey(mesh)).to.be.revertedWithCustomError(mesh.ceremony, "CeremonyRunning");
     await stall(mesh, mesh.seated.slice(0, 2), "withhold their signatures");

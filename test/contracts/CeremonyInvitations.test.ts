@@ -7,6 +7,7 @@ import { getBytes, hexlify, id, Wallet } from "ethers";
 import { drawMembers } from "../../src/committee/core/sortition.js";
 import { STAKE, register, type CeremonyMesh } from "./ceremony-fixture.js";
 import { deployInOffice, startResharing, takeTurn } from "./rotation-fixture.js";
+import { saveTransactionTime } from "./savings.js";
 
 const SEATS = 4;
 /** Maximum number of members in a genesis. */
@@ -47,6 +48,8 @@ async function drawn(): Promise<{ mesh: CeremonyMesh; order: readonly string[] }
 }
 
 describe("the order of invitation", () => {
+  saveTransactionTime();
+
   it("is processed to its end in transactions of limited gas, if no candidate responds or most have left", async () => {
     const { mesh, order } = await drawn();
     const invited = async () => [...(await mesh.ceremony.receiversOf(mesh.id))];

@@ -3,18 +3,15 @@ import { expect } from "chai";
 
 import { Phase, present } from "./ceremony-fixture.js";
 import { FAR, generationsOf, signaturesOf, startRekey } from "./generations-fixture.js";
-import {
-  deployInOffice,
-  handOver,
-  newKeysToAcknowledge,
-  passProbation,
-  refreshAll,
-  swarmSign,
-} from "./rotation-fixture.js";
+import { handOver, newKeysToAcknowledge, passProbation, refreshAll, swarmSign } from "./rotation-fixture.js";
+import { savedInOffice } from "./saved-meshes.js";
+import { saveTransactionTime } from "./savings.js";
 
 describe("a re-key", () => {
+  saveTransactionTime();
+
   it("activates only new keys that the old ones signed; the next handover transfers the new ones", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const generations = await generationsOf(mesh);
     const before = await startRekey(mesh);
     const after = await newKeysToAcknowledge(mesh);
@@ -57,7 +54,7 @@ describe("a re-key", () => {
   });
 
   it("is started by the swarm, for the next generation, once, before its expiry, and not during a ceremony", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     const generations = await generationsOf(mesh);
     const signed = (generation: bigint, expiry = FAR, ceremony = 1n, seats?: readonly number[]) =>
       swarmSign(mesh, generations, "RekeyAfter", { generation, ceremony, expiry }, seats);
@@ -94,7 +91,7 @@ describe("a re-key", () => {
   });
 
   it("continues with n - f members of the committee, and invites no others", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const before = await startRekey(mesh);
     const invited = await mesh.invited();
     expect(invited.map((member) => member?.wallet.address)).to.have.members(
@@ -109,7 +106,7 @@ describe("a re-key", () => {
   });
 
   it("ends if its attempt fails: the old keys stay, and a handover or another re-key may follow", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const generations = await generationsOf(mesh);
     const key = await mesh.groupKeys.edKey();
     const before = await startRekey(mesh);

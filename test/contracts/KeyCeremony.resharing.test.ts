@@ -19,6 +19,8 @@ import {
   takeOffice,
   takeTurn,
 } from "./rotation-fixture.js";
+import { savedInOffice } from "./saved-meshes.js";
+import { saveTransactionTime } from "./savings.js";
 
 const ONES = new Uint8Array(32).fill(0xff);
 
@@ -40,8 +42,10 @@ async function permutationOf({ rotation, members }: CeremonyMesh): Promise<Membe
 const addresses = (members: readonly (Member | undefined)[]) => members.map((member) => member?.wallet.address);
 
 describe("a resharing", () => {
+  saveTransactionTime();
+
   it("transfers both keys to the drawn members, who sign with them, and shares of two epochs do not combine", async () => {
-    const mesh = await deployInOffice(4, 9);
+    const mesh = await savedInOffice(4, 9);
     const { blsKey, edKey } = await mesh.groupKeys.office();
     const before = present(mesh.incumbents, "committee").derived;
     await weighDistinctly(mesh);
@@ -68,7 +72,7 @@ describe("a resharing", () => {
   });
 
   it("binds the stake of an invited member, even if it exits before it accepts, until its seat is given to another", async () => {
-    const mesh = await deployInOffice(4, 12);
+    const mesh = await savedInOffice(4, 12);
     await refreshAll(mesh);
     await resize(mesh, 7n);
     await takeTurn(mesh);
@@ -93,7 +97,7 @@ describe("a resharing", () => {
   });
 
   it("changes the committee's size from 4 to 7 to 4 with the same keys", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const key = await mesh.groupKeys.edKey();
     await weighDistinctly(mesh);
     for (const seats of [7, 4]) {
@@ -107,7 +111,7 @@ describe("a resharing", () => {
   });
 
   it("from seven seats to four refuses calls of the former seats 5 to 7", async () => {
-    const mesh = await deployInOffice(7, 12);
+    const mesh = await savedInOffice(7, 12);
     await weighDistinctly(mesh);
     await resize(mesh, 4n);
     await takeTurn(mesh);
@@ -132,7 +136,7 @@ describe("a resharing", () => {
   });
 
   it("continues with t old and n - f new members; a member that did not deal is slashed, and an absent one is replaced", async () => {
-    const mesh = await deployInOffice(4, 7);
+    const mesh = await savedInOffice(4, 7);
     await weighDistinctly(mesh);
     await takeTurn(mesh);
     const order = await permutationOf(mesh);
@@ -160,7 +164,7 @@ describe("a resharing", () => {
   });
 
   it("leaves the old committee in office if no new member responds, and invites all candidates before it waits", async () => {
-    const mesh = await deployInOffice(4, 6);
+    const mesh = await savedInOffice(4, 6);
     await refreshAll(mesh);
     await takeTurn(mesh);
     const order = await permutationOf(mesh);
@@ -174,7 +178,7 @@ describe("a resharing", () => {
   });
 
   it("is refused before its beacon, twice in a turn, during another ceremony, and after it was completed", async () => {
-    const mesh = await deployInOffice(4, 5);
+    const mesh = await savedInOffice(4, 5);
     const { ceremony, rotation } = mesh;
     await refreshAll(mesh);
     await expect(ceremony.startResharing()).to.be.revertedWithCustomError(rotation, "WrongTurn").withArgs(2n, 0n);
@@ -198,7 +202,7 @@ describe("a resharing", () => {
   });
 
   it("refuses calls that are early, late, repeated or for another ceremony, and names the current phase", async () => {
-    const mesh = await deployInOffice(4, 5);
+    const mesh = await savedInOffice(4, 5);
     const { ceremony } = mesh;
     const [first] = present(mesh.incumbents, "committee").seated;
     const old = mesh.as(present(first, "member"));
@@ -242,7 +246,7 @@ describe("a resharing", () => {
   });
 
   it("accepts only a dealing of the dealer's own share", async () => {
-    const mesh = await deployInOffice(4, 5);
+    const mesh = await savedInOffice(4, 5);
     await reshareToDealing(mesh);
     const root = await mesh.groupKeys.verificationRoot();
     const incumbents = present(mesh.incumbents, "committee");
@@ -287,7 +291,7 @@ describe("a resharing", () => {
 
   for (const kind of ["g1", "ed25519"] as const) {
     it(`slashes an old member for an invalid ${kind} share to a new one, and continues without it`, async () => {
-      const mesh = await deployInOffice(4, 6);
+      const mesh = await savedInOffice(4, 6);
       await reshareToDealing(mesh);
       await mesh.deal(2, mesh.spoilShare(2, 3, kind));
       await mesh.dealAll();
@@ -307,7 +311,7 @@ describe("a resharing", () => {
   }
 
   it("that fails is repeated with the same permutation, with the responsible members last, while the old committee stays in office", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     await refreshAll(mesh);
     await takeTurn(mesh);
     const order = await permutationOf(mesh);
@@ -327,7 +331,7 @@ describe("a resharing", () => {
   });
 
   it("returns office to the previous committee if the new one posts no heads, and the previous shares still work", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const { groupKeys } = mesh;
     await refreshAll(mesh);
     await postHead(mesh);

@@ -20,6 +20,8 @@ import {
   type CeremonyMesh,
   type Member,
 } from "./ceremony-fixture.js";
+import { savedMesh } from "./saved-meshes.js";
+import { saveTransactionTime } from "./savings.js";
 
 const SLASHED = STAKE - (STAKE * SLASH_BPS) / 10_000n;
 /** Remaining stake after a missing dealing. */
@@ -49,10 +51,12 @@ function smallestX(onCurve: boolean): Uint8Array {
 }
 
 describe("KeyCeremony", () => {
+  saveTransactionTime();
+
   describe("with honest members", () => {
     for (const n of [4, 7]) {
       it(`puts ${n} into office in one attempt, without waiting for a deadline`, async () => {
-        const mesh = await deployMesh(n);
+        const mesh = await savedMesh(n);
         const derived = await mesh.runToAcknowledge();
         const { t, a } = quorumOf(n);
         await mesh.acknowledge(seatsUpTo(a), derived.outcomeHash);
@@ -69,7 +73,7 @@ describe("KeyCeremony", () => {
     }
 
     it("numbers seats in ascending order of account", async () => {
-      const mesh = await deployMesh(7);
+      const mesh = await savedMesh(7);
       await mesh.runToComplain();
       const accounts = mesh.seated.map(({ wallet }) => wallet.address.toLowerCase());
       expect(accounts).to.deep.equal(accounts.toSorted());
@@ -98,7 +102,7 @@ describe("KeyCeremony", () => {
   describe("against a dishonest dealer", () => {
     for (const kind of ["g1", "ed25519"] as const) {
       it(`slashes it for an invalid ${kind} share, and continues without it`, async () => {
-        const mesh = await deployMesh(4);
+        const mesh = await savedMesh(4);
         await mesh.runToComplain(new Map([[2, (mesh) => mesh.spoilShare(2, 4, kind)]]));
         const cheat = mesh.memberAt(2);
         await mesh.complain(2, 4, kind);
@@ -127,7 +131,7 @@ describe("KeyCeremony", () => {
       ["an Ed25519 commitment that no x belongs to", "ed25519", Uint8Array.of(2, ...new Uint8Array(31))],
     ] as const) {
       it(`slashes it for ${name}`, async () => {
-        const mesh = await deployMesh(4);
+        const mesh = await savedMesh(4);
         await mesh.runToComplain(new Map([[1, (mesh) => mesh.spoilCommitment(1, kind, 1, bytes)]]));
         await mesh.malformed(1, kind, 1, mesh.memberAt(3));
         await expectOnlySlashed(mesh, mesh.memberAt(1));
@@ -136,7 +140,7 @@ describe("KeyCeremony", () => {
     }
 
     it("ignores a component of small order in an Ed25519 commitment, which is no offence and changes no key", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       const spoil = (mesh: CeremonyMesh) =>
         mesh.altered(1, ({ edCommitments }) => ({
           edCommitments: edCommitments.map((bytes) => EIGHT_TORSION.add(ed.decode(bytes)).toBytes()),
@@ -147,7 +151,7 @@ describe("KeyCeremony", () => {
     });
 
     it("refuses a copied one-time key, so that the dealer has no dealing and is slashed for that", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       await mesh.ceremony.startKeyGeneration();
       await mesh.seatAll();
       await mesh.deal(1);
@@ -171,7 +175,7 @@ describe("KeyCeremony", () => {
     });
 
     it("refuses a one-time key that was used in an earlier attempt", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       await mesh.ceremony.startKeyGeneration();
       await mesh.seatAll();
       const random = mesh.random(64);
@@ -191,7 +195,7 @@ describe("KeyCeremony", () => {
     });
 
     it("refuses dealings with one commitment more or less, for another mesh, or with two different values of C_0", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       await mesh.ceremony.startKeyGeneration();
       await mesh.seatAll();
       const deal = (bytes: Uint8Array) => mesh.as(mesh.memberAt(1)).deal(1, 1, 1, bytes, []);
@@ -224,7 +228,7 @@ describe("KeyCeremony", () => {
   describe("against a dishonest receiver", () => {
     for (const kind of ["g1", "ed25519"] as const) {
       it(`slashes it for a complaint about a valid ${kind} share, and keeps the dealing`, async () => {
-        const mesh = await deployMesh(4);
+        const mesh = await savedMesh(4);
         await mesh.runToComplain();
         await mesh.complain(1, 3, kind);
         await expectOnlySlashed(mesh, mesh.memberAt(3));
@@ -234,7 +238,7 @@ describe("KeyCeremony", () => {
     }
 
     it("reverts if the opening itself is invalid, so that nobody is slashed for it", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       await mesh.runToComplain();
       const { ceremony } = mesh;
       const liar = mesh.as(mesh.memberAt(3));
@@ -272,7 +276,7 @@ describe("KeyCeremony", () => {
     });
 
     it("cannot report valid commitments as malformed, whatever the witness and the gas limit", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       await mesh.runToComplain();
       const liar = mesh.as(mesh.memberAt(3));
       for (const kind of ["g1", "ed25519"] as const) {
@@ -310,7 +314,7 @@ describe("KeyCeremony", () => {
     });
 
     it("waits for the first of the list before it leaves a seat empty or gives it to a reserve", async () => {
-      const mesh = await deployMesh(4, 6);
+      const mesh = await savedMesh(4, 6);
       await mesh.ceremony.startKeyGeneration();
       const silent = present(mesh.members[1], "member");
       await mesh.acceptAll([silent]);
@@ -323,7 +327,7 @@ describe("KeyCeremony", () => {
     });
 
     it("replaces members that do not accept by reserves in the order of the list, and the others keep their places", async () => {
-      const mesh = await deployMesh(4, 6);
+      const mesh = await savedMesh(4, 6);
       await mesh.admitReserves();
       await mesh.ceremony.startKeyGeneration();
       const silent = [mesh.members[1], mesh.members[3]] as Member[];
@@ -340,7 +344,7 @@ describe("KeyCeremony", () => {
     });
 
     it("invites a member that missed its window again, and gives it its seat", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       await mesh.ceremony.startKeyGeneration();
       await mesh.acceptAll([present(mesh.members[0], "member")]);
       await mesh.advanceLate();
@@ -353,7 +357,7 @@ describe("KeyCeremony", () => {
     });
 
     it("continues with n - f members if there are no reserves; the last seats are empty, and the keys work", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       await mesh.ceremony.startKeyGeneration();
       await mesh.acceptAll([present(mesh.members[0], "member")]);
       await mesh.advanceLate();
@@ -369,7 +373,7 @@ describe("KeyCeremony", () => {
     });
 
     it("invites the same members again if fewer than n - f accepted and no candidate is left", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       await mesh.ceremony.startKeyGeneration();
       await mesh.acceptAll(mesh.members.slice(0, 2));
       await mesh.advanceLate();
@@ -381,7 +385,7 @@ describe("KeyCeremony", () => {
     });
 
     it("returns to replaced members if the reserves do not respond either", async () => {
-      const mesh = await deployMesh(4, 6);
+      const mesh = await savedMesh(4, 6);
       await mesh.admitReserves();
       await mesh.ceremony.startKeyGeneration();
       await mesh.acceptAll(mesh.members.slice(0, 2));
@@ -392,7 +396,7 @@ describe("KeyCeremony", () => {
     });
 
     it("slashes missing dealers by a twentieth of the fine, and replaces them in the next attempt", async () => {
-      const mesh = await deployMesh(4, 6);
+      const mesh = await savedMesh(4, 6);
       await mesh.admitReserves();
       await mesh.ceremony.startKeyGeneration();
       await mesh.seatAll();
@@ -410,7 +414,7 @@ describe("KeyCeremony", () => {
     });
 
     it("starts again with the same members if there are no reserves", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       await mesh.ceremony.startKeyGeneration();
       await mesh.seatAll();
       await mesh.dealAll([1, 2]);
@@ -424,7 +428,7 @@ describe("KeyCeremony", () => {
     });
 
     it("slashes a dealer once for an outage of several attempts, which become longer", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       const { phaseSeconds } = await mesh.anchor.parameters();
       const { time } = mesh.chain.networkHelpers;
       await mesh.ceremony.startKeyGeneration();
@@ -441,7 +445,7 @@ describe("KeyCeremony", () => {
     });
 
     it("replaces members that do not acknowledge in the next attempt, without slashing them", async () => {
-      const mesh = await deployMesh(4, 6);
+      const mesh = await savedMesh(4, 6);
       await mesh.admitReserves();
       const derived = await mesh.runToAcknowledge();
       await mesh.acknowledge([1, 2], derived.outcomeHash);
@@ -454,7 +458,7 @@ describe("KeyCeremony", () => {
     });
 
     it("fails the attempt if too few dealings are valid", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       const cheats = new Map([1, 2].map((seat) => [seat, (mesh: CeremonyMesh) => mesh.spoilShare(seat, 4, "g1")]));
       await mesh.runToComplain(cheats);
       await mesh.complain(1, 4, "g1");
@@ -464,7 +468,7 @@ describe("KeyCeremony", () => {
     });
 
     it("waits for the deadline of the complaints unless all have acknowledged", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       await mesh.runToComplain();
       await mesh.acknowledgeAll([4]);
       await expect(mesh.ceremony.advance(1)).to.be.revertedWithCustomError(mesh.ceremony, "PhaseLasts");
@@ -475,7 +479,7 @@ describe("KeyCeremony", () => {
 
   describe("acknowledgements during the complaint phase", () => {
     it("lead to activation without further calls, and are void if a dealing is disqualified afterwards", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       await mesh.runToComplain(new Map([[2, (mesh) => mesh.spoilShare(2, 4, "g1")]]));
       const { ceremony } = mesh;
       const before = await mesh.goodDealings();
@@ -499,7 +503,7 @@ describe("KeyCeremony", () => {
     });
 
     it("remain if a complaint is refuted, and a member that acknowledged may still complain", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       await mesh.runToComplain(new Map([[2, (mesh) => mesh.spoilShare(2, 4, "g1")]]));
       await mesh.acknowledge([1, 3, 4], new Uint8Array(32));
       await mesh.complain(1, 3, "g1");
@@ -509,7 +513,7 @@ describe("KeyCeremony", () => {
     });
 
     it("count once for each member, also if it acknowledged an outcome before the final dealings were known", async () => {
-      const mesh = await deployMesh(7);
+      const mesh = await savedMesh(7);
       await mesh.runToComplain(new Map([[7, (mesh) => mesh.spoilShare(7, 6, "g1")]]));
       // The outcome is the same with seat 7 and without it; it does not count in either case.
       const { outcomeHash, outcome, ...derived } = await mesh.derive();
@@ -529,7 +533,7 @@ describe("KeyCeremony", () => {
 
   describe("activation", () => {
     it("requires n - f acknowledgements of the same outcome, without those of dishonest members for another one", async () => {
-      const mesh = await deployMesh(7);
+      const mesh = await savedMesh(7);
       const derived = await mesh.runToAcknowledge();
       const { t, f } = mesh.quorum;
       const signature = mesh.sign(derived, seatsUpTo(t));
@@ -548,7 +552,7 @@ describe("KeyCeremony", () => {
     });
 
     it("requires the swarm's signature by the new shares: one by fewer than t, or for another mesh, is refused", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       const derived = await mesh.runToAcknowledge();
       await mesh.acknowledge(seatsUpTo(4), derived.outcomeHash);
       const foreign = mesh.activationDigest(derived, new Uint8Array(32).fill(1));
@@ -564,7 +568,7 @@ describe("KeyCeremony", () => {
 
   describe("at the wrong time", () => {
     it("refuses calls for other phases, attempts and ceremonies, and names the expected one", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       const { ceremony } = mesh;
       await expect(ceremony.advance(0)).to.be.revertedWithCustomError(ceremony, "WrongCeremony").withArgs(0, 0);
       await expect(ceremony.advance(1)).to.be.revertedWithCustomError(ceremony, "WrongCeremony").withArgs(1, 0);
@@ -603,7 +607,7 @@ describe("KeyCeremony", () => {
     });
 
     it("refuses repeated calls, and calls of other accounts", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       const { ceremony } = mesh;
       await mesh.runToComplain();
       const [one, two] = [mesh.as(mesh.memberAt(1)), mesh.as(mesh.memberAt(2))];
@@ -620,7 +624,7 @@ describe("KeyCeremony", () => {
     });
 
     it("refuses a second dealing, one sent by a contract, and one with an opening in a key generation", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       const { ceremony } = mesh;
       await ceremony.startKeyGeneration();
       await mesh.seatAll();
@@ -641,7 +645,7 @@ describe("KeyCeremony", () => {
     });
 
     it("lets a phase last phaseSeconds, to the second", async () => {
-      const mesh = await deployMesh(4);
+      const mesh = await savedMesh(4);
       await mesh.ceremony.startKeyGeneration();
       const { time } = mesh.chain.networkHelpers;
       const { deadline } = await mesh.status();
@@ -652,7 +656,7 @@ describe("KeyCeremony", () => {
   });
 
   it("emits the offence and the account that committed it", async () => {
-    const mesh = await deployMesh(4);
+    const mesh = await savedMesh(4);
     await mesh.runToComplain(new Map([[1, (mesh) => mesh.spoilShare(1, 2, "g1")]]));
     const cheat = mesh.memberAt(1).wallet.address;
     const opening = openingStruct(mesh.open(1, 2, "g1"));

@@ -18,7 +18,6 @@ import {
   takeOfficeByRecovery,
 } from "./recovery-fixture.js";
 import {
-  deployInOffice,
   handOver,
   newKeysToAcknowledge,
   refreshAll,
@@ -29,10 +28,14 @@ import {
   swarmSign,
   takeTurn,
 } from "./rotation-fixture.js";
+import { savedInOffice } from "./saved-meshes.js";
+import { saveTransactionTime } from "./savings.js";
 
 describe("a recovery by the root CA", () => {
+  saveTransactionTime();
+
   it("cannot be prevented by a holder of the keys that admits others with its members' operators", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const { recovery } = await contractsOf(mesh);
     const { registry } = mesh;
     const { ethers } = mesh.chain;
@@ -67,7 +70,7 @@ describe("a recovery by the root CA", () => {
   });
 
   it("refuses calls of members of the larger committee before it", async () => {
-    const mesh = await deployInOffice(7, 11);
+    const mesh = await savedInOffice(7, 11);
     const former = mesh.seated;
     const { recovery } = await contractsOf(mesh);
     await recovery.requestRecovery(...(await signed(mesh)));
@@ -93,7 +96,7 @@ describe("a recovery by the root CA", () => {
   });
 
   it("of lost keys waits for its window, and then gives new keys to the members named by the root CA", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const { recovery, generations } = await contractsOf(mesh);
     const before = await mesh.groupKeys.office();
     await expect(recovery.requestRecovery(...(await signed(mesh)))).to.emit(recovery, "RecoveryRequested");
@@ -124,7 +127,7 @@ describe("a recovery by the root CA", () => {
   });
 
   it("is requested only by the root CA, for the current keys, once for each number, with members in ascending order", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const { recovery } = await contractsOf(mesh);
     const [request, r, s] = await signed(mesh);
     const refused = (change: Asked) => {
@@ -160,7 +163,7 @@ describe("a recovery by the root CA", () => {
   });
 
   it("is cancelled by the swarm, so that a stolen root key has no effect", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const { recovery } = await contractsOf(mesh);
     const cancellation = (number: bigint, seats?: readonly number[]) =>
       swarmSign(mesh, recovery, "RecoveryCancellation", { number }, seats);
@@ -188,7 +191,7 @@ describe("a recovery by the root CA", () => {
 
   for (const end of ["a cancellation", "the expiry of its request"]) {
     it(`activates no keys after ${end}`, async () => {
-      const mesh = await deployInOffice(4, 8);
+      const mesh = await savedInOffice(4, 8);
       const { recovery, generations } = await contractsOf(mesh);
       const cancellation = swarmSign(mesh, recovery, "RecoveryCancellation", { number: 1n });
       await recovery.requestRecovery(...(await signed(mesh)));
@@ -213,7 +216,7 @@ describe("a recovery by the root CA", () => {
 
   for (const isCompromised of [false, true]) {
     it(`expires 30 days after its window if nobody carries it out, for ${isCompromised ? "stolen" : "lost"} keys`, async () => {
-      const mesh = await deployInOffice(4, 8);
+      const mesh = await savedInOffice(4, 8);
       const { recovery } = await contractsOf(mesh);
       const { time } = mesh.chain.networkHelpers;
       await recovery.requestRecovery(...(await signed(mesh, { isCompromised })));
@@ -229,7 +232,7 @@ describe("a recovery by the root CA", () => {
   }
 
   it("of compromised keys requires declarations by more than a third of the committee, and no signature by these keys stops it", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const { recovery, generations } = await contractsOf(mesh);
     await recovery.requestRecovery(...(await signed(mesh, { isCompromised: true })));
     const cancellation = swarmSign(mesh, recovery, "RecoveryCancellation", { number: 1n });
@@ -273,7 +276,7 @@ describe("a recovery by the root CA", () => {
   });
 
   it("of lost keys accepts no declarations", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const { recovery } = await contractsOf(mesh);
     await recovery.requestRecovery(...(await signed(mesh)));
     await expect(recovery.connect(mesh.memberAt(1).wallet).declareCompromise(1)).to.be.revertedWithCustomError(
@@ -283,7 +286,7 @@ describe("a recovery by the root CA", () => {
   });
 
   it("admits new members, waits until they are registered, and can be started again after a failed attempt", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const { recovery, generations } = await contractsOf(mesh);
     await expect(mesh.registry.acceptRecovery([])).to.be.revertedWithCustomError(mesh.registry, "WrongCaller");
     await expect(generations.startRecovery([])).to.be.revertedWithCustomError(generations, "WrongCaller");

@@ -20,6 +20,8 @@ import {
   resize,
   swarmSign,
 } from "./rotation-fixture.js";
+import { savedInOffice } from "./saved-meshes.js";
+import { saveTransactionTime } from "./savings.js";
 
 const accountsOf = (members: readonly Member[]) => members.map(({ wallet }) => wallet.address);
 
@@ -91,8 +93,10 @@ async function prepareMove(from: CeremonyMesh): Promise<CeremonyMesh> {
 }
 
 describe("a thief of the group keys", () => {
+  saveTransactionTime();
+
   it("has no statement accepted from the last declaration of the theft on, while heads are still posted", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const recovery = await request(mesh, mesh.members.slice(-4));
     await declare(mesh, mesh.seated.slice(0, 1));
     await resize(mesh, 5n);
@@ -117,7 +121,7 @@ describe("a thief of the group keys", () => {
   });
 
   it("has none of its keys for anonymous credentials in force after the declaration, the recovery or a move", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     // The whole test has to lie within one period of the keys.
     const { time } = mesh.chain.networkHelpers;
     await time.increase(86_400 - ((await time.latest()) % 86_400));
@@ -152,7 +156,7 @@ describe("a thief of the group keys", () => {
   });
 
   it("cannot stop a recovery by removing its members between the request and the declarations", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     const fresh = await newAccounts(mesh, 2);
     const members = [...mesh.seated.slice(0, 2), ...fresh];
     const recovery = await request(mesh, members);
@@ -168,7 +172,7 @@ describe("a thief of the group keys", () => {
   });
 
   it("cannot keep the mesh by giving every seat to its own candidates and replacing the keys", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     const { honest, own } = await captureSeats(mesh);
     const { generations } = await contractsOf(mesh);
     const before = await startRekey(mesh);
@@ -188,7 +192,7 @@ describe("a thief of the group keys", () => {
   });
 
   it("leaves neither its committee size nor its attestation log to the new keys", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     const { wallet } = mesh.memberAt(1);
     await resize(mesh, 32n);
     const values = { fleetId: 1, decision: 1, expiry: FAR };
@@ -201,7 +205,7 @@ describe("a thief of the group keys", () => {
   });
 
   it("does not keep the candidates that it removed out of the draw, with open admission", async () => {
-    const mesh = await deployInOffice(4, 6);
+    const mesh = await savedInOffice(4, 6);
     await openAdmission(mesh);
     await refreshAll(mesh);
     const total = await mesh.rotation.totalWeight();
@@ -217,7 +221,7 @@ describe("a thief of the group keys", () => {
   });
 
   it("finds a witness of the committee before a handover, with open admission", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     await openAdmission(mesh);
     const before = accountsOf(mesh.seated);
     await refreshAll(mesh);
@@ -226,7 +230,7 @@ describe("a thief of the group keys", () => {
   });
 
   it("cannot keep its candidates by activating the ceremony of an earlier recovery", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     const { recovery } = await contractsOf(mesh);
     await recovery.requestRecovery(...(await signed(mesh)));
     await passWindow(mesh);
@@ -241,7 +245,7 @@ describe("a thief of the group keys", () => {
   });
 
   it("gains nothing if the root CA names other members after the declaration", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     const { honest, own } = await captureSeats(mesh);
     const recovery = await request(mesh, await newAccounts(mesh));
     await declare(mesh, honest);
@@ -257,7 +261,7 @@ describe("a thief of the group keys", () => {
   });
 
   it("cannot shorten the time of the witness that was recorded before its first statement", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     const { time } = mesh.chain.networkHelpers;
     const candidates = async () => (await mesh.groupKeys.witnesses()).map((witness) => witness.candidates);
     const accounts = accountsOf(await newAccounts(mesh));
@@ -276,7 +280,7 @@ describe("a thief of the group keys", () => {
   });
 
   it("leaves the declaration to an earlier committee if that was recorded shortly before", async () => {
-    const mesh = await deployInOffice(4, 8);
+    const mesh = await savedInOffice(4, 8);
     const earlier = mesh.seated;
     await passEpoch(mesh);
     // An honest decision.
@@ -293,7 +297,7 @@ describe("a thief of the group keys", () => {
   });
 
   it("cannot outlast the removal of its candidates by admitting more than one call removes", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     const own = Array.from({ length: 66 }, (_, i) => id(`thief ${i}`).slice(0, 42));
     for (const account of own) await admit(mesh, account);
     const recovery = await request(mesh, mesh.seated);
@@ -311,7 +315,7 @@ describe("a thief of the group keys", () => {
     await declare(declared, declared.seated);
     await expect(waiting.groupKeys.takeOver()).to.be.revertedWithCustomError(waiting.registry, "NotSuccessor");
 
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     const { honest } = await captureSeats(mesh);
     const next = await prepareMove(mesh);
     await next.groupKeys.takeOver();
@@ -321,7 +325,7 @@ describe("a thief of the group keys", () => {
   });
 
   it("cannot call what only the contracts of the mesh may", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     const { recovery } = await contractsOf(mesh);
     for (const call of [
       () => recovery.adoptTheft(1, 1),
@@ -339,8 +343,10 @@ describe("a thief of the group keys", () => {
 });
 
 describe("a thief of the root key", () => {
+  saveTransactionTime();
+
   it("cannot lock the stakes that are left at the contracts from which the mesh has moved", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     const honest = mesh.seated;
     await (await prepareMove(mesh)).groupKeys.takeOver();
     const { recovery } = await contractsOf(mesh);
@@ -369,7 +375,7 @@ describe("a thief of the root key", () => {
   });
 
   it("cannot have the group keys disabled with a former committee whose record has ended", async () => {
-    const mesh = await deployInOffice(4);
+    const mesh = await savedInOffice(4);
     const { honest: former } = await captureSeats(mesh);
     await mesh.chain.networkHelpers.time.increase(WINDOW);
     const recovery = await request(mesh, former);

@@ -4,8 +4,11 @@ import { gasOfRound } from "../../bench/gas/measurement.js";
 import { postBeacon } from "../../bench/gas/postBeacon.js";
 import { reshareDealing32 } from "../../bench/gas/reshareDealing32.js";
 import { rotation16, rotation7 } from "../../bench/gas/rotation.js";
+import { saveTransactionTime } from "./savings.js";
 
 describe("gas of a rotation", () => {
+  saveTransactionTime();
+
   for (const [{ operation, measure }, ceiling] of [
     [postBeacon, 230_000],
     [reshareDealing32, 190_000],

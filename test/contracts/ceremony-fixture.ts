@@ -37,8 +37,8 @@ import {
   type GroupKeys as Keys,
 } from "../../src/base/crypto/outcome.js";
 import type { CeremonyKind, CeremonyContext } from "../../src/base/crypto/transcript.js";
-import { blsKeyHash, decodeG2, g1ToEip2537, g2ToEip2537, xHint, yHint } from "../../src/base/crypto/points.js";
-import type { SharePair } from "../../src/base/crypto/sealing.js";
+import { blsKeyHash, g1ToEip2537, g2ForLedger, xHint, yHint } from "../../src/base/crypto/points.js";
+import { type SharePair, unsealShares } from "../../src/base/crypto/sealing.js";
 import { combinePartials } from "../../src/base/crypto/threshold-bls.js";
 import { domainSeparator, statementDigest } from "../../src/base/statements/eip712.js";
 import { quorumOf, type Quorum } from "../../src/base/statements/quorum.js";
@@ -87,7 +87,7 @@ export function g1StructOf(compressed: Uint8Array) {
 }
 
 export function g2StructOf(compressed: Uint8Array) {
-  const word = wordsOf(g2ToEip2537(decodeG2(compressed)));
+  const word = wordsOf(g2ForLedger(compressed));
   const x = { x0Hi: word(0), x0Lo: word(1), x1Hi: word(2), x1Lo: word(3) };
   return { ...x, y0Hi: word(4), y0Lo: word(5), y1Hi: word(6), y1Lo: word(7) };
 }
@@ -95,6 +95,12 @@ export function g2StructOf(compressed: Uint8Array) {
 /** Returns word i of encoded words. */
 function wordsOf(bytes: Uint8Array): (i: number) => bigint {
   return (i) => bytesToNumberBE(bytes.subarray(32 * i, 32 * i + 32));
+}
+
+/** Returns the public key of `secret`. Its multiples are commitments, which are native and many times faster. */
+function receivingKeyOf(secret: bigint): G1Point {
+  const multiply = (factor: bigint): G1Point => commit(g1, (secret * factor) % g1.order);
+  return Object.create(commit(g1, secret), { multiply: { value: multiply } }) as G1Point;
 }
 
 /** Returns a value that has to exist. @throws Error with `what` if it does not */
@@ -161,6 +167,8 @@ export class CeremonyMesh {
   /** Dealings of the attempt by seat, as posted. */
   readonly dealings = new Map<number, Uint8Array>();
   readonly #parsed = new WeakMap<Uint8Array, Dealing>();
+  /** Diffie-Hellman values of the unaltered dealings, by the receiver's secret. */
+  readonly #shared = new WeakMap<Uint8Array, ReadonlyMap<bigint, G1Point>>();
   id = 1n;
   attempt = 1;
 
@@ -288,21 +296,25 @@ export class CeremonyMesh {
   receivingKeys(): (G1Point | undefined)[] {
     return Array.from({ length: this.quorum.n }, (_, i) => {
       const member = this.seated[i];
-      return member && commit(g1, member.secret);
+      return member && receivingKeyOf(member.secret);
     });
   }
 
   /** Creates an honest dealing of a seat. */
   makeDealing(seat: number, context = this.context): Uint8Array {
     const { t } = this.quorum;
-    return makeDealing({
+    const shared = new Map<bigint, G1Point>();
+    const dealing = makeDealing({
       context,
       dealer: seat,
       t,
       receivers: this.receivingKeys(),
       ...(this.incumbents && { constants: this.#scalarsOf(this.incumbents, seat) }),
       random: this.random,
+      onShared: (receiver, point) => void shared.set(this.memberAt(receiver).secret, point),
     });
+    this.#shared.set(dealing, shared);
+    return dealing;
   }
 
   #scalarsOf({ derived }: Incumbents, seat: number): { g1: bigint; ed25519: bigint } {
@@ -441,12 +453,8 @@ export class CeremonyMesh {
     const committed = dealers.map((seat) => decodeCommitments(this.dealingOf(seat)) as Commitments);
     const keys = deriveGroupKeys(this.kind, dealers, committed, this.quorum.n);
     const shares = new Map<number, SharePair>();
-    this.seated.forEach((member, i) => {
-      const received = dealers.map((dealer) => {
-        const judged = judgeDealing(this.context, dealer, this.dealingOf(dealer), i + 1, member.secret);
-        if (judged.verdict !== "good") throw new Error(`dealing ${dealer} is ${judged.verdict} for ${i + 1}`);
-        return judged.shares;
-      });
+    this.seated.forEach((_, i) => {
+      const received = dealers.map((dealer) => this.#receive(dealer, i + 1));
       shares.set(i + 1, combineShares(this.kind, dealers, received));
     });
     const qualified = qualifiedHash(this.id, this.attempt, dealers);
@@ -456,6 +464,18 @@ export class CeremonyMesh {
       edKey: hexlify(keys.ed25519),
     };
     return { keys, outcome, outcomeHash: outcomeHash(qualified, keys), qualified, shares };
+  }
+
+  /** Returns the shares of `seat` in a dealing, which is judged unless it is an unaltered one of `makeDealing`. */
+  #receive(dealer: number, seat: number): SharePair {
+    const [dealing, { secret }] = [this.dealingOf(dealer), this.memberAt(seat)];
+    const shared = this.#shared.get(present(this.dealings.get(dealer), "dealing"))?.get(secret);
+    if (shared !== undefined) {
+      return unsealShares(this.context, dealer, seat, shared, present(dealing.sealedShares[seat - 1], "share"));
+    }
+    const judged = judgeDealing(this.context, dealer, dealing, seat, secret);
+    if (judged.verdict !== "good") throw new Error(`dealing ${dealer} is ${judged.verdict} for ${seat}`);
+    return judged.shares;
   }
 
   async acknowledge(seats: readonly number[], hash: Uint8Array): Promise<void> {
@@ -485,7 +505,7 @@ export class CeremonyMesh {
       seat,
       signature: blstBls.sign(present(derived.shares.get(seat), `share of ${seat}`).g1, digest),
     }));
-    return g2StructOf(combinePartials(partials));
+    return g2StructOf(combinePartials(partials, blstBls));
   }
 
   async stakeOf(member: Member): Promise<bigint> {
