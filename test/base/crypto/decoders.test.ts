@@ -25,7 +25,7 @@ import { CONTEXT, makeDealings, makeReceivers, seeded } from "./ceremony-fixture
 import { bls12_381 } from "@noble/curves/bls12-381.js";
 import { IS_LONG_RUN } from "../../long-run.js";
 
-const RUNS = IS_LONG_RUN ? 10_000 : 2_000;
+const RUNS = IS_LONG_RUN ? 10_000 : 1_000;
 
 /** Random bytes of approximately the right length, and valid bytes with a few changes. */
 function hostile(good: Uint8Array): fc.Arbitrary<Uint8Array> {
@@ -112,7 +112,7 @@ describe("decoders", () => {
         fc.property(bytes, (input) => {
           expect(answers(blstG1, input)).to.deep.equal(answers(undefined, input));
         }),
-        { numRuns: 2_000 },
+        { numRuns: IS_LONG_RUN ? 2_000 : 500 },
       );
     } finally {
       useNativeG1(blstG1);

@@ -19,6 +19,7 @@ import {
   MAXIMUM_MESSAGE,
   type Transport,
 } from "../../../../src/base/crypto/ecdsa/types.js";
+import { IS_LONG_RUN } from "../../../long-run.js";
 import {
   alterations,
   complainsFalsely,
@@ -193,7 +194,9 @@ for (const curve of BOTH_CURVES) {
       });
     });
 
-    for (const step of [...SHARING_STEPS, "dealNonce", "sign", ...BLAME_STEPS] as const) {
+    // The handling of answers does not depend on the curve.
+    const steps: readonly Step[] = [...SHARING_STEPS, "dealNonce", "sign", ...BLAME_STEPS];
+    for (const step of IS_LONG_RUN || curve === "p256" ? steps : []) {
       describe(`the answer to ${step}`, () => {
         const isBlame = BLAME_STEPS.includes(step);
         /** An answer of an earlier run. */

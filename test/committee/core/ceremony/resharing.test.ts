@@ -7,6 +7,7 @@ import { CeremonyError } from "../../../../src/committee/core/ceremony/errors.js
 import type { HeldShares } from "../../../../src/committee/core/ceremony/state.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
+import { IS_LONG_RUN } from "../../../long-run.js";
 import { World, type Behaviour, type WorldSetup } from "./world.js";
 
 /** A committee with its shares after a ceremony. */
@@ -70,12 +71,14 @@ function expectSameKeys(after: InOffice, before: InOffice): void {
 }
 
 describe("resharing, simulated", () => {
-  it("keeps both group keys from 4 to 7 to 10 members and back, with restarts of members", () => {
+  it(`keeps both group keys from 4 to ${IS_LONG_RUN ? "7 to 10" : "7"} members and back, with restarts of members`, () => {
     let office = generate(4, "sizes");
     const first = office;
-    for (const [i, n] of [7, 10, 7, 4].entries()) {
+    const sizes = IS_LONG_RUN ? [7, 10, 7, 4] : [7, 4];
+    const firstAccounts = IS_LONG_RUN ? [10, 30, 50, 50] : [10, 10];
+    for (const [i, n] of sizes.entries()) {
       // Except for the last one, committees have no members in common with the previous one.
-      const firstAccount = [10, 30, 50, 50][i] as number;
+      const firstAccount = firstAccounts[i] as number;
       expect(firstAccount + n).to.be.at.most(LAST_ACCOUNT);
       const ceremony = BigInt(i + 2);
       const world = reshare(office, { n, behaviours: honest(n), firstAccount, ceremony, seed: `to ${n}`, crashes: 10 });
@@ -105,7 +108,7 @@ describe("resharing, simulated", () => {
         const named = [{ account: before.accounts[old], offence: "MissingDealing" }];
         expect(world.ledger.slashed).to.deep.equal(named);
       }),
-      { numRuns: 3 },
+      { numRuns: IS_LONG_RUN ? 3 : 1 },
     );
   });
 
