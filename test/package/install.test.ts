@@ -172,8 +172,10 @@ describe("the package", function () {
   it("contains the files in use, and the documents that messages refer to", () => {
     const folder = join(full, "node_modules", "swarmkeep");
     const files = readdirSync(folder, { recursive: true }).map(String);
+    // A checkout that is built after its tests has the types of their contracts, which the script `prepack` removes.
+    const packed = IS_LONG_RUN ? files : files.filter((name) => !name.startsWith("dist/typechain-types/"));
     // The only test in the package is that of the example project, which users copy.
-    expect(files.filter((name) => /harness|stand-?in(?!g)|\btest\b|\.t\.sol$/i.test(name))).to.have.members([
+    expect(packed.filter((name) => /harness|stand-?in(?!g)|\btest\b|\.t\.sol$/i.test(name))).to.have.members([
       "examples/hardhat/test",
       "examples/hardhat/test/Alarms.ts",
     ]);
