@@ -33,6 +33,7 @@ import {
   use,
 } from "./move-fixture.js";
 import { newest, release4 } from "./releases.js";
+import { saveTransactionTime } from "./savings.js";
 import { HOLDERS, POLICY, mapOf } from "./shard-map-fixture.js";
 
 const { ethers, networkHelpers } = connection;
@@ -84,6 +85,8 @@ for (const [release, deployer] of [
   [5, newest],
 ] as const) {
   describe(`contracts of release ${release} that a mesh has left`, () => {
+    saveTransactionTime();
+
     const used = async (): Promise<Mesh> => use(await openMesh(connection, 1n, { deploy: deployer(connection) }));
 
     it("give retired group keys, the root key and a former registrar no say at the new contracts", async () => {

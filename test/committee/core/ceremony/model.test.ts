@@ -10,6 +10,7 @@ import {
 } from "../../../contracts/ceremony-fixture.js";
 import { generationsOf, signaturesOf, startRekey } from "../../../contracts/generations-fixture.js";
 import { deployInOffice } from "../../../contracts/rotation-fixture.js";
+import { saveTransactionTime } from "../../../contracts/savings.js";
 import { START, count, has, moves, type Move, type Phase, type State, type World } from "./model.js";
 
 const N = 4;
@@ -187,6 +188,8 @@ describe("the complete state space of a ceremony of four", () => {
   });
 
   describe("the contract behaves like the model", () => {
+    saveTransactionTime();
+
     for (const seed of [3, 11, 29, 64]) {
       it(`on path ${seed}`, async () => {
         const mesh = await deployMesh(N);
