@@ -90,12 +90,19 @@ function describe({ name, signature }: ErrorDescription, args: Readonly<Record<s
 /**
  * @param data revert data in hex, if the node returned any
  * @param action the attempted action, for the message: "register the validator"
+ * @param more further details of the error
  */
-export function revertError(data: string | undefined, action: string, cause?: unknown): LedgerError {
+export function revertError(data: string | undefined, action: string, cause?: unknown, more?: object): LedgerError {
   const { reason, details } =
     data === undefined || data === "0x" ? { reason: "no reason given", details: {} } : decodeRevert(data);
   const advice = "error" in details && details["error"] === "InvalidSwarmSignature" ? UNSIGNED_ADVICE : undefined;
-  return new LedgerError("reverted", `the ledger refused to ${action}: ${reason}`, details, cause, advice);
+  return new LedgerError(
+    "reverted",
+    `the ledger refused to ${action}: ${reason}`,
+    { ...details, ...more },
+    cause,
+    advice,
+  );
 }
 
 function decodeRevert(data: string): { readonly reason: string; readonly details: Record<string, unknown> } {

@@ -139,7 +139,7 @@ export class TransactionSender {
    * Sends a call and resolves once it is mined. Its block need not be final yet.
    * @throws LedgerError `outcome-unknown` if it may have been mined or may still be; `paid-before` if an earlier command
    * made it long ago. After any other error a payment is not made: `reverted` if the contract refuses it (before
-   * sending, or in the block), `unsendable`, `spending-limit`, or errors of the endpoint
+   * sending, or in the block of the detail `receipt`), `unsendable`, `spending-limit`, or errors of the endpoint
    */
   async send(call: Call): Promise<Receipt> {
     const terms = [this.#endpoint.chainId, this.address, call.to, call.value, call.data];
@@ -452,9 +452,9 @@ export class TransactionSender {
     try {
       await this.#endpoint.send("eth_call", [call, hexNumber(receipt.blockNumber)]);
     } catch (error) {
-      return revertError(rpcError(error).data, action, error);
+      return revertError(rpcError(error).data, action, error, { receipt });
     }
-    return revertError(undefined, action);
+    return revertError(undefined, action, undefined, { receipt });
   }
 
   async #announceHeads(): Promise<void> {

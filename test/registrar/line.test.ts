@@ -47,6 +47,8 @@ describe("a factory line", () => {
   let session: RegistrarSession;
   /** Each handles the next request of its method, in place of the ledger. */
   const intercepted = new Map<string, (ask: Ask) => Promise<unknown>>();
+  /** While this is set, no later block becomes final. */
+  let lastFinal: unknown;
 
   const chain = (method: string, ...params: unknown[]) => mesh.on.provider.request({ method, params });
   const requestOf = (...serials: string[]): AddRequest => ({
@@ -89,6 +91,10 @@ describe("a factory line", () => {
       async request(call) {
         const handle = intercepted.get(call.method) ?? ((ask: Ask) => ask());
         intercepted.delete(call.method);
+        if (lastFinal !== undefined) {
+          const params = (call.params as unknown[] | undefined)?.map((one) => (one === "finalized" ? lastFinal : one));
+          return handle(() => chain(call.method, ...(params ?? [])));
+        }
         // Makes earlier blocks final.
         if (call.method === "eth_blockNumber") for (const _ of [1, 2]) await chain("evm_mine");
         return handle(() => mesh.on.provider.request(call));
@@ -248,6 +254,36 @@ describe("a factory line", () => {
     const { devices } = await send();
     expect(await indexesOf("R-0")).to.deep.equal([devices[0]!.index]);
   });
+
+  for (const fate of ["a reorganisation mines it", "the refusal becomes final"]) {
+    it(`keeps the batch of a reverted transaction until ${fate}`, async () => {
+      const send = () => once(session, idOf(fate), "add", requestOf(fate));
+      const snapshot = await chain("evm_snapshot");
+      lastFinal = await chain("eth_blockNumber");
+      intercepted.set("eth_estimateGas", async (ask) => {
+        const gas = await ask();
+        await takeIndexes();
+        // A second transaction is a fault, which must not wait for finality.
+        intercepted.set("eth_estimateGas", (next) => ((lastFinal = undefined), next()));
+        return gas;
+      });
+      try {
+        expect([await codeOf(send()), await codeOf(send())]).to.deep.equal(["batch-not-final", "batch-not-final"]);
+      } finally {
+        lastFinal = undefined;
+        intercepted.clear();
+      }
+      if (fate === "a reorganisation mines it") {
+        const block = await chain("eth_getBlockByNumber", "latest", true);
+        const { to, input: data } = (block as { transactions: [{ to: string; input: string }] }).transactions[0];
+        await chain("evm_revert", snapshot);
+        await mesh.registrar.sendTransaction({ to, data });
+        await takeIndexes();
+      }
+      const { devices } = await send();
+      expect(await indexesOf(fate)).to.deep.equal([devices[0]!.index]);
+    });
+  }
 
   it("does not let a repeated hold undo a later release, whether the first had its answer or not", async () => {
     const send = (device: string) => once(session, idOf(device), "hold", { devices: [device] });

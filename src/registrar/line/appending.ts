@@ -1,6 +1,6 @@
 /**
  * Puts the line's batches on the ledger. A batch that may have been sent is never renumbered or removed until the
- * ledger has decided about it, so no device is registered twice or without its folder.
+ * ledger has finally decided about it, so no device is registered twice or without its folder.
  */
 import { toHex0x } from "../../base/encoding/hex.js";
 import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
@@ -13,9 +13,12 @@ import { expectRoom } from "../../fleet/grants.js";
 import { type Inventory, openInventory } from "../../fleet/inventory/inventory.js";
 import { appendBatch } from "../../fleet/registrar.js";
 import { batchHash } from "../../ledger/fleet-hashes.js";
+import { finalNumber } from "../../ledger/nonce-use.js";
+import type { Receipt } from "../../ledger/sender.js";
 import { batchPath } from "../batches.js";
 import type { Connection } from "../connections.js";
 import type { RegistrarSession } from "../session.js";
+import { finalityBlocksOf } from "./mesh-facts.js";
 
 /** Errors after which no transaction for a batch can succeed any more. */
 const REFUSALS = ["base-moved", "reverted", "grant-used-up", "grant-cancelled"];
@@ -64,6 +67,8 @@ export async function appendNew(
     .sending(connection, (sender) => sender.send(call))
     .catch(async (error: unknown) => {
       if (!hasCode(error, "reverted")) throw error;
+      const receipt = error.details["receipt"] as Receipt | undefined;
+      if (receipt !== undefined) await expectFinal(connection, receipt.blockNumber, base);
       await discardBatch(batch);
       if (error.details["error"] === "BaseMoved") throw baseMoved(base);
       await expectRoom(ledger, (await fleets.fleetOf(registered.fleetId)).grantId, count);
@@ -72,7 +77,7 @@ export async function appendNew(
   failpoint("line.after-transaction");
   const facts = { ...batch.facts, registered };
   if (await isOnLedger(ledger, facts)) return { batch: await batch.save(facts), block: blockNumber };
-  const found = await keepIfRegistered(ledger, batch, true);
+  const found = await keepIfRegistered(connection, batch, true);
   if (found === undefined) throw baseMoved(base);
   return { batch: found, block: blockNumber };
 }
@@ -88,26 +93,46 @@ export async function settleBatch(turn: RegistrarSession, connection: Connection
   } catch (error) {
     if (!isRefusal(error)) throw error;
     const isTaken = hasCode(error, "base-moved") && Number(error.details["found"]) >= batch.facts.base;
-    await keepIfRegistered(ledger, batch, isTaken);
+    await keepIfRegistered(connection, batch, isTaken);
   }
 }
 
 /**
  * @param isTaken whether a node has reported a batch at these indexes. Another node behind the same address may not have
  *   that block yet, so the batch is removed only if the history shows another one in its place
- * @throws SwarmkeepError `batch-unseen`
+ * @throws SwarmkeepError `batch-unseen`, `batch-not-final`
  */
 async function keepIfRegistered(
-  ledger: MeshLedger,
+  connection: Connection,
   batch: BatchFolder,
   isTaken: boolean,
 ): Promise<BatchFolder | undefined> {
-  const { projection } = await readMeshState(ledger);
+  const { projection } = await readMeshState(connection.ledger);
   const registered = placeIn(projection, batch.facts);
   if (registered !== undefined) return batch.save({ ...batch.facts, registered });
-  if (isTaken && projection.batchOf(BigInt(batch.facts.base)) === undefined) throw unseen(batch.facts.base);
+  const { base } = batch.facts;
+  const other = projection.batchOf(BigInt(base));
+  if (other !== undefined) await expectFinal(connection, other.blockNumber, base);
+  else if (isTaken) throw unseen(base);
   await discardBatch(batch);
   return undefined;
+}
+
+/**
+ * Checks that the block that keeps a batch off the ledger is final, by the mesh's depth or by the chain's own rule.
+ * Until then a reorganisation may mine the batch's transaction, and another batch would register its devices twice.
+ * @throws SwarmkeepError `batch-not-final`
+ */
+async function expectFinal(connection: Connection, block: number, base: number): Promise<void> {
+  const [{ endpoint }, depth] = [connection.ledger, await finalityBlocksOf(connection)];
+  if (depth > 0 && block <= (await endpoint.newestBlock()) - depth) return;
+  if (block <= (await finalNumber(endpoint))) return;
+  throw new SwarmkeepError(`the ledger has refused the batch with the indexes from ${base} on, but not finally`, {
+    kind: "network",
+    code: "batch-not-final",
+    advice: "Repeat the request with the same idempotency key.",
+    details: { base, block },
+  });
 }
 
 /**
