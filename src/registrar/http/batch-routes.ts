@@ -87,7 +87,10 @@ const REGISTER = route({
     ),
     warnings: WARNINGS,
   }),
-  perform: (call) => write(call, "register", { ...call.body, batch: call.params.batch }),
+  async perform(call) {
+    expectNoSuccessorName(call.params.batch);
+    return write(call, "register", { ...call.body, batch: call.params.batch });
+  },
 });
 
 export const BATCH_ROUTES: readonly Route[] = [PROVISION, REGISTER];

@@ -20,7 +20,10 @@ import type { Way } from "./way.js";
 
 export const successorName = ({ device }: Predecessor): string => `replaces-${device.index}`;
 
-/** Keeps a batch from taking a successor's name, which would block that replacement. @throws SwarmkeepError `bad-name` */
+/**
+ * Keeps other operations from creating or registering a successor's batch, which would block that replacement.
+ * @throws SwarmkeepError `bad-name`
+ */
 export function expectNoSuccessorName(name: string): void {
   // Some file systems ignore case.
   if (!/^replaces-\d+$/i.test(name)) return;

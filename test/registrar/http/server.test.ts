@@ -151,6 +151,7 @@ describe("the registrar's API", () => {
       ["413 body-too-large", HOLD, "", { "content-length": String(LIMITS.bodyBytes + 1) }],
       ["415 wrong-media-type", HOLD, { devices: ["1"] }, { "content-type": "text/plain" }],
       ["422 bad-name", "POST /v1/batches", { ...batch, batch: "replaces-7" }],
+      ["422 bad-name", "POST /v1/batches/replaces-7/register", {}],
       ["422 bad-scope", "POST /v1/batches", { ...batch, scope: "geo:a" }],
       ["431 header-too-large", LIST, undefined, { cookie: "c".repeat(LIMITS.headerBytes) }],
     ];
