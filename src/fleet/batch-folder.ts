@@ -73,6 +73,8 @@ export interface BatchFacts {
   readonly hasFactoryKeys?: true;
   /** The fleet for which the operation `add` has made the batch. That operation registers or removes it by itself. */
   readonly lineFleet?: number;
+  /** The newest block when the ledger first refused such a batch. The batch is removed once that block is final. */
+  readonly refusedAt?: number;
   /** Identifies the request with an idempotency key that has provisioned the batch. */
   readonly mark?: string;
   /** The index of the device that this batch's only device replaces. */
@@ -309,6 +311,7 @@ const FACTS = v.looseObject({
   deliveries: v.integer(MAXIMUM_BATCH),
   hasFactoryKeys: v.exactOptional(v.literal(true)),
   lineFleet: v.exactOptional(v.count),
+  refusedAt: v.exactOptional(v.count),
   mark: v.exactOptional(v.string()),
   replaces: v.exactOptional(v.integer(2 ** 40)),
   registered: v.optional(v.object({ fleetId: v.safeInteger, batch: v.safeInteger })),

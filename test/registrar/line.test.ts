@@ -285,6 +285,32 @@ describe("a factory line", () => {
     });
   }
 
+  it("keeps a batch that the ledger refuses without a rival until that block is final", async () => {
+    const send = () => once(session, idOf("refused"), "add", requestOf("refused"));
+    const refuse = () => Promise.reject(Object.assign(new Error("execution reverted"), { code: 3, data: "0x" }));
+    const open = async () => (await openInventory(session.folder)).batches.filter(({ facts }) => !facts.registered);
+    lastFinal = await chain("eth_blockNumber");
+    try {
+      interrupt(() => chain("evm_mine"));
+      expect(await codeOf(send())).to.equal("outcome-unknown");
+      intercepted.set("eth_estimateGas", () => {
+        // A second transaction is a fault, which must not wait for finality.
+        intercepted.set("eth_estimateGas", (next) => ((lastFinal = undefined), next()));
+        return refuse();
+      });
+      expect(await codeOf(send())).to.equal("batch-not-final");
+    } finally {
+      lastFinal = undefined;
+      intercepted.clear();
+    }
+    const [kept] = await open();
+    expect(kept?.facts.lineFleet).to.equal(fleet);
+    intercepted.set("eth_estimateGas", refuse);
+    const { devices } = await send();
+    expect((await openInventory(session.folder)).batches.map(({ name }) => name)).not.to.include(kept?.name);
+    expect(await indexesOf("refused")).to.deep.equal([devices[0]!.index]);
+  });
+
   it("does not let a repeated hold undo a later release, whether the first had its answer or not", async () => {
     const send = (device: string) => once(session, idOf(device), "hold", { devices: [device] });
     const first = await send("A-4");

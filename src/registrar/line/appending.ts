@@ -114,8 +114,17 @@ async function keepIfRegistered(
   const other = projection.batchOf(BigInt(base));
   if (other !== undefined) await expectFinal(connection, other.blockNumber, base);
   else if (isTaken) throw unseen(base);
+  else await expectFinal(connection, await firstRefusal(connection.ledger, batch), base);
   await discardBatch(batch);
   return undefined;
+}
+
+/** Returns a block that has the reason for the batch's refusal, such as a cancelled grant. Later calls return the same. */
+async function firstRefusal({ endpoint }: MeshLedger, batch: BatchFolder): Promise<number> {
+  if (batch.facts.refusedAt !== undefined) return batch.facts.refusedAt;
+  const refusedAt = await endpoint.newestBlock();
+  await batch.save({ ...batch.facts, refusedAt });
+  return refusedAt;
 }
 
 /**
