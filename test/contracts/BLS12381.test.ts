@@ -7,7 +7,6 @@ import { network } from "hardhat";
 
 import type { BLS12381Harness, BLS12381ReduceHarness } from "../../typechain-types/index.js";
 import { revertName } from "../errors.js";
-import { IS_LONG_RUN } from "../long-run.js";
 import { readVector, readVectors, withVectors } from "../vectors.js";
 
 // The independent implementation is @noble/curves; the published vectors are those of the IETF and of Ethereum.
@@ -27,11 +26,6 @@ const WORD = 1n << 256n;
 const VERIFY_GAS_CEILING = 157_000n;
 /** Maximum cost of a call in addition to its precompile. */
 const CALL_OVERHEAD = 1_000n;
-
-/** Returns the number of random inputs: `long`, or a fifth of it in the short form. */
-function runs(long: number): number {
-  return IS_LONG_RUN ? long : long / 5;
-}
 
 function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text);
@@ -144,7 +138,7 @@ describe("BLS12381", () => {
             expect(await harness.verify(holder, message, dst, g2(made.negate()))).to.equal(false);
           },
         ),
-        { numRuns: runs(20) },
+        { numRuns: 20 },
       );
     });
 
@@ -204,7 +198,7 @@ describe("BLS12381", () => {
 
     it("never reports a valid signature as invalid because of too little gas", async () => {
       const outcomes = new Set<string>();
-      for (let gasLimit = 60_000n; gasLimit < 260_000n; gasLimit += IS_LONG_RUN ? 250n : 1_250n) {
+      for (let gasLimit = 60_000n; gasLimit < 260_000n; gasLimit += 250n) {
         try {
           const valid = await harness.verify(g1(publicKey), digest, DST, g2(signature), { gasLimit });
           outcomes.add(String(valid));
@@ -237,7 +231,7 @@ describe("BLS12381", () => {
             expectPoint(await harness.hashToG2(message, dst), g2(bls.hash(message, dst) as G2));
           },
         ),
-        { numRuns: runs(40) },
+        { numRuns: 40 },
       );
     });
 
@@ -286,9 +280,7 @@ describe("BLS12381", () => {
     });
 
     it("is correct for any integer of 512 bits", async () => {
-      await fc.assert(fc.asyncProperty(fc.bigInt({ min: 0n, max: WORD * WORD - 1n }), expectReduced), {
-        numRuns: runs(300),
-      });
+      await fc.assert(fc.asyncProperty(fc.bigInt({ min: 0n, max: WORD * WORD - 1n }), expectReduced), { numRuns: 300 });
     });
 
     it("is correct for any multiple of p, and for the numbers next to it", async () => {
@@ -296,7 +288,7 @@ describe("BLS12381", () => {
         fc.asyncProperty(fc.bigInt({ min: 1n, max: (WORD * WORD) / P - 1n }), async (quotient) => {
           for (const offset of [-1n, 0n, 1n]) await expectReduced(quotient * P + offset);
         }),
-        { numRuns: runs(100) },
+        { numRuns: 100 },
       );
     });
   });
@@ -316,7 +308,7 @@ describe("BLS12381", () => {
           expect(await harness.equal(g1(p), g1(p))).to.equal(true);
           expect(await harness.equal(g1(p), g1(p.negate()))).to.equal(false);
         }),
-        { numRuns: runs(20) },
+        { numRuns: 20 },
       );
       expectPoint(await harness.negate(G1_INFINITY), G1_INFINITY);
       expectPoint(await harness.add(g1(publicKey), G1_INFINITY), g1(publicKey));
@@ -343,7 +335,7 @@ describe("BLS12381", () => {
             expectPoint(actual, g1(expected === 0n ? G1.ZERO : G1.BASE.multiply(expected)));
           },
         ),
-        { numRuns: runs(15) },
+        { numRuns: 15 },
       );
     });
 
@@ -415,7 +407,7 @@ describe("BLS12381", () => {
           tampered[bit >> 3]! ^= 0x80 >> (bit & 7);
           expect(await harness.matchesCompressed(g1(point), tampered)).to.equal(false);
         }),
-        { numRuns: runs(40) },
+        { numRuns: 40 },
       );
     });
 

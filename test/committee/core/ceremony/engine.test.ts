@@ -12,11 +12,7 @@ import { decodeState, encodeState } from "../../../../src/committee/core/ceremon
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
 import { seeded } from "../../../base/crypto/ceremony-fixture.js";
-import { IS_LONG_RUN } from "../../../long-run.js";
 import { accountOf, World, type Behaviour, type WorldSetup } from "./world.js";
-
-/** Random runs for each kind of dishonest member. */
-const RUNS = IS_LONG_RUN ? 2 : 1;
 
 function behaviours(n: number, changed: Readonly<Record<number, Behaviour>> = {}): Behaviour[] {
   return Array.from({ length: n }, (_, i) => changed[i] ?? "honest");
@@ -77,7 +73,7 @@ describe("key ceremony, simulated", () => {
           expect(world.ledger.attempt).to.equal(1);
           expect(world.ledger.slashed).to.deep.equal([]);
         }),
-        { numRuns: (n === 4 ? 3 : 1) * RUNS },
+        { numRuns: n === 4 ? 6 : 2 },
       );
     });
   }
@@ -115,7 +111,7 @@ describe("key ceremony, simulated", () => {
           expect(world.ledger.attempt).to.equal(1);
           expectWorkingKeys(world, 4);
         }),
-        { numRuns: RUNS },
+        { numRuns: 2 },
       );
     });
   }
