@@ -5,7 +5,6 @@ import { expect } from "chai";
 import { loadWasmKeccak } from "../../../src/base/runtime/wasm-keccak.js";
 import { drawMembers, permutation } from "../../../src/committee/core/sortition.js";
 import { hypergeometric } from "../../../src/committee/core/committee-odds.js";
-import { IS_LONG_RUN } from "../../long-run.js";
 
 const DRAWS = 100_000;
 /**
@@ -26,13 +25,13 @@ function criticalChiSquare(degrees: number): number {
 }
 
 /** Returns whether observed counts match exact probabilities. Cells with an expected count below 5 are combined. */
-function fits(counts: ReadonlyMap<string, number>, probabilities: ReadonlyMap<string, number>, draws = DRAWS): boolean {
+function fits(counts: ReadonlyMap<string, number>, probabilities: ReadonlyMap<string, number>): boolean {
   let statistic = 0;
   let cells = 0;
   let [restExpected, restSeen] = [0, 0];
   let accounted = 0;
   for (const [outcome, probability] of probabilities) {
-    const expected = probability * draws;
+    const expected = probability * DRAWS;
     const seen = counts.get(outcome) ?? 0;
     accounted += seen;
     if (expected < 5) {
@@ -43,7 +42,7 @@ function fits(counts: ReadonlyMap<string, number>, probabilities: ReadonlyMap<st
     statistic += (seen - expected) ** 2 / expected;
     cells++;
   }
-  expect(accounted, "an outcome that cannot be").to.equal(draws);
+  expect(accounted, "an outcome that cannot be").to.equal(DRAWS);
   if (restExpected > 0) {
     statistic += (restSeen - restExpected) ** 2 / restExpected;
     cells++;
@@ -105,25 +104,24 @@ describe("sortition", () => {
     });
   });
 
-  const [committees, excessPercent] = IS_LONG_RUN ? [DRAWS, 2] : [20_000, 5];
-  describe(`the seats of 8 of 16 equal candidates in ${committees.toLocaleString("en-US")} committees of 7`, () => {
+  describe("the seats of 8 of 16 equal candidates in 100,000 committees of 7", () => {
     const exact = new Map<string, number>();
     for (let seats = 0; seats <= 7; seats++) exact.set(String(seats), hypergeometric(16, 8, 7, seats));
 
     function* outcomes(weight: number): Generator<string> {
       const weights = Array.from({ length: 16 }, (_, leaf) => (leaf < 8 ? weight : 10_000));
-      for (let i = 0; i < committees; i++) {
+      for (let i = 0; i < DRAWS; i++) {
         const members = drawMembers(weights, beaconOf("seats", i), 0, 7);
         yield String(members.filter((leaf) => leaf < 8).length);
       }
     }
 
     it("have the exact distribution (chi-square)", () => {
-      expect(fits(count(outcomes(10_000)), exact, committees)).to.equal(true);
+      expect(fits(count(outcomes(10_000)), exact)).to.equal(true);
     });
 
-    it(`are distinguished from those of a draw with weights that are ${excessPercent}% too high`, () => {
-      expect(fits(count(outcomes(10_000 + 100 * excessPercent)), exact, committees)).to.equal(false);
+    it("are distinguished from those of a draw with weights that are 2% too high", () => {
+      expect(fits(count(outcomes(10_200)), exact)).to.equal(false);
     });
   });
 
