@@ -75,8 +75,8 @@ const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: s
 ];
 /** The last two add the remaining events. */
 const FIXED_SEEDS = [...REGRESSIONS.map(([seed]) => seed), 346, 84];
-/** Those of a short run have every kind of key, a transit key, a repair, a deletion, a crash and a restore. */
-const RUN_SEEDS = IS_LONG_RUN ? FIXED_SEEDS : [15, 3, 22032, 84];
+/** A short run takes every other one. */
+const RUN_SEEDS = FIXED_SEEDS.filter((_, i) => IS_LONG_RUN || i % 2 === 0);
 const FIXED_LENGTH = 10;
 
 /** @param text such as `7,100-199` */
