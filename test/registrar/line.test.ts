@@ -289,8 +289,8 @@ describe("a factory line", () => {
     const send = () => once(session, idOf("refused"), "add", requestOf("refused"));
     const refuse = () => Promise.reject(Object.assign(new Error("execution reverted"), { code: 3, data: "0x" }));
     const open = async () => (await openInventory(session.folder)).batches.filter(({ facts }) => !facts.registered);
-    lastFinal = await chain("eth_blockNumber");
-    try {
+    async function sendAndRefuse(): Promise<void> {
+      lastFinal = await chain("eth_blockNumber");
       interrupt(() => chain("evm_mine"));
       expect(await codeOf(send())).to.equal("outcome-unknown");
       intercepted.set("eth_estimateGas", () => {
@@ -299,6 +299,11 @@ describe("a factory line", () => {
         return refuse();
       });
       expect(await codeOf(send())).to.equal("batch-not-final");
+    }
+    try {
+      await sendAndRefuse();
+      // The first refusal's block is final now, but says nothing about the transaction that is sent after it.
+      await sendAndRefuse();
     } finally {
       lastFinal = undefined;
       intercepted.clear();

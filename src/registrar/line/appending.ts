@@ -91,6 +91,11 @@ export async function settleBatch(turn: RegistrarSession, connection: Connection
   try {
     await turn.sending(connection, (sender) => appendBatch(ledger, sender, batch, batch.facts.lineFleet as number));
   } catch (error) {
+    // An earlier refusal says nothing about a transaction that may have been sent now.
+    if (!isRefusal(error) || (hasCode(error, "reverted") && "receipt" in error.details)) {
+      const { refusedAt, ...facts } = batch.facts;
+      if (refusedAt !== undefined) batch = await batch.save(facts);
+    }
     if (!isRefusal(error)) throw error;
     const isTaken = hasCode(error, "base-moved") && Number(error.details["found"]) >= batch.facts.base;
     await keepIfRegistered(connection, batch, isTaken);
