@@ -3,7 +3,7 @@
  * records and the other members. This file only reports; `SigningStatus` decides whether signing is allowed.
  */
 import { HaltCheck } from "../../../ledger/halt-check.js";
-import { type TickParameters, lastKnownTick } from "../../../ledger/ticks.js";
+import { tickAt } from "../../../ledger/ticks.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import {
@@ -242,7 +242,7 @@ export class MemberWatch {
     // A member that joins between two heads may lack the last one.
     const isValid = newest === undefined || newest.expires > seconds(clock);
     const signed = Math.max(newest?.number ?? 0, isValid ? (this.#roll?.headNumber ?? 0) : 0);
-    const isDue = !isValid || signed < this.#scheduledHead();
+    const isDue = !isValid || signed < this.#scheduledHead((status.finalised?.timestamp ?? 0) - 1);
     const headless = this.#arrears.heads.age(signed, isExpected && isDue ? signed + 1 : 0, elapsed());
     const withoutCrl = this.#timeWithExpiredCrl(isExpected && isValid);
     const uncalled = this.#arrears.calls.age(calls(), isExpected ? calls() + 1 : 0, elapsed());
@@ -258,7 +258,7 @@ export class MemberWatch {
         `the ledger has produced no block for ${quiet} s, so no revocation head can be signed`,
       );
     }
-    if (headless > MILLISECONDS.head) {
+    if (headless > MILLISECONDS.head || signed < this.#headDueByClock()) {
       const problem = isValid ? "should have been replaced" : "has expired";
       return conditionOf("head", `revocation head ${signed} ${problem}, and no later one is signed`);
     }
@@ -273,20 +273,25 @@ export class MemberWatch {
     return this.#arrears.crls.age(0, isExpected && isExpired ? 1 : 0, elapsed());
   }
 
-  /** Returns the number of the last scheduled head that the final blocks allow. */
-  #scheduledHead(): number {
+  /**
+   * Returns the number of the last scheduled head that is overdue by the clock, on a consortium's ledger, whose blocks
+   * are final at once. A block has the time of the votes for its parent, so the blocks of a ledger that stutters trail
+   * the clock, and do not show that a head is late.
+   */
+  #headDueByClock(): number {
+    const { status, clock } = this.#options;
+    if (status.nodes === undefined || this.#roll === undefined) return 0;
+    const grace = Math.min(MILLISECONDS.head / 1_000, Number(status.projection.genesis?.parameters.headSeconds ?? 0));
+    return this.#scheduledHead(seconds(clock) - this.#roll.lead - grace - 1);
+  }
+
+  /** Returns the number of the last head that is scheduled at or before a time; 0 if there is no head to tell by. */
+  #scheduledHead(time: number): number {
     const { status, head } = this.#options;
     const [newest, parameters] = [head(), status.projection.genesis?.parameters];
-    if (newest === undefined || parameters === undefined || status.finalised === undefined) return 0;
+    if (newest === undefined || parameters === undefined) return 0;
     const [tickSeconds, headSeconds] = [Number(parameters.tickSeconds), Number(parameters.headSeconds)];
-    const start = newest.issued - newest.number * tickSeconds;
-    const ticks: TickParameters = {
-      start,
-      tickSeconds,
-      headSeconds,
-      headLifetimeSeconds: newest.expires - newest.issued,
-    };
-    const tick = lastKnownTick(ticks, status.finalised);
+    const tick = Math.max(0, tickAt({ start: newest.issued - newest.number * tickSeconds, tickSeconds }, time));
     return tick - (tick % (headSeconds / tickSeconds));
   }
 }

@@ -27,6 +27,8 @@ export interface Roll {
   readonly shortage: string | undefined;
   /** Seconds by which this clock is ahead, if it differs too much from those of a majority; negative if it is behind. */
   readonly clockAhead: number | undefined;
+  /** Seconds by which this clock is ahead of those of more than f members, also within the tolerance; never negative. */
+  readonly lead: number;
   /** Whether even the fastest answer took more than `SLOW_SECONDS`. */
   readonly isSlow: boolean;
   /** The highest block number and head number that more than f members have reached; 0 if too few respond. */
@@ -62,6 +64,7 @@ export async function callRoll({ peers, quorum: { t, f }, clock, signal }: RollC
         ? undefined
         : `a signature needs ${t} members, but ${missing.join(", ") || "too many seats are empty"}`,
     clockAhead: differing.length > Math.max(f, (all.length + 1) / 2) ? reached(differing) : undefined,
+    lead: Math.max(0, reached(all.map(({ ahead }) => ahead))),
     isSlow: all.length > f && all.every(({ took }) => took > SLOW_SECONDS),
     finalisedBlock: reached(all.map(({ finalisedBlock }) => finalisedBlock)),
     headNumber: reached(all.map(({ headNumber }) => headNumber)),

@@ -16,6 +16,7 @@ type Fault =
   | "proofs"
   | "hung"
   | "clock"
+  | "early"
   | "restored"
   | "lag"
   | "trailing"
@@ -38,7 +39,7 @@ function committee() {
   const members = SEATS.map((seat) => {
     const has = (fault: Fault): boolean => state.faults[seat] === fault;
     const clock = {
-      now: () => time.now() + (has("clock") ? 90_000 : 0),
+      now: () => time.now() + (has("clock") ? 90_000 : has("early") ? 45_000 : 0),
       steady: () => time.now(),
       sleep: time.sleep.bind(time),
     };
@@ -170,6 +171,16 @@ describe("the state of a member", () => {
       status.nodes = count;
       expect(watch.look().state).to.equal("signs");
     }
+  });
+
+  it("is head while a consortium's blocks come, but trail the clock by more than a head's interval", async () => {
+    const { after, members } = committee();
+    expect(await after(all("trailing")), "another chain may take long to finalise").to.deep.equal(WELL);
+    for (const { status } of members) status.nodes = { total: 4, needed: 3, voting: 4, isHalted: false, missing: [] };
+    expect(await after(all("trailing"))).to.deep.equal(["head head head head", false]);
+    expect(await after({})).to.deep.equal(WELL);
+    expect(await after({ 1: "early" }), "a tolerated skew makes no head late").to.deep.equal(WELL);
+    expect(await after({ 1: "early", 2: "early" })).to.deep.equal(WELL);
   });
 
   it("blames no dependency for the time in which the process did not run", async () => {
