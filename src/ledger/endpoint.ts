@@ -10,6 +10,7 @@ import { AnswerTooLarge, RequestTimeout } from "../base/net/http-request.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 import { JsonPoster } from "../base/net/json-poster.js";
 import { BlockRanges } from "./block-ranges.js";
+import { ACCEPTS_GZIP, unpackedBody } from "./content-coding.js";
 import { LedgerError, accessDenied } from "./errors.js";
 import { LAG_BLOCKS, blockAskedFor, historyMissing, reportsPruning } from "./pruning.js";
 import { JsonRpcSocket } from "./socket.js";
@@ -33,7 +34,12 @@ export interface HeadSubscription {
 const DEFAULT_TIMEOUT_MS = 15_000;
 /** Timeout for a request sent over the subscription's WebSocket, after which the request is retried over HTTP. */
 const SHARED_TIMEOUT_MS = 5_000;
-/** The response size limit fits all events of a block of 250 million gas, at 8 gas and two hex digits per byte. */
+/** Above this size, an answer is worth a request over HTTP, since nodes compress nothing on a WebSocket. */
+const BULKY_BYTES = 8_192;
+/**
+ * The size limit of a response, packed or unpacked, fits all events of a block of 250 million gas, at 8 gas and two hex
+ * digits per byte.
+ */
 const MAXIMUM_ANSWER_BYTES = 64 * 1024 * 1024;
 /** Block and transaction numbers, and gas: up to 2^52. */
 const COUNT = /^0x[0-9a-f]{1,13}$/i;
@@ -121,6 +127,8 @@ class NodeEndpoint {
    * subscription.
    */
   #isShared: boolean;
+  /** Methods whose last answer was bulky. They avoid the subscription's WebSocket. */
+  readonly #bulky = new Set<string>();
   #chainChecked: Promise<void> | undefined;
   #closed = false;
 
@@ -133,7 +141,8 @@ class NodeEndpoint {
       );
     }
     const { url, authorization } = withoutCredentials(options.url);
-    if (!scheme.startsWith("ws")) this.#poster = new JsonPoster(url, authorization, MAXIMUM_ANSWER_BYTES);
+    const headers = { ...authorization, ...ACCEPTS_GZIP };
+    if (!scheme.startsWith("ws")) this.#poster = new JsonPoster(url, headers, MAXIMUM_ANSWER_BYTES);
     this.#webSocketUrl = scheme.startsWith("ws") ? options.url : options.webSocketUrl;
     this.#isShared = this.#poster !== undefined && isSameServer(url, this.#webSocketUrl);
     this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
@@ -278,7 +287,7 @@ class NodeEndpoint {
       return this.#onSocket(await this.#openSocket(this.#webSocketUrl as string), method, params);
     }
     // Send transactions only over HTTP. A retry after a WebSocket failure would be rejected as already known.
-    if (shared !== undefined && !isApart && method !== "eth_sendRawTransaction") {
+    if (shared !== undefined && !isApart && !this.#bulky.has(method) && method !== "eth_sendRawTransaction") {
       try {
         return await this.#onSocket(shared, method, params, Math.min(SHARED_TIMEOUT_MS, this.#timeoutMs));
       } catch (error) {
@@ -339,15 +348,20 @@ class NodeEndpoint {
     timeoutMs = this.#timeoutMs,
   ): Promise<unknown> {
     try {
-      return await socket.request(method, params, timeoutMs);
+      return await socket.request(method, params, timeoutMs, (size) => this.#noteSize(method, size));
     } catch (error) {
       if (error instanceof LedgerError && error.code === "timeout") socket.abandon();
       throw error;
     }
   }
 
-  async #post(poster: JsonPoster, body: unknown, method: string): Promise<unknown> {
-    const answer = await poster.post(body, this.#timeoutMs).catch((cause: unknown) => {
+  #noteSize(method: string, size: number): void {
+    if (size > BULKY_BYTES) this.#bulky.add(method);
+    else this.#bulky.delete(method);
+  }
+
+  async #post(poster: JsonPoster, request: unknown, method: string): Promise<unknown> {
+    const answer = await poster.post(request, this.#timeoutMs).catch((cause: unknown) => {
       if (cause instanceof AnswerTooLarge) {
         throw new LedgerError(
           "too-large",
@@ -363,10 +377,17 @@ class NodeEndpoint {
     });
     const { status, headers } = answer;
     if (status === 429) throw this.#rateLimited(headers["retry-after"]);
+    const isDenied = status === 401 || status === 403;
+    let body: Buffer;
+    try {
+      body = unpackedBody(answer, MAXIMUM_ANSWER_BYTES, this.label);
+    } catch (error) {
+      throw isDenied ? accessDenied(this.label, status) : error;
+    }
     // Some providers refuse one method with this status and a JSON-RPC error, which says more.
-    if ((status === 401 || status === 403) && v.tryJson(RPC_REFUSAL, answer.body) === undefined)
-      throw accessDenied(this.label, status);
-    return v.readJson(v.unknown(), answer.body, () => this.#notJsonRpc(`HTTP ${status}`));
+    if (isDenied && v.tryJson(RPC_REFUSAL, body) === undefined) throw accessDenied(this.label, status);
+    if (!Array.isArray(request)) this.#noteSize(method, body.length);
+    return v.readJson(v.unknown(), body, () => this.#notJsonRpc(`HTTP ${status}`));
   }
 
   /** @throws LedgerError unless `answer` is a JSON-RPC object with a result. */

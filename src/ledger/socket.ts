@@ -11,7 +11,7 @@ import { outgoingAgent } from "../base/net/outgoing-agent.js";
 import { USER_AGENT } from "../base/net/user-agent.js";
 
 interface Pending {
-  readonly resolve: (answer: unknown) => void;
+  readonly resolve: (answer: unknown, size: number) => void;
   readonly reject: (error: LedgerError) => void;
 }
 
@@ -20,6 +20,10 @@ const MAXIMUM_MESSAGE_BYTES = 64 * 1024 * 1024;
 
 /** Time limit for the closing handshake: an unreachable peer must not delay the process. */
 const CLOSING_MS = 1_000;
+
+function noWebSocket(label: string, details = {}): LedgerError {
+  return new LedgerError("refused", `no WebSocket answers at ${label}`, details);
+}
 
 export class JsonRpcSocket {
   /** Name of the other side in messages; the address itself may contain credentials. */
@@ -42,7 +46,7 @@ export class JsonRpcSocket {
     socket.addEventListener("close", () => this.#end());
   }
 
-  /** @throws LedgerError `refused`, `access-denied` or `timeout`. */
+  /** @throws LedgerError `refused`, `access-denied` or `timeout`; with the detail `status` if HTTP has answered */
   static open(url: string, label: string, timeoutMs: number): Promise<JsonRpcSocket> {
     return new Promise((resolve, reject) => {
       const agent = outgoingAgent(new URL(url).protocol, { stopDialling: AbortSignal.timeout(timeoutMs + 1) });
@@ -61,19 +65,28 @@ export class JsonRpcSocket {
         resolve(new JsonRpcSocket(label, socket));
       });
       socket.once("unexpected-response", (_, { statusCode: status }) => {
-        if (status === 401 || status === 403) reject(accessDenied(label, status));
+        const isDenied = status === 401 || status === 403;
+        reject(isDenied ? accessDenied(label, status) : noWebSocket(label, { status }));
         socket.terminate();
       });
       // This listener also fires for errors after the connection has opened; the socket then closes.
       socket.addEventListener("error", () => {
         clearTimeout(timer);
-        reject(new LedgerError("refused", `no WebSocket answers at ${label}`));
+        reject(noWebSocket(label));
       });
     });
   }
 
-  /** Sends a request and resolves with the complete JSON-RPC answer, error or result. */
-  request(method: string, params: readonly unknown[], timeoutMs: number): Promise<unknown> {
+  /**
+   * Sends a request and resolves with the complete JSON-RPC answer, error or result.
+   * @param onSize receives the length of the answer's text
+   */
+  request(
+    method: string,
+    params: readonly unknown[],
+    timeoutMs: number,
+    onSize?: (size: number) => void,
+  ): Promise<unknown> {
     const id = this.#nextId++;
     return new Promise((resolve, reject) => {
       const expire = (): void => {
@@ -85,8 +98,9 @@ export class JsonRpcSocket {
       // arrived is read.
       const timer = setTimeout(() => setImmediate(expire), timeoutMs);
       this.#pending.set(id, {
-        resolve: (answer) => {
+        resolve: (answer, size) => {
           clearTimeout(timer);
+          onSize?.(size);
           resolve(answer);
         },
         reject: (error) => {
@@ -134,7 +148,7 @@ export class JsonRpcSocket {
     if (typeof id === "number") {
       const pending = this.#pending.get(id);
       this.#pending.delete(id);
-      pending?.resolve(message);
+      pending?.resolve(message, data.length);
     } else if (method === "eth_subscription" && isJsonObject(params)) {
       const { subscription, result } = params;
       if (typeof subscription === "string") this.#listeners.get(subscription)?.(result);
