@@ -3,10 +3,11 @@
  * the consumer stores. Temporary errors are retried and reported in `health`; a change of finalised history ends the
  * follower.
  */
-import { pause } from "../base/runtime/clock.js";
+import { type Clock, pause, steadySeconds, systemClock } from "../base/runtime/clock.js";
 import { backoff } from "../base/runtime/retry.js";
 import { BlockRanges, type Part } from "./block-ranges.js";
 import { LedgerError, isTransientLedgerError } from "./errors.js";
+import { FinalityPace } from "./finality-pace.js";
 import { HeaderLinks } from "./header-links.js";
 import { HeadSignal } from "./heads.js";
 import type { LedgerLog, LedgerSource } from "./source.js";
@@ -60,13 +61,15 @@ export interface FollowerOptions<Event> {
   readonly stride?: number;
   /** Maximum range of a request. Ranges begin with 2,000 blocks, and grow until the endpoint refuses one. */
   readonly rangeBlocks?: number;
-  /** Polling interval in milliseconds if no WebSocket announces blocks, default 1000. */
+  /** Polling interval in milliseconds if no WebSocket announces blocks and a final one may be due, default 1000. */
   readonly pollMs?: number;
+  readonly clock?: Clock;
 }
 
 export class Follower<Event> implements AsyncIterable<Batch<Event>> {
   readonly #options: FollowerOptions<Event>;
   readonly #ranges: BlockRanges;
+  readonly #pace = new FinalityPace();
   #health: FollowerHealth = { ok: false, finalised: undefined, error: undefined };
   /** The target block while catching up over several requests. */
   #goal: VerifiedHeader | undefined;
@@ -87,8 +90,8 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
    * @throws LedgerError `reorganised`, `wrong-chain`, `bad-log`, `bad-header`: these need an operator
    */
   async *[Symbol.asyncIterator](): AsyncGenerator<Batch<Event>, void, undefined> {
-    const { source, signal, pollMs, waitsFor = isTransientLedgerError } = this.#options;
-    const heads = new HeadSignal(source.endpoints, pollMs);
+    const { source, signal, pollMs, clock = systemClock, waitsFor = isTransientLedgerError } = this.#options;
+    const heads = new HeadSignal(source.endpoints, pollMs, clock);
     // Close the subscription on abort. If the consumer never requests another batch, the cleanup below never runs.
     signal?.addEventListener("abort", () => heads.close(), { once: true });
     let failures = 0;
@@ -103,7 +106,7 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
           const failure = asLedgerError(error);
           this.#report({ ok: false, finalised: this.#health.finalised, error: failure });
           if (!waitsFor(failure)) throw failure;
-          await pause(backoff(failures++, failure.code === "rate-limited" ? undefined : SOON), signal);
+          await pause(backoff(failures++, failure.code === "rate-limited" ? undefined : SOON), signal, clock);
           continue;
         }
         failures = 0;
@@ -113,11 +116,18 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
           this.#isUpToDate = batch.upToDate;
           yield batch;
         }
-        if (batch === undefined || batch.upToDate) await heads.wait(signal);
+        if (batch !== undefined && !batch.upToDate) continue;
+        // With a fixed depth, each new block makes another one final.
+        const rest = source.finalityBlocks === 0 ? this.#pace.rest(this.#now) : 0;
+        await (rest > 0 ? pause(rest, signal, clock) : heads.wait(signal));
       }
     } finally {
       heads.close();
     }
+  }
+
+  get #now(): number {
+    return 1_000 * steadySeconds(this.#options.clock ?? systemClock);
   }
 
   async #next(cursor: Cursor): Promise<Batch<Event> | undefined> {
@@ -162,6 +172,7 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
       if (hash !== cursor.hash) throw reorganised(cursor, hash);
     }
     this.#health = { ...this.#health, finalised };
+    this.#pace.note(finalised.number, this.#now);
     return finalised;
   }
 

@@ -1,15 +1,19 @@
 /** Signals when an endpoint may have a new block: by subscription if it has a WebSocket, otherwise by polling. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-import { pause } from "../base/runtime/clock.js";
+import { type Clock, pause, steadySeconds, systemClock } from "../base/runtime/clock.js";
 import { backoff } from "../base/runtime/retry.js";
 import type { Endpoint } from "./endpoint.js";
+import { LedgerError } from "./errors.js";
 
 /** Factor by which polling slows down during a subscription. */
 const SUBSCRIBED_FACTOR = 10;
+/** Backoff for a server that works, but offers no WebSocket. Each attempt costs a TLS handshake. */
+const NOT_OFFERED = { firstMilliseconds: 250, longestMilliseconds: 600_000 } as const;
 
 export class HeadSignal {
   readonly #pollMs: number;
+  readonly #clock: Clock;
   readonly #nodes: number;
   readonly #stop = new AbortController();
   #waiting: (() => void)[] = [];
@@ -18,8 +22,9 @@ export class HeadSignal {
   /** Aborted when the interval of polling changes. */
   #interval = new AbortController();
 
-  constructor(endpoints: readonly Endpoint[], pollMs = 1000) {
+  constructor(endpoints: readonly Endpoint[], pollMs = 1000, clock = systemClock) {
     this.#pollMs = pollMs;
+    this.#clock = clock;
     const nodes = endpoints.flatMap((endpoint) => endpoint.members ?? [endpoint]);
     this.#nodes = nodes.length;
     for (const node of nodes) void this.#subscribe(node);
@@ -65,6 +70,7 @@ export class HeadSignal {
       await pause(
         this.#subscriptions >= Math.max(1, this.#nodes) ? SUBSCRIBED_FACTOR * this.#pollMs : this.#pollMs,
         signal,
+        this.#clock,
       );
       if (!signal.aborted) this.#notify();
     }
@@ -80,24 +86,25 @@ export class HeadSignal {
 
   async #subscribe(endpoint: Endpoint): Promise<void> {
     const { signal } = this.#stop;
-    let failures = 0;
+    let [failures, refusals] = [0, 0];
     while (!signal.aborted) {
       try {
         const heads = new AnnouncedHeads();
         const subscription = await endpoint.subscribeHeads((number) => {
-          heads.add(number);
+          heads.add(number, 1_000 * steadySeconds(this.#clock));
           this.#notify();
         });
         if (subscription === undefined) return;
-        failures = 0;
+        [failures, refusals] = [0, 0];
         await this.#follow(endpoint, subscription.closed, heads).finally(() => {
           // Other requests use the subscription's connection too, so close it only if it stopped announcing blocks.
           if (!signal.aborted) subscription.end();
         });
-      } catch {
+      } catch (error) {
         // Polling continues, and users of the endpoint report why it does not answer.
+        refusals = error instanceof LedgerError && Number(error.details["status"]) < 500 ? refusals + 1 : 0;
       }
-      await pause(backoff(failures++), signal);
+      await pause(refusals > 0 ? backoff(refusals, NOT_OFFERED) : backoff(failures++), signal, this.#clock);
     }
   }
 
@@ -124,12 +131,12 @@ export class HeadSignal {
     let newest = await endpoint.newestBlock();
     while (!ended.aborted) {
       const before = heads.newest;
-      await pause(Math.max(this.#pollMs, 2 * heads.intervalMs), ended);
+      await pause(Math.max(this.#pollMs, 2 * heads.intervalMs), ended, this.#clock);
       if (ended.aborted || heads.newest !== before) continue;
       const head = await endpoint.newestBlock();
       if (head <= Math.max(newest, heads.newest)) continue;
       // The announcement may still be on its way.
-      await pause(this.#pollMs, ended);
+      await pause(this.#pollMs, ended, this.#clock);
       // After a stall of this process, timers run before an announcement that has arrived meanwhile is read.
       await nextTurn();
       if (heads.newest < head) return;
@@ -145,8 +152,7 @@ class AnnouncedHeads {
   intervalMs = 0;
   #at: number | undefined;
 
-  add(number: number): void {
-    const now = performance.now();
+  add(number: number, now: number): void {
     if (this.#at !== undefined) this.intervalMs = now - this.#at;
     this.#at = now;
     this.newest = number;

@@ -1,3 +1,7 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+
 import { expect } from "chai";
 
 import { HeadSignal } from "../../src/ledger/heads.js";
@@ -5,6 +9,38 @@ import { afterTimeout } from "../after-timeout.js";
 import { endpointOf, startChain, type TestChain } from "./support/chain.js";
 import { failure } from "./support/failure.js";
 import { Link } from "./support/link.js";
+
+describe("an endpoint without a WebSocket", () => {
+  for (const [status, shortest, longest] of [
+    [404, 300_000, 600_000],
+    [502, 7_500, 15_000],
+  ] as const) {
+    it(`is asked for one at most every ${shortest / 1_000} s if it keeps answering ${status}`, async () => {
+      const server = createServer((request, response) => {
+        response.writeHead(request.method === "POST" ? 200 : status).end('{"result":"0x7a69"}');
+      });
+      await once(server.listen(0, "127.0.0.1"), "listening");
+      const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+      const endpoint = endpointOf(`http://${host}`, { webSocketUrl: `ws://${host}`, timeoutMs: 60_000 });
+      const pauses: number[] = [];
+      let heads: HeadSignal | undefined;
+      await new Promise<void>((done) => {
+        const sleep = async (milliseconds: number): Promise<void> => {
+          const isPoll = milliseconds === Infinity;
+          if (!isPoll && pauses.push(milliseconds) < 14) return;
+          if (!isPoll) done();
+          await new Promise(() => undefined);
+        };
+        heads = new HeadSignal([endpoint], Infinity, { now: Date.now, sleep });
+      });
+      heads?.close();
+      endpoint.close();
+      server.close();
+      expect(pauses[0]).to.be.at.most(500);
+      expect(pauses.at(-1)).to.be.within(shortest, longest);
+    });
+  }
+});
 
 describe("WebSockets that fail without an error", () => {
   let chain: TestChain;
