@@ -49,7 +49,7 @@ for await (const { upToDate, through } of follower) {
   const start = await blockTime(projection, source, genesisBlock);
   await blockTime(projection, source, projection.takeovers.at(-1)?.blockNumber ?? 0);
   const parameters = { start, tickSeconds: 30, headSeconds: 600, headLifetimeSeconds: 3_600 };
-  await new TickClock(parameters, genesisBlock, (number) => source.knownBlock(number)).newestDueHead(
+  await new TickClock(parameters, genesisBlock, (number) => source.knownTime(number)).newestDueHead(
     0,
     through,
     () => false,

@@ -25,6 +25,7 @@ import {
   type ChainHeader,
   type VerifiedHeader,
 } from "./state-proof.js";
+import type { TimedBlock } from "./ticks.js";
 import { type EndpointGroup, groupOf } from "./endpoints/group.js";
 
 export interface SourceOptions {
@@ -73,6 +74,8 @@ export class LedgerSource {
   lastFinal = 0;
   /** Recently read headers, by block number. */
   readonly #headers = new BoundedMap<number, ChainHeader>(REMEMBERED_HEADERS);
+  /** The times of recent blocks, including those that only `noteLinked` has seen. */
+  readonly #times = new BoundedMap<number, number>(REMEMBERED_HEADERS);
   /** The contiguous block range whose logs were read, and the time of the last read. */
   #read: { readonly from: number; readonly to: number; readonly at: number } | undefined;
 
@@ -134,6 +137,16 @@ export class LedgerSource {
    */
   async knownBlock(number: number): Promise<ChainHeader> {
     return this.#headers.get(number) ?? this.block(number);
+  }
+
+  /** Returns the time of a finalised block, from the cache if possible. @throws errors of `block` */
+  async knownTime(number: number): Promise<TimedBlock> {
+    return { number, timestamp: this.#times.get(number) ?? (await this.knownBlock(number)).timestamp };
+  }
+
+  /** Caches the times of headers whose hashes lead to a finalised block, in ascending order. */
+  noteLinked(headers: readonly VerifiedHeader[]): void {
+    for (const { number, timestamp } of headers) this.#times.set(number, timestamp);
   }
 
   /**
@@ -229,6 +242,7 @@ export class LedgerSource {
 
   #remember(header: ChainHeader): ChainHeader {
     this.#headers.set(header.number, header);
+    this.#times.set(header.number, header.timestamp);
     return header;
   }
 

@@ -51,6 +51,7 @@ export async function provenLogs(
   const headers = await linkedHeaders(source, from, to);
   const [first, last] = [headers[0], headers.at(-1)] as [ChainHeader, ChainHeader];
   links?.add({ number: from - 1, hash: parentOf(source, first) }, last);
+  source.noteLinked(headers);
   for (const { isUnhashed, number } of headers) if (isUnhashed) onUnknownForm?.("header", number);
   // A fork could also abolish the filter by setting it to zero. Development chains have no such fork.
   const mayBeAbolished = (bloom: string): boolean =>
@@ -61,10 +62,14 @@ export async function provenLogs(
   );
   const read = async (linked: ChainHeader): Promise<readonly LedgerLog[]> => {
     const { number, hash } = linked;
+    const askAll = blockReceipts(number);
     // With several endpoints, a quorum must confirm the transaction hashes, which the header check does not cover.
-    const { transactions } = source.endpoints.length === 1 ? linked : await source.knownBlock(number);
+    // That takes the header from each endpoint, and is needless for the many blocks that match a filter by chance.
+    const isSingle = source.endpoints.length === 1;
+    if (!isSingle && (await lacksLogs(source, linked, askAll, wanted))) return [];
+    const { transactions } = isSingle ? linked : await source.knownBlock(number);
     const header = { ...linked, transactions };
-    const receipts = await provenReceipts(source, header);
+    const receipts = await provenReceipts(source, header, askAll);
     if (receipts !== undefined) return logsIn(receipts, header).filter(({ address }) => wanted.has(address));
     if (onUnknownForm === undefined) throw unknownReceipts(number);
     const logs = await source.logs(addresses, number, number);
@@ -83,7 +88,7 @@ export async function logsOfBlock(
   header: ChainHeader,
   isWanted: (address: string) => boolean,
 ): Promise<readonly LedgerLog[]> {
-  const receipts = await provenReceipts(source, header);
+  const receipts = await provenReceipts(source, header, blockReceipts(header.number));
   if (receipts === undefined) throw unknownReceipts(header.number);
   return logsIn(receipts, header).filter(({ address }) => isWanted(address));
 }
@@ -108,18 +113,46 @@ function logsIn(receipts: readonly CommittedReceipt[], header: ChainHeader): Led
     }));
 }
 
+/**
+ * Whether the first answer proves that a block has no logs of these addresses. `provenReceipts` judges any other
+ * answer.
+ */
+function lacksLogs(
+  source: LedgerSource,
+  header: ChainHeader,
+  askAll: BlockReceipts,
+  wanted: ReadonlySet<string>,
+): Promise<boolean> {
+  const ask = async (endpoint: Endpoint): Promise<boolean> => {
+    const answer = await askAll(endpoint);
+    return areCommitted(answer, header) && !logsIn(answer, header).some(({ address }) => wanted.has(address));
+  };
+  return source.endpoint.pool.any(ask, header.number).catch(() => false);
+}
+
+function areCommitted(answer: unknown, header: ChainHeader): answer is CommittedReceipt[] {
+  try {
+    return Array.isArray(answer) && receiptsRoot(answer as CommittedReceipt[]) === header.receiptsRoot;
+  } catch {
+    // A field of the known layout is missing or malformed.
+    return false;
+  }
+}
+
 /** Returns the receipts to which the header commits; undefined if they have an unknown form. */
-function provenReceipts(source: LedgerSource, header: ChainHeader): Promise<CommittedReceipt[] | undefined> {
+function provenReceipts(
+  source: LedgerSource,
+  header: ChainHeader,
+  askAll: BlockReceipts,
+): Promise<CommittedReceipt[] | undefined> {
   const ask = async (endpoint: Endpoint): Promise<CommittedReceipt[] | Unhashed | undefined> => {
-    const answer = await askReceipts(endpoint, header);
+    const whole = await askAll(endpoint);
+    const lists = header.transactions.map((hash) => [hash]);
+    const answer = whole === undefined ? await sendAll(endpoint, "eth_getTransactionReceipt", lists) : whole;
     if (!Array.isArray(answer) || answer.length !== header.transactions.length) return undefined;
     if (answer.length === 0 || !answer.every(isJsonObject)) return undefined;
     const receipts = answer as unknown as CommittedReceipt[];
-    try {
-      if (receiptsRoot(receipts) === header.receiptsRoot) return receipts;
-    } catch {
-      // A field of the known layout is missing or malformed.
-    }
+    if (areCommitted(answer, header)) return receipts;
     return new Unhashed(!isKnownBloom(header.logsBloom) || receipts.some(isOfUnknownForm));
   };
   return firstProven(source, `the receipts of block ${header.number}`, ask, header.number);
@@ -128,15 +161,27 @@ function provenReceipts(source: LedgerSource, header: ChainHeader): Promise<Comm
 /** Endpoints that lack `eth_getBlockReceipts`, as Hardhat and some providers do. */
 const withoutBlockReceipts = new WeakSet<Endpoint>();
 
-async function askReceipts(endpoint: Endpoint, { number, transactions }: ChainHeader): Promise<unknown> {
+/** Returns an endpoint's receipts of one block; undefined if it does not return them all at once. */
+type BlockReceipts = (endpoint: Endpoint) => Promise<unknown>;
+
+/** Asks each endpoint only once, so that none can follow a false answer with a true one and escape the blame. */
+function blockReceipts(number: number): BlockReceipts {
+  const answers = new Map<Endpoint, Promise<unknown>>();
+  return (endpoint) => {
+    const answer = answers.get(endpoint) ?? askReceipts(endpoint, number);
+    answers.set(endpoint, answer);
+    return answer;
+  };
+}
+
+async function askReceipts(endpoint: Endpoint, number: number): Promise<unknown> {
   try {
     if (!withoutBlockReceipts.has(endpoint)) return await endpoint.send("eth_getBlockReceipts", [hexNumber(number)]);
   } catch (error) {
     if (!(error instanceof LedgerError) || (error.code !== "rpc" && error.code !== "too-large")) throw error;
     if (NO_SUCH_METHOD.has(error.details["code"])) withoutBlockReceipts.add(endpoint);
   }
-  const lists = transactions.map((hash) => [hash]);
-  return sendAll(endpoint, "eth_getTransactionReceipt", lists);
+  return undefined;
 }
 
 /**

@@ -41,6 +41,7 @@ function chainOf(chainId = PUBLIC, endpoints = 1, unlinked?: number) {
     endpoint: { chainId, pool: { any: (ask: (one: object) => unknown) => ask(node) } },
     endpoints: Array.from({ length: endpoints }, () => node),
     knownBlock: async (number: number) => verifyHeader(blocks[number]),
+    noteLinked: () => undefined,
   };
   const read = (from = 1) => provenLogs(source as never, [address], from, LAST);
   const numbers = async (from = 1) => (await read(from)).map(({ blockNumber }) => blockNumber);

@@ -1,4 +1,6 @@
 /** anvil computes the roots and proofs here, so its implementation of the trie is the judge. */
+import { mock } from "node:test";
+
 import { expect } from "chai";
 import { toBeHex } from "ethers";
 
@@ -91,6 +93,52 @@ describe("logs that are proven by receipts", () => {
       expect(await read(proxy.url, node.url, node.url)).to.deep.equal(expected);
     });
   }
+
+  describe("with several endpoints", () => {
+    const stranger = toBeHex(1, 20);
+    /** Returns a source on whose chain a bloom filter matches any address: a zero filter of a public chain does. */
+    function matchingAll(): LedgerSource {
+      const source = sourceOf(node.url, node.url, node.url);
+      Object.assign(source.endpoint, { chainId: 1n });
+      return source;
+    }
+
+    it("need one copy of a header whose filter matches by chance, also for its time", async () => {
+      const source = matchingAll();
+      const calls = source.endpoints.map((endpoint) => mock.method(endpoint, "send").mock);
+      const asked = (method: string): number =>
+        calls.flatMap((one) => one.calls).filter((call) => call.arguments[0] === method).length;
+      expect(await provenLogs(source, [stranger], 1, last)).to.deep.equal([]);
+      const times = await Promise.all(Array.from({ length: last }, (_, i) => source.knownTime(i + 1)));
+      expect(asked("eth_getBlockReceipts")).to.be.above(0);
+      expect(asked("eth_getBlockByNumber"), "outside the batch: the last block from each").to.equal(3);
+      for (const { number, timestamp } of times) expect((await source.block(number)).timestamp).to.equal(timestamp);
+    });
+
+    it("have the hashes of transactions on which a quorum agrees", async () => {
+      proxy.lie = ({ method }, result) => {
+        const block = result as { transactions: string[] };
+        if (method !== "eth_getBlockByNumber") return result;
+        return { ...block, transactions: block.transactions.map(() => toBeHex(1, 32)) };
+      };
+      const source = sourceOf(proxy.url, node.url, node.url);
+      // An empty block, so that the liar is still in use when the linked headers are read.
+      expect((await source.knownBlock(last)).transactions).to.deep.equal([]);
+      expect(await provenLogs(source, [recorder.address], 1, last)).to.deep.equal(expected);
+    });
+
+    it("are not hidden by a node that omits them only in its first answer, and that node is set aside", async () => {
+      const seen = new Set<unknown>();
+      proxy.lie = ({ method, params: [block] }, result) => {
+        if (method !== "eth_getBlockReceipts" || seen.has(block)) return result;
+        seen.add(block);
+        return (result as Receipt[]).map((receipt) => ({ ...receipt, logs: [] }));
+      };
+      const source = sourceOf(proxy.url, node.url, node.url);
+      expect(await provenLogs(source, [recorder.address], 1, last)).to.deep.equal(expected);
+      expect(source.endpoint.pool.states()[0]?.state).to.equal("wrong");
+    });
+  });
 
   it("agree with storage whose proof lists an embedded node", async () => {
     const source = sourceOf(node.url);

@@ -104,7 +104,7 @@ export class HeadMaker {
         headLifetimeSeconds: Number(parameters.headLifetimeSeconds),
       },
       genesis.blockNumber,
-      (number) => options.source.knownBlock(number),
+      (number) => options.source.knownTime(number),
     );
     // Earlier group keys have no say about ticks of this term: their thief can have signed any number.
     const earlier = Math.min(options.heads.newest?.head.number ?? 0, tickAt(this.#ticks.parameters, options.since - 1));

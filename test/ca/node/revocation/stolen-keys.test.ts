@@ -40,7 +40,7 @@ async function seated(number: number, sign: (message: Uint8Array) => Uint8Array)
   const maker = new HeadMaker({
     context: { meshId, separators: { anchor: externalAad, revocations } },
     projection,
-    source: { knownBlock: async (block: number) => blockAt(block) },
+    source: { knownBlock: async (block: number) => blockAt(block), knownTime: async (block: number) => blockAt(block) },
     committee: { generation: 2, epoch: 3, keys: { ...trust.keys, verificationKeys: [] }, quorum: { n: 4 } },
     signer: { seat: 1 },
     voting: {
