@@ -55,7 +55,7 @@ export function watchMember(parts: Parts, { folder, signal, onBroken, ...common 
         await issuing.inheritance.learn({ index: END_OF_INDEXES - 1, period });
       },
     },
-    newestTime: () => source.newestTime(),
+    newestBlock: () => source.endpoint.newestBlock(),
     async callRoll() {
       const { committee, signer, projection } = status;
       if (committee === undefined || signer === undefined) return undefined;

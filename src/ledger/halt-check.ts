@@ -12,7 +12,7 @@ export class HaltCheck {
   #final: TimedBlock | undefined;
   /** Recent block times in seconds. */
   #samples: number[] = [];
-  #newestTime = 0;
+  #newest = 0;
   #grewAt: number;
 
   /** @param elapsed returns monotonic milliseconds */
@@ -46,14 +46,14 @@ export class HaltCheck {
     if (before === undefined || block.number <= before.number) return;
     const sample = (block.timestamp - before.timestamp) / (block.number - before.number);
     this.#samples = [...this.#samples, sample].slice(-SAMPLES);
-    [this.#grewAt, this.#newestTime] = [this.#elapsed(), 0];
+    [this.#grewAt, this.#newest] = [this.#elapsed(), 0];
   }
 
   /**
-   * Records the newest block's time. Final blocks alone are not enough: some chains finalise only every few minutes.
+   * Records the newest block's number. Final blocks alone are not enough: some chains finalise only every few minutes.
    */
-  noteNewest(time: number): void {
-    if (this.#newestTime > 0 && time > this.#newestTime) this.#grewAt = this.#elapsed();
-    this.#newestTime = Math.max(this.#newestTime, time);
+  noteNewest(number: number): void {
+    if (this.#newest > 0 && number > this.#newest) this.#grewAt = this.#elapsed();
+    this.#newest = Math.max(this.#newest, number);
   }
 }

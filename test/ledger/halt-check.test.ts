@@ -10,7 +10,7 @@ describe("the check for a halted chain", () => {
       const newest = Math.floor(Math.min(now, 2_400) / 12);
       const number = newest - (newest % 32);
       check.noteFinal({ number, timestamp: 12 * number });
-      if (check.isQuiet) check.noteNewest(12 * newest);
+      if (check.isQuiet) check.noteNewest(newest);
       if (now > 2_400) continue;
       if (check.isQuiet) requests++;
       expect(check.isHalted).to.equal(false);

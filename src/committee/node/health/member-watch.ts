@@ -51,8 +51,8 @@ export interface MemberWatchOptions {
   readonly ledger: Pick<LedgerWatch, "clockWarning" | "failure">;
   /** Each rejects with the reason why the dependency does not work. */
   readonly checks: Readonly<Record<Dependency, () => Promise<unknown>>>;
-  /** Reads the time of the newest block. */
-  readonly newestTime: () => Promise<number>;
+  /** Reads the number of the newest block, final or not. */
+  readonly newestBlock: () => Promise<number>;
   /** Polls the other members' status. Resolves with undefined if this validator has no share. */
   readonly callRoll: () => Promise<Roll | undefined>;
   /** Returns the reason why this validator cannot use its records yet, if any. */
@@ -107,7 +107,7 @@ export class MemberWatch {
 
   /** Repeats all checks until the signal is aborted. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, callRoll, newestTime } = this.#options;
+    const { clock, callRoll, newestBlock } = this.#options;
     const repeat = async (isDueSoon: () => Promise<boolean>): Promise<void> => {
       while (!signal.aborted) {
         const isSoon = await isDueSoon().catch(() => true);
@@ -126,7 +126,7 @@ export class MemberWatch {
       }),
       repeat(async () => {
         if (!this.#chain.isQuiet) return false;
-        this.#chain.noteNewest(await newestTime());
+        this.#chain.noteNewest(await newestBlock());
         return this.#chain.isQuiet;
       }),
     ]);

@@ -66,7 +66,7 @@ function committee() {
       account: String(seat),
       ledger: { clockWarning: undefined, failure: undefined },
       checks: { disk: check("disk"), ledger: check("proofs"), records: async () => undefined },
-      newestTime: async () => start + own.block,
+      newestBlock: async () => own.block,
       callRoll: () => callRoll({ peers, quorum: { t: 3, f: 1 }, clock, signal }),
       missingRecords: () => (has("handover") ? "pending" : undefined),
       head: () => ({ number: own.head, issued: start + own.head, expires: start + own.head + 3_600 }),
