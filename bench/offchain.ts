@@ -28,6 +28,7 @@ import { agentInstalledMegabytes, validatorInstalledMegabytes } from "./offchain
 import { idleValidator } from "./offchain/idleValidator.js";
 import { inventoryMegabytes1M } from "./offchain/inventoryMegabytes1M.js";
 import { issuedPerSecondOverBareSign } from "./offchain/issuedPerSecondOverBareSign.js";
+import { ledgerTraffic } from "./offchain/ledgerTraffic.js";
 import { mutualTlsHandshakesOverPlain } from "./offchain/mutualTlsHandshakesOverPlain.js";
 import { p256Sign } from "./offchain/p256Sign.js";
 import { p256TwinOverPlain } from "./offchain/p256TwinOverPlain.js";
@@ -116,6 +117,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   agentResidentMegabytes,
   ...fleetTraffic,
   ...idleValidator,
+  ...ledgerTraffic,
   ...upIdle,
   ...recordsAt1M,
   ...start5Years,
