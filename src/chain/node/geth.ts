@@ -8,10 +8,11 @@ import { type NodeProcess, type NodeProcessOptions, startNodeProcess } from "../
 import { formatEndpoint } from "../../base/net/endpoint.js";
 import { readIfPresent, readLimited, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { GETH, GETH_STORAGE, gethEnvironment, osakaRules } from "../geth/geth-program.js";
+import type { GethSocket } from "../geth/geth-socket.js";
 import { GAS_LIMIT } from "../bridge/proposal.js";
 import type { ChainFile, ChainGenesis } from "../chain-file.js";
 import { type NodeFolder, peersOf } from "../node-folder.js";
-import { portOf, rosterDigest } from "../roster.js";
+import { type Roster, portOf, rosterDigest } from "../roster.js";
 import { type ForkTimes, FORKS, scheduled } from "../rules.js";
 
 /** The contracts of EIP-4788 and EIP-2935. They change the state in each block, which makes geth write it regularly. */
@@ -55,6 +56,30 @@ async function withForks(path: string, times: ForkTimes | undefined): Promise<st
   return JSON.stringify(genesis);
 }
 
+function enodesOf(folder: NodeFolder, roster: Roster): string[] {
+  return peersOf(folder, roster).map(
+    ({ gethId, endpoint }) => `enode://${gethId}@${formatEndpoint(portOf(endpoint, "geth"))}`,
+  );
+}
+
+/** Gives a running geth the peers of the next roster. It disconnects those that have left, and refuses them. */
+export async function changePeers(
+  geth: Pick<GethSocket, "send">,
+  folder: NodeFolder,
+  from: Roster,
+  to: Roster,
+): Promise<void> {
+  const [before, after] = [enodesOf(folder, from), enodesOf(folder, to)];
+  for (const enode of before.filter((one) => !after.includes(one))) {
+    await geth.send("admin_removeTrustedPeer", enode);
+    await geth.send("admin_removePeer", enode);
+  }
+  for (const enode of after.filter((one) => !before.includes(one))) {
+    await geth.send("admin_addTrustedPeer", enode);
+    await geth.send("admin_addPeer", enode);
+  }
+}
+
 export interface GethOptions extends Pick<NodeProcessOptions, "onLine"> {
   /** With `snap`, an empty geth downloads a recent state, and executes no block until it has one. */
   readonly syncMode?: "full" | "snap";
@@ -72,9 +97,7 @@ export async function startGeth(
   if ((await readIfPresent(file("geth.json"))) === undefined)
     await writeAtomically(file("geth.json"), await genesisOf(genesis));
   await writeAtomically(file("geth-forks.json"), await withForks(file("geth.json"), roster.forks));
-  const peers = peersOf(folder, roster).map(
-    ({ gethId, endpoint }) => `enode://${gethId}@${formatEndpoint(portOf(endpoint, "geth"))}`,
-  );
+  const peers = enodesOf(folder, roster);
   const settings = [
     "[Node.P2P]",
     `ListenAddr = "${formatEndpoint(portOf(folder.settings.listen, "geth"))}"`,

@@ -1,10 +1,11 @@
 /**
- * One run of geth, the bridge and CometBFT. They start and stop together, because CometBFT compares its height with
- * geth's, and replays missing blocks, only when it starts.
+ * One run of geth, the bridge and CometBFT. They end together, because CometBFT compares its height with geth's, and
+ * replays missing blocks, only when it starts. For a new roster, only CometBFT restarts.
  */
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 
 import * as v from "../../base/encoding/schema.js";
 import type { NodeProcess } from "../../ledger/node-process.js";
@@ -13,7 +14,7 @@ import { systemClock, untilAborted } from "../../base/runtime/clock.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { openGethSocket, serveOnLoopback } from "../geth/geth-socket.js";
 import { serveAbci } from "../bridge/abci.js";
-import { SNAPSHOT_DEPTH, createBridge } from "../bridge/bridge.js";
+import { type Bridge, SNAPSHOT_DEPTH, createBridge } from "../bridge/bridge.js";
 import { Engine } from "../bridge/engine.js";
 import type { ChainFile } from "../chain-file.js";
 import { type NodeFolder, isOwn, seatOf } from "../node-folder.js";
@@ -31,7 +32,7 @@ import {
 import type { DeadConnections } from "./dead-connections.js";
 import type { EngineLog } from "./engine-log.js";
 import { SNAP_SYNC_BLOCKS, fetchChain, hasIndexed } from "./fetching.js";
-import { type GethOptions, startGeth } from "./geth.js";
+import { type GethOptions, changePeers, startGeth } from "./geth.js";
 import { type OwnState, type Plan, agreed, planStart } from "./joining.js";
 import type { PeerReport } from "./link.js";
 import type { Membership } from "./membership.js";
@@ -44,6 +45,7 @@ const PATIENCE_MILLISECONDS = 20_000;
 const MOST_DOUBLINGS = 5;
 /** The time for a start, in which the engines may have to repair their databases. */
 const START_MILLISECONDS = 120_000;
+const ROSTER_CHANGED = "the roster has changed";
 
 export interface SessionOptions {
   readonly folder: NodeFolder;
@@ -69,11 +71,14 @@ export async function readSigned(folder: NodeFolder): Promise<Pick<OwnState, "si
 export class Session {
   hasAdvanced = false;
   readonly #options: SessionOptions;
-  readonly #chain: ChainFile;
   readonly #ending = new AbortController();
   readonly #cleanups: (() => unknown)[] = [];
   /** This file marks CometBFT's database as complete. */
   readonly #mark: string;
+  /** The roster with which the engines run. */
+  #chain: ChainFile;
+  /** Undefined from a deliberate stop of CometBFT until it has started. */
+  #comet: NodeProcess | undefined;
   #watchdog: NodeJS.Timeout | undefined;
 
   constructor(options: SessionOptions) {
@@ -96,7 +101,6 @@ export class Session {
 
   async #run(): Promise<never> {
     const { folder, membership, sockets, log } = this.#options;
-    const { signal } = this.#ending;
     await makeFolder(folder.file("data"));
     for (const name of ["abci", "comet"]) await rm(join(sockets, name), { force: true });
     this.#allow(START_MILLISECONDS);
@@ -111,12 +115,37 @@ export class Session {
       onRoster: (roster) => membership.adopt(roster),
     });
     this.#cleanups.push(await serveAbci(join(sockets, "abci"), bridge, (error) => this.#onBridgeFailure(error)));
-    const onLine = (line: string): void => this.#options.engineLog("cometbft", line);
+    await this.#startComet(bridge, trust);
+    return this.#watch(engine, bridge);
+  }
+
+  async #startComet(bridge: Bridge, trust?: SnapshotTrust): Promise<void> {
+    const { folder, sockets, engineLog } = this.#options;
+    const onLine = (line: string): void => engineLog("cometbft", line);
     await bridge.replay(async () => {
-      this.#supervise("cometbft", await startComet(folder, this.#chain, sockets, trust, signal, onLine));
+      this.#comet = await startComet(folder, this.#chain, sockets, trust, this.#ending.signal, onLine);
+      this.#supervise("cometbft", this.#comet);
     });
     this.#allow(trust === undefined ? PATIENCE_MILLISECONDS : 3 * PATIENCE_MILLISECONDS);
-    return this.#watch(engine);
+  }
+
+  /**
+   * Goes on with a new roster. All nodes do so at once, so geth keeps running: clients would otherwise find no endpoint.
+   * CometBFT takes its peers only at its start, as geth does the times of forks.
+   */
+  async #followRoster(engine: Engine, bridge: Bridge): Promise<void> {
+    const { folder, membership, sockets } = this.#options;
+    const [from, next] = [this.#chain.roster, membership.chain];
+    const isListed = allNodes(next.roster).some((node) => isOwn(folder, node));
+    if (!isListed || !isDeepStrictEqual(from.forks, next.roster.forks)) throw new Error(ROSTER_CHANGED);
+    const comet = this.#comet;
+    this.#comet = undefined;
+    await comet?.stop();
+    await changePeers(engine, folder, from, next.roster);
+    await rm(join(sockets, "comet"), { force: true });
+    this.#chain = next;
+    this.#allow(START_MILLISECONDS);
+    await this.#startComet(bridge);
   }
 
   async #startGeth(syncMode: Required<GethOptions>["syncMode"]): Promise<{ engine: Engine; geth: NodeProcess }> {
@@ -250,9 +279,8 @@ export class Session {
     return { height, hash, servers: [...servers, ...servers].slice(first, first + Math.max(2, servers.length)) };
   }
 
-  async #watch(engine: Engine): Promise<never> {
-    const { folder, sockets, log } = this.#options;
-    const { roster } = this.#chain;
+  async #watch(engine: Engine, bridge: Bridge): Promise<never> {
+    const { folder, membership, sockets, log } = this.#options;
     let { number: height } = await engine.head();
     for (let isServing = false; ; await this.#sleep()) {
       const [status, { number }] = await Promise.all([cometStatus(sockets).catch(() => undefined), engine.head()]);
@@ -265,7 +293,12 @@ export class Session {
         log.info({ height: number }, "the node has caught up");
         this.#options.onServing();
       }
-      const peers = await this.#peers();
+      const peers = await this.#peers(isServing);
+      if (membership.chain !== this.#chain) {
+        await this.#followRoster(engine, bridge);
+        continue;
+      }
+      const { roster } = this.#chain;
       await this.#dropDeadConnections(peers);
       const isBehind = peers.filter((peer) => peer.height > number).length >= witnessCount(roster);
       const ownVotes = seatOf(folder, roster) < 0 ? 0 : 1;
@@ -287,10 +320,11 @@ export class Session {
     if (node !== undefined) throw new Error(`${node.name} runs, but CometBFT's connection to it is dead`);
   }
 
-  async #peers(): Promise<PeerReport[]> {
+  /** @param isServing whether the node has caught up. If not, a new roster makes it plan its start again */
+  async #peers(isServing = false): Promise<PeerReport[]> {
     const { membership } = this.#options;
     const peers = await untilAborted(membership.refresh(), this.#ending.signal);
-    if (membership.chain !== this.#chain) throw new Error("the roster has changed");
+    if (!isServing && membership.chain !== this.#chain) throw new Error(ROSTER_CHANGED);
     return peers;
   }
 
@@ -301,10 +335,13 @@ export class Session {
     this.#watchdog = setTimeout(() => this.end(new Error(`there was no new block for ${limit / 1000} s`)), limit);
   }
 
-  /** Delays a socket error, so that CometBFT's more informative exit reason is reported instead. */
+  /**
+   * Delays a socket error, so that CometBFT's more informative exit reason is reported instead. It needs no report while
+   * CometBFT stops for a new roster or starts: a start that fails ends the session itself.
+   */
   #onBridgeFailure(error: unknown): void {
-    if (error instanceof Error && "syscall" in error) setTimeout(() => this.end(error), POLL_MILLISECONDS).unref();
-    else this.end(error);
+    if (!(error instanceof Error && "syscall" in error)) this.end(error);
+    else if (this.#comet !== undefined) setTimeout(() => this.end(error), POLL_MILLISECONDS).unref();
   }
 
   #supervise(engine: string, child: NodeProcess): void {

@@ -177,6 +177,10 @@ function scenario(this: Mocha.Suite): void {
     await approve("remove a", b, c, e, g);
     await voting("bceg");
     await transact(g);
+    await until(
+      "geth has all other nodes as peers, but not the first",
+      async () => Number(await rpc(b, "net_peerCount")) === 4,
+    );
     await stop(a);
     for (const one of [b, c, e]) await output(one, `replace g --member ${memberOf(f)}`);
     await voting("bcef");

@@ -117,8 +117,17 @@ describe("a consortium's ledger", function () {
     });
     expect(ledgerNodes, "as seen beside the missing node").to.deep.include({ needed: 3, missing: ["d"] });
     start(e);
+    const beforeChange = lines.length;
     for (const { folder } of [a, b, c]) await eventually("an approval", () => approveReplacement(folder, "d", e.node));
     await voting("abce");
+    const since = () => lines.slice(beforeChange).filter(({ name }) => name !== "e");
+    const withNewComet = () => new Set(since().flatMap(({ engine, name }) => (engine === "cometbft" ? name : [])));
+    await until("the restarts of CometBFT", async () => withNewComet().size === 3);
+    const reasons = since().flatMap(({ msg, reason }) => (msg === "the node restarts" ? String(reason) : []));
+    expect(
+      reasons.filter((reason) => !reason.includes("no new block")),
+      "geth keeps answering",
+    ).to.deep.equal([]);
     const [former, member] = [new LinkClient(d.folder), new LinkClient(e.folder)];
     expect(await former.reports([a.node])).to.deep.equal([]);
     const reports = await eventually("a report", async () => {
