@@ -2,6 +2,10 @@
 
 export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] = [
   [
+    /^(agentMegabytesPerMonth|agentVerifierMegabytesPerMonth|fleetCoresAt1M)$/,
+    "the row was measured with agents of 0.4.0, which ask a quorum for the time every six hours, and poll the list every 30 s",
+  ],
+  [
     /^enrolOverHandshake$/,
     "besides making t handshakes, a device verifies each validator's certificate and signed answer, and waits for disk writes. When all run on one machine, the lower bound is `enrolWorkOverHandshake` divided by the number of cores",
   ],

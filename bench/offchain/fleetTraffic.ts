@@ -1,18 +1,22 @@
 /**
  * The traffic of a fleet's day (docs/design/capacity.md). Real agents perform each activity of `device run` against four
  * validators. Its bytes, requests and processor time are then multiplied by its frequency at the default settings.
+ * The frequencies of a client's requests are counted while the agent's real loops run through simulated days.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { inParallel } from "../../src/base/runtime/in-parallel.js";
-import { renewalTime } from "../../src/device/mesh/backoff.js";
 import { CONFIRMATIONS_PER_LIFETIME } from "../../src/device/revocation/list-source.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
+import { NO_TIME, TIME_HEADER } from "../../src/ca/core/time-header.js";
 import { PUBLIC_PARAMETERS } from "../../src/committee/client/parameters.js";
 import { FLEET_POLICY } from "../../src/demo/fleet-story.js";
 import type { Agent } from "../../src/device/agent.js";
-import { CHECK_SECONDS, CLOCK_SECONDS } from "../../src/device/schedule.js";
+import type { Transport } from "../../src/device/mesh/transport.js";
+import { CHECK_SECONDS } from "../../src/device/schedule.js";
 import type { LocalMesh } from "../../src/local/local-mesh.js";
+import { removeScratchFolders } from "../../test/base/runtime/scratch.js";
+import { type RequestKind, requestsOfQuietDays } from "../../test/device/quiet-days.js";
 import type { OffchainFigure } from "../figure.js";
 import { installAgent } from "./agents.js";
 import { addressOf } from "./est-requests.js";
@@ -31,10 +35,12 @@ const AGENTS = 2_000;
 const VERIFIER_SHARE = 0.01;
 /** The defaults of `fleet provision` and `fleet register`. */
 const POLICY = { ...FLEET_POLICY, maximumLifetime: DAY, quota: 4 };
-const { headSeconds, headLifetimeSeconds, certificatePeriodSeconds, epochSeconds } = PUBLIC_PARAMETERS;
+const { headSeconds, headLifetimeSeconds, certificatePeriodSeconds } = PUBLIC_PARAMETERS;
 const BLOCK_SECONDS = 12;
 const AT_ONCE = 4;
 const POLLS = 20;
+/** Enough for the count of a day to vary by about 3 %. Each day has one rotation, as with the default epoch. */
+const SIMULATED_DAYS = 30;
 
 type Open = () => Promise<Agent>;
 
@@ -72,7 +78,25 @@ async function revoke(local: LocalMesh, indexes: readonly number[]): Promise<voi
   await local.ledger.endpoint.send("evm_setIntervalMining", [BLOCK_SECONDS]);
 }
 
-async function enrolledAgents(local: LocalMesh, count: number, meter: TrafficMeter): Promise<Open[]> {
+/** While `hasLeft`, members answer a check like validators that have left office, so that the device asks for their bundle. */
+function leaving(transport: Transport, hasLeft: () => boolean): Transport {
+  return (...given) => {
+    const client = transport(...given);
+    return {
+      ...client,
+      async request(request) {
+        const answer = await client.request(request);
+        return hasLeft() ? { ...answer, headers: { ...answer.headers, [TIME_HEADER]: NO_TIME } } : answer;
+      },
+    };
+  };
+}
+
+async function enrolledAgents(
+  local: LocalMesh,
+  count: number,
+  transportFrom: (address: string) => Transport,
+): Promise<Open[]> {
   const devices = await scatteredDevices(local, Math.ceil(1.03 * count) + 2, { count: MILLION, policy: POLICY });
   await stopValidators(local);
   await recordCertificates(local, [...onePercentOf(MILLION), 1, REVOKED_EVERY + 1], PERIOD);
@@ -81,7 +105,7 @@ async function enrolledAgents(local: LocalMesh, count: number, meter: TrafficMet
   const good = devices.filter(({ provisioning }) => provisioning.index % REVOKED_EVERY > 1).slice(0, count);
   const agents: Open[] = [];
   for (const [i, device] of good.entries())
-    agents.push(await installAgent(local, device, addressOf(i), meter.transportFrom(addressOf(i))));
+    agents.push(await installAgent(local, device, addressOf(i), transportFrom(addressOf(i))));
   console.error(`${new Date().toISOString()} ${agents.length} agents enrol`);
   const bundle = await fetched(local, CA_PATH.bundle);
   await withEach(agents, async (agent) => {
@@ -103,8 +127,11 @@ async function idleSecond(pids: readonly number[]): Promise<Cost> {
 }
 
 async function measureActivities(local: LocalMesh, count: number) {
-  const [meter, pids] = [new TrafficMeter(), local.running.validators.map(({ pid }) => pid)];
-  const agents = await enrolledAgents(local, count, meter);
+  const meter = new TrafficMeter();
+  let hasLeft = false;
+  const agents = await enrolledAgents(local, count, (address) => leaving(meter.transportFrom(address), () => hasLeft));
+  // The validators have been restarted by now.
+  const pids = local.running.validators.map(({ pid }) => pid);
   // The date of an entry changes during its first minute on the list. Verifiers begin after that.
   const settled = sleep(1000 * CLOCK_SKEW_SECONDS);
   const [timed, idle] = await Promise.all([eachServersTime(pids), idleSecond(pids)]);
@@ -122,7 +149,17 @@ async function measureActivities(local: LocalMesh, count: number) {
   const standing = await ofQuarter(0, "own standing", (agent) => agent.checkStanding());
   const time = await ofQuarter(1, "time", (agent) => agent.renewIfDue());
   const renewal = await ofQuarter(2, "renewal", (agent) => agent.renew());
-  const bundle = await ofQuarter(3, "bundle", (agent) => agent.refreshBundle());
+  const refresh = await ofQuarter(3, "bundle of several members", (agent) => agent.refreshBundle());
+  hasLeft = true;
+  const rotated = await ofQuarter(0, "own standing and a bundle", (agent) => agent.checkStanding());
+  hasLeft = false;
+  const each: Record<RequestKind, Cost> = {
+    standing,
+    renewal,
+    time: sumOf([1 / time.requests, time]),
+    introduction: sumOf([1 / refresh.requests, refresh]),
+    bundle: sumOf([1, rotated], [-1, standing]),
+  };
 
   await settled;
   await revoke(local, [REVOKED_EVERY + 1]);
@@ -136,10 +173,23 @@ async function measureActivities(local: LocalMesh, count: number) {
     const unchanged = await costOf("unchanged list", POLLS * verifiers.length, async () => {
       for (let i = 0; i < POLLS; i++) await poll();
     });
-    return { idle, head, standing, time, renewal, bundle, changed, unchanged };
+    return { idle, head, each, changed, unchanged };
   } finally {
     await Promise.all(verifiers.map((agent) => agent.close()));
   }
+}
+
+/** Returns the cost of an average day of the agent's loops. @param keepsFiles see `QuietDays` */
+async function dayOf(each: Record<RequestKind, Cost>, keepsFiles: boolean): Promise<Cost> {
+  const requests = await requestsOfQuietDays({ days: SIMULATED_DAYS, keepsFiles }).finally(removeScratchFolders);
+  const costs: Partial<Record<string, Cost>> = each;
+  return sumOf(
+    ...requests.map(({ kind }) => {
+      const cost = costs[kind];
+      if (cost === undefined) throw new Error(`the cost of ${kind} was not measured`);
+      return [1 / SIMULATED_DAYS, cost] as const;
+    }),
+  );
 }
 
 async function measure(count = AGENTS): Promise<Record<string, number>> {
@@ -147,16 +197,8 @@ async function measure(count = AGENTS): Promise<Record<string, number>> {
   const rare = { headSeconds: 3_000, headLifetimeSeconds: 3_600, unbondingSeconds: DAY };
   const parameters = { ...rare, certificatePeriodSeconds, phaseSeconds: 60 };
   const costs = await withMesh(parameters, (local) => measureActivities(local, count), 4);
-  const [rotations, heads] = [DAY / epochSeconds, DAY / headSeconds];
-  const renewals = DAY / renewalTime({ notBefore: 0, expires: POLICY.maximumLifetime }, 0.5);
-  const common = sumOf(
-    [renewals, costs.renewal],
-    // After a rotation, one comparison of the time fails at every member. That counts as two comparisons.
-    [DAY / CLOCK_SECONDS.answered + 2 * rotations, costs.time],
-    [rotations, costs.bundle],
-  );
-  // A renewal is followed by a check.
-  const client = sumOf([1, common], [DAY / CHECK_SECONDS.standing + renewals, costs.standing]);
+  const heads = DAY / headSeconds;
+  const [client, common] = [await dayOf(costs.each, true), await dayOf(costs.each, false)];
   // A confirmation needs a handshake with one further member, and so counts like a changed list.
   const confirmations = (CONFIRMATIONS_PER_LIFETIME * DAY) / headLifetimeSeconds;
   const verifier = sumOf(
@@ -180,17 +222,17 @@ export const fleetTraffic: readonly OffchainFigure[] = (
     [
       "agentMegabytesPerMonth",
       "MB in 30 days of `device run --no-crl`, with renewals and TLS, without headers of TCP and IP",
-      10,
+      2,
     ],
     [
       "agentVerifierMegabytesPerMonth",
       "MB for `device run` with the list of a million devices, 1 % of them revoked",
-      undefined,
+      30,
     ],
     [
       "fleetCoresAt1M",
       "cores of the busiest of four validators for a million agents, 99 % of them with `--no-crl`; scaled from 2,000",
-      1,
+      0.4,
     ],
   ] as const
 ).map(([operation, unit, goal]) => ({ operation, unit, goal, measure, best: undefined, source: undefined }));

@@ -125,6 +125,11 @@ export interface Agent {
   now(): number;
   /** Checks the clock, and enrols or renews if that is due. Returns the new certificate, if there is one. */
   renewIfDue(signal?: AbortSignal): Promise<Certificate | undefined>;
+  /**
+   * Returns when `renewIfDue` next asks a member for news, in seconds since 1970; Infinity if it does not. A call of
+   * `checkStanding` shortly before then takes the place of that request.
+   */
+  newsTime(): number;
   /** Renews on schedule, and enrols again if a renewal is refused, until `signal` is aborted. */
   keepCertified(signal: AbortSignal, onEvent?: (event: AgentEvent) => void): Promise<void>;
   /**
@@ -143,8 +148,8 @@ export interface Agent {
   /** Returns the newest certificate revocation list for TLS software, verified, DER. */
   crl(signal?: AbortSignal): Promise<Uint8Array>;
   /**
-   * Asks whether this device is revoked or held, and follows changes of the root and the group keys. A device that
-   * verifies no peers calls this every few hours instead of `crl`.
+   * Asks whether this device is revoked or held, and follows changes of the committee, the root and the group keys. A
+   * device that verifies no peers calls this every few hours instead of `crl`.
    */
   checkStanding(signal?: AbortSignal): Promise<{ readonly isListed: boolean }>;
   /** Returns the last result of `crl`, also after a restart or its expiry. Makes no request. */

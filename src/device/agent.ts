@@ -7,6 +7,9 @@ import { randomBytes } from "@noble/hashes/utils.js";
 import { type MeshTrust, newestFactsIn } from "../ca/core/bundle.js";
 import { enrolmentProof } from "../ca/client/provisioning/code-proof.js";
 import { MeshClock } from "./mesh/mesh-clock.js";
+import { MemberNews } from "./mesh/member-news.js";
+import type { Fetching } from "./mesh/public-data.js";
+import { uplink } from "../base/net/link-speed.js";
 import { keyToEnrol, newKeyFor } from "./certified-key.js";
 import { dueTime, renewalSchedule } from "./schedule.js";
 import {
@@ -43,7 +46,7 @@ import { LISTING_FILE, clearListing, readListing, recordListing } from "./revoca
 import { revokeSelf } from "./revocation/revocation.js";
 import type { SealingShards } from "./sealing.js";
 import { damagedFile } from "./store.js";
-import { followReturn } from "./time-return.js";
+import { followReturn, hasDataAhead } from "./time-return.js";
 import { deviceCredentials, followCompany, keepAuthority, namesIn, storedNames } from "./certificates/x509-files.js";
 import { OfferedNames, obtainWithOwnNames } from "./certificates/offered-names.js";
 import { DefaultIssuer } from "./certificates/default-issuer.js";
@@ -56,6 +59,8 @@ import { splitList } from "../ca/core/x509/list-changes.js";
 export type * from "./agent-interface.js";
 
 const DEFAULT_ATTEMPTS = 5;
+/** Time limit for the regular requests for news, which must not delay a renewal. It is longer on a slow link. */
+const NEWS_MILLISECONDS = 10_000;
 /** Error codes after which the device attests under its fleet's appraisal policy. */
 const TO_BE_JUDGED: ReadonlySet<string> = new Set(["attestation-needed", "on-hold"]);
 /**
@@ -126,7 +131,9 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       await (await import("./shards/shard-recovery.js")).forgetShardMap(store.folder);
     },
   });
-  const checkClock = async (signal?: AbortSignal): Promise<boolean> => {
+  const news = new MemberNews({ mesh, clock, checks, onAnswer: (seat, answer) => announcedPolicy.hear(seat, answer) });
+  const byQuorum = async (signal?: AbortSignal): Promise<boolean> => {
+    news.forget();
     const isAnswered =
       (mesh.hasTrust && (await clock.check(mesh.trust, signal))) ||
       ((await mesh.refresh([], signal)) && (await clock.check(mesh.trust, signal)));
@@ -228,11 +235,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     await recordListing(listingPath, seconds(clock)).catch(onUnstored);
     await (await usedShards())?.map(signal && { signal }).catch(() => undefined);
   };
-  const fetchProof = async (given: Parameters<Agent["drlProof"]>[0], spare?: number): Promise<Uint8Array> => {
+  const fetchProof = async (given: Parameters<Agent["drlProof"]>[0], fetching?: Fetching): Promise<Uint8Array> => {
     const { index = provisioning.index, algorithm = COSE_ALG.bls, graceSeconds, signal } = given ?? {};
     await mesh.ensureCurrent([], signal);
     const read = (body: Uint8Array): Uint8Array => readers.proof(body, index, algorithm, graceSeconds);
-    const proof = await fetched(() => mesh.fetch(proofPath(index, algorithm), read, signal, { spare }));
+    const proof = await fetched(() => mesh.fetch(proofPath(index, algorithm), read, signal, fetching));
     try {
       checkNotRevoked(decodeDrlProof(proof), index);
     } catch (error) {
@@ -248,6 +255,33 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     const newest = newerProof(proof, await store.proof().catch(() => undefined), read);
     if (newest === proof) await store.saveProof(proof).catch(onUnstored);
     return newest;
+  };
+  /** Fetches the device's own proof with a member's news, and returns whether the device is listed. */
+  const askStanding = async (signal: AbortSignal | undefined): Promise<boolean> => {
+    const algorithm = (await certificate())?.algorithm ?? COSE_ALG.bls;
+    const isListed = (fetching: Fetching): Promise<boolean> =>
+      fetchProof({ algorithm, ...(signal && { signal }) }, fetching).then(
+        () => false,
+        (error: unknown) => (error instanceof Refusal && error.code === "revoked") || Promise.reject(error),
+      );
+    return news.alongWith(isListed, signal);
+  };
+  const byNews = async (oldest: number, signal?: AbortSignal): Promise<boolean> => {
+    // One request more than f + 1 may go to a former member, which sends the new committee's list.
+    for (let left = mesh.quorum.f + 2; !news.isDoubted && news.since <= oldest; left--) {
+      if (left === 0) return false;
+      try {
+        await askStanding(AbortSignal.any([uplink.timeout(NEWS_MILLISECONDS), ...(signal ? [signal] : [])]));
+      } catch {
+        signal?.throwIfAborted();
+        return false;
+      }
+    }
+    if (news.isDoubted) return false;
+    await mesh.followRoots(signal);
+    // The only honest member of these may have announced a policy, and it takes f + 1 to act on one.
+    if (await needsAttestation(decodeCertificate(await needCertificate()), 0)) return false;
+    return !(await hasDataAhead({ ...context, marks, twins: agent.twins }));
   };
   const obtain = async (terms: IssuanceOptions): Promise<Uint8Array> => {
     try {
@@ -300,9 +334,10 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     (await readIfPresent(store.folder.file("twin.pem"))) !== undefined &&
     newestFactsIn((await store.bundle()) as Uint8Array).generation === mesh.trust.generation;
 
-  async function needsAttestation(current: Certificate): Promise<boolean> {
-    if (!announcedPolicy.isAnnounced(mesh.quorum.f)) return false;
-    if (announcedPolicy.outdates(current, mesh.quorum.f)) return true;
+  /** @param f the number of members whose announcements alone do not count */
+  async function needsAttestation(current: Certificate, f = mesh.quorum.f): Promise<boolean> {
+    if (!announcedPolicy.isAnnounced(f)) return false;
+    if (announcedPolicy.outdates(current, f)) return true;
     const { hasFailedLast } = await import("./attestation/attested-issuance.js");
     return hasFailedLast(context);
   }
@@ -357,7 +392,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     },
 
     now: () => seconds(clock),
-    ...renewalSchedule(() => agent, clock, checkClock, usesX509),
+    ...renewalSchedule(() => agent, clock, { byQuorum, byNews, news }, usesX509),
 
     async revoke(nameOrNumber, given = {}) {
       const reason = revocationReason(nameOrNumber);
@@ -407,11 +442,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     },
 
     async checkStanding(signal) {
-      const algorithm = (await certificate())?.algorithm ?? COSE_ALG.bls;
-      const isListed = await fetchProof({ algorithm, ...(signal && { signal }) }, 0).then(
-        () => false,
-        (error: unknown) => (error instanceof Refusal && error.code === "revoked") || Promise.reject(error),
-      );
+      const isListed = await askStanding(signal);
       await followRoots(signal);
       return { isListed };
     },

@@ -1,8 +1,9 @@
-/** Decides when a device renews, enrols again, and compares its clock with the validators'. */
+/** Decides when a device renews, enrols again, and asks members for their news and their time. */
 import { seconds } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { CLOCK_SKEW_SECONDS, HANDOVER_SECONDS } from "../base/statements/cose.js";
 import { renewalTime } from "./mesh/backoff.js";
+import type { MemberNews } from "./mesh/member-news.js";
 import type { MeshClock } from "./mesh/mesh-clock.js";
 import type { MeshTrust } from "../ca/core/bundle.js";
 import type { Certificate } from "../ca/core/certificate.js";
@@ -13,8 +14,9 @@ const RETRY_SECONDS = 60;
 /** Revoked devices keep running, and cannot tell a revocation from a hold. Their attempts therefore become rare. */
 const REVOKED_RETRY = { stepSeconds: 10, longestSeconds: 1_800 } as const;
 /**
- * Seconds between comparisons of the clock. A clock that is behind causes no error: it only delays the renewal. A
- * comparison also reveals new group keys, which the device has to notice while the old keys are still accepted.
+ * Seconds within which an honest member has to confirm the clock, and before a failed comparison is repeated. A clock
+ * that is behind causes no error: it only delays the renewal. A confirmation also reveals new group keys, which the
+ * device has to notice while the old keys are still accepted.
  */
 export const CLOCK_SECONDS = { answered: HANDOVER_SECONDS / 4, unanswered: 600 } as const;
 /**
@@ -37,27 +39,45 @@ export function dueTime(current: Certificate, trust: MeshTrust | undefined, jitt
   return Math.min(usual, renewalTime({ notBefore: since, expires: since + HANDOVER_SECONDS }, jitter));
 }
 
-/**
- * Creates the agent's functions for scheduled renewal.
- * @param checkClock corrects `clock`, and returns whether a quorum has answered
- */
+export interface ClockChecks {
+  /** Corrects the clock, and returns whether a quorum has answered. */
+  byQuorum(signal?: AbortSignal): Promise<boolean>;
+  /**
+   * Asks single members until f + 1 have confirmed the clock after the time `oldest`, and returns whether they have.
+   * Returns false also if their news need a quorum.
+   */
+  byNews(oldest: number, signal?: AbortSignal): Promise<boolean>;
+  readonly news: Pick<MemberNews, "since" | "isDoubted">;
+}
+
+/** Creates the agent's functions for scheduled renewal. */
 export function renewalSchedule(
   agent: () => Agent,
   clock: MeshClock,
-  checkClock: (signal?: AbortSignal) => Promise<boolean>,
+  { byQuorum, byNews, news }: ClockChecks,
   usesX509: () => Promise<boolean>,
-): Pick<Agent, "renewIfDue" | "keepCertified"> {
-  let unchecked = { from: 0, until: 0 };
+): Pick<Agent, "renewIfDue" | "keepCertified" | "newsTime"> {
+  let unchecked = { from: 0, until: 0, isAnswered: false };
+
+  /** Returns whether the clock needs no comparison with a quorum. */
+  async function isConfirmed(signal: AbortSignal | undefined): Promise<boolean> {
+    const now = seconds(clock);
+    if (now < unchecked.from) return false;
+    if (now < unchecked.until) return true;
+    if (!unchecked.isAnswered || !(await byNews(now - CLOCK_SECONDS.answered, signal))) return false;
+    unchecked = { from: now, until: news.since + CLOCK_SECONDS.answered, isAnswered: true };
+    return true;
+  }
 
   async function renewIfDue(signal?: AbortSignal): Promise<Certificate | undefined> {
     const current = await agent().certificate();
     if (current === undefined) return agent().enrol(signal && { signal });
     const isEarly = (): boolean => seconds(clock) < current.notBefore - CLOCK_SKEW_SECONDS;
     let isAnswered = false;
-    if (clock.takeDoubt() || isEarly() || seconds(clock) < unchecked.from || seconds(clock) >= unchecked.until) {
-      isAnswered = await checkClock(signal);
+    if (clock.takeDoubt() || isEarly() || !(await isConfirmed(signal))) {
+      isAnswered = await byQuorum(signal);
       const from = seconds(clock);
-      unchecked = { from, until: from + CLOCK_SECONDS[isAnswered ? "answered" : "unanswered"] };
+      unchecked = { from, until: from + CLOCK_SECONDS[isAnswered ? "answered" : "unanswered"], isAnswered };
     }
     // Also renew a certificate that is not yet valid by the validators' time. It was issued while their clocks were
     // ahead.
@@ -68,6 +88,10 @@ export function renewalSchedule(
 
   return {
     renewIfDue,
+    newsTime: () =>
+      unchecked.isAnswered && !news.isDoubted
+        ? Math.max(unchecked.until, news.since + CLOCK_SECONDS.answered)
+        : Infinity,
     async keepCertified(signal, onEvent = () => undefined) {
       let refusals = 0;
       while (!signal.aborted) {

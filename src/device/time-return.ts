@@ -65,6 +65,14 @@ export async function followReturn(
   return true;
 }
 
+/** Returns whether anything that `followReturn` would drop is stored. Makes no request. */
+export async function hasDataAhead(context: ReturnContext): Promise<boolean> {
+  const { store, mesh, clock, marks } = context;
+  if (store.isShared === true) return false;
+  const dates = (await datedData(context)).map(({ date }) => date);
+  return Math.max(mesh.trust.committee?.issued ?? 0, marks.newest, ...dates) > seconds(clock) + AHEAD_SECONDS;
+}
+
 async function datedData({ store, twins }: ReturnContext): Promise<DatedData[]> {
   const { folder } = store;
   const all: DatedData[] = [];

@@ -9,6 +9,7 @@ import { hexlify, solidityPacked } from "ethers";
 
 import { decodeBundle, encodeBundle } from "../../src/ca/core/bundle.js";
 import { answerTime } from "../../src/ca/core/signed-time.js";
+import { TIME_HEADER, encodeTimeHeader } from "../../src/ca/core/time-header.js";
 import { committeeListPayload, committeeListToSign, encodeCommitteeList } from "../../src/ca/core/committee-list.js";
 import {
   type DrlHead,
@@ -227,7 +228,7 @@ export class Validator {
     if (call.path === CA_PATH.drlHead) return { body: this.#mesh.signedHead() };
     if (call.path.startsWith(CA_PATH.drlProof)) {
       const proof = this.#mesh.proof(call.path);
-      if (this.misbehaviour !== "garbles-signatures") return { body: proof };
+      if (this.misbehaviour !== "garbles-signatures") return { body: proof, headers: this.#news(call.path) };
       const decoded = decodeDrlProof(proof);
       return { body: encodeDrlProof({ ...decoded, signature: new Uint8Array(decoded.signature.length).fill(7) }) };
     }
@@ -255,6 +256,16 @@ export class Validator {
     if (call.path === CA_PATH.revoke) return { body: this.#revoke(call) };
     if (call.path === CA_PATH.revocations) return { body: this.#submit(call.body) };
     throw refused("not-found", `nothing is at ${call.path}`, {});
+  }
+
+  /** Returns the headers of a revocation proof. */
+  #news(path: string): Record<string, string> {
+    if (this.isOfFirstRelease) return {};
+    const mesh = this.#mesh;
+    const time = Math.floor(mesh.clock.now() / 1000) + this.timeError;
+    const policy = mesh.appraisal && policyNewsFor(mesh.projection(), Number(/(\d+)\?/.exec(path)?.[1]), time);
+    const signed = encodeTimeHeader(externalAad, time, (one) => this.#partial(one, sha256(one)).partial);
+    return { ...policyHeaders(policy), [TIME_HEADER]: signed };
   }
 
   #bundle(): Uint8Array {
@@ -517,6 +528,18 @@ export class TestMesh {
     this.earlyBundle = Uint8Array.from(
       encodeBundle({ root: this.#root, crossCertificates: [cross], committeeList: undefined }),
     );
+  }
+
+  /** Continues with new shares of the first group keys, and returns the new epoch. */
+  rotate(): number {
+    const epoch = ++this.#tick;
+    this.keys = sharedKeys(this.n, `device mesh ${this.n}`, undefined, epoch);
+    const members = this.#members(this.keys, ({ endpoint }) => endpoint);
+    const issued = Math.floor(this.clock.now() / 1000);
+    const payload = committeeListPayload({ generation: 1, epoch, tick: this.#tick++, issued, members });
+    const committeeList = encodeCommitteeList(payload, this.groupSign(committeeListToSign(externalAad, payload)));
+    this.bundles.push(encodeBundle({ ...decodeBundle(this.bundle), committeeList }));
+    return epoch;
   }
 
   /**

@@ -27,6 +27,8 @@ import { coSignCandidacy } from "./candidacy.js";
 import type { FleetIssuers } from "./issuer/fleet-issuers.js";
 import { rootHeaders } from "./root-news.js";
 import { MAXIMUM_ACME_REQUEST } from "../core/revoked-certificates.js";
+import { TIME_HEADER } from "../core/time-header.js";
+import { timeStamper } from "./time-stamper.js";
 import type { Naming } from "./names/naming.js";
 import { issue, noteRefusal, type IssueOptions } from "./issuing/agent-requests.js";
 import type { IssuingHost } from "./issuing/issuing.js";
@@ -40,7 +42,7 @@ export interface DeviceRouteOptions extends Pick<Stores, "heads" | "files" | "li
   readonly identity: TlsIdentity;
   /** The name of this validator's operator, if it has one. */
   readonly operatorName?: string | undefined;
-  /** Returns the headers that other parts add when a device names itself in a request for the time. */
+  /** Returns the headers that other parts add for a device, to its revocation proof and to the time. */
   readonly newsFor?: (index: number) => Record<string, string>;
 }
 
@@ -78,6 +80,7 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
   // Read once: an update replaces the package's files while this process still runs the previous version.
   const statusHeaders = versionHeaders(packageVersion());
   const reportHeaders = { ...statusHeaders, ...operatorHeaders(options.operatorName) };
+  const stamp = timeStamper(context.separators.anchor, () => signingStatus.inOffice());
   return [
     {
       method: "GET",
@@ -104,14 +107,14 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
     {
       method: "GET",
       path: `${CA_PATH.drlProof}/:index`,
-      handle: ({ parameters, query }) => ({
-        body: heads.proof(
-          indexParameter(parameters["index"]),
-          query.get("alg") === "ed25519" ? COSE_ALG.eddsa : COSE_ALG.bls,
-        ),
-        maximumAge: 1,
-        headers: rootHeaders(roots),
-      }),
+      handle: ({ parameters, query }) => {
+        const index = indexParameter(parameters["index"]);
+        return {
+          body: heads.proof(index, query.get("alg") === "ed25519" ? COSE_ALG.eddsa : COSE_ALG.bls),
+          maximumAge: 1,
+          headers: { ...rootHeaders(roots), ...options.newsFor?.(index), [TIME_HEADER]: stamp(nowSeconds()) },
+        };
+      },
     },
     {
       method: "POST",

@@ -1,6 +1,6 @@
 /**
- * The appraisal policy that members announce with their time (docs/protocol/attestation.md, section 7). It takes f + 1
- * members to cause a renewal, which uses the device's quota.
+ * The appraisal policy that members announce with their signed time (docs/protocol/attestation.md, section 7). It takes
+ * f + 1 members to cause a renewal, which uses the device's quota.
  */
 import { type PolicyNews, policyNewsIn } from "../../attestation/core/policy-news.js";
 import type { ClientAnswer } from "../../base/net/client.js";

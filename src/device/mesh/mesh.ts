@@ -22,7 +22,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type Quorum, quorumOf } from "../../base/statements/quorum.js";
 import { when } from "../../base/statements/time.js";
 import { CommitmentStore, type AheadPlan, planAhead } from "../certificates/ahead.js";
-import { Introductions } from "../certificates/introductions.js";
+import { Introductions, MAXIMUM_BUNDLE_BYTES } from "../certificates/introductions.js";
 import { bundleOfMembers, hasRivalCertificate, withCertificateOf } from "./cross-certificate.js";
 import { isOverloaded } from "./refusals.js";
 import { anonymousOrIdentified, noBundleFound, untilAdmitted } from "./shared-address.js";
@@ -39,6 +39,8 @@ export interface AskingOptions<Part = unknown> extends Pick<GatherOptions<Commit
   readonly exclude?: ReadonlySet<number>;
   /** Seats to ask first. No spare member is asked in addition, since all of these are needed. */
   readonly first?: ReadonlySet<number> | undefined;
+  /** Seats to ask only after all others. */
+  readonly last?: ReadonlySet<number> | undefined;
   /** Whether this is an issuance request, which must also respect the Retry-After of members with a full queue. */
   readonly isIssuance?: boolean | undefined;
   /** Limit for the number of members that are asked. */
@@ -52,6 +54,9 @@ export interface AskingOptions<Part = unknown> extends Pick<GatherOptions<Commit
  * or a signature.
  */
 export type Asking = "itself" | "anyone";
+
+/** Judges a fetched bundle, and returns whether it was stored. */
+type Take = (bundle: Uint8Array) => Promise<boolean>;
 
 /** Number of validators that must confirm that there is no newer bundle. */
 const BUNDLE_SOURCES = 3;
@@ -239,6 +244,28 @@ export class Mesh {
     messages = 0,
   ): Promise<boolean> {
     if (recovered !== undefined) return this.#recover(recovered, endpoints, signal, messages);
+    return this.#takeFetched((take) => this.#fetchBundle(take, endpoints, signal, messages), signal);
+  }
+
+  /**
+   * Fetches the bundle of one member, over the connection to it, and returns whether a bundle was stored.
+   * @throws the signal's reason
+   */
+  refreshFrom(member: CommitteeMember, signal?: AbortSignal): Promise<boolean> {
+    const request = { path: WHOLE_BUNDLE, maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES, ...(signal && { signal }) };
+    const fetch = async (take: Take): Promise<boolean> => {
+      try {
+        return await take((await this.request(member, { method: "GET", ...request })).body);
+      } catch {
+        signal?.throwIfAborted();
+        return false;
+      }
+    };
+    return this.#takeFetched(fetch, signal);
+  }
+
+  /** Adopts what `fetch` offers. Another certificate of the trusted keys needs the agreement of f + 1 members. */
+  async #takeFetched(fetch: (take: Take) => Promise<boolean>, signal: AbortSignal | undefined): Promise<boolean> {
     let isDisputed = false;
     const take = (offered: Uint8Array): Promise<boolean> =>
       this.#adopting.run(() => {
@@ -248,7 +275,7 @@ export class Mesh {
         isDisputed = true;
         return this.#adopt(withCertificateOf(last.bundle, offered));
       });
-    const isTaken = await this.#fetchBundle(take, endpoints, signal, messages);
+    const isTaken = await fetch(take);
     const agreed = isDisputed && this.#trust?.committee ? await bundleOfMembers(this, signal) : undefined;
     return (agreed !== undefined && (await this.#adopting.run(() => this.#takeCertificateOf(agreed)))) || isTaken;
   }
@@ -310,7 +337,7 @@ export class Mesh {
   }
 
   async #fetchBundle(
-    take: (bundle: Uint8Array) => Promise<boolean>,
+    take: Take,
     endpoints: readonly string[],
     signal: AbortSignal | undefined,
     messages: number,
@@ -490,10 +517,11 @@ export class Mesh {
   ): Promise<Gathered<CommitteeMember, Part>> {
     const { clock, store } = this.#options;
     const { exclude = new Set<number>(), first = new Set<number>(), findInvalid, isIssuance, signal } = options;
+    const placeOf = ({ seat }: CommitteeMember): number => (first.has(seat) ? -1 : options.last?.has(seat) ? 1 : 0);
     const members = this.#times.withSecondChance(
       this.#ordered()
         .filter(({ seat }) => !exclude.has(seat))
-        .toSorted((a, b) => Number(first.has(b.seat)) - Number(first.has(a.seat))),
+        .toSorted((a, b) => placeOf(a) - placeOf(b)),
       needed,
     );
     this.#times.forgetRestsAhead(clock.now());

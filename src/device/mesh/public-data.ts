@@ -14,10 +14,8 @@ export interface Servers {
   ask<Part>(
     needed: number,
     ask: (member: CommitteeMember, signal: AbortSignal) => Promise<Part>,
-    options: { signal: AbortSignal | undefined; gathering?: { spare: number } } & Pick<
-      GatherOptions<CommitteeMember, Part>,
-      "findInvalid"
-    >,
+    options: { signal: AbortSignal | undefined; gathering?: { spare: number } } & Pick<Fetching, "last"> &
+      Pick<GatherOptions<CommitteeMember, Part>, "findInvalid">,
   ): Promise<Gathered<CommitteeMember, Part>>;
   request(member: CommitteeMember, request: ClientRequest): Promise<ClientAnswer>;
   refresh(endpoints: readonly string[], signal?: AbortSignal): Promise<boolean>;
@@ -26,6 +24,10 @@ export interface Servers {
 export interface Fetching extends FetchLimits {
   /** The number of members that are asked in addition. Cancelling such a request closes its connection. */
   readonly spare?: number | undefined;
+  /** Seats that are asked only after all others. */
+  readonly last?: ReadonlySet<number> | undefined;
+  /** Called with each answer of a member, before it is verified. @param roundTrip in milliseconds */
+  readonly onAnswer?: (member: CommitteeMember, answer: ClientAnswer, roundTrip: number) => void;
 }
 
 /** Returns the first of `needed` valid answers. @throws GatherError, or the signal's reason */
@@ -33,14 +35,19 @@ export async function askMembers<T>(
   mesh: Servers,
   needed: number,
   question: Question<T>,
-  { spare, ...limits }: Fetching,
+  { spare, last, onAnswer, ...limits }: Fetching,
   signal: AbortSignal | undefined,
 ): Promise<T> {
   const { parts } = await mesh.ask(
     needed,
     (member, stop) =>
-      question(async (path) => (await mesh.request(member, { method: "GET", path, signal: stop, ...limits })).body),
-    { signal, ...(spare !== undefined && { gathering: { spare } }) },
+      question(async (path) => {
+        const sent = performance.now();
+        const answer = await mesh.request(member, { method: "GET", path, signal: stop, ...limits });
+        onAnswer?.(member, answer, performance.now() - sent);
+        return answer.body;
+      }),
+    { signal, last, ...(spare !== undefined && { gathering: { spare } }) },
   );
   return (parts[0] as { part: T }).part;
 }

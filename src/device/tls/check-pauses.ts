@@ -6,6 +6,8 @@ import { CHECK_SECONDS } from "../schedule.js";
 /** Minimum pause, which limits polling as a CRL nears its expiry without being replaced. */
 const SHORTEST_PAUSE_SECONDS = 2;
 const LONGEST_RETRY_SECONDS = 900;
+/** Seconds by which a check precedes the agent's own request for news, so that one request serves both. */
+const NEWS_LEAD_SECONDS = 120;
 
 /**
  * Returns the interval or, if that is shorter, half the time until a CRL expires: TLS software refuses all peers after
@@ -29,7 +31,10 @@ export async function storedState(agent: Agent): Promise<string> {
   return [files?.certificate, files?.ca, roots?.sequence, agent.now() < (roots?.overlapUntil ?? 0)].join();
 }
 
-/** Sleeps for `seconds`, but only while `storedState` returns `state`. @throws the signal's reason */
+/**
+ * Sleeps for `seconds`, but only while `storedState` returns `state`, and until the agent is about to ask for news.
+ * @throws the signal's reason
+ */
 export async function sleepWhileUnchanged(
   { agent, clock }: { readonly agent: Agent; readonly clock: Clock },
   state: string,
@@ -38,9 +43,11 @@ export async function sleepWhileUnchanged(
 ): Promise<void> {
   // Watch both the time slept and the wall clock, and stop when either says that the wait is over. Timers stop while a
   // machine is suspended, and the clock can be set back.
-  const end = agent.now() + seconds;
+  const start = agent.now();
+  const end = start + seconds;
   for (let left = seconds; left > 0 && agent.now() < end; left -= CHECK_SECONDS.list) {
     await clock.sleep(1000 * Math.min(left, CHECK_SECONDS.list), signal);
-    if ((await storedState(agent)) !== state) return;
+    const lead = agent.newsTime() - NEWS_LEAD_SECONDS;
+    if ((start < lead && lead <= agent.now()) || (await storedState(agent)) !== state) return;
   }
 }

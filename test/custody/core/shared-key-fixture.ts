@@ -16,10 +16,16 @@ export interface SharedKeys {
   readonly edShares: ReadonlyMap<number, Uint8Array>;
 }
 
-/** @param t that of a committee if not given */
-export function sharedKeys(n: number, seed: string, t = quorumOf(n).t): SharedKeys {
+/**
+ * @param t that of a committee if not given
+ * @param resharing selects other shares of the same keys
+ */
+export function sharedKeys(n: number, seed: string, t = quorumOf(n).t, resharing = 0): SharedKeys {
   const random = seeded(seed);
-  const [f, h] = [randomPolynomial(g1, t, random), randomPolynomial(ed, t, random)];
+  const reshared = (polynomial: readonly bigint[], order: bigint): bigint[] =>
+    polynomial.map((coefficient, power) => (coefficient + BigInt(power * resharing)) % order);
+  const f = reshared(randomPolynomial(g1, t, random), g1.order);
+  const h = reshared(randomPolynomial(ed, t, random), ed.order);
   const seats = Array.from({ length: n }, (_, i) => i + 1);
   const bySeat = <T>(value: (seat: number) => T) => new Map(seats.map((seat) => [seat, value(seat)]));
   return {
