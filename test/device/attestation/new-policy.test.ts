@@ -117,6 +117,20 @@ describe("a new appraisal policy", () => {
     expect(await renewalAfter(HOUR)).to.equal(YEAR);
   });
 
+  it("asks a quorum if one of the members that confirm the clock hides a policy", async () => {
+    let liar: number | undefined;
+    for (const validator of mesh.validators) {
+      const honest = validator.handle.bind(validator);
+      validator.handle = (call) => {
+        const answer = honest(call);
+        const isLiar = (liar ??= validator.seat) === validator.seat;
+        return isLiar ? { ...answer, headers: { ...answer.headers, [POLICY_HEADER]: "" } } : answer;
+      };
+    }
+    await setPolicy(HOUR);
+    expect(await renewalAfter()).to.equal(HOUR - 60);
+  });
+
   it("lets f members neither invent nor hide a policy", async () => {
     const liar = mesh.validator(1);
     const honest = liar.handle.bind(liar);
