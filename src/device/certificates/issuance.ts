@@ -20,6 +20,7 @@ import {
   requestedCertificate,
   signRequest,
 } from "../../ca/core/request.js";
+import type { CommitteeMember } from "../../ca/core/committee-list.js";
 import { isSameKey } from "../../base/encoding/same-key.js";
 import { meshAuthority, signedBySwarm } from "../../ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign, splitNames, verifyDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
@@ -42,7 +43,7 @@ import {
 } from "../mesh/swarm-signing.js";
 import { keepX509 } from "./x509-files.js";
 import { obtainOnCorrectedTerms } from "./corrected-terms.js";
-import { renewThroughOneMember } from "./relayed-renewal.js";
+import { type Coordinated, renewThroughOneMember } from "./relayed-renewal.js";
 import type { IssuerName } from "../../ca/core/issuer/issuer-name.js";
 
 /**
@@ -112,8 +113,8 @@ interface Issued {
   readonly certificate: Uint8Array;
   /** The X.509 form, DER. */
   readonly x509: Uint8Array | undefined;
-  /** Whether a coordinator has reported a later committee than the one in the device's list. */
-  readonly hasNewCommittee: boolean;
+  /** The coordinator, if it has reported a later committee than the one in the device's list. */
+  readonly withNewCommittee: CommitteeMember | undefined;
 }
 
 /**
@@ -172,13 +173,13 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
     signal?.throwIfAborted();
     await store.savePendingRequest(request);
     try {
-      const { certificate, x509, hasNewCommittee } = await ask(context, { ...options, signer }, request, sign);
+      const { certificate, x509, withNewCommittee } = await ask(context, { ...options, signer }, request, sign);
       verifyCertificate(certificate, mesh.trust, seconds(clock), checks);
       if (x509 !== undefined) verifyDeviceCertificate(x509, mesh.trust, seconds(clock), checks.device);
       const isByFrost = x509 !== undefined || request.algorithm === COSE_ALG.eddsa;
       // A failure to update the bundle must not lose the certificate. A later answer of a member triggers the update
       // again.
-      await (hasNewCommittee ? mesh.refresh([], signal) : mesh.followRoots(signal)).catch(() => undefined);
+      await updateBundle(mesh, withNewCommittee, signal).catch(() => undefined);
       await Promise.all([keepX509(store, x509, mesh.trust), isByFrost && isDirect ? mesh.saveAhead() : undefined]);
       await store.saveCertificate(certificate);
       return certificate;
@@ -227,6 +228,12 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
     }
     if (request !== begun && !isFresh(context, request)) request = freshTimes(context, options, request);
   }
+}
+
+/** Takes a new committee from the coordinator that has reported it, or else from other members. */
+async function updateBundle(mesh: Mesh, coordinator: CommitteeMember | undefined, signal?: AbortSignal): Promise<void> {
+  if (coordinator === undefined) await mesh.followRoots(signal);
+  else if (!(await mesh.refreshFrom(coordinator, signal, "itself"))) await mesh.refresh([], signal);
 }
 
 function isFresh({ clock }: IssuanceContext, { notBefore, expires }: PendingRequest): boolean {
@@ -288,7 +295,7 @@ function startOf(
 }
 
 /** Obtains the signatures for one request. A coordinator also reports its epoch. */
-type Sign = (signing: IssuanceSigning) => Promise<IssuedSignatures & { readonly epoch?: number }>;
+type Sign = (signing: IssuanceSigning) => Promise<IssuedSignatures & Partial<Coordinated>>;
 
 async function signRelayed(
   { mesh, checks, announced }: IssuanceContext,
@@ -342,7 +349,7 @@ async function ask(
   return {
     certificate: encodeCertificate(algorithm, payload, signatures.compact),
     x509: tbs && signedBySwarm(tbs, signatures.x509 as Uint8Array),
-    hasNewCommittee: (signatures.epoch ?? 0) > mesh.committee.epoch,
+    withNewCommittee: (signatures.epoch ?? 0) > mesh.committee.epoch ? signatures.coordinator : undefined,
   };
 }
 

@@ -32,6 +32,11 @@ const PATIENCE_MILLISECONDS = 2_500;
 /** Time limit for all coordinators together, which is longer on a slow link. */
 const TIMEOUT_MILLISECONDS = 8_000;
 
+/** A coordinator, and the epoch that it has reported. */
+export interface Coordinated extends Pick<RenewalAnswer, "epoch"> {
+  readonly coordinator: CommitteeMember;
+}
+
 /**
  * Asks up to f + 1 members, one after the other, to coordinate a renewal. All are asked for the same certificate, so a
  * change of the coordinator uses no further serial.
@@ -44,7 +49,7 @@ export async function renewThroughOneMember(
   signing: IssuanceSigning,
   settings: DeviceSettings,
   checks: SigningChecks,
-): Promise<(IssuedSignatures & Pick<RenewalAnswer, "epoch">) | undefined> {
+): Promise<(IssuedSignatures & Coordinated) | undefined> {
   const { f } = mesh.quorum;
   const timeout = uplink.timeout(TIMEOUT_MILLISECONDS);
   async function ask(member: CommitteeMember, signal: AbortSignal) {
@@ -54,7 +59,7 @@ export async function renewThroughOneMember(
     const signatures = verifiedSignatures(mesh, signing, answer, checks);
     if (signatures === "invalid") throw lied(member, "a signature that does not verify");
     // The next coordinator would probably use the same dishonest signer. The direct route identifies and excludes it.
-    return signatures === "invalid-partial" ? undefined : { ...signatures, epoch: answer.epoch };
+    return signatures === "invalid-partial" ? undefined : { ...signatures, epoch: answer.epoch, coordinator: member };
   }
   try {
     const { parts } = await mesh.ask(1, ask, {

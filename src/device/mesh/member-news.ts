@@ -33,7 +33,7 @@ interface Heard {
 
 export class MemberNews {
   readonly #options: MemberNewsOptions;
-  /** The time of each member's last confirmation, by the key of its share, which changes with each epoch. */
+  /** The time of each member's last confirmation, by account. */
   #confirmed = new Map<string, number>();
   /** The seats of the last f answers. */
   #recent: readonly number[] = [];
@@ -54,7 +54,7 @@ export class MemberNews {
    */
   get since(): number {
     const { mesh, clock } = this.#options;
-    const times = mesh.committee.members.map(({ blsKey }) => this.#confirmed.get(bytesToHex(blsKey)) ?? -Infinity);
+    const times = mesh.committee.members.map(({ account }) => this.#confirmed.get(bytesToHex(account)) ?? -Infinity);
     return times.filter((time) => time <= seconds(clock)).sort((a, b) => b - a)[mesh.quorum.f] ?? -Infinity;
   }
 
@@ -89,9 +89,9 @@ export class MemberNews {
       if (signed === undefined) return true;
     }
     if (Math.abs(signed.time - arrival) > TIME_TOLERANCE) return false;
-    const listed = new Set(mesh.committee.members.map(({ blsKey }) => bytesToHex(blsKey)));
+    const listed = new Set(mesh.committee.members.map(({ account }) => bytesToHex(account)));
     this.#confirmed = new Map([...this.#confirmed].filter(([key]) => listed.has(key)));
-    this.#confirmed.set(bytesToHex(signed.member.blsKey), Math.floor(arrival / 1000));
+    this.#confirmed.set(bytesToHex(signed.member.account), Math.floor(arrival / 1000));
     onAnswer(signed.member.seat, answer);
     return true;
   }

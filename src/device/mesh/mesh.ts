@@ -249,13 +249,14 @@ export class Mesh {
 
   /**
    * Fetches the bundle of one member, over the connection to it, and returns whether a bundle was stored.
+   * @param as that of the previous request, whose connection is open
    * @throws the signal's reason
    */
-  refreshFrom(member: CommitteeMember, signal?: AbortSignal): Promise<boolean> {
+  refreshFrom(member: CommitteeMember, signal?: AbortSignal, as?: Asking): Promise<boolean> {
     const request = { path: WHOLE_BUNDLE, maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES, ...(signal && { signal }) };
     const fetch = async (take: Take): Promise<boolean> => {
       try {
-        return await take((await this.request(member, { method: "GET", ...request })).body);
+        return await take((await this.request(member, { method: "GET", ...request }, as)).body);
       } catch {
         signal?.throwIfAborted();
         return false;

@@ -24,30 +24,46 @@ export function quietSeconds(intervalSeconds: number, failures: number): number 
   return Math.min(intervalSeconds, LONGEST_RETRY_SECONDS, CHECK_SECONDS.list * failures);
 }
 
-/** Returns a text that changes with each renewal or new root, and at the end of an overlap of roots. Makes no request. */
-export async function storedState(agent: Agent): Promise<string> {
+export interface StoredState {
+  readonly certificate: string | undefined;
+  /** A text that changes with new group keys, roots or CA certificates, and at the end of an overlap of roots. */
+  readonly anchors: string;
+}
+
+/** Makes no request. */
+export async function storedState(agent: Agent): Promise<StoredState> {
   const roots = agent.trust?.roots;
   const files = await agent.tlsFiles().catch(() => undefined);
-  return [files?.certificate, files?.ca, roots?.sequence, agent.now() < (roots?.overlapUntil ?? 0)].join();
+  const anchors = [
+    files?.ca,
+    agent.trust?.generation,
+    roots?.sequence,
+    agent.now() < (roots?.overlapUntil ?? 0),
+  ].join();
+  return { certificate: files?.certificate, anchors };
 }
 
 /**
  * Sleeps for `seconds`, but only while `storedState` returns `state`, and until the agent is about to ask for news.
+ * @returns the seconds that are left if only a renewal has ended the sleep, which needs no check; otherwise 0
  * @throws the signal's reason
  */
 export async function sleepWhileUnchanged(
   { agent, clock }: { readonly agent: Agent; readonly clock: Clock },
-  state: string,
+  state: StoredState,
   seconds: number,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<number> {
+  const start = agent.now();
   // Watch both the time slept and the wall clock, and stop when either says that the wait is over. Timers stop while a
   // machine is suspended, and the clock can be set back.
-  const start = agent.now();
-  const end = start + seconds;
-  for (let left = seconds; left > 0 && agent.now() < end; left -= CHECK_SECONDS.list) {
+  for (let left = seconds; left > 0;) {
     await clock.sleep(1000 * Math.min(left, CHECK_SECONDS.list), signal);
+    left = Math.min(left - CHECK_SECONDS.list, start + seconds - agent.now());
     const lead = agent.newsTime() - NEWS_LEAD_SECONDS;
-    if ((start < lead && lead <= agent.now()) || (await storedState(agent)) !== state) return;
+    const { certificate, anchors } = await storedState(agent);
+    if ((start < lead && lead <= agent.now()) || anchors !== state.anchors) return 0;
+    if (certificate !== state.certificate) return Math.max(left, 0);
   }
+  return 0;
 }

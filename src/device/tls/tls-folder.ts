@@ -150,14 +150,20 @@ export async function withdrawRetiredAnchor(options: TlsFolderOptions): Promise<
   return [...changes.keys(), ...obsolete];
 }
 
-/** Fetches the TLS material from the validators, and falls back to the stored material if they do not respond. */
+/**
+ * Fetches the TLS material from the validators, and falls back to the stored material if they do not respond.
+ * @param isRenewed see `materialWithoutCrl`
+ */
 export async function newestMaterial(
   options: TlsFolderOptions,
   signal: AbortSignal | undefined,
   onOffline: (error: SwarmkeepError) => void,
+  isRenewed = false,
 ): Promise<PartialTlsMaterial> {
   try {
-    return await (options.crl === false ? materialWithoutCrl : partialTlsMaterial)(options, signal);
+    return await (options.crl === false
+      ? materialWithoutCrl(options, signal, isRenewed)
+      : partialTlsMaterial(options, signal));
   } catch (error) {
     if (!(error instanceof SwarmkeepError) || error.kind !== "network") throw error;
     const stored = await storedTlsMaterial(options).catch(() => Promise.reject(error));
@@ -449,6 +455,8 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
   warnOfUnkeptCrl(options);
   let isTold = false;
   let wasListed = false;
+  /** Seconds until the next check of the device's standing, after a renewal has interrupted the pause. */
+  let left = 0;
   let crlEnds: readonly number[] = [];
   const untold = new Set<TlsFileName>();
   const withdrawn = new Set<TlsFileName>();
@@ -464,7 +472,7 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
     const state = options.crl === false ? await storedState(agent) : undefined;
     hasFailed = false;
     try {
-      const material = await newestMaterial(settled, signal, onFailed);
+      const material = await newestMaterial(settled, signal, onFailed, left > 0);
       if (material.isListed && !wasListed) options.onWarning?.(listedWarning(options));
       wasListed = material.isListed;
       const written = await writeMaterial(settled, material);
@@ -485,11 +493,12 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
     failures = hasFailed ? failures + 1 : 0;
     // The jitter keeps the devices of a fleet from sending their requests at the same time.
     const jitter = 0.75 + random() / 2;
+    const quiet = left > 0 && failures === 0 ? left : quietSeconds(intervalSeconds, failures) * jitter;
     const paused =
       state === undefined
         ? clock.sleep(1000 * pauseSeconds(intervalSeconds, crlEnds, agent.now()) * jitter, signal)
-        : sleepWhileUnchanged({ agent, clock }, state, quietSeconds(intervalSeconds, failures) * jitter, signal);
-    await paused.catch(() => undefined);
+        : sleepWhileUnchanged({ agent, clock }, state, quiet, signal);
+    left = (await paused.catch(() => undefined)) ?? 0;
   }
 }
 

@@ -120,10 +120,18 @@ export function storedTlsMaterial(source: TlsSource): Promise<PartialTlsMaterial
   });
 }
 
-/** Returns the newest material with an empty `crl`. @throws as `partialTlsMaterial` */
-export async function materialWithoutCrl(source: TlsSource, signal?: AbortSignal): Promise<PartialTlsMaterial> {
+/**
+ * Returns the newest material with an empty `crl`.
+ * @param isRenewed whether a renewal has just shown that the device is not listed
+ * @throws as `partialTlsMaterial`
+ */
+export async function materialWithoutCrl(
+  source: TlsSource,
+  signal?: AbortSignal,
+  isRenewed = false,
+): Promise<PartialTlsMaterial> {
   const { agent, onWarning } = source;
-  const { isListed } = await agent.checkStanding(signal);
+  const isListed = !isRenewed && (await agent.checkStanding(signal)).isListed;
   const material = await materialOf(source, {
     crl: async () => undefined,
     twins: async (certificate) => (await agent.twins()).files(certificate, { crl: false, signal, onWarning }),

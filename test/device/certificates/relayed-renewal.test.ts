@@ -166,6 +166,14 @@ describe("a renewal through one member", () => {
     expect(asked()).to.include(`1 ${CA_PATH.bundle}`);
   });
 
+  it("takes a new committee list from the coordinator alone", async () => {
+    member(1).committee.epoch = 2;
+    mesh.bundles.push(await mesh.resharedBundle(undefined, 2));
+    await expectRenewed();
+    expect(asked()).to.deep.equal([`1 ${CA_PATH.renew}`, `1 ${CA_PATH.bundle}`]);
+    expect(device.agent.trust?.committee?.epoch).to.equal(2);
+  });
+
   it("asks for no X.509 form when it is due, unless the device has one or has looked for one", async () => {
     async function renewWhenDue(): Promise<boolean> {
       mesh.clock.milliseconds += 950 * LIFETIME_SECONDS;

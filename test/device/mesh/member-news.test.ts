@@ -240,7 +240,7 @@ describe("a day of `device run --no-crl`", () => {
     const checked = requests.filter(({ kind }) => kind === "standing");
     const others = requests.filter(({ kind }) => kind !== "standing").map(({ kind }) => kind);
     expect(others).to.have.members(IS_LONG_RUN ? ["bundle", "renewal"] : ["bundle"]);
-    expect(checked.length).to.be.within(7 * days, 10 * days);
+    expect(checked.length).to.be.within(6 * days, 9 * days);
     for (const [i, { time, endpoint }] of checked.entries()) {
       expect(endpoint).not.to.equal(checked[i - 1]?.endpoint);
       expect(time - (checked[i - 1]?.time ?? 0)).to.be.at.most(5 * HOUR);

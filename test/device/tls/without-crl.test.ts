@@ -67,9 +67,15 @@ describe("a TLS folder without a revocation list", () => {
 
   it("writes a renewed certificate without waiting for the next check", async () => {
     const pass = await keep();
+    await pass(1_800);
     await options.agent.renew();
+    calls();
     await pass(30);
     expect(await text("tls.crt")).to.equal((await options.agent.tlsFiles())?.chain);
+    await pass(CHECK_SECONDS.standing - 1_860);
+    expect(calls()).to.deep.equal([]);
+    await pass(30);
+    expect(calls(), "the renewal does not postpone that check").to.have.length(1);
   });
 
   it("learns of new group keys and of its own revocation", async () => {
