@@ -30,7 +30,7 @@ const PARTS: readonly (readonly [title: string, operations: RegExp])[] = [
   ["Custody", /custod|KeyDirectory|^anchorLogs/i],
   ["Attestation", /^(attest|verdicts|anonymous|presentationOnChain)|credential/i],
   ["Explorer", /^explorer/],
-  ["Programs", /^(firstStart|agent|fleetCores|validator|idle|ledger|upIdle|flooded|loopPause)/],
+  ["Programs", /^(firstStart|agent|fleetCores|validator|idle|ledger|upIdle|consortiumIdle|flooded|loopPause)/],
   [
     "Certificates",
     /certificate|^(bundle|handoverPause|proofSeconds|burst|overload|drl|crl|enrol|renew|issued|x509|est|acme|mutualTls|provision|inventory|p256Twin|revo|postHead|registerFleet)/i,

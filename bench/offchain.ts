@@ -7,6 +7,7 @@ import { attestationCatchUpSeconds, attestationRecordBytes } from "./offchain/at
 import { verdictFigures } from "./offchain/attestationVerdicts.js";
 import { certificateBytes } from "./offchain/certificateBytes.js";
 import { chosenOverRandomCustodians } from "./offchain/chosenOverRandomCustodians.js";
+import { consortiumIdleKilobytesPerSecond } from "./offchain/consortiumIdleKilobytesPerSecond.js";
 import { crlBytesPerDevice, crlSeconds100k } from "./offchain/crl100k.js";
 import { crlBytes1M1pct, crlMilliseconds1M1pct } from "./offchain/crl1M1pct.js";
 import { custodyOperations } from "./offchain/custodyOperations.js";
@@ -119,6 +120,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   ...idleValidator,
   ...ledgerTraffic,
   ...upIdle,
+  consortiumIdleKilobytesPerSecond,
   ...recordsAt1M,
   ...start5Years,
   floodedValidatorCpuPercent,

@@ -81,7 +81,7 @@ async function play({ faults, seconds, down }: Round): Promise<void> {
 
 say("founding the consortium");
 const hasMoves = rounds.some(({ faults }) => faults.some(({ kind }) => kind === "new address"));
-const consortium = await foundConsortium(tmpdir(), recorder, hasMoves);
+const consortium = await foundConsortium(tmpdir(), recorder, { hasNames: hasMoves });
 const { sites, registrar } = consortium;
 say("registering devices");
 // A CRL has each possible serial of a revoked device, so the devices that get revoked have a small quota.

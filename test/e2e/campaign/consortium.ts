@@ -47,8 +47,18 @@ export function publishAddresses(sites: readonly Site[]): Promise<void> {
   return writeFile(hostsFile(), `127.0.0.1 localhost\n${lines.join("")}`);
 }
 
-/** @param hasNames whether the sites have host names */
-export async function foundConsortium(folder: string, recorder: Recorder, hasNames: boolean): Promise<Consortium> {
+export interface FoundingOptions {
+  /** Whether the sites have host names. */
+  readonly hasNames?: boolean;
+  /** Whether the mesh is the manual's: it has the preset's times, and each validator reads only its own node. */
+  readonly isPlain?: boolean;
+}
+
+export async function foundConsortium(
+  folder: string,
+  recorder: Recorder,
+  { hasNames = false, isPlain = false }: FoundingOptions,
+): Promise<Consortium> {
   const network = await SlowNetwork.open(1 + SITES.length, { roundTripMilliseconds: 0, lossPercent: 0 });
   const [founder, registrar] = [join(folder, "founder"), join(folder, "registrar")];
   const [chainFile, meshFile] = [join(founder, "chain.json"), join(founder, "mesh.json")];
@@ -64,7 +74,7 @@ export async function foundConsortium(folder: string, recorder: Recorder, hasNam
     succeed(["fleet", "init", "--data", registrar, "--scope", SCOPE, "--indexes=1000000", "--fast-keystore"]),
     ...sites.map((site) => site.create()),
   ]);
-  await writeFile(join(founder, "mesh-parameters.json"), formatParameters(PARAMETERS));
+  if (!isPlain) await writeFile(join(founder, "mesh-parameters.json"), formatParameters(PARAMETERS));
 
   const members = sites.map(({ data }) => join(data, "member.json"));
   const inputs = ["--member", ...members, "--initial-grant", join(registrar, "initial-grant.json")];
@@ -81,7 +91,8 @@ export async function foundConsortium(folder: string, recorder: Recorder, hasNam
   const remote = { ...mesh, rpc: sites.map(({ rpc }) => rpc), ownNode: false };
   for (const site of sites) {
     // Three validators trust their own node, as by default. The last one asks all nodes.
-    await writeMeshFile(site.meshFile, site === sites.at(-1) ? remote : { ...mesh, rpc: [site.rpc] });
+    const faultable = site === sites.at(-1) ? remote : { ...mesh, rpc: [site.rpc] };
+    await writeMeshFile(site.meshFile, isPlain ? mesh : faultable);
     site.validator.start();
   }
   await founding;
