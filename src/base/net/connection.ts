@@ -255,7 +255,8 @@ class OneSocketAgent extends Agent {
   readonly #socket: TLSSocket;
 
   constructor(socket: TLSSocket) {
-    super({ keepAlive: true, maxSockets: 1 });
+    // By default, the kernel would probe an unused connection each second.
+    super({ keepAlive: true, keepAliveMsecs: 5_000, maxSockets: 1 });
     this.#socket = socket;
   }
 
