@@ -34,32 +34,55 @@ function asReached(folder: NodeFolder, node: ChainNode): ChainNode {
   return isOwn(folder, node) ? { ...node, endpoint } : node;
 }
 
-/** Asks nodes for their state, by default the voting ones. */
+/** Runs `use` with a client that the caller keeps, or else with a new one. */
+async function withLink<T>(folder: NodeFolder, kept: LinkClient | undefined, use: (link: LinkClient) => Promise<T>) {
+  const link = kept ?? new LinkClient(folder);
+  return use(link).finally(() => link === kept || link.close());
+}
+
+/** Asks nodes for their state. */
 async function reportsOf(
   folder: NodeFolder,
-  roster: Roster,
-  nodes = roster.nodes,
+  nodes: readonly ChainNode[],
+  kept?: LinkClient,
 ): Promise<(PeerReport | undefined)[]> {
   const asked = nodes.map((node) => asReached(folder, node));
-  const link = new LinkClient(folder);
-  const reports = await link.reports(asked).finally(() => link.close());
+  const reports = await withLink(folder, kept, (link) => link.reports(asked));
   return nodes.map((node, i) => {
     const report = reports.find((one) => one.node === asked[i]);
     return report && { ...report, node };
   });
 }
 
+/** Tells the local node for how long its validator lets the chain idle. A node that is down, or older, never idles. */
+export async function consentToIdling(folder: NodeFolder, link: LinkClient, seconds: number): Promise<void> {
+  const own = asReached(folder, { name: "", ...folder.identity });
+  await link.ask(own, { method: "consent", params: seconds }).catch(() => undefined);
+}
+
+interface StatusOptions extends Pick<VoteSources, "clock" | "signal"> {
+  /** Keeps its connections for the next call. */
+  readonly link?: LinkClient;
+}
+
 /** Returns the state of each node, and the ledger's votes. */
 export async function chainStatus(
   folder: NodeFolder,
-  { clock, signal }: Pick<VoteSources, "clock" | "signal"> = { clock: systemClock },
+  { clock, signal, link: kept }: StatusOptions = { clock: systemClock },
 ) {
   const { roster } = await chainOf(folder);
-  const [reports, readers] = await Promise.all([reportsOf(folder, roster), readersOf(folder, roster)]);
-  const client = new LinkClient(folder);
-  const link = { ask: (node: ChainNode, request: object) => client.ask(asReached(folder, node), request) };
-  const sources = { link, roster, reports, seat: seatOf(folder, roster), clock, signal };
-  const { count, nodes: states, block } = await readVotes(sources).finally(() => client.close());
+  const [reports, readers] = await Promise.all([
+    reportsOf(folder, roster.nodes, kept),
+    readersOf(folder, roster, kept),
+  ]);
+  const {
+    count,
+    nodes: states,
+    block,
+  } = await withLink(folder, kept, (client) => {
+    const link = { ask: (node: ChainNode, request: object) => client.ask(asReached(folder, node), request) };
+    return readVotes({ link, roster, reports, seat: seatOf(folder, roster), clock, signal });
+  });
   const nodes = roster.nodes.map(({ name, endpoint }, seat) => {
     const [report, { state, votes }] = [reports[seat], states[seat] as Votes["nodes"][number]];
     return { name, endpoint, state, votes, height: report?.height, oldest: report?.base, versions: report?.versions };
@@ -76,9 +99,9 @@ export async function chainStatus(
   };
 }
 
-async function readersOf(folder: NodeFolder, roster: Roster) {
+async function readersOf(folder: NodeFolder, roster: Roster, kept?: LinkClient) {
   const { readers = [] } = roster;
-  const reports = await reportsOf(folder, roster, readers);
+  const reports = await reportsOf(folder, readers, kept);
   return readers.map(({ name, endpoint }, i) => {
     const report = reports[i];
     const state = report === undefined ? "unreachable" : report.isCatchingUp ? "joining" : "reading";
@@ -155,7 +178,7 @@ async function approve(
       "Ask the other operators to run this command.",
     );
   }
-  const reports = (await reportsOf(folder, from, allNodes(from))).filter((report) => report !== undefined);
+  const reports = (await reportsOf(folder, allNodes(from))).filter((report) => report !== undefined);
   const own = reports.find(({ node }) => node === from.nodes[by]);
   if (own === undefined || own.isCatchingUp) {
     throw refused(

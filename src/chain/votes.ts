@@ -7,6 +7,7 @@ import * as v from "../base/encoding/schema.js";
 import { type Clock, seconds, steadySeconds } from "../base/runtime/clock.js";
 import { MAXIMUM_COMMITTEE, agreedByMoreThan } from "../base/statements/quorum.js";
 import { type NodeCount, shortName } from "../committee/core/margin.js";
+import { FOR_BLOCK } from "./bridge/abci.js";
 import type { LinkClient, PeerReport } from "./node/link.js";
 import { type ChainNode, type Roster, quorumSize, readChainData, witnessCount } from "./roster.js";
 
@@ -22,9 +23,6 @@ const STALE_SECONDS = 20;
 /** How long to wait for a block before a suspected halt is reported. A missing proposer delays a block by about 3 s. */
 const CONFIRMING_SECONDS = 8;
 const POLL_MILLISECONDS = 500;
-
-/** CometBFT's `BlockIDFlagCommit`. A node that only ever votes for no block helps to decide none. */
-const FOR_BLOCK = 2;
 
 const VOTE = v.object({ block_id_flag: v.integer(), validator_address: v.string() });
 const COMMIT = v.object({

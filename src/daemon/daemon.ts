@@ -40,7 +40,7 @@ import { announceValidator } from "./announcing.js";
 import { validatorAt } from "../ca/node/callers.js";
 import { isWell } from "../committee/core/condition.js";
 import { type NodeCount, describeNodes, isComplete } from "../committee/core/margin.js";
-import { watchNodes } from "./node-watch.js";
+import { idleSecondsOf, watchNodes } from "./node-watch.js";
 import { mayFail, reportState } from "./state-metrics.js";
 import { expectIssuing, watchMember } from "./watching.js";
 import { Listening } from "./listening.js";
@@ -147,7 +147,8 @@ class Validator implements RunningValidator {
       health: () => this.#health(),
     });
     const onCount = (count: NodeCount | undefined): void => void (signingStatus.nodes = count);
-    void watchNodes({ data: folder.path, chainId: mesh.chainId, clock, log, signal, onCount });
+    const idleSeconds = (): number => idleSecondsOf(signingStatus, seconds(clock), this.#watch.clockAhead);
+    void watchNodes({ data: folder.path, chainId: mesh.chainId, clock, log, signal, onCount, idleSeconds });
     const remembered = await RememberedMesh.open(folder, mesh, log);
     let pending: Promise<void> | undefined;
     const witnessed = await openWitnessedTime({ folder, clock, log, atEnd });

@@ -9,14 +9,20 @@ const SAMPLES = 9;
 
 export class HaltCheck {
   readonly #elapsed: () => number;
+  readonly #mayIdle: () => boolean;
   #final: TimedBlock | undefined;
   /** Recent block times in seconds. */
   #samples: number[] = [];
   #newest = 0;
   #grewAt: number;
 
-  /** @param elapsed returns monotonic milliseconds */
-  constructor(elapsed: () => number) {
+  /**
+   * @param elapsed returns monotonic milliseconds
+   * @param mayIdle returns whether the chain is a consortium's that waits between empty blocks. It misses no blocks
+   *   then, so its longer intervals must not delay the detection
+   */
+  constructor(elapsed: () => number, mayIdle = (): boolean => false) {
+    this.#mayIdle = mayIdle;
     this.#elapsed = elapsed;
     this.#grewAt = elapsed();
   }
@@ -36,6 +42,7 @@ export class HaltCheck {
   }
 
   get #limit(): number {
+    if (this.#mayIdle()) return LEAST_SECONDS;
     const usual = this.#samples.toSorted((a, b) => a - b)[this.#samples.length >> 1] ?? ASSUMED_SECONDS;
     return Math.max(LEAST_SECONDS, MISSED_BLOCKS * usual);
   }

@@ -1,4 +1,5 @@
 /** Warns the user of a command when its transaction waits for a chain that makes no blocks. */
+import * as v from "../base/encoding/schema.js";
 import { delayObserver } from "../base/runtime/activity.js";
 import { type Clock, pause, steadySeconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
@@ -58,8 +59,25 @@ async function awaitHalt(
   return undefined;
 }
 
+/**
+ * A consortium's blocks have the digest of its roster in place of a beacon block's root. That root changes with each block of
+ * Ethereum, and is zero on a development chain. Rollups repeat it too, but are fast enough for the same limit.
+ */
+async function isConsortium(endpoint: JsonRpc, newest: number): Promise<boolean> {
+  const rootOf = async (number: number): Promise<unknown> =>
+    v.fieldsOf(await endpoint.send("eth_getBlockByNumber", [`0x${number.toString(16)}`, false]))[
+      "parentBeaconBlockRoot"
+    ];
+  const root = await rootOf(newest);
+  return Number(root) > 0 && root === (await rootOf(Math.max(0, newest - 1)));
+}
+
 async function checkFrom(endpoint: JsonRpc, newest: number, clock: Clock): Promise<HaltCheck> {
-  const check = new HaltCheck(() => 1_000 * steadySeconds(clock));
+  const mayIdle = await isConsortium(endpoint, newest);
+  const check = new HaltCheck(
+    () => 1_000 * steadySeconds(clock),
+    () => mayIdle,
+  );
   for (let number = Math.max(1, newest - EARLIER_BLOCKS); number < newest; number++) {
     check.noteFinal(await timedBlock(endpoint, number));
   }

@@ -7,9 +7,10 @@ import { silentLogger as log } from "../../src/base/runtime/log.js";
 import { createMetrics } from "../../src/base/runtime/metrics.js";
 import { chainOf } from "../../src/chain/node/supervisor.js";
 import { nodeFindings } from "../../src/commands/doctor/ledger-checks.js";
+import { CHAIN_PARAMETERS } from "../../src/committee/client/chains.js";
 import { REPORT_PATH, SIGNS, decodeStatusReport } from "../../src/committee/core/condition.js";
 import type { NodeCount } from "../../src/committee/core/margin.js";
-import { watchNodes } from "../../src/daemon/node-watch.js";
+import { idleSecondsOf, watchNodes } from "../../src/daemon/node-watch.js";
 import { reportState } from "../../src/daemon/state-metrics.js";
 import { type MeshStatus, expectSigning } from "../../src/operator/mesh/mesh-status.js";
 import { type Reply, ledgerNodesOf } from "../../src/operator/mesh/signing-check.js";
@@ -31,11 +32,45 @@ describe("a validator beside a ledger node", () => {
       const stop = new AbortController();
       const onCount = (count: NodeCount | undefined): void => stop.abort({ count });
       const { data } = sites[0];
-      await watchNodes({ data, chainId: BigInt(chainId), clock: systemClock, log, signal: stop.signal, onCount });
+      const options = { data, chainId: BigInt(chainId), clock: systemClock, log, signal: stop.signal };
+      await watchNodes({ ...options, onCount, idleSeconds: () => 0 });
       return stop.signal.reason.count;
     };
     expect(await firstCount(chain.roster.chainId)).to.deep.equal({ ...HALTED, missing: ["a", "b", "c", "d"] });
     expect(await firstCount(chain.roster.chainId + 1)).to.equal(undefined);
+  });
+
+  /** The mesh has begun at the time 1,003, so the preset's heads are due at 1,603 and 2,203. */
+  function idleSeconds({
+    changed = {},
+    turn = undefined as object | undefined,
+    ahead = 15,
+    block = 1_700,
+    now = 1_710,
+  }) {
+    const parameters = { ...CHAIN_PARAMETERS.consortium, tickSeconds: 5n, ...changed };
+    const latestHead = { head: { number: 11n, issued: 1_058n } };
+    const projection = { genesis: { parameters }, latestHead, rotation: { latest: turn } };
+    return idleSecondsOf({ projection, finalised: { timestamp: block }, isCatchingUp: false } as never, now, ahead);
+  }
+
+  it("lets the chain idle until a head is due, and again after a later block", () => {
+    const at = (block: number, now: number): number => idleSeconds({ block, now });
+    expect([at(1_590, 1_600), at(1_596, 1_605), at(1_603, 1_606), at(1_604, 1_606)]).to.deep.equal([3, 0, 0, 597]);
+  });
+
+  it("does not let it idle with short times, in a draw, or with a skewed clock", () => {
+    expect(idleSeconds({ changed: { phaseSeconds: 120n }, turn: { beacon: {} }, ahead: 20 })).to.equal(493);
+    for (const changed of [
+      { finalityBlocks: 1n },
+      { tickSeconds: 11n },
+      { phaseSeconds: 119n },
+      { recoverySeconds: 119n },
+      { headLifetimeSeconds: 719n },
+    ]) {
+      expect(idleSeconds({ changed }), Object.keys(changed)[0]).to.equal(0);
+    }
+    expect([{ turn: {} }, { ahead: 21 }, { ahead: -21 }].map(idleSeconds)).to.deep.equal([0, 0, 0]);
   });
 
   it("sends the votes only to clients that know them, and shows the smaller margin in its metrics", async () => {

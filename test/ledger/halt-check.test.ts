@@ -18,4 +18,19 @@ describe("the check for a halted chain", () => {
     expect(requests, "requests that found no new block").to.be.below(30);
     expect(check.isHalted).to.equal(true);
   });
+
+  it("needs no more than 20 s on a consortium's ledger that was idle", () => {
+    let now = 0;
+    const check = new HaltCheck(
+      () => 1_000 * now,
+      () => true,
+    );
+    for (let number = 1; number <= 20; number++) {
+      now += 8;
+      expect(check.isHalted).to.equal(false);
+      check.noteFinal({ number, timestamp: now });
+    }
+    now += 21;
+    expect(check.isHalted).to.equal(true);
+  });
 });

@@ -117,6 +117,24 @@ export function fittingTimes<T extends MeshTimes>(times: T, pace: ChainPace): T 
   }
 }
 
+type IdleTimes = Readonly<
+  Record<
+    "finalityBlocks" | "tickSeconds" | "phaseSeconds" | "recoverySeconds" | "headSeconds" | "headLifetimeSeconds",
+    number | bigint
+  >
+>;
+/** An idle consortium's time lags by up to 15 s, which must be a small part of any deadline. */
+const IDLE_DEADLINE_SECONDS = 120;
+/** The next tick must fall into the blocks that follow a transaction at the normal pace. */
+const IDLE_TICK_SECONDS = 10;
+
+/** Returns whether a mesh's parameters, if known, let a consortium's ledger wait between empty blocks. */
+export function suitsIdleChain(times: IdleTimes | undefined): boolean {
+  if (times === undefined || Number(times.finalityBlocks) > 0 || times.tickSeconds > IDLE_TICK_SECONDS) return false;
+  const headOverlap = Number(times.headLifetimeSeconds) - Number(times.headSeconds);
+  return [times.phaseSeconds, times.recoverySeconds, headOverlap].every((time) => time >= IDLE_DEADLINE_SECONDS);
+}
+
 /** Rounds up to two significant digits. */
 function roundedUp(seconds: number): number {
   const step = 10 ** Math.max(0, Math.ceil(seconds).toString().length - 2);

@@ -20,6 +20,11 @@ export interface BlockRequest {
   readonly time: number;
 }
 
+interface DecidedRequest extends BlockRequest {
+  /** For each voter, whether this block has its vote for the previous one. */
+  readonly votes?: readonly boolean[];
+}
+
 export interface ValidatorUpdate {
   readonly ed25519: Uint8Array;
   /** 0 removes the validator. */
@@ -47,7 +52,7 @@ interface Messages {
   prepareProposal: [BlockRequest, { txs: readonly Uint8Array[] }];
   processProposal: [BlockRequest, { status: keyof typeof PROPOSAL_STATUS }];
   finalizeBlock: [
-    BlockRequest,
+    DecidedRequest,
     { txResults: readonly { code: number }[]; validatorUpdates: readonly ValidatorUpdate[]; appHash: Uint8Array },
   ];
 }
@@ -67,6 +72,8 @@ interface Codec<Request, Response> {
 
 const PROPOSAL_STATUS = { unknown: 0, accept: 1, reject: 2 };
 const SNAPSHOT_RESULT = { accept: 1, reject: 3 };
+/** CometBFT's `BlockIDFlagCommit`. A node that only ever votes for no block helps to decide none. */
+export const FOR_BLOCK = 2;
 
 const nothing = (): void => undefined;
 const readBlock = (request: Message): BlockRequest => ({
@@ -74,6 +81,8 @@ const readBlock = (request: Message): BlockRequest => ({
   height: request.integer(5),
   time: request.message(6).integer(1),
 });
+const readVotes = (commit: Message): boolean[] =>
+  commit.list(2).map((vote) => new Message(vote).integer(3) === FOR_BLOCK);
 const readSnapshot = (snapshot: Message): Snapshot => ({
   height: snapshot.integer(1),
   format: snapshot.integer(2),
@@ -109,7 +118,7 @@ const CODECS: { readonly [Name in Method]: Codec<Messages[Name][0], Messages[Nam
   processProposal: { field: 17, read: readBlock, write: ({ status }) => ({ 1: PROPOSAL_STATUS[status] }) },
   finalizeBlock: {
     field: 20,
-    read: readBlock,
+    read: (request) => ({ ...readBlock(request), votes: readVotes(request.message(2)) }),
     write: ({ txResults, validatorUpdates, appHash }) => ({
       2: txResults.map(({ code }) => ({ 1: code })),
       3: validatorUpdates.map(({ ed25519, power }) => ({ 1: { 1: ed25519 }, 2: power })),

@@ -22,7 +22,7 @@ export const VOTING_POWER = 10;
  */
 export const SNAPSHOT_DEPTH = 3;
 /**
- * The number of blocks that CometBFT keeps, about two days' worth. It must exceed 128, because a killed geth loses that
+ * The number of blocks that CometBFT keeps, at least two days' worth. It must exceed 128, because a killed geth loses that
  * many blocks, and CometBFT has to replay them.
  */
 export const RETAINED_BLOCKS = 100_000;
@@ -36,6 +36,14 @@ const FILTER_BY_ID = "/p2p/filter/id/";
 /** A snapshot has no content: geth fetches the blocks up to the hash that CometBFT's light client has verified. */
 const PLACEHOLDER = Uint8Array.of(0);
 
+export interface CommittedBlock {
+  readonly number: number;
+  /** Whether it has neither a transaction nor a change. */
+  readonly isEmpty: boolean;
+  /** For each voter, whether the block has its vote for the previous one. */
+  readonly votes: readonly boolean[];
+}
+
 export interface BridgeOptions {
   readonly engine: Engine;
   readonly retainedBlocks?: number | undefined;
@@ -47,6 +55,8 @@ export interface BridgeOptions {
   onRoster(roster: Roster): Promise<void>;
   /** Called once CometBFT has stored the first block after a snapshot. */
   onRestored(): Promise<void>;
+  /** Called once a block is final in geth, except in a replay. CometBFT begins the next block only after this resolves. */
+  onCommitted?(block: CommittedBlock): Promise<void>;
 }
 
 export interface Bridge extends Application {
@@ -59,7 +69,7 @@ export async function createBridge(options: BridgeOptions): Promise<Bridge> {
   let head = await engine.head();
   // geth accepts no transactions from peers until it has received a fork choice update.
   await engine.makeFinal(head.hash);
-  let decided = head;
+  let decided: Block & CommittedBlock = { ...head, isEmpty: true, votes: [] };
   let offered = "";
   let isReplaying = false;
   /** The number of committed blocks above geth's head. */
@@ -91,7 +101,7 @@ export async function createBridge(options: BridgeOptions): Promise<Bridge> {
     }
   }
 
-  async function execute(request: BlockRequest): Promise<{ block: Block; change: Change | undefined }> {
+  async function execute(request: BlockRequest): Promise<{ block: Block; proposal: Proposal }> {
     const { proposal, slot } = check(request);
     const mayLackState = lag > 0;
     await engine.execute(head, slot, proposal).catch(async (error: unknown) => {
@@ -100,7 +110,7 @@ export async function createBridge(options: BridgeOptions): Promise<Bridge> {
       await moveHead(head);
       await engine.execute(head, slot, proposal);
     });
-    return { block: { ...slot, hash: proposal.blockHash }, change: proposal.change };
+    return { block: { ...slot, hash: proposal.blockHash }, proposal };
   }
 
   return {
@@ -139,8 +149,9 @@ export async function createBridge(options: BridgeOptions): Promise<Bridge> {
     },
 
     async finalizeBlock(request) {
-      const { block, change } = await execute(request);
-      decided = block;
+      const { block, proposal } = await execute(request);
+      const { change, transactions } = proposal;
+      decided = { ...block, isEmpty: transactions.length === 0 && change === undefined, votes: request.votes ?? [] };
       if (head.hash === offered) await options.onRestored();
       if (change !== undefined) await options.onRoster(nextRoster(change.from, change));
       return {
@@ -153,6 +164,7 @@ export async function createBridge(options: BridgeOptions): Promise<Bridge> {
     async commit() {
       if (!isReplaying || ++lag >= REPLAY_STEP) await moveHead(decided);
       head = decided;
+      if (!isReplaying) await options.onCommitted?.(decided);
       return { retainHeight: Math.max(0, head.number - retainedBlocks) };
     },
 

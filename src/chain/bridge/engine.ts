@@ -25,6 +25,7 @@ export interface Slot extends Omit<Block, "hash"> {
   readonly coin?: readonly Credit[] | undefined;
 }
 
+const POOL = v.object({ pending: v.string() });
 const BUILT = v.object({ executionPayload: v.looseObject(PAYLOAD_FIELDS), blobsBundle: BLOBS_BUNDLE });
 
 /** Tips are burnt, so that no proposer gains from its choice of transactions. */
@@ -103,9 +104,13 @@ export class Engine {
     return (await this.#choose(hash, null)).payloadStatus.status === "VALID";
   }
 
+  /** Returns whether geth's pool has a transaction for the next block. */
+  async hasTransactions(): Promise<boolean> {
+    return Number((await this.ask(POOL, "txpool_status")).pending) > 0;
+  }
+
   async build(parent: Block, slot: Slot): Promise<Proposal> {
-    const { pending } = await this.ask(v.object({ pending: v.string() }), "txpool_status");
-    if (Number(pending) === 0) return this.#build(parent, slot, 0);
+    if (!(await this.hasTransactions())) return this.#build(parent, slot, 0);
     const quick = await this.#build(parent, slot, BUILD_MILLISECONDS.short);
     return quick.transactions.length > 0 ? quick : this.#build(parent, slot, BUILD_MILLISECONDS.long);
   }

@@ -254,6 +254,8 @@ function settingsOf(folder: NodeFolder, { roster }: ChainFile, sockets: string, 
     // The wait between blocks. Each block advances the chain's time by at least a second, so blocks must be a second
     // apart on average, or that time runs ahead. 1.5 s ensures this even if a third of the proposers skip the wait.
     "consensus.timeout_commit": "1.5s",
+    // Nodes compare their votes this often while they wait after a block, with a kilobyte for each message.
+    "consensus.peer_query_maj23_sleep_duration": "3s",
     // A node refuses a block from further in the future, since the chain's time never goes back. It so also stops
     // voting if its own clock is that slow, which the default of one minute would make too likely.
     "consensus.block_time_tolerance": "10m",

@@ -39,6 +39,11 @@ const LIMITS: HttpLimits = {
   requestMilliseconds: 5_000,
   silenceMilliseconds: 30_000,
 };
+/**
+ * How long an unused connection stays open. A handshake has ten times the bytes of a report. A client closes a second
+ * before the time that the server names.
+ */
+const KEPT_MILLISECONDS = 25_000;
 
 export interface Report extends CometStatus {
   /** The digest of the newest roster that the node knows. */
@@ -48,6 +53,8 @@ export interface Report extends CometStatus {
   readonly approval?: Approval | undefined;
   /** The kinds of change that the node can read, besides a replacement. */
   readonly abilities?: readonly string[] | undefined;
+  /** Whether the node would wait between empty blocks. */
+  readonly isIdle?: boolean | undefined;
   /** For people: no decision depends on them. */
   readonly versions?: Versions | undefined;
 }
@@ -62,6 +69,8 @@ export interface LinkSource {
   roster(): Roster;
   report(): Promise<Report>;
   askComet(request: object): Promise<Buffer>;
+  /** Receives the seconds for which the validator beside this node lets the chain idle. */
+  onConsent(seconds: number): void;
 }
 
 function credentials({ tls }: NodeFolder) {
@@ -72,7 +81,7 @@ function credentials({ tls }: NodeFolder) {
   };
 }
 
-function shows(node: ChainNode, certificate: Uint8Array | undefined): boolean {
+function shows(node: Pick<ChainNode, "certificate">, certificate: Uint8Array | undefined): boolean {
   return certificate !== undefined && Buffer.from(node.certificate, "base64").equals(certificate);
 }
 
@@ -82,6 +91,7 @@ const REPORT = v.object({
   roster: v.text("a digest", /^0x[0-9a-f]{64}$/),
   approval: v.optional(APPROVAL),
   abilities: v.optional(v.list(v.string(), 64)),
+  isIdle: v.optional(v.boolean()),
   versions: v.optional(v.object(v.each(["swarmkeep", "geth", "cometbft"], v.text("a version", /^[^]{0,40}$/)))),
 });
 
@@ -104,6 +114,7 @@ export function serveLink(folder: NodeFolder, source: LinkSource): Promise<HttpL
     requestCert: true,
     rejectUnauthorized: false,
   });
+  server.keepAliveTimeout = KEPT_MILLISECONDS;
   server.on(
     "request",
     answering(async ({ id, method, params }, { socket }) => {
@@ -112,6 +123,10 @@ export function serveLink(folder: NodeFolder, source: LinkSource): Promise<HttpL
         throw new Error("not a node of the roster");
       if (method === "report") return JSON.stringify(await source.report());
       if (method === "roster") return JSON.stringify(source.roster());
+      if (method === "consent" && shows(folder.identity, certificate)) {
+        source.onConsent(v.read(v.integer(), params, badData));
+        return "{}";
+      }
       if (!LIGHT_CLIENT.some((name) => name === method)) throw new Error("not a method of the link");
       return source.askComet({ id, method, params });
     }),
@@ -121,17 +136,17 @@ export function serveLink(folder: NodeFolder, source: LinkSource): Promise<HttpL
 }
 
 export class LinkClient {
-  readonly #agent: Agent;
+  readonly #credentials: ReturnType<typeof credentials>;
+  /** One for each node's certificate, since Node reuses no connection whose request had its own check of the server. */
+  readonly #agents = new Map<string, Agent>();
 
   constructor(folder: NodeFolder) {
-    this.#agent = new Agent({ ...credentials(folder), keepAlive: true, maxCachedSessions: 0 });
+    this.#credentials = credentials(folder);
   }
 
   async ask(node: ChainNode, request: object): Promise<string> {
     const { body } = await httpRequest(`https://${formatEndpoint(portOf(node.endpoint, "link"))}/`, {
-      agent: this.#agent,
-      ca: pem("CERTIFICATE", Buffer.from(node.certificate, "base64")),
-      checkServerIdentity: (_, { raw }) => (shows(node, raw) ? undefined : new Error("not the node of the roster")),
+      agent: this.#agentFor(node),
       method: "POST",
       body: JSON.stringify(request),
       maximumBytes: 1 << 18,
@@ -164,7 +179,24 @@ export class LinkClient {
   }
 
   close(): void {
-    this.#agent.destroy();
+    for (const agent of this.#agents.values()) agent.destroy();
+  }
+
+  #agentFor(node: ChainNode): Agent {
+    const agent =
+      this.#agents.get(node.certificate) ??
+      new Agent({
+        ...this.#credentials,
+        ca: pem("CERTIFICATE", Buffer.from(node.certificate, "base64")),
+        checkServerIdentity: (_, { raw }) => (shows(node, raw) ? undefined : new Error("not the node of the roster")),
+        keepAlive: true,
+        // By default, the kernel would probe an unused connection each second.
+        keepAliveMsecs: KEPT_MILLISECONDS,
+        timeout: KEPT_MILLISECONDS,
+        maxCachedSessions: 0,
+      });
+    this.#agents.set(node.certificate, agent);
+    return agent;
   }
 
   async #report(node: ChainNode): Promise<PeerReport> {

@@ -33,6 +33,7 @@ import type { DeadConnections } from "./dead-connections.js";
 import type { EngineLog } from "./engine-log.js";
 import { SNAP_SYNC_BLOCKS, fetchChain, hasIndexed } from "./fetching.js";
 import { type GethOptions, changePeers, startGeth } from "./geth.js";
+import { type IdleConsent, Idling } from "./idling.js";
 import { type OwnState, type Plan, agreed, planStart } from "./joining.js";
 import type { PeerReport } from "./link.js";
 import type { Membership } from "./membership.js";
@@ -58,6 +59,7 @@ export interface SessionOptions {
   readonly log: Logger;
   readonly engineLog: EngineLog;
   readonly deadConnections: DeadConnections;
+  readonly consent: IdleConsent;
   onServing(): void;
 }
 
@@ -70,6 +72,7 @@ export async function readSigned(folder: NodeFolder): Promise<Pick<OwnState, "si
 
 export class Session {
   hasAdvanced = false;
+  readonly idling: Idling;
   readonly #options: SessionOptions;
   readonly #ending = new AbortController();
   readonly #cleanups: (() => unknown)[] = [];
@@ -85,6 +88,7 @@ export class Session {
     this.#options = options;
     this.#chain = options.membership.chain;
     this.#mark = join(cometHome(options.folder), "joined");
+    this.idling = new Idling(options.consent, systemClock, this.#ending.signal);
   }
 
   end(reason: unknown): void {
@@ -113,6 +117,11 @@ export class Session {
       wantedChange: () => membership.proposable,
       onRestored: () => writeAtomically(this.#mark, ""),
       onRoster: (roster) => membership.adopt(roster),
+      onCommitted: (block) =>
+        this.idling.after(block, {
+          hasTransactions: () => engine.hasTransactions(),
+          readers: () => membership.link.reports(this.#chain.roster.readers ?? []),
+        }),
     });
     this.#cleanups.push(await serveAbci(join(sockets, "abci"), bridge, (error) => this.#onBridgeFailure(error)));
     await this.#startComet(bridge, trust);
@@ -138,6 +147,8 @@ export class Session {
     const [from, next] = [this.#chain.roster, membership.chain];
     const isListed = allNodes(next.roster).some((node) => isOwn(folder, node));
     if (!isListed || !isDeepStrictEqual(from.forks, next.roster.forks)) throw new Error(ROSTER_CHANGED);
+    // CometBFT stops only after its wait for the next block.
+    this.idling.surroundings = { isFree: false, peers: undefined };
     const comet = this.#comet;
     this.#comet = undefined;
     await comet?.stop();
@@ -283,6 +294,8 @@ export class Session {
     const { folder, membership, sockets, log } = this.#options;
     let { number: height } = await engine.head();
     for (let isServing = false; ; await this.#sleep()) {
+      // Reports would be a quarter of an idle node's traffic. All nodes that wait hear of a transaction by themselves.
+      await this.idling.wait;
       const [status, { number }] = await Promise.all([cometStatus(sockets).catch(() => undefined), engine.head()]);
       if (status === undefined) continue;
       // Open the JSON-RPC port only after catching up, so that no client sees the chain go back. Also wait for block 2,
@@ -304,12 +317,22 @@ export class Session {
       const ownVotes = seatOf(folder, roster) < 0 ? 0 : 1;
       const hasQuorum =
         peers.filter(({ votesFrom }) => votesFrom <= number + 1).length + ownVotes >= quorumSize(roster);
+      this.idling.surroundings = {
+        isFree: isServing && !status.isCatchingUp && ownVotes > 0 && (await this.#hasNoWork(engine)),
+        peers: peers.length + ownVotes === roster.nodes.length ? peers : undefined,
+      };
       // Let the watchdog restart the engines if no block arrives although peers are ahead or a quorum is up. That helps
       // even healthy engines: after a long outage, CometBFT waits for hours before it dials its peers again.
       this.hasAdvanced ||= number > height;
       if (number > height || !(isBehind || hasQuorum)) this.#allow(PATIENCE_MILLISECONDS);
       height = number;
     }
+  }
+
+  /** A geth that lacks a peer might not hear of that peer's transactions. */
+  async #hasNoWork(engine: Engine): Promise<boolean> {
+    const isConnected = Number(await engine.send("net_peerCount")) >= this.#chain.roster.nodes.length - 1;
+    return isConnected && this.#options.membership.proposable === undefined && !(await engine.hasTransactions());
   }
 
   async #dropDeadConnections(peers: readonly PeerReport[]): Promise<void> {

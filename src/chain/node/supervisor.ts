@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 
-import { pause } from "../../base/runtime/clock.js";
+import { pause, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { takeLock } from "../../base/runtime/lock.js";
 import type { Logger } from "../../base/runtime/log.js";
@@ -18,6 +18,7 @@ import { rosterDigest } from "../roster.js";
 import { type CometStatus, askComet, cometStatus, expectComet } from "./comet.js";
 import { DeadConnections } from "./dead-connections.js";
 import { engineLog } from "./engine-log.js";
+import { IdleConsent } from "./idling.js";
 import { type Report, serveLink } from "./link.js";
 import { Membership } from "./membership.js";
 import { ABILITIES } from "./readiness.js";
@@ -56,17 +57,24 @@ export async function runNode(options: RunOptions): Promise<void> {
       () => membership.link.close(),
       () => rm(sockets, { recursive: true, force: true }),
     );
+    const consent = new IdleConsent(systemClock);
+    let session: Session | undefined;
     const link = await serveLink(folder, {
       roster: () => membership.chain.roster,
-      report: async () => ({ ...(await reportOf(folder, membership, sockets)), abilities: ABILITIES, versions }),
+      report: async () => ({
+        ...(await reportOf(folder, membership, sockets)),
+        abilities: ABILITIES,
+        isIdle: session?.idling.isIdle,
+        versions,
+      }),
       askComet: (request) => askComet(sockets, request),
+      onConsent: (seconds) => consent.give(seconds),
     });
     cleanups.push(() => link.close());
     const lasting = { folder, membership, sockets, engineLog: engineLog(log), deadConnections: new DeadConnections() };
-    let session: Session | undefined;
     signal.addEventListener("abort", () => session?.end(signal.reason), { once: true });
     for (let failures = 0; !signal.aborted; await pause(backoff(failures, RESTART_DELAYS), signal)) {
-      session = new Session({ ...lasting, failures, voteFrom, retainedBlocks, log, onServing });
+      session = new Session({ ...lasting, consent, failures, voteFrom, retainedBlocks, log, onServing });
       const reason = await session.run();
       failures = session.hasAdvanced ? 0 : failures + 1;
       if (!signal.aborted) log.warn({ reason: reason instanceof Error ? reason.message : reason }, "the node restarts");

@@ -2,6 +2,7 @@
  * Determines this validator's health by testing everything that signing depends on: the disk, ledger proofs, its
  * records and the other members. This file only reports; `SigningStatus` decides whether signing is allowed.
  */
+import { suitsIdleChain } from "../../../base/statements/mesh-times.js";
 import { HaltCheck } from "../../../ledger/halt-check.js";
 import { tickAt } from "../../../ledger/ticks.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
@@ -102,7 +103,9 @@ export class MemberWatch {
 
   constructor(options: MemberWatchOptions) {
     this.#options = options;
-    this.#chain = new HaltCheck(options.elapsed);
+    const { status, elapsed } = options;
+    const mayIdle = (): boolean => status.nodes !== undefined && suitsIdleChain(status.projection.genesis?.parameters);
+    this.#chain = new HaltCheck(elapsed, mayIdle);
   }
 
   /** Repeats all checks until the signal is aborted. Never rejects. */
