@@ -3,7 +3,6 @@
  * revocation list; other validators fetch them.
  */
 import { encodeCbor } from "../../base/encoding/cbor.js";
-import { ownTurn } from "../../base/runtime/pace.js";
 import { blockTime } from "../../ledger/block-time.js";
 import type { PostEvery } from "../../committee/client/running-costs.js";
 import { type FrostResult, decodeFrostResult } from "../../committee/core/member-messages.js";
@@ -17,7 +16,6 @@ import {
   expectValidator,
 } from "../../committee/node/published.js";
 import { CA_PATH } from "../core/paths.js";
-import { decodeHandoverRequest } from "../record/pages.js";
 import type { Inheritance } from "./issuing/inheritance.js";
 import { Following } from "./revocation/follower.js";
 import { HeadMaker } from "./revocation/heads.js";
@@ -154,11 +152,7 @@ export function caTerm(
         path: CA_PATH.records,
         handle: async ({ body }, caller) => {
           const { account } = expectValidator(caller);
-          const { from, to } = decodeHandoverRequest(body);
-          // A request for many devices first yields to the event loop, since all members send these at once. A request
-          // for one device does not, because a certificate is waiting for it.
-          if (to > from + 1) await ownTurn();
-          return { body: inheritance.answerRange(body, account) };
+          return { body: await inheritance.serveRange(body, account) };
         },
       },
     ],

@@ -18,7 +18,7 @@ import {
   twinEndOf,
   withoutWay,
 } from "./entries.js";
-import { type DeviceRange, MAXIMUM_PAGE_BYTES, type RecordPage } from "./pages.js";
+import { type DeviceRange, MAXIMUM_PAGE_BYTES, type RecordPage, type WantedDevices } from "./pages.js";
 import type { Quorum } from "../../base/statements/quorum.js";
 
 /** Milliseconds that remaining members have to answer once enough have. */
@@ -32,7 +32,7 @@ export interface RecordSource {
   /** The member's account. */
   readonly name: string;
   /** Returns the first page of a range. The signal is aborted when the page is no longer needed. */
-  read(range: DeviceRange, signal: AbortSignal): Promise<RecordPage>;
+  read(range: WantedDevices, signal: AbortSignal): Promise<RecordPage>;
 }
 
 export interface Report extends RecordPage {

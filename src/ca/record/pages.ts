@@ -22,6 +22,8 @@ import { type Coverage, type Gap, MAXIMUM_GAPS } from "./gaps.js";
 export const PAGE_BYTES = 128 << 10;
 /** Limit of an answer in bytes: both forms of one device's serials in a period, at the largest quota. */
 export const MAXIMUM_PAGE_BYTES = 8 << 20;
+/** Limit for the devices that a request names. */
+export const MAXIMUM_NAMED = 256;
 /** Longest validity of a registrar's signature in seconds. */
 export const ACCESS_SECONDS = 600;
 /** Number of each device's certificates in the view `last`. */
@@ -31,6 +33,11 @@ export const LAST_SHOWN = 2;
 export interface DeviceRange {
   readonly from: number;
   readonly to: number;
+}
+
+export interface WantedDevices extends DeviceRange {
+  /** The devices of the range that the reader needs, ascending. A member may send the entries of the others too. */
+  readonly only?: readonly number[] | undefined;
 }
 
 export interface RecordPage {
@@ -46,7 +53,7 @@ export interface RecordPage {
 }
 
 /** A new member's request for an earlier committee's records. */
-export interface HandoverRequest extends DeviceRange {
+export interface HandoverRequest extends WantedDevices {
   /** The ceremony that put its committee into office. */
   readonly ceremony: number;
   readonly table: Table;
@@ -78,14 +85,14 @@ export interface RecordAccess {
 }
 
 const REQUEST: CborLimits = { maximumLength: 256, maximumDepth: 1 };
+const HANDOVER: CborLimits = { maximumLength: REQUEST.maximumLength + 9 * MAXIMUM_NAMED, maximumDepth: 2 };
 const PAGE: CborLimits = { maximumLength: MAXIMUM_PAGE_BYTES, maximumDepth: 4 };
 const INDEX = uint(END_OF_INDEXES);
 const TIME = uint(2 ** 40 - 1);
 
-const readHandover = extendedTuple(
-  { ceremony: uint(), table: uint(TABLES.length - 1), from: INDEX, to: INDEX, since: TIME },
-  { withGaps: boolean },
-);
+const HANDOVER_ITEMS = { ceremony: uint(), table: uint(TABLES.length - 1), from: INDEX, to: INDEX, since: TIME };
+const readHandover = extendedTuple(HANDOVER_ITEMS, { withGaps: boolean });
+const readNaming = tuple({ ...HANDOVER_ITEMS, withGaps: boolean, only: list(INDEX, 1, MAXIMUM_NAMED) });
 const readQuery = tuple({
   fleetId: uint(),
   expiry: uint(),
@@ -112,14 +119,22 @@ function withDevices<T extends DeviceRange>(request: T, field: string): T {
   throw malformed(`${field}.to`, `is ${request.to}, which is not above the first index, ${request.from}`);
 }
 
-export function encodeHandoverRequest({ ceremony, table, from, to, since, withGaps }: HandoverRequest): Uint8Array {
-  return encodeCbor([ceremony, TABLES.indexOf(table), from, to, since, ...(withGaps === undefined ? [] : [withGaps])]);
+export function encodeHandoverRequest(request: HandoverRequest): Uint8Array {
+  const { ceremony, table, from, to, since, withGaps, only } = request;
+  const items = [ceremony, TABLES.indexOf(table), from, to, since];
+  if (only !== undefined) return encodeCbor([...items, withGaps ?? false, [...only]]);
+  return encodeCbor(withGaps === undefined ? items : [...items, withGaps]);
 }
 
 /** Decodes a CBOR-encoded `HandoverRequest`. @throws Refusal `malformed` */
 export function decodeHandoverRequest(encoded: Uint8Array): HandoverRequest {
-  const request = readHandover(decodeCbor(encoded, "records", REQUEST), "records");
-  return withDevices({ ...request, table: TABLES[request.table] as Table }, "records");
+  const items = decodeCbor(encoded, "records", HANDOVER);
+  const read = (Array.isArray(items) && items.length > 6 ? readNaming : readHandover)(items, "records");
+  const request = withDevices<HandoverRequest>({ ...read, table: TABLES[read.table] as Table }, "records");
+  const { from, to, only = [] } = request;
+  const wrong = only.find((index, i) => index >= to || index <= (only[i - 1] ?? from - 1));
+  if (wrong === undefined) return request;
+  throw malformed("records.only", `has ${wrong}, but must ascend strictly within ${from} to ${to - 1}`);
 }
 
 export function encodeRecordQuery(query: RecordAccess & RecordQuery): Uint8Array {

@@ -35,7 +35,7 @@ export function recordTargets(): FuzzTarget[] {
     ),
     fuzzTarget(
       "decodeHandoverRequest",
-      [{}, { withGaps: true }].map((more) =>
+      [{}, { withGaps: true }, { withGaps: true, only: [range.from] }].map((more) =>
         pages.encodeHandoverRequest({ ceremony: 3, table: "refusals", ...range, since: 70, ...more }),
       ),
       pages.decodeHandoverRequest,

@@ -21,6 +21,7 @@ import {
   type Table,
   byDevice,
   deviceOf,
+  isMark,
   withoutWay,
   periodOfClaim,
   refusalOf,
@@ -41,6 +42,7 @@ import {
 } from "../../record/merging.js";
 import type { DeviceRange, HandoverRequest, RecordPage } from "../../record/pages.js";
 import { CopyGaps } from "./copy-gaps.js";
+import type { DevicesFirst } from "./devices-first.js";
 import type { IssuedStore, SerialRules } from "./issued-store.js";
 import { PreviousMember } from "./previous-members.js";
 import { RecoveryLimits } from "./recovery-limits.js";
@@ -76,6 +78,7 @@ export interface HandoverOptions extends SerialRules {
   /** Account of this member. */
   readonly account: string;
   readonly clock: Clock;
+  readonly devicesFirst: DevicesFirst;
   /** Returns the time of a finalised block in seconds since 1970. */
   readonly timeOf: (block: number) => Promise<number>;
   readonly office: Office;
@@ -190,11 +193,12 @@ export class Handover {
 
   /** Takes over a whole table, as background work. @throws the signal's reason; errors of the database */
   async takeOver(table: Table): Promise<void> {
-    const { before, signal } = this.#options;
+    const { before, devicesFirst, signal } = this.#options;
     const pace = new Pace("background");
     while (this.reached[table] < END_OF_INDEXES) {
       await pace.step();
       const from = this.reached[table];
+      await devicesFirst.beforePage("reading", from, signal);
       const range = this.#limits ? this.#limits.rangeFrom(from) : { from, to: END_OF_INDEXES };
       this.reached[table] = range ? await this.#take(table, range, before, this.#later, signal, false) : END_OF_INDEXES;
     }
@@ -368,11 +372,13 @@ export class Handover {
       this.taken.claims += claims.length;
     } else if (table === "certificates") {
       const certificates = confirmedCertificates(countsOf(reports), f);
-      const witnesses = witnessesOf(reports);
+      const missing = certificates.filter(isNew);
+      // A member that stays lacks at most marks in most pages, and those need no witnesses.
+      const witnesses = witnessesOf(missing.every(isMark) ? [] : reports);
       // If fewer than t previous members are left, a certificate counts as signed when all remaining members vouch for
       // it.
       const needed = Math.min(t, reports.length) - outdated;
-      await issued.certificates.takeOver(certificates.filter(isNew), (entry) => (witnesses.get(entry) ?? 0) >= needed);
+      await issued.certificates.takeOver(missing, (entry) => (witnesses.get(entry) ?? 0) >= needed);
       await issued.certificates.store(confirmedLateMarks(reports, f));
       const begins = (isOutdated ? null : beginningOf(reports, f)) ?? Infinity;
       this.#begins = Math.min(this.#begins, begins);

@@ -10,6 +10,7 @@ import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-fil
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import type { Logger } from "../../../base/runtime/log.js";
+import { ownTurn } from "../../../base/runtime/pace.js";
 import { retry } from "../../../base/runtime/retry.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
@@ -18,10 +19,18 @@ import type { DeviceSerial } from "../../core/issuance-rules.js";
 import { decodeSerialsRequest } from "../../core/compat/issued-serials.js";
 import { END_OF_INDEXES } from "../../record/entries.js";
 import { type Gap, completeFrom, gapsOf, gapsUntil } from "../../record/gaps.js";
-import { type HandoverRequest, type RecordPage, decodeHandoverRequest, encodeRecordPage } from "../../record/pages.js";
+import {
+  type DeviceRange,
+  type HandoverRequest,
+  type RecordPage,
+  decodeHandoverRequest,
+  encodeRecordPage,
+} from "../../record/pages.js";
 import { stateAfterJournal } from "../compat/issued-journal.js";
 import { SerialReaders } from "../compat/serial-readers.js";
 import { removeReports } from "../compat/serial-report.js";
+import { type Slice, pageOfNamed } from "../record/entry-table.js";
+import { DevicesFirst } from "./devices-first.js";
 import { keepFillingGaps } from "./gap-filling.js";
 import { Handover, type HandoverOptions, type PreviousRecords, firstPeriodAt } from "./handover.js";
 import type { IssuedStore } from "./issued-store.js";
@@ -78,7 +87,7 @@ interface Pending {
 export class Inheritance {
   /** When the committee took office, in seconds since 1970. Set by `begin`. */
   termStart?: number;
-  readonly #options: InheritanceOptions;
+  readonly #options: InheritanceOptions & Pick<HandoverOptions, "devicesFirst">;
   readonly #readers: SerialReaders;
   #pending: Pending | undefined;
   #term = new AbortController();
@@ -91,7 +100,7 @@ export class Inheritance {
   #isDisputed = false;
 
   constructor(options: InheritanceOptions) {
-    this.#options = options;
+    this.#options = { ...options, devicesFirst: new DevicesFirst(options.clock) };
     this.#readers = new SerialReaders(options.issued);
   }
 
@@ -103,7 +112,7 @@ export class Inheritance {
   async begin(office: Office, before: Before | undefined, time: number, holdsSeat: boolean): Promise<void> {
     this.close();
     this.termStart = time;
-    const { path, signingStatus, issued, clock, log } = this.#options;
+    const { path, signingStatus, issued, clock, devicesFirst, log } = this.#options;
     const { parameters } = signingStatus.projection.genesis ?? {};
     const [done, name] = [await lastDone(path), officeName(office)];
     this.#known = done;
@@ -121,6 +130,9 @@ export class Inheritance {
       await issued.remember({ lostAt, lostPeriod: Math.floor((lostAt + CLOCK_SKEW_SECONDS) / periodSeconds) });
     }
     const times = { time, periodSeconds, patience: 1000 * Number(parameters.phaseSeconds) };
+    // After a change of the group keys, new members renew no earlier certificate until the copy ends (`expectRecorded`).
+    const keepsKeys = before?.office.generation === office.generation;
+    devicesFirst.begin(keepsKeys ? { ...times, epochSeconds: Number(parameters.epochSeconds) } : undefined);
     if (holdsSeat) this.#readFellows(office, before?.office, times);
     if (!holdsSeat || (done === name && issued.state.known === name)) return;
     if (before === undefined) {
@@ -161,10 +173,12 @@ export class Inheritance {
   }
 
   /**
-   * Resolves once this validator knows the serials that earlier committees signed for a device in a period.
+   * Resolves once this validator knows the serials that earlier committees signed for a device in a period. Every
+   * request for a certificate passes here, so copies give way to it.
    * @throws SwarmkeepError `counters-pending` if they do not answer in time
    */
   async learn({ index, period }: Omit<DeviceSerial, "k">): Promise<void> {
+    this.#options.devicesFirst.noteRequest();
     if (this.#mayBeLost({ index, period })) throw stillRebuilding();
     const pending = this.#pending;
     if (pending === undefined) return;
@@ -239,6 +253,16 @@ export class Inheritance {
     return this.isPending ? (this.#pending?.handover?.reached.certificates ?? 0) : END_OF_INDEXES;
   }
 
+  /** Calls `answerRange` when it is the request's turn. */
+  async serveRange(body: Uint8Array, reader: string): Promise<Uint8Array> {
+    const { from, to } = decodeHandoverRequest(body);
+    // Only the copy of a whole table gives way. A certificate, a CRL or an unfinished page waits for any smaller range.
+    if (to === END_OF_INDEXES && this.#pending) await this.#options.devicesFirst.beforePage("serving", from);
+    // A request for many devices first yields to the event loop, since all members send these at once.
+    if (to > from + 1) await ownTurn();
+    return this.answerRange(body, reader);
+  }
+
   /**
    * Answers a validator that takes over records.
    * @param reader its account
@@ -268,12 +292,13 @@ export class Inheritance {
     return this.#page(request);
   }
 
-  #page({ table, since, withGaps, ...range }: HandoverRequest): RecordPage {
+  #page({ table, since, withGaps, only, ...range }: HandoverRequest): RecordPage {
     const { issued } = this.#options;
     const { known = null, begins, through, gaps } = issued.state;
     const times = withGaps ? { begins, coverage: { through, gaps } } : { begins: completeFrom(issued.state) };
-    if (table === "claims") return { ...issued.page(range, since), known: this.#known ?? null, ...times };
-    return { ...issued[table].page(range, since), known, ...times };
+    const read = (part: DeviceRange): Slice => (table === "claims" ? issued : issued[table]).page(part, since);
+    const slice = only === undefined ? read(range) : pageOfNamed(only, range.to, read);
+    return { ...slice, known: table === "claims" ? (this.#known ?? null) : known, ...times };
   }
 
   /**

@@ -59,14 +59,14 @@ export class PreviousMember {
   }
 
   /** The request is not aborted when the page is no longer wanted, because that would close the connection. */
-  async #ask({ withGaps, ...plain }: HandoverRequest): Promise<Uint8Array> {
+  async #ask({ withGaps, only, ...plain }: HandoverRequest): Promise<Uint8Array> {
     const { peers, seat, signal } = this.#options;
     const post = (request: HandoverRequest): Promise<Uint8Array> =>
       peers.post(seat, CA_PATH.records, encodeHandoverRequest(request), signal, {
         maximumAnswerBytes: MAXIMUM_PAGE_BYTES,
       });
     if (withGaps && this.#knowsGaps) {
-      const body = await ifSupported("record-gaps", post({ ...plain, withGaps }));
+      const body = await ifSupported("record-gaps", post({ ...plain, withGaps, only }));
       if (body !== undefined) return body;
       this.#knowsGaps = false;
     }

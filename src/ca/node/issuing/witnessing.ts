@@ -10,6 +10,7 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { END_OF_INDEXES, type Entry, isNote } from "../../record/entries.js";
 import { type RecordSource, countsOf, witnessesOf } from "../../record/merging.js";
 import { isRequestNote } from "../../record/notes.js";
+import type { DevicesFirst } from "./devices-first.js";
 import { FellowMembers, type FellowOptions } from "./fellow-members.js";
 import type { IssuedStore } from "./issued-store.js";
 
@@ -24,6 +25,8 @@ const REMEMBER_SECONDS = 3_600;
 
 export interface WitnessingOptions extends FellowOptions {
   readonly issued: IssuedStore;
+  /** The first pass after a long handover scans the whole table. */
+  readonly devicesFirst: DevicesFirst;
   /**
    * Returns whether a handover, or the rebuilding of a lost database, is still copying certificates from other members.
    */
@@ -67,7 +70,7 @@ export async function keepWitnessing(options: WitnessingOptions): Promise<void> 
  * @returns the members that did not answer; undefined if fewer than t answered
  */
 async function copySigned(
-  { issued, account }: WitnessingOptions,
+  { issued, account, devicesFirst, signal }: WitnessingOptions,
   members: FellowMembers,
   since: number,
 ): Promise<ReadonlySet<string> | undefined> {
@@ -79,6 +82,7 @@ async function copySigned(
   const absent = new Set<string>();
   const pace = new Pace("background");
   for (let from = 0; from < END_OF_INDEXES; await pace.step()) {
+    await devicesFirst.beforePage("reading", from, signal);
     const { end, reports, missing } = await members.read(
       { table: "certificates", since, from, to: END_OF_INDEXES },
       own,

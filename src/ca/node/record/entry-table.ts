@@ -149,6 +149,22 @@ export class EntryTable {
   }
 }
 
+/**
+ * Returns a page with the entries of the first of some devices, and of no others.
+ * @param devices ascending, below `to`
+ */
+export function pageOfNamed(devices: readonly number[], to: number, read: (range: DeviceRange) => Slice): Slice {
+  const found: (readonly Entry[])[] = [];
+  let bytes = 0;
+  for (const index of devices) {
+    const { entries } = read({ from: index, to: index + 1 });
+    bytes += (entries.length * (entries[0]?.length ?? 0)) / 2;
+    if (bytes > PAGE_BYTES && found.length > 0) return { entries: found.flat(), end: index };
+    found.push(entries);
+  }
+  return { entries: found.flat(), end: to };
+}
+
 /** Returns the clause that splits the first value of a statement into the rows of `given`. */
 export function given(table: Table): string {
   const length = ENTRY_BYTES[table];

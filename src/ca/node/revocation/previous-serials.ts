@@ -9,10 +9,12 @@ import { KeyedQueues } from "../../../base/runtime/work-queue.js";
 import { type Places, placeOf, reportedBy } from "../../core/crl-reports.js";
 import { CrlRoom } from "../../core/crl-room.js";
 import { type SerialOf, meshSerials } from "../../core/mesh-serials.js";
-import { END_OF_INDEXES, type Entry, byDevice, deviceOf } from "../../record/entries.js";
+import { type Entry, byDevice, deviceOf } from "../../record/entries.js";
 import { type Gap, coveredBy, gapsOf, limited, unionOf } from "../../record/gaps.js";
 import { GRACE_MILLISECONDS, type RecordSource } from "../../record/merging.js";
+import { MAXIMUM_NAMED } from "../../record/pages.js";
 import type { PreviousRecords } from "../issuing/handover.js";
+import { MEMBER_SERIALS } from "../issuing/issued-store.js";
 import { type HeadDevice, type ListedDevices, rankOf } from "./listed-devices.js";
 import { type ReadAhead, positionsOf } from "./recorded-serials.js";
 import { undenied } from "./selection.js";
@@ -115,16 +117,20 @@ export class PreviousSerials implements ReadAhead {
   ): Promise<Answer | undefined> {
     const room = new CrlRoom();
     let [entries, end, gaps] = [new Map<number, readonly Entry[]>(), 0, [] as readonly Gap[]];
-    for await (const { devices } of listed.selected()) {
-      for (const device of devices.filter(({ listedIn }) => listedIn > this.#block).sort((a, b) => a.index - b.index)) {
+    for await (const devices of this.#unread(listed)) {
+      // Where listed devices are dense, one page of all devices covers many groups. If it does not, the rest is named.
+      let isSparse = false;
+      for (const [i, device] of devices.entries()) {
         signal.throwIfAborted();
         const { index, registrar } = device;
         if (index >= end) {
-          const page = await source.read({ from: index, to: END_OF_INDEXES }, signal);
+          const only = isSparse ? [...new Set(devices.slice(i).map((one) => one.index))] : undefined;
+          const to = only === undefined ? MEMBER_SERIALS : (only.at(-1) as number) + 1;
+          const page = await source.read({ from: index, to, only }, signal);
           if (page.begins === null || page.known === null || !terms.includes(page.known)) return undefined;
           entries = new Map(byDevice(page.entries).map((own) => [deviceOf(own[0] as Entry), own]));
           const own = gapsOf({ begins: page.begins, gaps: page.coverage?.gaps ?? [] });
-          [end, gaps] = [page.end, limited(unionOf(gaps, own))];
+          [end, gaps, isSparse] = [page.end, limited(unionOf(gaps, own)), true];
         }
         for (const position of positionsOf(entries.get(index) ?? [], device, listed, this.#serialOf)) {
           room.add(registrar, rankOf(device, "recorded"), placeOf(index, position));
@@ -132,5 +138,15 @@ export class PreviousSerials implements ReadAhead {
       }
     }
     return { places: room.fit().places, gaps };
+  }
+
+  /** Yields the devices that were listed since the last reading, ascending, in groups that one request can name. */
+  async *#unread(listed: ListedDevices): AsyncGenerator<readonly HeadDevice[]> {
+    const waiting: HeadDevice[] = [];
+    for await (const { devices } of listed.selected()) {
+      waiting.push(...devices.filter(({ listedIn }) => listedIn > this.#block).sort((a, b) => a.index - b.index));
+      while (waiting.length >= MAXIMUM_NAMED) yield waiting.splice(0, MAXIMUM_NAMED);
+    }
+    yield waiting;
   }
 }

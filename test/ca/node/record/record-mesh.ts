@@ -104,9 +104,16 @@ export class RecordMesh {
   readonly recoveries = new Set<bigint>();
   /** Fleets that a move has not copied. */
   readonly uncopied: NonNullable<ReturnType<typeof FLEETS.get>>[] = [];
+  /** The generation of the next committee's keys. */
+  generation = 1n;
+  readonly parameters = {
+    certificatePeriodSeconds: BigInt(PERIOD_SECONDS),
+    phaseSeconds: BigInt(PHASE_SECONDS),
+    epochSeconds: 0n,
+  };
   readonly #projection = {
     recoveries: this.recoveries,
-    genesis: { parameters: { certificatePeriodSeconds: BigInt(PERIOD_SECONDS), phaseSeconds: BigInt(PHASE_SECONDS) } },
+    genesis: { parameters: this.parameters },
     fleets: FLEETS,
     uncopiedFleets: () => this.uncopied,
     members: () => [...this.#members.values()],
@@ -182,7 +189,7 @@ export class RecordMesh {
   async rotate(numbers: readonly number[], idle: readonly number[] = []): Promise<void> {
     const ceremony = BigInt(this.#offices.length + 1);
     const committee = numbers.map((number) => address(number));
-    const office = { generation: 1n, epoch: ceremony, ceremony, committee } as unknown as Office;
+    const office = { generation: this.generation, epoch: ceremony, ceremony, committee } as unknown as Office;
     this.#offices.push({ office, time: seconds(this.clock) });
     this.#projection.office = office;
     for (const [number, member] of this.#members) await this.#begin(member, idle.includes(number));

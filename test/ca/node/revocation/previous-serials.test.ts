@@ -65,6 +65,34 @@ describe("the serials that a member reads ahead of a handover", () => {
     expect(await reported(SILENT, other, later, later)).to.deep.equal([CERTIFICATE, issuedEntry(LARGE)].map(serialOf));
   });
 
+  /** Returns the requests of a member whose pages have `span` devices unless they are named, and the reported serials. */
+  async function readFrom(span: number, all: readonly Entry[]): Promise<{ requests: number; serials: string[] }> {
+    const member: RecordSource = {
+      name: "",
+      async read({ from, to, only }) {
+        const end = only ? to : Math.min(to, from + span);
+        const isWanted = (index: number): boolean => only?.includes(index) ?? (index >= from && index < end);
+        return { entries: all.filter((one) => isWanted(deviceOf(one))), end, known: "previous", begins: 0 };
+      },
+    };
+    let requests = 0;
+    const counted: RecordSource = { name: "", read: (...request) => (requests++, member.read(...request)) };
+    const serials = await reported(SILENT, counted, member, member);
+    return { requests, serials };
+  }
+
+  it("take two requests for 256 scattered devices", async () => {
+    const indexes = Array.from({ length: 300 }, (_, i) => LARGE + 256 * i);
+    for (const index of indexes) ledger.flip("revoked", index, 1);
+    const all = indexes.map((index) => issuedEntry(index));
+    expect(await readFrom(100, all)).to.deep.equal({ requests: 4, serials: all.map(serialOf) });
+  });
+
+  it("take one request if a page covers all devices", async () => {
+    ledger.flip("revoked", LARGE, 600);
+    expect(await readFrom(1_000, [CERTIFICATE])).to.deep.equal({ requests: 1, serials: [serialOf(CERTIFICATE)] });
+  });
+
   for (const [what, page] of [
     ["have a gap", { begins: NOW }],
     ["had not completed their own handover", { known: "earlier" }],

@@ -1,0 +1,142 @@
+/** A handover while devices ask. Time passes only while a member waits, so each delay is exact. */
+import { expect } from "chai";
+
+import { RemoteError } from "../../../../src/base/net/error-body.js";
+import { MEMBER_SERIALS } from "../../../../src/ca/node/issuing/issued-store.js";
+import { entryOfFacts } from "../../../../src/ca/node/record/certificate-log.js";
+import { END_OF_INDEXES, claimEntry, deviceOf } from "../../../../src/ca/record/entries.js";
+import { GRACE_MILLISECONDS } from "../../../../src/ca/record/merging.js";
+import {
+  type HandoverRequest,
+  MAXIMUM_NAMED,
+  type WantedDevices,
+  decodeHandoverRequest,
+  encodeHandoverRequest,
+} from "../../../../src/ca/record/pages.js";
+import { removeScratchFolders } from "../../../base/runtime/scratch.js";
+import { codeOf } from "../../../errors.js";
+import { PERIOD, PERIOD_SECONDS, RecordMesh, factsOf, until } from "../record/record-mesh.js";
+
+/** Enough for three pages. */
+const CLAIMS = Array.from({ length: 5_500 }, (_, index) =>
+  claimEntry({ index, period: PERIOD, k: 0, digest: new Uint8Array(32) }),
+);
+const silent = (): Promise<never> => new Promise(() => undefined);
+
+describe("a handover while devices ask", () => {
+  let mesh: RecordMesh, waited: number, onWait: () => void;
+  /** A request of a later period, for which no claims are fetched. */
+  const ask = (number: number): void => void mesh.at(number).inheritance.learn({ index: 1, period: PERIOD + 1 });
+
+  beforeEach(async () => {
+    [mesh, waited, onWait] = [await RecordMesh.found(5), 0, () => undefined];
+    const sleep = async (milliseconds: number, signal?: AbortSignal): Promise<void> => {
+      if (milliseconds > 1_000) return mesh.time.sleep(milliseconds, signal);
+      waited += milliseconds;
+      onWait();
+    };
+    Object.assign(mesh.clock, { sleep, steady: () => waited });
+  });
+  afterEach(removeScratchFolders);
+
+  /** Has member 5 copy all claims, and returns the milliseconds that it had waited when it requested each page. */
+  async function copyTimes(onPage: (page: number) => void): Promise<number[]> {
+    for (const number of [1, 2]) await mesh.at(number).issued.inherit(CLAIMS);
+    const [{ answer }, times] = [mesh.at(1), [] as number[]];
+    mesh.at(1).answer = (path, body, reader) => {
+      const { table, to } = decodeHandoverRequest(body);
+      if (table === "claims" && to === END_OF_INDEXES) onPage(times.push(waited));
+      return answer(path, body, reader);
+    };
+    await mesh.rotate([5, 1, 2, 3], [1, 2, 3]);
+    await mesh.settled([5]);
+    expect(mesh.at(5).issued.after("", 10_000, 0)).to.deep.equal(CLAIMS);
+    return times;
+  }
+  const flooded = (onPage = (): void => undefined): Promise<number[]> => {
+    onWait = () => ask(5);
+    return copyTimes(() => (ask(5), onPage()));
+  };
+
+  it("waits for a lull after a request, and not at all without one", async () => {
+    expect(await copyTimes((page) => page === 2 && ask(5))).to.deep.equal([0, 0, 200]);
+  });
+
+  it("copies a page every 300 ms under a flood, and tables of one page without waiting", async () => {
+    expect(await flooded()).to.deep.equal([0, 300, 600]);
+    expect(waited).to.equal(600);
+  });
+
+  for (const [what, epochSeconds, seconds] of [
+    ["certificate period", 0, PERIOD_SECONDS / 4],
+    ["shorter epoch", 400, 100],
+  ] as const) {
+    it(`stops waiting after a quarter of the ${what}`, async () => {
+      mesh.parameters.epochSeconds = BigInt(epochSeconds);
+      const steps = [seconds - 1, 1];
+      const times = await flooded(() => mesh.time.set(mesh.time.now() + 1000 * (steps.shift() ?? 0)));
+      expect(times).to.deep.equal([0, 300, 300]);
+    });
+  }
+
+  it("does not wait after a change of the group keys", async () => {
+    mesh.generation = 2n;
+    expect(await flooded()).to.deep.equal([0, 0, 0]);
+  });
+
+  it("delays only the further pages of a whole table that a flooded member serves, by far less than the grace", async () => {
+    for (const number of [2, 3, 4]) mesh.at(number).answer = silent;
+    await mesh.rotate([5, 1, 2, 3], [2, 3, 5]);
+    onWait = () => ask(1);
+    const delayOf = async (from: number, to: number): Promise<number> => {
+      const [before, request] = [waited, { ceremony: 2, table: "claims", since: 0, from, to } as const];
+      ask(1);
+      await mesh.at(1).inheritance.serveRange(encodeHandoverRequest(request), mesh.at(5).account);
+      return waited - before;
+    };
+    expect(await delayOf(7, END_OF_INDEXES))
+      .to.equal(100)
+      .and.be.below(GRACE_MILLISECONDS / 10);
+    const others = [await delayOf(0, END_OF_INDEXES), await delayOf(7, 8), await delayOf(7, MEMBER_SERIALS)];
+    expect(others).to.deep.equal([0, 0, 0]);
+  });
+});
+
+describe("a request that names devices", () => {
+  afterEach(removeScratchFolders);
+
+  it("gets only their entries, in pages, and all entries from a member of an earlier version", async () => {
+    const mesh = await RecordMesh.found(5);
+    const many = Array.from({ length: 2_100 }, (_, k) => entryOfFacts(8, factsOf(8, k)));
+    const entries = [...[2, 3, 4, 9].map((index) => entryOfFacts(index, factsOf(index, 0))), ...many];
+    for (const number of [1, 2]) await mesh.at(number).issued.certificates.store(entries);
+    const { answer } = mesh.at(2);
+    mesh.at(2).answer = async (path, body, reader) => {
+      if (decodeHandoverRequest(body).withGaps === undefined) return answer(path, body, reader);
+      throw new RemoteError("too many items", { status: 400, kind: "refused", code: "malformed", advice: "Send 5." });
+    };
+    mesh.at(3).answer = mesh.at(4).answer = silent;
+    await mesh.rotate([5, 1, 2, 3], [1, 2, 3]);
+    const { inheritance } = mesh.at(5);
+    await until(() => inheritance.previousRecords !== undefined);
+    const read = async (seat: number, range: WantedDevices): Promise<unknown> => {
+      const page = await inheritance.previousRecords?.sources[seat - 1]?.read(range, new AbortController().signal);
+      return [[...new Set(page?.entries.map(deviceOf))], page?.entries.length, page?.end];
+    };
+    expect(await read(1, { from: 2, to: 10, only: [2, 4, 5, 8, 9] })).to.deep.equal([[2, 4], 2, 8]);
+    expect(await read(1, { from: 8, to: 10, only: [8, 9] })).to.deep.equal([[8], 2_100, 9]);
+    expect(await read(1, { from: 9, to: 10, only: [9] })).to.deep.equal([[9], 1, 10]);
+    expect(await read(2, { from: 2, to: 5, only: [2, 4] })).to.deep.equal([[2, 3, 4], 3, 5]);
+  });
+
+  it("is refused unless it has 1 to 256 of its range's devices, ascending", async () => {
+    const from = 2 ** 40;
+    const request: HandoverRequest = { ceremony: 2, table: "certificates", since: 0, from, to: from + 300 };
+    const decoded = (offsets: readonly number[]): HandoverRequest =>
+      decodeHandoverRequest(encodeHandoverRequest({ ...request, only: offsets.map((offset) => from + offset) }));
+    const most = Array.from({ length: MAXIMUM_NAMED }, (_, i) => i);
+    expect(decoded(most).only).to.have.length(256);
+    for (const wrong of [[], [-1], [300], [1, 1], [2, 1], [...most, 299]])
+      expect(await codeOf(() => decoded(wrong)), String(wrong)).to.equal("malformed");
+  });
+});
