@@ -39,7 +39,7 @@ const { headSeconds, headLifetimeSeconds, certificatePeriodSeconds } = PUBLIC_PA
 const BLOCK_SECONDS = 12;
 const AT_ONCE = 4;
 const POLLS = 20;
-/** Enough for the count of a day to vary by about 3 %. Each day has one rotation, as with the default epoch. */
+/** Each of these days has one rotation, as with the default epoch. */
 const SIMULATED_DAYS = 30;
 
 type Open = () => Promise<Agent>;
