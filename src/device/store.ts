@@ -18,7 +18,8 @@
  * shortened.txt       the wanted lifetime, if members have granted less (corrected-terms.ts)
  * head.json           the newest revocation head seen
  * head.json.d         what is known of the revocation list, shared by the agent and commands (head-file.ts)
- * crl.der             the newest X.509 revocation list (stored-crl.ts)
+ * crl.der             an X.509 revocation list (stored-crl.ts)
+ * crl-changes.cbor, crl-latest.cbor  the changes from that list to the newest one
  * crl-time.json       time of the newest X.509 revocation list seen
  * attestation.cbor    the newest record of what this machine runs
  * attestation-policy.json  the appraisal policy for it, as the registrar wrote it

@@ -9,7 +9,7 @@ import type { HighMark } from "../../base/runtime/high-mark.js";
 import type { HeadMemory } from "../../ca/core/head-memory.js";
 import type { DeviceStore } from "../store.js";
 import { forgetHeads, joinHeadMemories, verifierHeadFile } from "./head-file.js";
-import { CRL_FILE, keepCrl, storedCrl } from "./stored-crl.js";
+import { CRL_FILES, keepCrl, storedCrl } from "./stored-crl.js";
 
 export class RollbackMarks {
   readonly newestCrl: HighMark;
@@ -63,7 +63,7 @@ export class RollbackMarks {
     for (const path of [this.#formerHeads, headPath]) forgetHeads(path);
     [this.#heads, this.#unstoredCrl] = [this.#open(), undefined];
     await this.newestCrl.reset();
-    for (const name of [CRL_FILE, "proof.cbor"]) await rm(folder.file(name), { force: true });
+    for (const name of [...CRL_FILES, "proof.cbor"]) await rm(folder.file(name), { force: true });
     await syncFolder(folder.path);
   }
 
