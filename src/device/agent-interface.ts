@@ -148,6 +148,12 @@ export interface Agent {
   /** Returns the newest certificate revocation list for TLS software, verified, DER. */
   crl(signal?: AbortSignal): Promise<Uint8Array>;
   /**
+   * Waits at validators or a mirror for changes of the list, from the next call of `crl` until `signal` is aborted.
+   * Keep calling `crl` regularly: it makes no request while the waiting works, and asks as usual otherwise.
+   * @param onNews called when `crl` should be called without delay
+   */
+  watchCrl(signal: AbortSignal, onNews: () => void): Promise<void>;
+  /**
    * Asks whether this device is revoked or held, and follows changes of the committee, the root and the group keys. A
    * device that verifies no peers calls this every few hours instead of `crl`.
    */

@@ -447,6 +447,8 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       return { isListed };
     },
 
+    watchCrl: (signal, onNews) => lists.watch(readers.crl, random, onNews, signal),
+
     storedCrl: () => marks.crl(newestCrl.value),
 
     tlsFiles() {

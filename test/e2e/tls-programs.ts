@@ -22,6 +22,8 @@ import { run } from "../tools.js";
 import { guarded } from "./processes.js";
 import { eventually } from "./waiting.js";
 
+export const MIRROR = readFileSync(new URL("../../examples/nginx-mirror.conf", import.meta.url), "utf8");
+
 const IS_ROOT = process.getuid?.() === 0;
 /** PostgreSQL refuses to run as root. */
 const UNPRIVILEGED = IS_ROOT ? { uid: 65_534, gid: 65_534 } : undefined;
@@ -91,10 +93,15 @@ export class Programs {
   }
 
   /** Starts nginx with examples/nginx-mirror.conf and further directives. @returns its address */
-  async mirror(validatorPort: number, directives = ""): Promise<string> {
+  async mirror(validatorPorts: number | readonly number[], directives = "", example = MIRROR): Promise<string> {
     const [[port = 0], folder] = [await freePorts(1), this.#folder()];
-    const config = readFileSync(new URL("../../examples/nginx-mirror.conf", import.meta.url), "utf8")
-      .replace(":7480;", `:${validatorPort};`)
+    const config = example
+      .replace(/server 127.0.0.1:7480.*;/g, (line) =>
+        [validatorPorts]
+          .flat()
+          .map((one) => line.replace("7480", String(one)))
+          .join(" "),
+      )
       .replace(":8080;", `:${port}; ${directives}`)
       .replace("error_log stderr;", `error_log stderr notice; daemon off; ${IS_ROOT ? "user root;" : ""}`);
     writeFileSync(join(folder, "nginx.conf"), config);

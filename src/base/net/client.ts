@@ -65,6 +65,11 @@ export interface ClientRequest {
    * even if no second server has shown that the link, rather than this server, is slow.
    */
   readonly isPatient?: boolean;
+  /**
+   * Set if the server may hold the request until it has news. TCP then probes the silent connection, and the request's
+   * duration says nothing about the link or the server.
+   */
+  readonly isHeld?: boolean;
   readonly timeoutMilliseconds?: number;
   readonly maximumAnswerBytes?: number;
 }
@@ -114,9 +119,9 @@ export function createClient(options: ClientOptions): Client {
   const server = formatEndpoint(endpoint);
 
   /** @returns a function that cancels the limit */
-  function abortAfter(limit: number, { isPatient }: ClientRequest, controller: AbortController): () => void {
+  function abortAfter(limit: number, { isPatient, isHeld }: ClientRequest, controller: AbortController): () => void {
     const expire = (waited: number): void => controller.abort(timedOut(endpoint, waited));
-    if (!isDirect) return uplink.after(limit, { server, isPatient }, expire);
+    if (!isDirect && isHeld !== true) return uplink.after(limit, { server, isPatient }, expire);
     const timer = setTimeout(expire, limit, limit);
     return () => clearTimeout(timer);
   }
@@ -131,7 +136,8 @@ export function createClient(options: ClientOptions): Client {
     credentials: ClientCredentials | undefined,
   ): Promise<Connection> {
     const begun = performance.now();
-    const cancel = connectMilliseconds === undefined ? undefined : abortAfter(connectMilliseconds, request, controller);
+    const limit = connectMilliseconds ?? (request.isHeld === true ? timeoutMilliseconds : undefined);
+    const cancel = limit === undefined ? undefined : abortAfter(limit, { ...request, isHeld: false }, controller);
     const way = isDirect ? "direct" : undefined;
     const connection = await open(endpoint, trust, controller.signal, credentials, way).finally(cancel);
     openingTimes.set(connection, performance.now() - begun);
@@ -142,6 +148,7 @@ export function createClient(options: ClientOptions): Client {
   async function attempt(connection: Connection, request: ClientRequest, signal: AbortSignal): Promise<RawAnswer> {
     const { method, path, body } = request;
     const bytes = typeof body === "function" ? await body(connection.channelBinding) : body;
+    if (request.isHeld === true) connection.probe();
     return connection.send(method, path, bytes, request.maximumAnswerBytes ?? maximumAnswerBytes, signal);
   }
 

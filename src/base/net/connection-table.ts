@@ -13,6 +13,9 @@ export interface ConnectionLimits {
   readonly connections: number;
   /** Connections of one address (IPv6: of one /64) that are in a handshake or a request. */
   readonly connectionsPerAddress: number;
+  /** Further connections, in total and of one address, whose request waits for news. None if not given. */
+  readonly waiting?: number;
+  readonly waitingPerAddress?: number;
 }
 
 /**
@@ -36,6 +39,7 @@ interface Entry {
   /** Requests in progress. */
   requests: number;
   member?: string;
+  isWaiting?: boolean;
 }
 
 const carriers = new WeakMap<Socket, Socket>();
@@ -49,16 +53,18 @@ export class ConnectionTable {
   readonly #limits: ConnectionLimits;
   readonly #now: () => number;
   readonly #all = new Map<Socket, Entry>();
-  /** Each connection is in exactly one of the following three collections. Each set is ordered oldest first. */
+  /** Each connection is in exactly one of the following four collections. Each set is ordered oldest first. */
   readonly #idle = new Set<Entry>();
   readonly #activeByAddress = new Map<string, Set<Entry>>();
   readonly #reservedByMember = new Map<string, Set<Entry>>();
+  readonly #waitingByAddress = new Map<string, Set<Entry>>();
+  #waiting = 0;
 
   /** @param refused called for each connection that is closed before its handshake */
   constructor(server: Server, limits: ConnectionLimits, refused: () => void, now = (): number => performance.now()) {
     this.#limits = limits;
     this.#now = now;
-    server.maxConnections = limits.connections + UNSEEN;
+    server.maxConnections = limits.connections + (limits.waiting ?? 0) + UNSEEN;
     server.prependListener("connection", (socket: Socket) => {
       if (this.#admit(socket)) return;
       refused();
@@ -82,6 +88,35 @@ export class ConnectionTable {
     for (const socket of this.#all.keys()) socket.destroy();
   }
 
+  /** Closes the connections whose request waits for news. */
+  destroyWaiting(): void {
+    for (const entries of this.#waitingByAddress.values()) for (const entry of entries) this.#close(entry);
+  }
+
+  /**
+   * Counts a connection as waiting during `wait`, so that it takes no room from other clients and has no timeout.
+   * Does not call `wait` if too many are waiting.
+   */
+  async hold(socket: Socket, wait: () => Promise<void>): Promise<void> {
+    const { waiting = 0, waitingPerAddress = 0 } = this.#limits;
+    const entry = this.#entryOf(socket);
+    if (entry === undefined || entry.member !== undefined || entry.requests !== 1 || this.#waiting >= waiting) return;
+    if ((this.#waitingByAddress.get(entry.address)?.size ?? 0) >= waitingPerAddress) return;
+    this.#unlist(entry);
+    entry.isWaiting = true;
+    this.#waiting++;
+    addTo(this.#waitingByAddress, entry.address, entry);
+    const { timeout = 0 } = socket;
+    socket.setTimeout(0);
+    try {
+      await wait();
+    } finally {
+      socket.setTimeout(timeout);
+      this.#unlist(entry);
+      this.#countRequests(entry, 0);
+    }
+  }
+
   /** Returns whether a connection was accepted beyond the limit of its address. */
   isSurplus(socket: Socket): boolean {
     return this.#entryOf(socket)?.isSurplus === true;
@@ -90,7 +125,7 @@ export class ConnectionTable {
   /** Keeps a member's connection from being closed for other clients. */
   reserve(socket: Socket, member: string): void {
     const entry = this.#entryOf(socket);
-    if (entry === undefined || entry.member !== undefined) return;
+    if (entry === undefined || entry.member !== undefined || entry.isWaiting === true) return;
     const isFull = (this.#reservedByMember.get(member)?.size ?? 0) >= RESERVED_PER_MEMBER;
     if (isFull) return;
     this.#unlist(entry);
@@ -112,7 +147,8 @@ export class ConnectionTable {
     const own = this.#activeByAddress.get(address) ?? new Set<Entry>();
     const isSurplus = own.size >= most && !this.#close(this.#stalledOf(own));
     if (isSurplus && own.size >= Math.floor(most * (1 + SURPLUS_SHARE))) return false;
-    if (this.#all.size >= connections && !this.#close(this.#leastNeeded(own.size))) return false;
+    const isFull = this.#all.size >= connections + this.#waiting;
+    if (isFull && !this.#close(this.#leastNeeded(own.size))) return false;
     const entry = { socket, address, opened: this.#now(), isSurplus, requests: 0 };
     this.#all.set(socket, entry);
     addTo(this.#activeByAddress, address, entry);
@@ -145,7 +181,7 @@ export class ConnectionTable {
 
   #countRequests(entry: Entry, change: number): void {
     entry.requests += change;
-    if (entry.member !== undefined || !this.#all.has(entry.socket)) return;
+    if (entry.member !== undefined || entry.isWaiting === true || !this.#all.has(entry.socket)) return;
     this.#unlist(entry);
     if (entry.requests === 0) this.#idle.add(entry);
     else addTo(this.#activeByAddress, entry.address, entry);
@@ -161,7 +197,10 @@ export class ConnectionTable {
 
   #unlist(entry: Entry): void {
     this.#idle.delete(entry);
-    const groups = entry.member === undefined ? this.#activeByAddress : this.#reservedByMember;
+    const byAddress = entry.isWaiting === true ? this.#waitingByAddress : this.#activeByAddress;
+    const groups = entry.member === undefined ? byAddress : this.#reservedByMember;
+    if (entry.isWaiting === true) this.#waiting--;
+    entry.isWaiting = false;
     const key = entry.member ?? entry.address;
     const group = groups.get(key);
     if (group?.delete(entry) === true && group.size === 0) groups.delete(key);

@@ -10,7 +10,7 @@ import { failpoint } from "../runtime/failpoint.js";
 import { readStream } from "../runtime/limited-stream.js";
 import { channelBinding } from "./channel-binding.js";
 import { answerTooLarge, connectionError, keyRefused, wrongKey } from "./client-errors.js";
-import { dial } from "./dialling.js";
+import { PROBE_MILLISECONDS, dial } from "./dialling.js";
 import type { Endpoint } from "./endpoint.js";
 import { proxyFor } from "./proxy-settings.js";
 import { TLS_PROFILE } from "./tls-profile.js";
@@ -174,6 +174,11 @@ export class Connection {
     } catch {
       return false;
     }
+  }
+
+  /** Lets TCP probe the connection whenever it is silent. */
+  probe(): void {
+    this.#socket.setKeepAlive(true, PROBE_MILLISECONDS);
   }
 
   /** Allows the process to exit while the connection is open but idle. */

@@ -12,6 +12,12 @@ import { RemoteError } from "./error-body.js";
 import type { ForwardProxy } from "./proxy-settings.js";
 import { openProxyTunnel } from "./tunnel.js";
 
+/**
+ * The silence after which TCP probes a connection whose request waits for news. The probes keep the entries of NAT
+ * routers. Node gives up after ten unanswered ones, a second apart.
+ */
+export const PROBE_MILLISECONDS = 20_000;
+
 /** Time after which the next address of a name is tried as well. */
 const STAGGER_MILLISECONDS = 250;
 const ADDRESSES_PER_FAMILY = 4;

@@ -8,7 +8,7 @@ import { urlToHttpOptions } from "node:url";
 
 import { untilAborted } from "../runtime/clock.js";
 import { readStream } from "../runtime/limited-stream.js";
-import { proxyRefused } from "./dialling.js";
+import { PROBE_MILLISECONDS, proxyRefused } from "./dialling.js";
 import { allowanceFor } from "./link-speed.js";
 import { connectTimeOf, outgoingAgent } from "./outgoing-agent.js";
 import { endpointOfUrl, proxyFor } from "./proxy-settings.js";
@@ -28,6 +28,8 @@ export interface BoundedRequest extends Omit<RequestOptions, "signal" | "timeout
   readonly readsBody?: (status: number) => boolean;
   /** The timeout for the complete response. It is extended if the connection was slow to open. */
   readonly milliseconds: number;
+  /** Set if the server may hold the request until it has news. TCP then probes the silent connection. */
+  readonly isHeld?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -45,7 +47,7 @@ export class AnswerTooLarge extends Error {}
  * @throws RequestTimeout, AnswerTooLarge, the signal's reason, and errors of connections
  */
 export async function httpRequest(url: URL | string, request: BoundedRequest): Promise<HttpAnswer> {
-  const { body, maximumBytes, readsBody, milliseconds, signal, ...options } = request;
+  const { body, maximumBytes, readsBody, milliseconds, isHeld, signal, ...options } = request;
   signal?.throwIfAborted();
   const target = new URL(url);
   const isSecure = target.protocol === "https:";
@@ -64,6 +66,7 @@ export async function httpRequest(url: URL | string, request: BoundedRequest): P
     headers: { ...asked.headers, ...proxy.headers },
   };
   const outgoing = (isSecure ? requestHttps : requestHttp)({ ...asked, ...forwarded });
+  if (isHeld === true) outgoing.setSocketKeepAlive(true, PROBE_MILLISECONDS);
   let timer: NodeJS.Timeout | undefined;
   const answer = new Promise<HttpAnswer>((resolve, reject) => {
     // Reject directly, because destroying the request emits no error once the server has switched protocols.

@@ -13,7 +13,7 @@ import type { ConnectionTable } from "./connection-table.js";
 import type { HttpError } from "./error-body.js";
 import { LoopDelay } from "./loop-delay.js";
 import { requestRate, costOfStored } from "./request-rate.js";
-import { RequestSlots, type Slot } from "./request-slots.js";
+import { RequestSlots, type Slot, type Visitor } from "./request-slots.js";
 import { RetrySpread } from "./retry-spread.js";
 import { overloaded, tooManyRequests } from "./server-errors.js";
 import type { ServerLimits } from "./server-limits.js";
@@ -40,6 +40,14 @@ export interface SheddingOptions {
   readonly urgent: ReadonlySet<string>;
 }
 
+export interface Shedding extends Charges {
+  /**
+   * Runs `wait` while the request has no slot, unless too many requests are waiting.
+   * @throws HttpError 503 if no slot is free afterwards
+   */
+  hold(request: FastifyRequest, wait: () => Promise<void>): Promise<void>;
+}
+
 type App = FastifyInstance<Server>;
 type Refuse = (reason: "in-flight" | "event-loop") => HttpError;
 
@@ -49,8 +57,8 @@ const STRANGER_MILLISECONDS = 1_000;
 /** Spreads the Retry-After times. The maximum is short, because any anonymous client can push the delay up to it. */
 const RETURNS = { spacingMilliseconds: 20, longestSeconds: 30 } as const;
 
-export function shedLoad(app: App, options: SheddingOptions): Charges {
-  const { limits, measures, urgent } = options;
+export function shedLoad(app: App, options: SheddingOptions): Shedding {
+  const { limits, measures, urgent, connections } = options;
   // Members and devices are authenticated on every request, because they may lose that status while connected. An
   // unknown client is rechecked after a second, because it may have become a member.
   const strangers = new WeakMap<object, number>();
@@ -70,14 +78,23 @@ export function shedLoad(app: App, options: SheddingOptions): Charges {
     return overloaded(spread.next("", RETURNS.spacingMilliseconds, limits.retryAfterSeconds));
   };
 
-  giveSlots(app, limits, refuse, memberOf);
+  const withoutSlot = giveSlots(app, limits, refuse, memberOf);
   const delay = new LoopDelay();
   app.addHook("onRequest", (request, _reply, done) => {
     if (delay.atRequest() <= limits.eventLoopDelayMilliseconds) return done();
     const comesFirst = urgent.has(request.routeOptions.url ?? "") || memberOf(request) !== undefined;
     done(comesFirst ? undefined : refuse("event-loop"));
   });
-  return limitRates(app, options, identify);
+  const charges = limitRates(app, options, identify);
+  return {
+    ...charges,
+    hold: (request, wait) =>
+      connections.hold(request.raw.socket, () => {
+        // Refund now: all devices of an address ask again at the same moment after a change.
+        charges.discount(request, 0);
+        return withoutSlot(request, wait);
+      }),
+  };
 }
 
 function limitRates(
@@ -129,21 +146,22 @@ function limitRates(
   };
 }
 
+/** Returns a function that frees a request's slot during `wait`. */
 function giveSlots(
   app: App,
   { inFlight, inFlightPerMember }: ServerLimits,
   refuse: Refuse,
   memberOf: (request: FastifyRequest) => string | undefined,
-): void {
+): Shedding["hold"] {
   const slots = new RequestSlots({
     shared: inFlight,
     ownOfEach: inFlightPerMember,
     patienceMilliseconds: PATIENCE_MILLISECONDS,
   });
-  const taken = new WeakMap<FastifyRequest, Slot>();
+  const taken = new WeakMap<FastifyRequest, { readonly visitor: Visitor; slot: Slot }>();
   app.addHook("onRequest", (request, reply, done) => {
     const { raw } = request;
-    const slot = slots.take({
+    const visitor: Visitor = {
       address: addressKey(request.ip),
       member: () => memberOf(request),
       drop() {
@@ -156,18 +174,32 @@ function giveSlots(
           raw.emit("error", error);
         }
       },
-    });
+    };
+    const slot = slots.take(visitor);
     if (slot === undefined) return done(refuse("in-flight"));
-    taken.set(request, slot);
-    reply.raw.once("close", () => slot.leave());
+    const place = { visitor, slot };
+    taken.set(request, place);
+    reply.raw.once("close", () => place.slot.leave());
     done();
   });
   app.addHook("preHandler", (request, _reply, done) => {
-    taken.get(request)?.work();
+    taken.get(request)?.slot.work();
     done();
   });
   app.addHook("onSend", (request, _reply, payload, done) => {
-    taken.get(request)?.await();
+    taken.get(request)?.slot.await();
     done(null, payload);
   });
+  return async (request, wait) => {
+    const place = taken.get(request);
+    if (place === undefined) return;
+    place.slot.leave();
+    await wait();
+    if (request.raw.socket.destroyed) return;
+    // The answer may be large, so it needs a slot like any other.
+    const slot = slots.take(place.visitor);
+    if (slot === undefined) throw refuse("in-flight");
+    place.slot = slot;
+    slot.work();
+  };
 }

@@ -17,7 +17,7 @@ import { tooManyRequests } from "./server-errors.js";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "./server-limits.js";
 
 /** The part of a request that handlers of files need. */
-export type FileRequest = Pick<Exchange, "conditions" | "parameters" | "query">;
+export type FileRequest = Pick<Exchange, "conditions" | "parameters" | "query" | "hold">;
 
 export interface FileRoute {
   /** May end with one parameter, such as `/crl/list-:name`. A path without one takes precedence. */
@@ -60,12 +60,18 @@ export async function startPlainServer(options: PlainServerOptions): Promise<Htt
       return plain(response, 404, `There are ${routes.map(({ path }) => path).join(", ")}.\n`, {});
     try {
       const { "if-none-match": ifNoneMatch, "if-modified-since": ifModifiedSince } = request.headers;
+      const hold: FileRequest["hold"] = (wait) =>
+        server.connections.hold(request.socket, () => {
+          const gone = new AbortController();
+          response.once("close", () => gone.abort());
+          return wait(gone.signal);
+        });
       const {
         status = 200,
         body,
         type,
         headers,
-      } = await route.handle({ conditions: { ifNoneMatch, ifModifiedSince }, parameters, query });
+      } = await route.handle({ conditions: { ifNoneMatch, ifModifiedSince }, parameters, query, hold });
       buckets.giveBack(address, 1 - Math.min(HIGHEST_COST, costOfStored(status === 304 ? 0 : body.length)));
       const length = status === 304 ? {} : { "content-type": type, "content-length": body.length };
       response.writeHead(status, { ...length, ...headers });
@@ -84,7 +90,8 @@ export async function startPlainServer(options: PlainServerOptions): Promise<Htt
     }
   }
 
-  const listener = await plainServer(limits, (request, response) => void answer(request, response)).listen(host, port);
+  const server = plainServer(limits, (request, response) => void answer(request, response));
+  const listener = await server.listen(host, port);
   log.info({ endpoint: formatEndpoint(listener) }, "plain HTTP started");
   return listener;
 }

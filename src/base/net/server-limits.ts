@@ -38,6 +38,8 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   bodyBytes: 16_384,
   connections: 4_096,
   connectionsPerAddress: 512,
+  waiting: 6_144,
+  waitingPerAddress: 512,
   requestsPerAddress: 600,
   requestsPerDevice: 600,
   deviceRequestsPerAddress: 10_000,
@@ -60,6 +62,8 @@ const RATE = [10, 10_000_000] as const;
 export const SERVER_LIMIT_RANGES = {
   connections: [256, 1_000_000],
   connectionsPerAddress: [16, 1_000_000],
+  waiting: [0, 1_000_000],
+  waitingPerAddress: [0, 1_000_000],
   requestsPerAddress: RATE,
   requestsPerDevice: RATE,
   deviceRequestsPerAddress: RATE,

@@ -26,7 +26,7 @@ import { formatEndpoint } from "./endpoint.js";
 import { HttpError, retryAfterOf, statusOf } from "./error-body.js";
 import { recordHandshakes, signedHandshake } from "./handshake-recorder.js";
 import { tlsServer } from "./http-listener.js";
-import { type Charges, type Known, shedLoad } from "./load-shedding.js";
+import { type Known, type Shedding, shedLoad } from "./load-shedding.js";
 import { readProxyHeaders } from "./proxy-protocol.js";
 import { type ServerCredentials, contextOptions } from "./server-credentials.js";
 import { CBOR_ERRORS, type ErrorFormat, answerBadRequest, listenError, typed } from "./server-errors.js";
@@ -50,6 +50,9 @@ const CBOR = "application/cbor";
  * The abort reason when a client disconnects. Device agents do so routinely once enough other members have responded.
  */
 const DISCONNECTED = new Error("the client disconnected");
+
+/** The time for which a request has waited for news, which is not part of the server's response time. */
+const heldMilliseconds = new WeakMap<FastifyRequest, number>();
 
 export interface Peer {
   /** Remote address as reported by the operating system. */
@@ -93,6 +96,11 @@ export interface Exchange {
   readonly peer: Peer;
   /** Aborted when the client disconnects before the answer. */
   readonly signal: AbortSignal;
+  /**
+   * Runs `wait` outside the limits for requests in progress, or not at all if too many requests are waiting. `wait` has
+   * to end when the client is gone.
+   */
+  readonly hold?: (wait: (gone: AbortSignal) => Promise<void>) => Promise<void>;
   /** Logs with the request's id. */
   readonly log: Logger;
 }
@@ -179,7 +187,7 @@ export interface RunningServer {
   renew(credentials: ServerCredentials): void;
   /**
    * Accepts no further requests, waits `graceMilliseconds` (2,000 if not given) for those in progress, then closes
-   * their connections.
+   * their connections. Requests that wait for news end at once.
    */
   close(graceMilliseconds?: number): Promise<void>;
 }
@@ -275,7 +283,8 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     return send(reply.code(status), encode(error), type);
   });
   app.addHook("onResponse", (request, reply, done) => {
-    measures.answered(request.routeOptions.url ?? "none", reply.statusCode, reply.elapsedTime / 1000);
+    const milliseconds = reply.elapsedTime - (heldMilliseconds.get(request) ?? 0);
+    measures.answered(request.routeOptions.url ?? "none", reply.statusCode, milliseconds / 1000);
     done();
   });
   for (const route of options.routes) addRoute(app, route, { peerOf, charges, limits, log });
@@ -299,6 +308,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     },
     async close(graceMilliseconds = 2_000) {
       const timer = setTimeout(() => connections.destroyAll(), graceMilliseconds);
+      connections.destroyWaiting();
       await app.close();
       clearTimeout(timer);
     },
@@ -311,7 +321,7 @@ function noSchemas(): never {
 
 interface Serving {
   readonly peerOf: (socket: TLSSocket) => Peer;
-  readonly charges: Charges;
+  readonly charges: Shedding;
   readonly limits: ServerLimits;
   readonly log: Logger;
 }
@@ -350,6 +360,12 @@ function addRoute(app: FastifyInstance<Server>, route: Route, { peerOf, charges,
         query: new Map(Object.entries(request.query as Record<string, string>)),
         peer: peerOf(request.raw.socket as TLSSocket),
         signal: gone.signal,
+        hold: (wait) =>
+          charges.hold(request, async () => {
+            const begun = performance.now();
+            await wait(gone.signal);
+            heldMilliseconds.set(request, performance.now() - begun);
+          }),
         log: log.child({ request: request.id }),
       });
       const isStored = answer.maximumAge !== undefined || answer.headers?.["etag"] !== undefined;

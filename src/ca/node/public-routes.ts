@@ -15,6 +15,7 @@ import { CA_PATH } from "../core/paths.js";
 import { getsRootHistory } from "./compat/first-root.js";
 import { currentBundle } from "./issuing/bundle.js";
 import type { IssuingHost } from "./issuing/issuing.js";
+import { ListWaits } from "./revocation/list-waits.js";
 import { cacheableAnswer, fileRoutes } from "./revocation/x509-routes.js";
 import { rootHeaders } from "./root-news.js";
 import type { Stores } from "./stores.js";
@@ -54,10 +55,17 @@ export function revocationRoutes(
       });
     },
   };
+  const waits = new ListWaits(
+    () => ({ list: files.get("crl")?.history, roots: Object.entries(rootHeaders(roots)).join() }),
+    clock,
+  );
   return [head, ...fileRoutes(files)].map((route) => ({
     ...route,
     async handle(request) {
-      if (route.path === CA_PATH.crl) await awaitDueCrl({ heads, files }, clock);
+      if (route.path === CA_PATH.crl) {
+        await awaitDueCrl({ heads, files }, clock);
+        await waits.untilNews(request);
+      }
       const answer = await route.handle(request);
       return { ...answer, headers: { ...answer.headers, ...rootHeaders(roots) } };
     },

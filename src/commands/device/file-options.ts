@@ -21,7 +21,10 @@ export interface FileOptions {
 
 export function withFileOptions(command: Command): Command {
   return command
-    .option("--interval <time>", "interval between checks for revocations; by default 30s, and 4h with --no-crl")
+    .option(
+      "--interval <time>",
+      "interval between checks for revocations; by default it waits for changes or checks every 30s, and every 4h with --no-crl",
+    )
     .option("--no-crl", "fetch no revocation list and write no crl.pem, for a device that verifies no peers")
     .option("--mirror <url...>", "HTTP caches in front of validators, which are asked first for revocation lists")
     .option("--issuer <name>", "ed25519, or p256 (experimental), which adds root.pem; by default the fleet's choice")
@@ -40,7 +43,7 @@ export function withFileOptions(command: Command): Command {
 /** @throws SwarmkeepError `bad-choice`, `option-unused`, `package-missing`, and those of `readPkcs12Password` */
 export async function fileSettings(
   options: FileOptions,
-): Promise<Pick<TlsFolderOptions, "issuer" | "forms" | "crl" | "intervalSeconds">> {
+): Promise<Pick<TlsFolderOptions, "issuer" | "forms" | "crl" | "intervalSeconds" | "waits">> {
   const { interval, crl, issuer, form = [], pkcs12PasswordFile: file } = options;
   const makers = { combined: async () => COMBINED_PEM, pkcs12: () => pkcs12(file) };
   const chosen = [...new Set(form)].map((name) => choose<() => Promise<TlsForm>>(makers, name, "--form"));
@@ -55,6 +58,7 @@ export async function fileSettings(
   return {
     crl,
     intervalSeconds: interval === undefined ? usual : parseDuration(interval, "--interval"),
+    waits: interval === undefined,
     issuer: issuer === undefined ? undefined : parseIssuer(issuer),
     forms: await Promise.all(chosen.map((make) => make())),
   };

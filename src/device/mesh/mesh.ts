@@ -438,7 +438,8 @@ export class Mesh {
     // If the request is aborted, record the elapsed time as a lower bound, so that faster members are asked first next
     // time.
     const abandon = (): void => this.#times.abandoned(member, clock.now() - begun);
-    signal?.addEventListener("abort", abandon, { once: true });
+    const isTimed = request.isHeld !== true;
+    if (isTimed) signal?.addEventListener("abort", abandon, { once: true });
     try {
       const client = await this.#client(member, as === "itself" && this.#shown !== undefined, signal);
       const asked = { path: request.path, index: this.#options.store.provisioning.index };
@@ -446,7 +447,7 @@ export class Mesh {
         this.#shown = await credentials?.();
         return this.#shown && (await this.#client(member, true, signal)).request(request);
       });
-      this.#times.answered(member, clock.now() - begun);
+      if (isTimed) this.#times.answered(member, clock.now() - begun);
       this.rootNews.note(member.seat, answer);
       this.#options.onAnswer?.(member.seat, answer);
       return answer;

@@ -36,26 +36,12 @@ export class Mirror {
    */
   async ask<T>(
     question: Question<T>,
-    { maximumAnswerBytes = 100_000, timeoutMilliseconds = 10_000 }: FetchLimits,
+    limits: FetchLimits,
     signal: AbortSignal | undefined,
     onAnswer?: (answer: Pick<ClientAnswer, "headers">) => void,
   ): Promise<T> {
-    const get = async (path: string): Promise<Uint8Array> => {
-      const answer = await httpRequest(this.#url.href.replace(/\/$/, "") + path, {
-        agent: this.#connections,
-        maximumBytes: maximumAnswerBytes,
-        milliseconds: timeoutMilliseconds,
-        readsBody: (status) => status === 200,
-        signal,
-      });
-      if (answer.status === 401 || answer.status === 403)
-        throw new Error(`it, or a firewall in front of it, refuses access to ${path} (HTTP ${answer.status})`);
-      if (answer.status !== 200) throw new Error(`the status of ${path} is ${answer.status}`);
-      onAnswer?.(answer);
-      return new Uint8Array(answer.body);
-    };
     try {
-      const result = await question(get);
+      const result = await question((path) => this.get(path, limits, signal, onAnswer));
       this.#isFailing = false;
       return result;
     } catch (cause) {
@@ -73,6 +59,32 @@ export class Mirror {
       this.#isFailing = true;
       throw error;
     }
+  }
+
+  /**
+   * Returns the unverified body of one answer.
+   * @param limits with `waitSeconds`, the mirror may hold the request until it has news. That is asked for in a header
+   * (RFC 7240), which a cache that is not set up for it ignores
+   */
+  async get(
+    path: string,
+    { maximumAnswerBytes = 100_000, timeoutMilliseconds = 10_000, waitSeconds }: FetchLimits & { waitSeconds?: number },
+    signal: AbortSignal | undefined,
+    onAnswer?: (answer: Pick<ClientAnswer, "headers">) => void,
+  ): Promise<Uint8Array> {
+    const answer = await httpRequest(this.#url.href.replace(/\/$/, "") + path, {
+      agent: this.#connections,
+      maximumBytes: maximumAnswerBytes,
+      milliseconds: timeoutMilliseconds,
+      readsBody: (status) => status === 200,
+      ...(waitSeconds !== undefined && { isHeld: true, headers: { prefer: `wait=${waitSeconds}` } }),
+      signal,
+    });
+    if (answer.status === 401 || answer.status === 403)
+      throw new Error(`it, or a firewall in front of it, refuses access to ${path} (HTTP ${answer.status})`);
+    if (answer.status !== 200) throw new Error(`the status of ${path} is ${answer.status}`);
+    onAnswer?.(answer);
+    return new Uint8Array(answer.body);
   }
 
   close(): void {

@@ -1,23 +1,24 @@
 /**
  * Follows one CRL with little traffic (docs/protocol/agent.md). A check asks one mirror or member for the changes.
  * Since that server can withhold a newer list, f + 1 members confirm the result from time to time.
+ * While a watch waits for changes, a check makes no request of its own.
  */
-import { DER } from "../../base/encoding/der.js";
 import { type Clock, seconds } from "../../base/runtime/clock.js";
-import { nativeSha256 } from "../../base/runtime/sha256.js";
 import { CA_PATH } from "../../ca/core/paths.js";
-import { SINCE, applyListChanges, listName, splitList } from "../../ca/core/x509/list-changes.js";
+import { splitList } from "../../ca/core/x509/list-changes.js";
 import { GatherError } from "../../committee/core/gather.js";
 import type { Mesh } from "../mesh/mesh.js";
 import { askMembers, fromMembers } from "../mesh/public-data.js";
 import type { Question } from "../mesh/transport.js";
 import { type FetchLimits, firstOf, orFromNearby } from "../nearby/nearby.js";
+import { type Verify, listQuestion } from "./list-question.js";
+import { type Found, ListWatch } from "./list-watch.js";
 
 /**
  * Limits how often f + 1 members are asked to confirm the CRL. With the default CRL lifetime, that is at most every ten
  * minutes.
  */
-export const CONFIRMATIONS_PER_LIFETIME = 6;
+const CONFIRMATIONS_PER_LIFETIME = 6;
 /** A mirror's lists are confirmed this often even if they are new, since it could hide a change of the keys or the root. */
 const MIRROR_SECONDS = 14_400;
 /** The wait for a mirror before the next server is asked too. */
@@ -25,41 +26,69 @@ const MIRROR_MILLISECONDS = 3_000;
 /** Limits each step of a confirmation, so that silent members cannot hold back a list that has arrived. */
 const CONFIRMATION_MILLISECONDS = 10_000;
 
-/** Throws a Refusal for a list that is invalid, expired, or older than one that the device has seen. */
-type Verify = (list: Uint8Array) => unknown;
-
-/** Asks for the changes since `known`, and for the whole list if the server does not have them. */
-export function listQuestion(path: string, known: Uint8Array | undefined, verify: Verify): Question<Uint8Array> {
-  const verified = (list: Uint8Array): Uint8Array => (verify(list), list);
-  return async (get) => {
-    if (known === undefined) return verified(await get(path));
-    const parts = splitList(known);
-    const answer = await get(`${path}?${SINCE}=${listName(parts, nativeSha256)}`);
-    // Static mirrors and older validators ignore `since`, and send the whole CRL in DER.
-    if (answer[0] === DER.sequence) return verified(answer);
-    if (answer.length === 0) return verified(known);
-    return verified(applyListChanges(parts.entries, answer) ?? (await get(path)));
-  };
+/** Returns the seconds between two confirmations of a list. */
+function pauseOf(list: Uint8Array): number {
+  const { issued, expires } = splitList(list);
+  return (expires - issued) / CONFIRMATIONS_PER_LIFETIME;
 }
 
 export class ListSource {
   readonly #mesh: Mesh;
   readonly #clock: Clock;
   readonly #path: string;
-  readonly #limits: FetchLimits;
+  readonly #limits: Required<FetchLimits>;
   /** The times of the last attempt at a confirmation and of the last success, in seconds since 1970. */
   #attempted = -Infinity;
   #confirmed = -Infinity;
+  #watch: ListWatch | undefined;
 
-  constructor({ mesh, clock }: { readonly mesh: Mesh; readonly clock: Clock }, path: string, limits: FetchLimits) {
+  constructor(
+    { mesh, clock }: { readonly mesh: Mesh; readonly clock: Clock },
+    path: string,
+    limits: Required<FetchLimits>,
+  ) {
     this.#mesh = mesh;
     this.#clock = clock;
     this.#path = path;
     this.#limits = limits;
   }
 
+  /**
+   * Waits for changes of the list that `newest` returns, until `signal` is aborted. Returns at once if there is a
+   * watch already, or if the device may depend on a neighbour, which has room for only a few connections.
+   * @param onNews called when `newest` should be called without delay
+   */
+  async watch(verify: Verify, random: () => number, onNews: () => void, signal: AbortSignal): Promise<void> {
+    const [mesh, clock, path, limits] = [this.#mesh, this.#clock, this.#path, this.#limits];
+    if (this.#watch !== undefined || mesh.sources.nearby !== undefined) return;
+    this.#watch = new ListWatch({ mesh, clock, random, path, limits, verify, pauseOf, onNews, signal });
+    await this.#watch.ended();
+    this.#watch = undefined;
+  }
+
   /** Returns the newest list, DER. @throws GatherError, or the signal's reason */
   async newest(known: Uint8Array | undefined, verify: Verify, signal: AbortSignal | undefined): Promise<Uint8Array> {
+    const list = await this.#newest(known, verify, signal);
+    this.#watch?.follow(list);
+    return list;
+  }
+
+  async #newest(known: Uint8Array | undefined, verify: Verify, signal: AbortSignal | undefined): Promise<Uint8Array> {
+    const watched = this.#watch?.take(known);
+    // If a newer list should exist by now, the device asks as without a watch: its servers may have left the committee.
+    const isTimely = watched !== undefined && !this.#isOverdue(watched.list);
+    const found = isTimely ? watched : await this.#fetch(watched?.list ?? known, verify, signal);
+    const isOlder = watched !== undefined && splitList(found.list).issued < splitList(watched.list).issued;
+    const { list, isMirrored, isConfirmed = false } = isOlder ? watched : found;
+    if (isConfirmed || !this.#needsConfirmation(list, isMirrored)) return list;
+    const { generation } = this.#mesh.trust;
+    const confirmed = await this.#confirm(list, verify, signal);
+    if (this.#mesh.trust.generation === generation) return confirmed;
+    // The group keys were replaced meanwhile, so fetch the CRL again: a thief of the old keys could have signed it.
+    return fromMembers(this.#mesh, listQuestion(this.#path, known, verify), { ...this.#limits, spare: 0 }, signal);
+  }
+
+  #fetch(known: Uint8Array | undefined, verify: Verify, signal: AbortSignal | undefined): Promise<Found> {
     const [mesh, path, limits] = [this.#mesh, this.#path, this.#limits];
     const { mirrors = [], nearby } = mesh.sources;
     const question = listQuestion(path, known, verify);
@@ -75,17 +104,11 @@ export class ListSource {
       list: await mirror.ask(question, limits, stop, (answer) => mesh.rootNews.note(0, answer)),
       isMirrored: true,
     }));
-    const { list, isMirrored } = await firstOf([...mirrored, direct], MIRROR_MILLISECONDS, signal, direct);
-    if (!this.#needsConfirmation(list, isMirrored)) return list;
-    const { generation } = mesh.trust;
-    const confirmed = await this.#confirm(list, verify, signal);
-    // If the group keys were replaced meanwhile, fetch the CRL again: a thief of the old keys could have signed it.
-    return mesh.trust.generation === generation ? confirmed : members(signal);
+    return firstOf([...mirrored, direct], MIRROR_MILLISECONDS, signal, direct);
   }
 
   #needsConfirmation(list: Uint8Array, isMirrored: boolean): boolean {
-    const [{ issued, expires }, now] = [splitList(list), seconds(this.#clock)];
-    const pause = (expires - issued) / CONFIRMATIONS_PER_LIFETIME;
+    const [{ issued }, pause, now] = [splitList(list), pauseOf(list), seconds(this.#clock)];
     // Cap the pause: an attacker with replaced group keys could sign a CRL with an arbitrarily long lifetime.
     if (Math.abs(now - this.#attempted) < Math.min(pause, MIRROR_SECONDS)) return false;
     if (!isMirrored) return now - issued >= pause;

@@ -18,6 +18,20 @@ export function pauseSeconds(intervalSeconds: number, crlEnds: readonly number[]
   return Math.min(intervalSeconds, ...halves);
 }
 
+/** Sleeps until `news` is aborted, which `signal` does too. @throws the reason of `news` */
+export async function sleepUntilNews(
+  clock: Clock,
+  seconds: number,
+  news: AbortController,
+  signal: AbortSignal,
+): Promise<void> {
+  // `AbortSignal.any` would leave a reference in the lasting signal with each call.
+  const stop = (): void => news.abort();
+  signal.throwIfAborted();
+  signal.addEventListener("abort", stop);
+  await clock.sleep(1000 * seconds, news.signal).finally(() => signal.removeEventListener("abort", stop));
+}
+
 /** Returns the pause of a device that fetches no CRL, after a number of consecutive checks that have failed. */
 export function quietSeconds(intervalSeconds: number, failures: number): number {
   if (failures === 0) return intervalSeconds;

@@ -49,7 +49,7 @@ import { setAside } from "../../base/runtime/data-folder.js";
 import { hasDeviceExtension } from "../../ca/core/x509/x509-leaf.js";
 import { pem } from "../../base/encoding/pem.js";
 import { isRetiredAuthority } from "../certificates/x509-files.js";
-import { pauseSeconds, quietSeconds, sleepWhileUnchanged, storedState } from "./check-pauses.js";
+import { pauseSeconds, quietSeconds, sleepUntilNews, sleepWhileUnchanged, storedState } from "./check-pauses.js";
 
 export const MODES = {
   "tls.key": PRIVATE_FILE,
@@ -94,6 +94,8 @@ export interface TlsFolderOptions extends IssuerOptions {
   readonly hook?: string | undefined;
   /** Seconds between checks for a newer list (fewer before it expires), or of the device's standing if `crl` is false. */
   readonly intervalSeconds: number;
+  /** Whether to wait for changes of the Ed25519 list (`Agent.watchCrl`). Checks then make requests only if that fails. */
+  readonly waits?: boolean | undefined;
   readonly clock?: Clock;
   readonly random?: () => number;
   readonly onEvent?: (event: TlsFolderEvent) => void;
@@ -468,7 +470,11 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
     withdrawn.clear();
   };
   const restored = await restoreTlsFolder(settled);
+  let news = new AbortController();
+  const isWatching = options.waits === true && options.crl !== false && settled.issuer === "ed25519";
+  if (isWatching) agent.watchCrl(signal, () => news.abort()).catch(onFailed);
   while (!signal.aborted) {
+    news = new AbortController();
     const state = options.crl === false ? await storedState(agent) : undefined;
     hasFailed = false;
     try {
@@ -496,7 +502,7 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
     const quiet = left > 0 && failures === 0 ? left : quietSeconds(intervalSeconds, failures) * jitter;
     const paused =
       state === undefined
-        ? clock.sleep(1000 * pauseSeconds(intervalSeconds, crlEnds, agent.now()) * jitter, signal)
+        ? sleepUntilNews(clock, pauseSeconds(intervalSeconds, crlEnds, agent.now()) * jitter, news, signal)
         : sleepWhileUnchanged({ agent, clock }, state, quiet, signal);
     left = (await paused.catch(() => undefined)) ?? 0;
   }

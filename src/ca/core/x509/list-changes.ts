@@ -14,6 +14,8 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 
 /** The query parameter in which a client names the CRL or issuer chain that it has. */
 export const SINCE = "since";
+/** The query parameter with the seconds for which a server may wait for another list than that of `SINCE`. */
+export const WAIT = "wait";
 export const CHANGES_LIMITS = { steps: 256, stepBytes: 1 << 22, frameBytes: 4_096 } as const;
 const CBOR_LIMITS = { maximumLength: CHANGES_LIMITS.stepBytes + 3 * CHANGES_LIMITS.frameBytes, maximumDepth: 2 };
 

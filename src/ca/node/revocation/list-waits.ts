@@ -1,0 +1,90 @@
+/** Holds requests for the CRL until there is another one than their client has (docs/protocol/agent.md, section 3). */
+import { HttpError } from "../../../base/net/error-body.js";
+import type { FileRequest } from "../../../base/net/plain-server.js";
+import { type Clock, steadySeconds } from "../../../base/runtime/clock.js";
+import { Pace, ownTurn } from "../../../base/runtime/pace.js";
+import { SINCE, WAIT } from "../../core/x509/list-changes.js";
+import type { ListHistory } from "./list-history.js";
+
+const LONGEST_SECONDS = 300;
+const LOOK_MILLISECONDS = 250;
+
+/** Everything that an answer tells a device. */
+interface News {
+  readonly list: Pick<ListHistory, "name" | "issued"> | undefined;
+  /** The headers about the root. */
+  readonly roots: string;
+}
+
+interface Waiter {
+  /** The `listName` of the client's CRL. */
+  readonly since: string;
+  readonly roots: string;
+  /** In steady seconds. */
+  readonly until: number;
+  readonly gone: AbortSignal;
+  release(): void;
+}
+
+/** A client may be ahead: it asks again as soon as one validator has a new list, and a mirror then chooses another one. */
+function hasNothingFor(since: string, list: News["list"]): boolean {
+  return list !== undefined && (since === list.name || Number.parseInt(since, 10) > list.issued);
+}
+
+export class ListWaits {
+  readonly #news: () => News;
+  readonly #clock: Clock;
+  readonly #waiters = new Set<Waiter>();
+
+  constructor(news: () => News, clock: Clock) {
+    this.#news = news;
+    this.#clock = clock;
+  }
+
+  /**
+   * Returns when the request should be answered: at once, unless the server has no news for it and has room.
+   * @throws HttpError `bad-request`, and those of `hold`
+   */
+  async untilNews({ query, hold }: FileRequest): Promise<void> {
+    const wait = query.get(WAIT);
+    if (wait === undefined) return;
+    if (!/^\d{1,6}$/.test(wait)) {
+      throw new HttpError(`${JSON.stringify(wait.slice(0, 60))} is not a number of seconds to wait`, {
+        status: 400,
+        kind: "usage",
+        code: "bad-request",
+        advice: `Give \`${WAIT}\` a whole number up to ${LONGEST_SECONDS}, or leave it out.`,
+      });
+    }
+    const [{ list, roots }, since = ""] = [this.#news(), query.get(SINCE)];
+    if (!hasNothingFor(since, list)) return;
+    const until = steadySeconds(this.#clock) + Math.min(Number(wait), LONGEST_SECONDS);
+    await hold?.(
+      (gone) =>
+        new Promise((release) => {
+          if (this.#waiters.add({ since, roots, until, gone, release }).size === 1) void this.#serve();
+        }),
+    );
+  }
+
+  /** Runs as long as there are waiters. Releases them at a pace that leaves most of the time to other requests. */
+  async #serve(): Promise<void> {
+    for (;;) {
+      await this.#clock.sleep(LOOK_MILLISECONDS);
+      const [{ list, roots }, now] = [this.#news(), steadySeconds(this.#clock)];
+      const pace = new Pace("background");
+      const due = [...this.#waiters].filter(
+        (waiter) =>
+          !hasNothingFor(waiter.since, list) || waiter.roots !== roots || waiter.until <= now || waiter.gone.aborted,
+      );
+      for (const waiter of due) {
+        this.#waiters.delete(waiter);
+        waiter.release();
+        if (this.#waiters.size === 0) return;
+        // Lets the answer be written, so that the pace counts its time and its slot is free for the next one.
+        await ownTurn();
+        await pace.step();
+      }
+    }
+  }
+}
