@@ -22,6 +22,7 @@ import {
 } from "./offchain/explorerIndexOverGetLogs.js";
 import { explorerBlocksPerSecond, explorerEventsPerSecond } from "./offchain/explorerPerSecond.js";
 import { firstStartSeconds } from "./offchain/firstStartSeconds.js";
+import { agentFlashMegabytesPerDay } from "./offchain/agentFlashMegabytesPerDay.js";
 import { fleetTraffic } from "./offchain/fleetTraffic.js";
 import { floodedValidatorCpuPercent } from "./offchain/floodedValidatorCpuPercent.js";
 import { frostSignMilliseconds5of7 } from "./offchain/frostSignMilliseconds5of7.js";
@@ -117,6 +118,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   validatorInstalledMegabytes,
   agentResidentMegabytes,
   ...fleetTraffic,
+  agentFlashMegabytesPerDay,
   ...idleValidator,
   ...ledgerTraffic,
   ...upIdle,

@@ -6,14 +6,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { inParallel } from "../../src/base/runtime/in-parallel.js";
-import { CONFIRMATIONS_PER_LIFETIME } from "../../src/device/revocation/list-source.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { NO_TIME, TIME_HEADER } from "../../src/ca/core/time-header.js";
 import { PUBLIC_PARAMETERS } from "../../src/committee/client/parameters.js";
 import { FLEET_POLICY } from "../../src/demo/fleet-story.js";
 import type { Agent } from "../../src/device/agent.js";
 import type { Transport } from "../../src/device/mesh/transport.js";
-import { CHECK_SECONDS } from "../../src/device/schedule.js";
 import type { LocalMesh } from "../../src/local/local-mesh.js";
 import { removeScratchFolders } from "../../test/base/runtime/scratch.js";
 import { type RequestKind, requestsOfQuietDays } from "../../test/device/quiet-days.js";
@@ -26,6 +24,7 @@ import { REVOKED_EVERY, fetched, listsDevice, onePercentOf, revokeAll } from "./
 import { scatteredDevices } from "./scattered-devices.js";
 import { recordCertificates, startValidators, stopValidators } from "./stored-records.js";
 import { TrafficMeter } from "./traffic-meter.js";
+import { verifierDay } from "./verifier-day.js";
 import { CLOCK_SKEW_SECONDS } from "../../src/base/statements/cose.js";
 
 const DAY = 86_400;
@@ -35,7 +34,7 @@ const AGENTS = 2_000;
 const VERIFIER_SHARE = 0.01;
 /** The defaults of `fleet provision` and `fleet register`. */
 const POLICY = { ...FLEET_POLICY, maximumLifetime: DAY, quota: 4 };
-const { headSeconds, headLifetimeSeconds, certificatePeriodSeconds } = PUBLIC_PARAMETERS;
+const { headSeconds, certificatePeriodSeconds } = PUBLIC_PARAMETERS;
 const BLOCK_SECONDS = 12;
 const AT_ONCE = 4;
 const POLLS = 20;
@@ -166,14 +165,17 @@ async function measureActivities(local: LocalMesh, count: number) {
   const chosen = agents.slice(0, VERIFIER_SHARE * AGENTS);
   await costOf("first list", chosen.length, () => withEach(chosen, (agent) => agent.crl()));
   const head = await costOf("signing a list", 1, () => revoke(local, [1]));
+  const pollAnew = () => withEach(chosen, (agent) => agent.crl());
+  const changed = await costOf("changed list, with a handshake", chosen.length, pollAnew);
+  const check = await costOf("unchanged list, with a handshake", chosen.length, pollAnew);
   const verifiers = await Promise.all(chosen.map((open) => open()));
   try {
     const poll = () => inParallel(verifiers, AT_ONCE, async (agent) => void (await agent.crl()));
-    const changed = await costOf("changed list, with a handshake", verifiers.length, poll);
+    await poll();
     const unchanged = await costOf("unchanged list", POLLS * verifiers.length, async () => {
       for (let i = 0; i < POLLS; i++) await poll();
     });
-    return { idle, head, each, changed, unchanged };
+    return { idle, head, each, changed, check, unchanged };
   } finally {
     await Promise.all(verifiers.map((agent) => agent.close()));
   }
@@ -199,12 +201,14 @@ async function measure(count = AGENTS): Promise<Record<string, number>> {
   const costs = await withMesh(parameters, (local) => measureActivities(local, count), 4);
   const heads = DAY / headSeconds;
   const [client, common] = [await dayOf(costs.each, true), await dayOf(costs.each, false)];
-  // A confirmation needs a handshake with one further member, and so counts like a changed list.
-  const confirmations = (CONFIRMATIONS_PER_LIFETIME * DAY) / headLifetimeSeconds;
+  const { waits, checks, changes, lanes } = await verifierDay();
   const verifier = sumOf(
     [1, common],
-    [DAY / CHECK_SECONDS.list, costs.unchanged],
-    [heads + confirmations, costs.changed],
+    [waits - lanes, costs.unchanged],
+    [waits, { bytes: "&wait=270".length, requests: 0, milliseconds: [0, 0, 0, 0] }],
+    // Every request that is not a wait is counted with a handshake, although most of them need none.
+    [checks + lanes, costs.check],
+    [changes, sumOf([1, costs.changed], [-1, costs.check])],
   );
   const fleet = (share: number): Cost =>
     sumOf([MILLION * (1 - share), client], [MILLION * share, verifier], [DAY, costs.idle], [heads, costs.head]);
