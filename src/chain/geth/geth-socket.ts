@@ -27,7 +27,7 @@ export const BLOBS_BUNDLE = v.object({ commitments: v.strings });
 
 /** Sends a request, and checks its result. */
 export async function askGeth<T>(
-  geth: GethSocket,
+  geth: Pick<GethSocket, "send">,
   schema: v.Schema<T>,
   method: string,
   ...params: readonly unknown[]

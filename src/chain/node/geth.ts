@@ -8,11 +8,11 @@ import { type NodeProcess, type NodeProcessOptions, startNodeProcess } from "../
 import { formatEndpoint } from "../../base/net/endpoint.js";
 import { readIfPresent, readLimited, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { GETH, GETH_STORAGE, gethEnvironment, osakaRules } from "../geth/geth-program.js";
-import type { GethSocket } from "../geth/geth-socket.js";
+import { type GethSocket, askGeth } from "../geth/geth-socket.js";
 import { GAS_LIMIT } from "../bridge/proposal.js";
 import type { ChainFile, ChainGenesis } from "../chain-file.js";
 import { type NodeFolder, peersOf } from "../node-folder.js";
-import { type Roster, portOf, rosterDigest } from "../roster.js";
+import { type ChainNode, type Roster, allNodes, portOf, rosterDigest } from "../roster.js";
 import { type ForkTimes, FORKS, scheduled } from "../rules.js";
 
 /** The contracts of EIP-4788 and EIP-2935. They change the state in each block, which makes geth write it regularly. */
@@ -78,6 +78,22 @@ export async function changePeers(
     await geth.send("admin_addTrustedPeer", enode);
     await geth.send("admin_addPeer", enode);
   }
+}
+
+const PEERS = v.array(v.object({ enode: v.string() }));
+
+/**
+ * Disconnects the peers that are not in the roster, and returns the nodes that are connected. geth decides on a peer at
+ * the start of a handshake, so a node that has left can still complete one after `changePeers`.
+ */
+export async function checkPeers(geth: Pick<GethSocket, "send">, roster: Roster): Promise<ChainNode[]> {
+  const connected: ChainNode[] = [];
+  for (const { enode } of await askGeth(geth, PEERS, "admin_peers")) {
+    const node = allNodes(roster).find(({ gethId }) => enode.startsWith(`enode://${gethId}@`));
+    if (node === undefined) await geth.send("admin_removePeer", enode);
+    else connected.push(node);
+  }
+  return connected;
 }
 
 export interface GethOptions extends Pick<NodeProcessOptions, "onLine"> {

@@ -18,7 +18,7 @@ import { type Bridge, SNAPSHOT_DEPTH, createBridge } from "../bridge/bridge.js";
 import { Engine } from "../bridge/engine.js";
 import type { ChainFile } from "../chain-file.js";
 import { type NodeFolder, isOwn, seatOf } from "../node-folder.js";
-import { allNodes, quorumSize, witnessCount } from "../roster.js";
+import { type ChainNode, allNodes, quorumSize, witnessCount } from "../roster.js";
 import {
   type SnapshotTrust,
   type Target,
@@ -32,7 +32,7 @@ import {
 import type { DeadConnections } from "./dead-connections.js";
 import type { EngineLog } from "./engine-log.js";
 import { SNAP_SYNC_BLOCKS, fetchChain, hasIndexed } from "./fetching.js";
-import { type GethOptions, changePeers, startGeth } from "./geth.js";
+import { type GethOptions, changePeers, checkPeers, startGeth } from "./geth.js";
 import { type IdleConsent, Idling } from "./idling.js";
 import { type OwnState, type Plan, agreed, planStart } from "./joining.js";
 import type { PeerReport } from "./link.js";
@@ -313,12 +313,13 @@ export class Session {
       }
       const { roster } = this.#chain;
       await this.#dropDeadConnections(peers);
+      const connected = await checkPeers(engine, roster);
       const isBehind = peers.filter((peer) => peer.height > number).length >= witnessCount(roster);
       const ownVotes = seatOf(folder, roster) < 0 ? 0 : 1;
       const hasQuorum =
         peers.filter(({ votesFrom }) => votesFrom <= number + 1).length + ownVotes >= quorumSize(roster);
       this.idling.surroundings = {
-        isFree: isServing && !status.isCatchingUp && ownVotes > 0 && (await this.#hasNoWork(engine)),
+        isFree: isServing && !status.isCatchingUp && ownVotes > 0 && (await this.#hasNoWork(engine, connected)),
         peers: peers.length + ownVotes === roster.nodes.length ? peers : undefined,
       };
       // Let the watchdog restart the engines if no block arrives although peers are ahead or a quorum is up. That helps
@@ -330,9 +331,10 @@ export class Session {
   }
 
   /** A geth that lacks a peer might not hear of that peer's transactions. */
-  async #hasNoWork(engine: Engine): Promise<boolean> {
-    const isConnected = Number(await engine.send("net_peerCount")) >= this.#chain.roster.nodes.length - 1;
-    return isConnected && this.#options.membership.proposable === undefined && !(await engine.hasTransactions());
+  async #hasNoWork(engine: Engine, connected: readonly ChainNode[]): Promise<boolean> {
+    const { folder, membership } = this.#options;
+    const isConnected = this.#chain.roster.nodes.every((node) => isOwn(folder, node) || connected.includes(node));
+    return isConnected && membership.proposable === undefined && !(await engine.hasTransactions());
   }
 
   async #dropDeadConnections(peers: readonly PeerReport[]): Promise<void> {
