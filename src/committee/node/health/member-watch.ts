@@ -283,8 +283,10 @@ export class MemberWatch {
    */
   #headDueByClock(): number {
     const { status, clock } = this.#options;
-    if (status.nodes === undefined || this.#roll === undefined) return 0;
-    const grace = Math.min(MILLISECONDS.head / 1_000, Number(status.projection.genesis?.parameters.headSeconds ?? 0));
+    const { headSeconds = 0, finalityBlocks = 0 } = status.projection.genesis?.parameters ?? {};
+    // A mesh that waits for several more blocks is always late by the clock.
+    if (status.nodes === undefined || this.#roll === undefined || finalityBlocks > 1) return 0;
+    const grace = Math.min(MILLISECONDS.head / 1_000, Number(headSeconds));
     return this.#scheduledHead(seconds(clock) - this.#roll.lead - grace - 1);
   }
 

@@ -31,7 +31,7 @@ const SEATS = [1, 2, 3, 4];
 const parameters = { tickSeconds: 1, headSeconds: 5, headLifetimeSeconds: 3_600, finalityBlocks: 1 };
 const TERM = { ...parameters, generation: 1, epoch: 1, committee: SEATS.map(String) };
 
-function committee() {
+function committee({ finalityBlocks } = parameters) {
   const time = new FakeClock();
   const start = seconds(time);
   const { signal } = new AbortController();
@@ -43,7 +43,7 @@ function committee() {
       steady: () => time.now(),
       sleep: time.sleep.bind(time),
     };
-    const status = new SigningStatus({ genesis: { parameters } } as never);
+    const status = new SigningStatus({ genesis: { parameters: { ...parameters, finalityBlocks } } } as never);
     const own = { block: 0, head: 0, calls: 0 };
     Object.assign(status, {
       silence: undefined,
@@ -181,6 +181,14 @@ describe("the state of a member", () => {
     expect(await after({})).to.deep.equal(WELL);
     expect(await after({ 1: "early" }), "a tolerated skew makes no head late").to.deep.equal(WELL);
     expect(await after({ 1: "early", 2: "early" })).to.deep.equal(WELL);
+  });
+
+  it("finds no head late on a consortium's ledger for the blocks that the mesh waits for", async () => {
+    const { after, members } = committee({ ...parameters, finalityBlocks: 18 });
+    for (const { status } of members) status.nodes = { total: 4, needed: 3, voting: 4, isHalted: false, missing: [] };
+    await after({});
+    await after(all("trailing"));
+    expect(await after(all("trailing"))).to.deep.equal(WELL);
   });
 
   it("blames no dependency for the time in which the process did not run", async () => {
