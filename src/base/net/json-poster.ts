@@ -1,4 +1,5 @@
 /** Posts JSON to one URL over keep-alive connections. */
+import { setMaxListeners } from "node:events";
 import type { Agent as HttpAgent } from "node:http";
 
 import { type HttpAnswer, httpRequest } from "./http-request.js";
@@ -12,6 +13,7 @@ export class JsonPoster {
   readonly #headers: Readonly<Record<string, string>>;
   readonly #maximumBytes: number;
   readonly #agent: HttpAgent;
+  readonly #closing = new AbortController();
 
   /** @param url `http:` or `https:`, without credentials */
   constructor(url: string, headers: Readonly<Record<string, string>>, maximumBytes: number) {
@@ -19,18 +21,20 @@ export class JsonPoster {
     this.#headers = { ...headers, "content-type": "application/json" };
     this.#maximumBytes = maximumBytes;
     this.#agent = outgoingAgent(this.#url.protocol, { keepAlive: true, timeout: IDLE_MILLISECONDS });
+    setMaxListeners(0, this.#closing.signal);
   }
 
   /** @throws as `httpRequest` */
   post(value: unknown, milliseconds: number): Promise<HttpAnswer> {
     const body = Buffer.from(JSON.stringify(value));
     const headers = { ...this.#headers, "content-length": body.length };
-    const limits = { maximumBytes: this.#maximumBytes, milliseconds };
+    const limits = { maximumBytes: this.#maximumBytes, milliseconds, signal: this.#closing.signal };
     return httpRequest(this.#url, { agent: this.#agent, method: "POST", headers, body, ...limits });
   }
 
-  /** Closes idle connections. */
+  /** Ends all requests and connections, also those that are still being opened, and refuses further ones. */
   close(): void {
+    this.#closing.abort();
     this.#agent.destroy();
   }
 }
