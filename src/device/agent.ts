@@ -267,6 +267,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     return news.alongWith(isListed, signal);
   };
   const byNews = async (oldest: number, signal?: AbortSignal): Promise<boolean> => {
+    if (mesh.trust.committee === undefined) return false;
     // One request more than f + 1 may go to a former member, which sends the new committee's list.
     for (let left = mesh.quorum.f + 2; !news.isDoubted && news.since <= oldest; left--) {
       if (left === 0) return false;

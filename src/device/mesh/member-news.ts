@@ -31,11 +31,14 @@ interface Heard {
   readonly roundTrip: number;
 }
 
+/** Announcements are kept by seat, so a confirmation counts only while its member has that seat. */
+const keyOf = ({ seat, account }: CommitteeMember): string => `${seat} ${bytesToHex(account)}`;
+
 export class MemberNews {
   readonly #options: MemberNewsOptions;
-  /** The time of each member's last confirmation, by account. */
+  /** The time of each member's last confirmation. */
   #confirmed = new Map<string, number>();
-  /** The seats of the last f answers. */
+  /** The seats of the last t - 1 members that have answered. */
   #recent: readonly number[] = [];
   #isDoubted = false;
 
@@ -54,7 +57,8 @@ export class MemberNews {
    */
   get since(): number {
     const { mesh, clock } = this.#options;
-    const times = mesh.committee.members.map(({ account }) => this.#confirmed.get(bytesToHex(account)) ?? -Infinity);
+    if (mesh.trust.committee === undefined) return -Infinity;
+    const times = mesh.committee.members.map((member) => this.#confirmed.get(keyOf(member)) ?? -Infinity);
     return times.filter((time) => time <= seconds(clock)).sort((a, b) => b - a)[mesh.quorum.f] ?? -Infinity;
   }
 
@@ -69,7 +73,7 @@ export class MemberNews {
     let heard: Heard | undefined;
     const onAnswer: Fetching["onAnswer"] = (member, answer, roundTrip) => {
       heard = { member, answer, roundTrip, arrival: clock.now() };
-      this.#recent = [member.seat, ...this.#recent.filter((seat) => seat !== member.seat)].slice(0, mesh.quorum.f);
+      this.#recent = [...new Set([member.seat, ...this.#recent])].slice(0, mesh.quorum.t - 1);
     };
     const result = await fetch({ spare: 0, last: new Set(this.#recent), onAnswer });
     if (heard === undefined || !(await this.#take(heard, signal))) this.#isDoubted = true;
@@ -89,9 +93,9 @@ export class MemberNews {
       if (signed === undefined) return true;
     }
     if (Math.abs(signed.time - arrival) > TIME_TOLERANCE) return false;
-    const listed = new Set(mesh.committee.members.map(({ account }) => bytesToHex(account)));
+    const listed = new Set(mesh.committee.members.map(keyOf));
     this.#confirmed = new Map([...this.#confirmed].filter(([key]) => listed.has(key)));
-    this.#confirmed.set(bytesToHex(signed.member.account), Math.floor(arrival / 1000));
+    this.#confirmed.set(keyOf(signed.member), Math.floor(arrival / 1000));
     onAnswer(signed.member.seat, answer);
     return true;
   }

@@ -1,9 +1,11 @@
 /** One request brings a device its standing and a member's news, and f members can hide nothing for longer than six hours. */
+import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
 import { type Clock, seconds } from "../../../src/base/runtime/clock.js";
 import { SwarmkeepError } from "../../../src/base/runtime/errors.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
+import { decodeBundle, encodeBundle } from "../../../src/ca/core/bundle.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { answerTime } from "../../../src/ca/core/signed-time.js";
 import { NO_TIME, TIME_HEADER, encodeTimeHeader, verifyTimeHeader } from "../../../src/ca/core/time-header.js";
@@ -32,7 +34,8 @@ describe("the news of members", () => {
   async function start(n = 4): Promise<void> {
     [mesh, ahead] = [await TestMesh.create(n, undefined, 5 * YEAR), 0];
     mesh.maximumLifetime = YEAR;
-    device = await makeDevice(mesh, { changes: { lifetimeSeconds: YEAR } });
+    const validators = mesh.validators.map(({ endpoint }) => endpoint);
+    device = await makeDevice(mesh, { changes: { lifetimeSeconds: YEAR, validators } });
     await device.agent.adoptBundle(mesh.bundle);
     await device.agent.enrol({ x509: false });
     const clock: Clock = { now: () => mesh.clock.now() + 1000 * ahead, sleep: async () => undefined };
@@ -93,6 +96,38 @@ describe("the news of members", () => {
     for (const seat of [2, 3, 4]) mesh.validator(seat).misbehaviour = "dead";
     await runFor(WINDOW);
     expect(calls()).to.include("1 time");
+  });
+
+  it("come from t members in turn, so that fewer cannot hide a change for ever", async () => {
+    await start();
+    for (let check = 0; check < 3; check++) await agent.checkStanding();
+    expect(new Set(calls()).size).to.equal(3);
+  });
+
+  it("count no more once a member has another seat, whose next holder replaces its announcements", async () => {
+    await start();
+    pass(HOUR);
+    for (let check = 0; check < 2; check++) await agent.checkStanding();
+    expect(agent.newsTime() - agent.now()).to.equal(WINDOW);
+    const accounts = mesh.validators.map(({ account }) => account);
+    for (const validator of mesh.validators) Object.assign(validator, { account: accounts.pop() });
+    mesh.rotate();
+    await agent.adoptBundle(mesh.bundle);
+    expect(agent.newsTime() - agent.now()).to.equal(WINDOW - HOUR);
+  });
+
+  it("do not keep a device from fetching the committee list that the bundle of a recovery lacks", async () => {
+    await start();
+    const newsTime = agent.newsTime();
+    await mesh.rekey();
+    const parts = { ...decodeBundle(mesh.bundle), successions: undefined };
+    mesh.bundles.push(encodeBundle(parts));
+    const recovered = sha256(parts.crossCertificates.at(-1) as Uint8Array);
+    await agent.adoptBundle(encodeBundle({ ...parts, committeeList: undefined }), recovered);
+    expect([agent.trust?.generation, agent.trust?.committee]).to.deep.equal([2, undefined]);
+    expect(agent.newsTime()).to.equal(newsTime);
+    await runFor(WINDOW);
+    expect(agent.trust?.committee?.generation).to.equal(2);
   });
 
   for (const isMember of [true, false]) {
