@@ -1,5 +1,5 @@
 /**
- * Waits for changes of a CRL (docs/protocol/agent.md, section 4): at one mirror, or else at f + 1 members at once, so
+ * Waits for changes of a CRL (docs/protocol/agent.md, section 4): at mirrors, or else at f + 1 members at once, so
  * that f silent or lying ones delay nothing. Each *lane* repeats one request that its server holds until it has news.
  * The watch only saves requests. Whenever a lane does not work, `take` lets the device ask as it does without one.
  */
@@ -21,6 +21,8 @@ const WAIT_SECONDS = 270;
 const PART_OF_PAUSE = 0.9;
 /** An answer without a newer list counts as held after this time, or after half of a shorter wait. */
 const HELD_SECONDS = 20;
+/** A mirror that hangs looks like one without news, so only a wait at a second one avoids the delay. */
+const MIRRORS_AT_ONCE = 2;
 /** The rest of a lane whose server has failed or does not hold requests. */
 const REST = { firstMilliseconds: 60_000, longestMilliseconds: 3_600_000 } as const;
 /** Spreads the requests of devices that lose their last server at the same moment. */
@@ -110,7 +112,8 @@ export class ListWatch {
   }
 
   get #needed(): number {
-    return this.#isMirrored ? 1 : this.#options.mesh.quorum.f + 1;
+    const { mesh } = this.#options;
+    return this.#isMirrored ? Math.min(MIRRORS_AT_ONCE, this.#servers().length) : mesh.quorum.f + 1;
   }
 
   /** Whether enough of the current servers have answered within a wait and a little more. */

@@ -158,6 +158,21 @@ describe("waiting for a change of the revocation list", () => {
       expect(requests()[1]).to.equal(0);
     });
 
+    it("is not delayed by one of two mirrors that hangs", async () => {
+      const [first, second] = all.servers as [ListServer, ListServer];
+      await all.run({}, [await programs.mirror(first.plain.port), await programs.mirror(second.plain.port)]);
+      await until("the first mirror waits", () => first.held === 1);
+      // It hangs in its next wait, when the device has begun to rely on it.
+      first.conduct = "silent";
+      for (let head = 0; head < 2; head++) {
+        await until("both mirrors wait", () => first.held === 1 && second.held === 1);
+        requests();
+        await publish();
+        await until("the list has arrived", isCurrent);
+      }
+      expect([first.held, requests()[1]]).to.deep.equal([1, 0]);
+    });
+
     it("lets devices share a request, which passes from silent validators to the next and ends with the usual answer", async () => {
       // One round for the whole test, and a shorter turn for each validator.
       const example = MIRROR.replace("timeout 35s", "timeout 300ms").replace("$tens;", "1;");
