@@ -61,7 +61,8 @@ export class EntryTable {
     const limit = Math.ceil(bytes / length);
     let far = filter === ANY ? to : this.#deviceAfter({ from, to }, 2 * limit);
     let entries = this.#select(from, far, filter, `LIMIT ${limit}`);
-    if (far < to && 4 * entries.length < limit) {
+    // A handover waits before each page and wants about a seventh of the rows, so such pages have to be filled.
+    if (far < to && 2 * entries.length < limit) {
       far = this.#deviceAfter({ from, to }, SCANNED);
       entries = this.#select(from, far, filter, `LIMIT ${limit}`);
     }

@@ -4,18 +4,27 @@ import { expect } from "chai";
 import { RemoteError } from "../../../../src/base/net/error-body.js";
 import { MEMBER_SERIALS } from "../../../../src/ca/node/issuing/issued-store.js";
 import { entryOfFacts } from "../../../../src/ca/node/record/certificate-log.js";
-import { END_OF_INDEXES, claimEntry, deviceOf } from "../../../../src/ca/record/entries.js";
+import {
+  END_OF_INDEXES,
+  ENTRY_BYTES,
+  type Entry,
+  certificateEntry,
+  claimEntry,
+  deviceOf,
+  digits,
+} from "../../../../src/ca/record/entries.js";
 import { GRACE_MILLISECONDS } from "../../../../src/ca/record/merging.js";
 import {
   type HandoverRequest,
   MAXIMUM_NAMED,
+  PAGE_BYTES,
   type WantedDevices,
   decodeHandoverRequest,
   encodeHandoverRequest,
 } from "../../../../src/ca/record/pages.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
-import { PERIOD, PERIOD_SECONDS, RecordMesh, factsOf, until } from "../record/record-mesh.js";
+import { NOW, PERIOD, PERIOD_SECONDS, RecordMesh, factsOf, until } from "../record/record-mesh.js";
 
 /** Enough for three pages. */
 const CLAIMS = Array.from({ length: 5_500 }, (_, index) =>
@@ -99,6 +108,25 @@ describe("a handover while devices ask", () => {
       .and.be.below(GRACE_MILLISECONDS / 10);
     const others = [await delayOf(0, END_OF_INDEXES), await delayOf(7, 8), await delayOf(7, MEMBER_SERIALS)];
     expect(others).to.deep.equal([0, 0, 0]);
+  });
+});
+
+describe("a page of a day's certificates", () => {
+  afterEach(removeScratchFolders);
+
+  it("is full although the table holds a week, since each page waits", async () => {
+    const { certificates } = (await RecordMesh.found(4)).at(1).issued;
+    const [day, since] = [86_400, NOW - 86_400];
+    const common = { serial: digits(0, 16), key: digits(0, 32), way: "own" } as const;
+    const week = (index: number): Entry[] =>
+      [6, 5, 4, 3, 2, 1, 0].map((age) =>
+        certificateEntry({ ...common, index, notBefore: since - age * day, expires: NOW }),
+      );
+    await certificates.store(Array.from({ length: 2_100 }, (_, index) => week(index)).flat());
+    await certificates.forgetRecent(NOW, async () => undefined);
+    const { entries, end } = certificates.page({ from: 0, to: END_OF_INDEXES }, since);
+    const full = Math.floor(PAGE_BYTES / ENTRY_BYTES.certificates);
+    expect([entries.length, end]).to.deep.equal([full, full]);
   });
 });
 
