@@ -33,7 +33,7 @@ const PARTS: readonly (readonly [title: string, operations: RegExp])[] = [
   ["Programs", /^(firstStart|agent|fleetCores|validator|idle|ledger|upIdle|consortiumIdle|flooded|loopPause)/],
   [
     "Certificates",
-    /certificate|^(bundle|handoverPause|proofSeconds|burst|overload|drl|crl|enrol|renew|issued|x509|est|acme|mutualTls|provision|inventory|p256Twin|revo|postHead|registerFleet)/i,
+    /certificate|^(bundle|handover|proofSeconds|burst|overload|drl|crl|enrol|renew|issued|x509|est|acme|mutualTls|provision|inventory|p256Twin|revo|postHead|registerFleet)/i,
   ],
   ["Committee", /./],
 ];

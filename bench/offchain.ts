@@ -26,6 +26,7 @@ import { agentFlashMegabytesPerDay } from "./offchain/agentFlashMegabytesPerDay.
 import { fleetTraffic } from "./offchain/fleetTraffic.js";
 import { floodedValidatorCpuPercent } from "./offchain/floodedValidatorCpuPercent.js";
 import { frostSignMilliseconds5of7 } from "./offchain/frostSignMilliseconds5of7.js";
+import { handoverOverSteady } from "./offchain/handoverOverSteady.js";
 import { agentInstalledMegabytes, validatorInstalledMegabytes } from "./offchain/installedMegabytes.js";
 import { idleValidator } from "./offchain/idleValidator.js";
 import { inventoryMegabytes1M } from "./offchain/inventoryMegabytes1M.js";
@@ -124,6 +125,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   ...upIdle,
   consortiumIdleKilobytesPerSecond,
   ...recordsAt1M,
+  ...handoverOverSteady,
   ...start5Years,
   floodedValidatorCpuPercent,
 ];

@@ -4,14 +4,13 @@
  * member starts without records and must copy them all; another hashes its health statement. Meanwhile devices enrol by
  * EST, and agents with the highest indexes, whose claims are copied last, request certificates.
  */
-import { copyFile, readFile, stat } from "node:fs/promises";
+import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { retry } from "../../src/base/runtime/retry.js";
 import { SNAPSHOT_PATH, decodeSnapshotHeader } from "../../src/ledger/snapshot.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
-import { IssuedStore } from "../../src/ca/node/issuing/issued-store.js";
 import { FLEET_POLICY } from "../../src/demo/fleet-story.js";
 import type { Agent } from "../../src/device/agent.js";
 import { provideIssuer } from "../../src/local/local-issuer.js";
@@ -31,13 +30,11 @@ import {
   revokeOnePercent,
 } from "./revoked-million.js";
 import { scatteredDevices } from "./scattered-devices.js";
-import { issuedOf, recordCertificates, startValidators, stopValidators } from "./stored-records.js";
+import { issuedOf, recordCertificates, startValidators, stopValidators, storeDay } from "./stored-records.js";
 
 /** Together with the batch of `ASKING` devices, this makes a million. */
 const DEVICES = 999_936;
 const ASKING = 64;
-/** Certificates of 12 hours are renewed three times a day; every second device has both forms. */
-const RENEWALS = 3;
 const DAY = 86_400;
 /** The default of `fleet register`. */
 const QUOTA = 4;
@@ -78,40 +75,11 @@ async function registerAsking(local: LocalMesh): Promise<Agent[]> {
   return agents;
 }
 
-/** Writes 4.5 million claims and 3 million certificates. */
-async function fill(folder: string, devices: number, period: number): Promise<void> {
-  const book = await IssuedStore.open(folder);
-  const { store } = book;
-  const numbers = "WITH RECURSIVE n(i) AS (SELECT CAST(?1 AS INTEGER) UNION ALL SELECT i + 1 FROM n WHERE i + 1 < ?2)";
-  // Two devices have nine claims: six of the first, in both forms, and three of the second.
-  const k = `i % ${RENEWALS} + CASE WHEN i % 9 BETWEEN 3 AND 5 THEN ${2 ** 31} ELSE 0 END`;
-  const claim = `unhex(printf('%012x%012x%08x', i / 9 * 2 + i % 9 / 6, ${period}, ${k}) || hex(randomblob(32)))`;
-  const time = `${(period - 1) * DAY} + i % ${RENEWALS} * ${DAY / RENEWALS}`;
-  const certificate = `unhex(printf('%012x%010x%010x', i / ${RENEWALS}, ${time}, ${time} + ${DAY / 2}) || hex(randomblob(48)) || '01')`;
-  const insert = async (sql: string, count: number): Promise<void> => {
-    for (let i = 0; i < count; i += 50_000)
-      await store.write(() => store.statement(`${numbers} ${sql}`).run(i, Math.min(count, i + 50_000)));
-  };
-  const [claims, before] = [(devices * 9) / 2, book.countOf(period)];
-  await insert(`INSERT INTO claims SELECT ${claim}, ${before} + i + 1 FROM n`, claims);
-  await insert(`INSERT INTO certificates SELECT ${certificate} FROM n`, devices * RENEWALS);
-  await store.write(() => store.statement("INSERT OR REPLACE INTO periods VALUES (?, ?)").run(period, before + claims));
-  await book.close();
-}
-
 /** Stops the validators, gives three of them the records, and starts all with a probe of their event loop. */
 async function restartWithRecords(local: LocalMesh, devices: number, period: number, pauses: string): Promise<void> {
   await stopValidators(local);
-  await fill(issuedOf(local, 1), devices, period);
-  for (const number of [2, 3])
-    await copyFile(join(issuedOf(local, 1), "issued.sqlite"), join(issuedOf(local, number), "issued.sqlite"));
+  await storeDay(local, devices, period);
   await recordCertificates(local, onePercentOf(DEVICES), period);
-  for (const number of [1, 2, 3, 4]) {
-    // Simulate a day in office, so that the next handover requests that day's certificates.
-    const book = await IssuedStore.open(issuedOf(local, number));
-    await book.remember({ through: (period - 1) * DAY });
-    await book.close();
-  }
   const probe = `--import ${new URL("loop-pauses.js", import.meta.url).href}`;
   const { NODE_OPTIONS = "" } = process.env;
   Object.assign(process.env, { NODE_OPTIONS: `${NODE_OPTIONS} ${probe}`, SWARMKEEP_BENCH_PAUSES: pauses });
