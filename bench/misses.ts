@@ -1,5 +1,8 @@
 /** The reason for each missed goal. A test fails for a miss without one, and for a reason that no miss needs. */
 
+/** Figures whose benchmark has never run at full scale. The page of figures names them, with their goals. */
+export const UNMEASURED: readonly string[] = ["handoverOverSteady", "handoverSecondsAt1M"];
+
 export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] = [
   [
     /^(agentMegabytesPerMonth|agentVerifierMegabytesPerMonth|fleetCoresAt1M)$/,

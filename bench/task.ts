@@ -9,11 +9,11 @@ import { promisify } from "node:util";
 import { writeCosts } from "./costs.js";
 import { writeGrowth } from "./growth.js";
 import { writeFigures } from "./figures-page.js";
-import { type Figure, type GasRow, type OffchainFigure, goalText, meetsGoal } from "./figure.js";
+import { type Figure, type OffchainFigure, goalText, meetsGoal } from "./figure.js";
 import { GAS } from "./gas.js";
 import { reasonForMiss } from "./misses.js";
 import { OFFCHAIN } from "./offchain.js";
-import { GAS_FILE, readRows, storeGas, storeOffchain } from "./results.js";
+import { GAS_FILE, OFFCHAIN_FILE, readRows, storeGas, storeOffchain } from "./results.js";
 
 const MEASURE = fileURLToPath(new URL("../dist/bench/measure.js", import.meta.url));
 /** Figures that start a Hardhat network load its configuration, which imports TypeScript. */
@@ -51,7 +51,7 @@ export async function bench({ names }: { names: string[] }): Promise<void> {
   }
   if (names.length === 0 || names.includes("growth")) await writeGrowth();
   writeFigures();
-  writeCosts(readRows<GasRow>(GAS_FILE));
+  writeCosts(readRows(GAS_FILE), readRows(OFFCHAIN_FILE));
 }
 
 function isInstalled(program: string): boolean {
