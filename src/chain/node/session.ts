@@ -1,6 +1,6 @@
 /**
  * One run of geth, the bridge and CometBFT. They end together, because CometBFT compares its height with geth's, and
- * replays missing blocks, only when it starts. For a new roster, only CometBFT restarts.
+ * replays missing blocks, only when it starts. For a new roster or a dead connection, only CometBFT restarts.
  */
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
@@ -143,18 +143,22 @@ export class Session {
    * CometBFT takes its peers only at its start, as geth does the times of forks.
    */
   async #followRoster(engine: Engine, bridge: Bridge): Promise<void> {
-    const { folder, membership, sockets } = this.#options;
+    const { folder, membership } = this.#options;
     const [from, next] = [this.#chain.roster, membership.chain];
     const isListed = allNodes(next.roster).some((node) => isOwn(folder, node));
     if (!isListed || !isDeepStrictEqual(from.forks, next.roster.forks)) throw new Error(ROSTER_CHANGED);
+    await changePeers(engine, folder, from, next.roster);
+    this.#chain = next;
+    await this.#restartComet(bridge);
+  }
+
+  async #restartComet(bridge: Bridge): Promise<void> {
     // CometBFT stops only after its wait for the next block.
     this.idling.surroundings = { isFree: false, peers: undefined };
     const comet = this.#comet;
     this.#comet = undefined;
     await comet?.stop();
-    await changePeers(engine, folder, from, next.roster);
-    await rm(join(sockets, "comet"), { force: true });
-    this.#chain = next;
+    await rm(join(this.#options.sockets, "comet"), { force: true });
     this.#allow(START_MILLISECONDS);
     await this.#startComet(bridge);
   }
@@ -312,7 +316,7 @@ export class Session {
         continue;
       }
       const { roster } = this.#chain;
-      await this.#dropDeadConnections(peers);
+      await this.#dropDeadConnections(peers, bridge, isServing);
       const connected = await checkPeers(engine, roster);
       const isBehind = peers.filter((peer) => peer.height > number).length >= witnessCount(roster);
       const ownVotes = seatOf(folder, roster) < 0 ? 0 : 1;
@@ -337,12 +341,17 @@ export class Session {
     return isConnected && membership.proposable === undefined && !(await engine.hasTransactions());
   }
 
-  async #dropDeadConnections(peers: readonly PeerReport[]): Promise<void> {
-    const { folder, sockets, deadConnections } = this.#options;
+  /** The chain may need this node's vote meanwhile, so geth, which takes long to start, keeps running if it can. */
+  async #dropDeadConnections(peers: readonly PeerReport[], bridge: Bridge, isServing: boolean): Promise<void> {
+    const { folder, sockets, deadConnections, log } = this.#options;
     const silences = await cometSilences(sockets).catch(() => new Map<string, number>());
     const answering = peers.map(({ node }) => node);
     const node = deadConnections.take(seatOf(folder, this.#chain.roster), answering, silences);
-    if (node !== undefined) throw new Error(`${node.name} runs, but CometBFT's connection to it is dead`);
+    if (node === undefined) return;
+    const reason = `${node.name} runs, but CometBFT's connection to it is dead`;
+    if (!isServing) throw new Error(reason);
+    log.warn({ reason }, "CometBFT restarts");
+    await this.#restartComet(bridge);
   }
 
   /** @param isServing whether the node has caught up. If not, a new roster makes it plan its start again */
@@ -362,7 +371,7 @@ export class Session {
 
   /**
    * Delays a socket error, so that CometBFT's more informative exit reason is reported instead. It needs no report while
-   * CometBFT stops for a new roster or starts: a start that fails ends the session itself.
+   * CometBFT is restarted or starts: a start that fails ends the session itself.
    */
   #onBridgeFailure(error: unknown): void {
     if (!(error instanceof Error && "syscall" in error)) this.end(error);
