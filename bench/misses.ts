@@ -61,10 +61,6 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
     "most of the time goes into renewing instance leases, which must be frequent to detect a running copy of a validator quickly. The lower bound, `idleBareCpuPercentPublic`, is itself above the goal",
   ],
   [
-    /^consortiumIdleKilobytesPerSecond$/,
-    "the value was measured while TCP still probed each unused connection once a second, which took about 1.6 kB/s",
-  ],
-  [
     /^restartRequests5Years$/,
     "the validator fetches the header of each of the 300 missed blocks, because only the header proves that the node has omitted none of the block's events",
   ],
