@@ -1,6 +1,6 @@
 /**
  * Slows the chain while nothing happens. The bridge delays its answer to Commit, so CometBFT starts no timer for the
- * next block, and begins it as soon as the wait ends. Waiting is no part of consensus: a node that waits alone only
+ * next block, and begins it as soon as the wait ends. Consensus ignores the wait: a node that waits alone only
  * looks slow. Anything unusual ends the wait, so faults and recoveries have the normal pace.
  */
 import { type Clock, pause, steadySeconds } from "../../base/runtime/clock.js";

@@ -9,7 +9,7 @@ import type { ListHistory } from "./list-history.js";
 const LONGEST_SECONDS = 300;
 const LOOK_MILLISECONDS = 250;
 
-/** Everything that an answer tells a device. */
+/** The complete content of an answer to a device. */
 interface News {
   readonly list: Pick<ListHistory, "name" | "issued"> | undefined;
   /** The headers about the root. */

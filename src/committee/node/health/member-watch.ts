@@ -290,7 +290,7 @@ export class MemberWatch {
     return this.#scheduledHead(seconds(clock) - this.#roll.lead - grace - 1);
   }
 
-  /** Returns the number of the last head that is scheduled at or before a time; 0 if there is no head to tell by. */
+  /** Returns the number of the last head that is scheduled at or before a time; 0 if this member has no head yet. */
   #scheduledHead(time: number): number {
     const { status, head } = this.#options;
     const [newest, parameters] = [head(), status.projection.genesis?.parameters];
