@@ -21,7 +21,7 @@ export class DeadConnections {
   }
 
   /**
-   * Returns a node for which the engines should restart now.
+   * Returns a node for which CometBFT should restart now.
    * @param answering the nodes that answer on their link ports, which shows that their CometBFT runs
    * @param silences the seconds for which each connection has received nothing
    */

@@ -7,7 +7,7 @@ describe("dead connections of CometBFT", () => {
   const node = { cometId: "moved" } as ChainNode;
   const silent = (seconds: number) => new Map([["moved", seconds]]);
 
-  it("restarts the engines only for a running node that has missed a ping, and one seat after another", () => {
+  it("restarts CometBFT only for a running node that has missed a ping, and one seat after another", () => {
     const connections = new DeadConnections();
     expect(connections.take(0, [], silent(600))).to.equal(undefined);
     expect(connections.take(0, [node], new Map())).to.equal(undefined);
