@@ -5,8 +5,8 @@ export const UNMEASURED: readonly string[] = ["handoverOverSteady", "handoverSec
 
 export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] = [
   [
-    /^(agentMegabytesPerMonth|agentVerifierMegabytesPerMonth|fleetCoresAt1M)$/,
-    "the row was measured with agents of 0.4.0, which ask a quorum for the time every six hours, and poll the list every 30 s",
+    /^fleetCoresAt1M$/,
+    "a client has to hear from f + 1 members in six hours, which takes eight TLS handshakes a day. These cost about as much as its renewals",
   ],
   [
     /^enrolOverHandshake$/,
