@@ -12,7 +12,6 @@ import { retry } from "../../src/base/runtime/retry.js";
 import { IssuedStore } from "../../src/ca/node/issuing/issued-store.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { approve } from "../../src/committee/node/signing/approvals.js";
-import { FLEET_POLICY } from "../../src/demo/fleet-story.js";
 import { type LocalMesh, patiently, until } from "../../src/local/local-mesh.js";
 import { validatorFolder } from "../../src/local/validator-folders.js";
 import { HANDOVER } from "../../src/operator/proposals/kinds/handover.js";
@@ -23,7 +22,15 @@ import { withMesh } from "./local-mesh.js";
 import { processorTime } from "./processor-time.js";
 import { REVOKED_EVERY, onePercentOf, revokeAll } from "./revoked-million.js";
 import { scatteredDevices } from "./scattered-devices.js";
-import { issuedOf, logOf, recordCertificates, startValidators, stopValidators, storeDay } from "./stored-records.js";
+import {
+  STORED_POLICY,
+  issuedOf,
+  logOf,
+  recordCertificates,
+  startValidators,
+  stopValidators,
+  storeDay,
+} from "./stored-records.js";
 
 const DEVICES = 1_000_000;
 const VALIDATORS = [1, 2, 3, 4];
@@ -55,8 +62,7 @@ const currentPeriod = (): number => Math.floor(Date.now() / 1000 / DAY);
 
 /** Registers the million, and returns the indexes and requests of `count` devices that will not be revoked. */
 async function registerMillion(local: LocalMesh, count: number): Promise<{ indexes: number[]; requests: Enrol[] }> {
-  const policy = { ...FLEET_POLICY, maximumLifetime: DAY / 2, quota: 4 };
-  const devices = await scatteredDevices(local, Math.ceil(1.02 * count), { count: DEVICES, policy });
+  const devices = await scatteredDevices(local, Math.ceil(1.02 * count), { count: DEVICES, policy: STORED_POLICY });
   const good = devices.filter(({ provisioning }) => provisioning.index % REVOKED_EVERY !== 0).slice(0, count);
   const port = estPort(local);
   return {
@@ -134,7 +140,13 @@ class Arrivals {
         () => Infinity,
       );
       this.#waits.push(waited.then((wait) => (wait <= SERVED_MILLISECONDS ? wait : Infinity)));
+      if (this.#waits.length % (60 * PER_SECOND) === 0) void this.#noteMinute();
     }
+  }
+
+  async #noteMinute(): Promise<void> {
+    const waits = await Promise.all(this.#waits.slice(-60 * PER_SECOND));
+    note(`the last minute: ${servedShare(waits).toFixed(3)} served, ${median(waits).toFixed(0)} ms in the median`);
   }
 }
 
@@ -155,11 +167,8 @@ async function phase(
   const [took, time] = [performance.now() - begun, (await used()) - before];
   const served = async (): Promise<number> => {
     const waits = await waitsOf();
-    const minutes = Array.from({ length: Math.ceil(waits.length / (60 * PER_SECOND)) }, (_, i) =>
-      servedShare(waits.slice(60 * PER_SECOND * i, 60 * PER_SECOND * (i + 1))).toFixed(2),
-    );
     const [cores, wait] = [(time / took).toFixed(2), median(waits).toFixed(0)];
-    note(`${name}: ${waits.length} devices, ${wait} ms in the median, ${cores} cores; served by minute: ${minutes}`);
+    note(`${name}: ${waits.length} devices, ${wait} ms in the median, ${cores} cores`);
     note(`failed attempts so far, by status: ${JSON.stringify(Object.fromEntries(arrivals.failures))}`);
     return servedShare(waits);
   };

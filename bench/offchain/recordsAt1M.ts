@@ -11,7 +11,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { retry } from "../../src/base/runtime/retry.js";
 import { SNAPSHOT_PATH, decodeSnapshotHeader } from "../../src/ledger/snapshot.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
-import { FLEET_POLICY } from "../../src/demo/fleet-story.js";
 import type { Agent } from "../../src/device/agent.js";
 import { provideIssuer } from "../../src/local/local-issuer.js";
 import { type LocalMesh, holdEpoch, until } from "../../src/local/local-mesh.js";
@@ -30,14 +29,19 @@ import {
   revokeOnePercent,
 } from "./revoked-million.js";
 import { scatteredDevices } from "./scattered-devices.js";
-import { issuedOf, recordCertificates, startValidators, stopValidators, storeDay } from "./stored-records.js";
+import {
+  STORED_POLICY,
+  issuedOf,
+  recordCertificates,
+  startValidators,
+  stopValidators,
+  storeDay,
+} from "./stored-records.js";
 
 /** Together with the batch of `ASKING` devices, this makes a million. */
 const DEVICES = 999_936;
 const ASKING = 64;
 const DAY = 86_400;
-/** The default of `fleet register`. */
-const QUOTA = 4;
 const BETWEEN_MILLISECONDS = 500;
 /** The handover goes on for longer, with pages of the same size. */
 const WATCHED_MILLISECONDS = 120_000;
@@ -58,8 +62,7 @@ type Enrol = () => Promise<void>;
 
 /** Registers the million, and returns requests by EST of devices that will not be revoked. */
 async function registerMillion(local: LocalMesh, requests: number): Promise<Enrol[]> {
-  const policy = { ...FLEET_POLICY, maximumLifetime: DAY / 2, quota: QUOTA };
-  const devices = await scatteredDevices(local, Math.ceil(1.02 * requests), { count: DEVICES, policy });
+  const devices = await scatteredDevices(local, Math.ceil(1.02 * requests), { count: DEVICES, policy: STORED_POLICY });
   const good = devices.filter(({ provisioning }) => provisioning.index % REVOKED_EVERY !== 0).slice(0, requests);
   const port = estPort(local);
   return (await estRequestsOf(local, good)).map((ask) => () => ask(port));
@@ -238,7 +241,7 @@ const ROWS: readonly (readonly [operation: string, unit: string, goal?: number])
     "proofSeconds1M1pct",
     "s, in the scenario of `validatorMegabytesAt1M`, from the last of 10,000 revocations to a compact proof that shows it",
   ],
-  ["crlSeconds1M1pct", "s to a signed CRL that has it, with a quota of 4"],
+  ["crlSeconds1M1pct", `s to a signed CRL that has it, with a quota of ${STORED_POLICY.quota}`],
   ["crlTwinSeconds1M1pct", "s to the P-256 twin of that CRL"],
   ["bundleBytes1M1pct", "bytes of the trust bundle of those four validators"],
   [

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { certificateSerial } from "../../src/ca/core/certificate.js";
 import { IssuedStore } from "../../src/ca/node/issuing/issued-store.js";
 import { NOTE_START, certificateEntry, digits, hexOf } from "../../src/ca/record/entries.js";
+import { FLEET_POLICY } from "../../src/demo/fleet-story.js";
 import type { LocalMesh } from "../../src/local/local-mesh.js";
 import { validatorFolder } from "../../src/local/validator-folders.js";
 import { startValidatorProcess } from "../../src/local/validator-process.js";
@@ -12,6 +13,11 @@ import { startValidatorProcess } from "../../src/local/validator-process.js";
 const DAY = 86_400;
 /** Certificates of 12 hours are renewed three times a day; every second device has both forms. */
 const RENEWALS = 3;
+/**
+ * A policy under which a device with a day's records can still enrol by EST. Up to three serials of its quota are
+ * reserved for fresh proofs, so the default of 4 would leave it none.
+ */
+export const STORED_POLICY = { ...FLEET_POLICY, maximumLifetime: DAY / 2, quota: 8 };
 
 export const issuedOf = ({ workspace }: LocalMesh, number: number): string =>
   join(validatorFolder(workspace, number), "issued");
