@@ -3,16 +3,21 @@
  * for single words.
  *
  * Leaves are hashed with their position, so empty regions have no common hash. Only the levels above groups of 64
- * leaves are stored: a mesh of a billion devices needs 8 MB, and an update or a proof some 150 hashes.
+ * leaves are stored: a mesh of a billion devices needs 8 MB, and an update some 150 hashes. A proof needs as many,
+ * unless its group is among those of recent proofs.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
+import { concatBytes } from "@noble/hashes/utils.js";
 
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import type { Hash } from "../../base/crypto/merkle.js";
 import { MERKLE } from "../../base/statements/tags.js";
 
 const HASH = 32;
 const GROUP_DEPTH = 6;
 const GROUP = 1 << GROUP_DEPTH;
+/** The number of groups whose nodes are kept for further proofs: 1 MB, for four million devices. */
+const PROVEN_GROUPS = 256;
 const EMPTY_WORD = new Uint8Array(HASH);
 
 /** Number of devices in one word of the revocation list. */
@@ -114,6 +119,14 @@ export function nodesAbove(position: number, { word, path }: WordProof): Uint8Ar
   return nodes;
 }
 
+/** Returns the siblings of a node of the first level, and of its ancestors in the further ones. */
+function siblingsOf(node: number, levels: readonly Uint8Array[]): Uint8Array[] {
+  return levels.map((level, height) => {
+    const start = ((node >> height) ^ 1) * HASH;
+    return level.subarray(start, start + HASH);
+  });
+}
+
 /**
  * The Merkle tree over the words of the revocation list.
  * @example
@@ -128,6 +141,8 @@ export class DrlTree {
   /** Levels from the groups' roots (0) to the root, 32 bytes per node. */
   #levels: Uint8Array[] = [];
   readonly #stale = new Set<number>();
+  /** The levels below the root of each recently proven group, 32 bytes per node. */
+  readonly #proven = new BoundedMap<number, readonly Uint8Array[]>(PROVEN_GROUPS);
   #words = 0;
   readonly #hash: Hash;
 
@@ -186,19 +201,13 @@ export class DrlTree {
   prove(position: number): WordProof {
     this.#expectPosition(position);
     this.#update();
-    const siblings: Uint8Array[] = [];
-    let at = position % GROUP;
-    for (const level of this.#groupLevels(position >> GROUP_DEPTH).slice(0, -1)) {
-      siblings.push(level[at ^ 1] as Uint8Array);
-      at >>= 1;
-    }
-    let node = position >> GROUP_DEPTH;
-    for (const level of this.#levels.slice(0, -1)) {
-      siblings.push(level.subarray((node ^ 1) * HASH, ((node ^ 1) + 1) * HASH));
-      node >>= 1;
-    }
-    const path = new Uint8Array(siblings.length * HASH);
-    for (const [height, sibling] of siblings.entries()) path.set(sibling, height * HASH);
+    const group = position >> GROUP_DEPTH;
+    const within = this.#proven.remember(group, () =>
+      this.#groupLevels(group)
+        .slice(0, -1)
+        .map((nodes) => concatBytes(...nodes)),
+    );
+    const path = concatBytes(...siblingsOf(position % GROUP, within), ...siblingsOf(group, this.#levels.slice(0, -1)));
     return { word: this.word(position).slice(), path };
   }
 
@@ -226,6 +235,7 @@ export class DrlTree {
   #update(): void {
     let changed = new Set(this.#stale);
     for (const group of changed) {
+      this.#proven.delete(group);
       const [root] = this.#groupLevels(group).at(-1) as [Uint8Array];
       (this.#levels[0] as Uint8Array).set(root, group * HASH);
     }

@@ -1,3 +1,4 @@
+import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 import fc from "fast-check";
 
@@ -14,7 +15,7 @@ import {
   verifyDrlHead,
   verifyDrlProof,
 } from "../../../src/ca/core/drl.js";
-import { DrlTree, drlDepth, drlLeaf, drlNode } from "../../../src/ca/core/drl-tree.js";
+import { DrlTree, drlDepth, drlLeaf, drlNode, nodesAbove } from "../../../src/ca/core/drl-tree.js";
 import { HeadMemory, type HeadMark } from "../../../src/ca/core/head-memory.js";
 import { nobleBls } from "../../../src/base/crypto/bls.js";
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
@@ -68,6 +69,26 @@ describe("tree of the revocation list", () => {
       }),
       { numRuns: 60 },
     );
+  });
+
+  it("hashes a group once for all its proofs, and again after it has changed or grown", () => {
+    let hashes = 0;
+    const tree = new DrlTree(3, (bytes) => (hashes++, sha256(bytes)));
+    const word = new Uint8Array(32).fill(1);
+    const changes = [
+      () => tree.setWord(2, word),
+      () => tree.resize(9),
+      () => tree.resize(200),
+      () => tree.setWord(130, word),
+    ];
+    tree.prove(0);
+    for (const change of changes) {
+      change();
+      const root = plainRoot(tree.words, (at) => tree.word(at));
+      expect(nodesAbove(0, tree.prove(0)).at(-1)).to.deep.equal(root);
+      hashes = 0;
+      expect([nodesAbove(1, tree.prove(1)).at(-1), hashes]).to.deep.equal([root, 0]);
+    }
   });
 
   it("refuses an invalid word, position or size for the revocation tree", () => {
