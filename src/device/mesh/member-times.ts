@@ -44,6 +44,15 @@ export class MemberTimes {
     return byNearness(reachable, scope, this.#latencies, random);
   }
 
+  /** Returns the members in random order, with those that have failed at the end. */
+  shuffled(members: readonly CommitteeMember[]): CommitteeMember[] {
+    const { random } = this.#options;
+    return members
+      .map((member) => ({ member, place: random() + Number(this.#latencies.get(member.seat) === Infinity) }))
+      .toSorted((a, b) => a.place - b.place)
+      .map(({ member }) => member);
+  }
+
   /** Occasionally replaces the spare member by one that would not be asked. */
   withSecondChance(members: readonly CommitteeMember[], needed: number): readonly CommitteeMember[] {
     const { random } = this.#options;

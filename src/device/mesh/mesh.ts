@@ -39,7 +39,10 @@ export interface AskingOptions<Part = unknown> extends Pick<GatherOptions<Commit
   readonly exclude?: ReadonlySet<number>;
   /** Seats to ask first. No spare member is asked in addition, since all of these are needed. */
   readonly first?: ReadonlySet<number> | undefined;
-  /** Seats to ask only after all others. */
+  /**
+   * For a request with which members take turns: the seats to ask only after all others. Those are asked in random
+   * order, since the nearest would otherwise serve more than their share.
+   */
   readonly last?: ReadonlySet<number> | undefined;
   /** Whether this is an issuance request, which must also respect the Retry-After of members with a full queue. */
   readonly isIssuance?: boolean | undefined;
@@ -520,10 +523,9 @@ export class Mesh {
     const { clock, store } = this.#options;
     const { exclude = new Set<number>(), first = new Set<number>(), findInvalid, isIssuance, signal } = options;
     const placeOf = ({ seat }: CommitteeMember): number => (first.has(seat) ? -1 : options.last?.has(seat) ? 1 : 0);
+    const ordered = options.last === undefined ? this.#ordered() : this.#times.shuffled(this.#ordered());
     const members = this.#times.withSecondChance(
-      this.#ordered()
-        .filter(({ seat }) => !exclude.has(seat))
-        .toSorted((a, b) => placeOf(a) - placeOf(b)),
+      ordered.filter(({ seat }) => !exclude.has(seat)).toSorted((a, b) => placeOf(a) - placeOf(b)),
       needed,
     );
     this.#times.forgetRestsAhead(clock.now());

@@ -24,7 +24,7 @@ export interface Servers {
 export interface Fetching extends FetchLimits {
   /** The number of members that are asked in addition. Cancelling such a request closes its connection. */
   readonly spare?: number | undefined;
-  /** Seats that are asked only after all others. */
+  /** Seats that are asked only after all others, which are asked in random order. */
   readonly last?: ReadonlySet<number> | undefined;
   /** Called with each answer of a member, before it is verified. @param roundTrip in milliseconds */
   readonly onAnswer?: (member: CommitteeMember, answer: ClientAnswer, roundTrip: number) => void;

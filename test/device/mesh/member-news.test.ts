@@ -31,7 +31,7 @@ describe("the news of members", () => {
   /** Seconds by which the machine's clock is ahead. */
   let ahead: number;
 
-  async function start(n = 4): Promise<void> {
+  async function start(n = 4, random = (): number => 0.5): Promise<void> {
     [mesh, ahead] = [await TestMesh.create(n, undefined, 5 * YEAR), 0];
     mesh.maximumLifetime = YEAR;
     const validators = mesh.validators.map(({ endpoint }) => endpoint);
@@ -39,7 +39,7 @@ describe("the news of members", () => {
     await device.agent.adoptBundle(mesh.bundle);
     await device.agent.enrol({ x509: false });
     const clock: Clock = { now: () => mesh.clock.now() + 1000 * ahead, sleep: async () => undefined };
-    agent = await createAgent({ ...device, transport: mesh.transport, checks, clock, random: () => 0.5 });
+    agent = await createAgent({ ...device, transport: mesh.transport, checks, clock, random });
     await agent.renewIfDue();
     calls();
   }
@@ -102,6 +102,19 @@ describe("the news of members", () => {
     await start();
     for (let check = 0; check < 3; check++) await agent.checkStanding();
     expect(new Set(calls()).size).to.equal(3);
+  });
+
+  it("come from a distant member too, but not from one that has failed", async () => {
+    let state = 1;
+    await start(4, () => (state = (state * 48_271) % 0x7fff_ffff) / 0x7fff_ffff);
+    const checksOfLast = async (): Promise<number> => {
+      for (let check = 0; check < 12; check++) await agent.checkStanding();
+      return calls().filter((call) => call === "4 proof").length;
+    };
+    alterProofs(4, (honest) => ((mesh.clock.milliseconds += 300), honest));
+    expect(await checksOfLast()).to.be.at.least(2);
+    mesh.validator(4).misbehaviour = "dead";
+    expect(await checksOfLast()).to.be.at.most(1);
   });
 
   it("count no more once a member has another seat, whose next holder replaces its announcements", async () => {
