@@ -7,6 +7,8 @@ export interface BatcherOptions<Item, Result> {
    * the limit keeps a slow batch from delaying later items. By default items do not wait for earlier batches.
    */
   readonly waitMilliseconds?: number;
+  /** Awaited after a batch's results, while later items still wait. Items then gather even if batches end quickly. */
+  rest?(): Promise<void>;
   /** Sends a batch, and returns one result for each item, in order. A rejection fails all items of the batch. */
   send(items: readonly Item[]): Promise<readonly Result[]>;
 }
@@ -50,6 +52,7 @@ export class Batcher<Item, Result> {
     } catch (error) {
       for (const { reject } of batch) reject(error);
     }
+    await this.#options.rest?.();
     this.#inFlight--;
     if (this.#waiting.length > 0) setImmediate(this.#flush);
   }

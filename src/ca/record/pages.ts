@@ -59,7 +59,7 @@ export interface HandoverRequest extends WantedDevices {
   readonly table: Table;
   /** The first period of claims, or the earliest time of other entries. */
   readonly since: number;
-  readonly withGaps?: boolean;
+  readonly withGaps?: boolean | undefined;
 }
 
 /** The position in this list is the view's number on the wire. */

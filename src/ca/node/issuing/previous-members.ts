@@ -15,6 +15,7 @@ import {
   encodeHandoverRequest,
 } from "../../record/pages.js";
 import { SerialReport, type SerialReportOptions } from "../compat/serial-report.js";
+import { ClaimLookups, isLookup } from "./claim-lookups.js";
 
 const DELAYS = { firstMilliseconds: 100, longestMilliseconds: 1_000 } as const;
 
@@ -26,11 +27,16 @@ export interface PreviousMemberOptions extends SerialReportOptions {
 export class PreviousMember {
   readonly #options: PreviousMemberOptions;
   readonly #older: SerialReport;
+  readonly #lookups: ClaimLookups;
   #knowsGaps = true;
 
   constructor(options: PreviousMemberOptions) {
     this.#options = options;
     this.#older = new SerialReport(options);
+    this.#lookups = new ClaimLookups(
+      async (request) => decodeRecordPage(await this.#post(request), request.table, request),
+      options,
+    );
   }
 
   get isOutdated(): boolean {
@@ -52,24 +58,27 @@ export class PreviousMember {
 
   #read(request: HandoverRequest, wanted: AbortSignal): Promise<RecordPage> {
     return this.#older.page(request, wanted, async () => {
+      if (isLookup(request)) return this.#lookups.read({ ...request, withGaps: undefined });
       const body = await this.#ask(request);
       wanted.throwIfAborted();
       return decodeRecordPage(body, request.table, request);
     });
   }
 
-  /** The request is not aborted when the page is no longer wanted, because that would close the connection. */
   async #ask({ withGaps, only, ...plain }: HandoverRequest): Promise<Uint8Array> {
-    const { peers, seat, signal } = this.#options;
-    const post = (request: HandoverRequest): Promise<Uint8Array> =>
-      peers.post(seat, CA_PATH.records, encodeHandoverRequest(request), signal, {
-        maximumAnswerBytes: MAXIMUM_PAGE_BYTES,
-      });
     if (withGaps && this.#knowsGaps) {
-      const body = await ifSupported("record-gaps", post({ ...plain, withGaps, only }));
+      const body = await ifSupported("record-gaps", this.#post({ ...plain, withGaps, only }));
       if (body !== undefined) return body;
       this.#knowsGaps = false;
     }
-    return post(plain);
+    return this.#post(plain);
+  }
+
+  /** The request is not aborted when the page is no longer wanted, because that would close the connection. */
+  #post(request: HandoverRequest): Promise<Uint8Array> {
+    const { peers, seat, signal } = this.#options;
+    return peers.post(seat, CA_PATH.records, encodeHandoverRequest(request), signal, {
+      maximumAnswerBytes: MAXIMUM_PAGE_BYTES,
+    });
   }
 }
