@@ -44,11 +44,11 @@ export class MemberTimes {
     return byNearness(reachable, scope, this.#latencies, random);
   }
 
-  /** Returns the members in random order, with those that have failed at the end. */
+  /** Returns the members in random order. Those that failed or exceeded the patience follow, in their given order. */
   shuffled(members: readonly CommitteeMember[]): CommitteeMember[] {
-    const { random } = this.#options;
+    const [{ random }, { patience }] = [this.#options, this];
     return members
-      .map((member) => ({ member, place: random() + Number(this.#latencies.get(member.seat) === Infinity) }))
+      .map((member) => ({ member, place: (this.#latencies.get(member.seat) ?? 0) < patience ? random() : 1 }))
       .toSorted((a, b) => a.place - b.place)
       .map(({ member }) => member);
   }

@@ -104,7 +104,7 @@ describe("the news of members", () => {
     expect(new Set(calls()).size).to.equal(3);
   });
 
-  it("come from a distant member too, but not from one that has failed", async () => {
+  it("come from a distant member too, but not from one that exceeds the patience", async () => {
     let state = 1;
     await start(4, () => (state = (state * 48_271) % 0x7fff_ffff) / 0x7fff_ffff);
     const checksOfLast = async (): Promise<number> => {
@@ -113,8 +113,8 @@ describe("the news of members", () => {
     };
     alterProofs(4, (honest) => ((mesh.clock.milliseconds += 300), honest));
     expect(await checksOfLast()).to.be.at.least(2);
-    mesh.validator(4).misbehaviour = "dead";
-    expect(await checksOfLast()).to.be.at.most(1);
+    alterProofs(4, (honest) => ((mesh.clock.milliseconds += 500), honest));
+    expect(await checksOfLast()).to.equal(1);
   });
 
   it("count no more once a member has another seat, whose next holder replaces its announcements", async () => {
