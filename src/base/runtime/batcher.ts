@@ -7,6 +7,8 @@ export interface BatcherOptions<Item, Result> {
    * the limit keeps a slow batch from delaying later items. By default items do not wait for earlier batches.
    */
   readonly waitMilliseconds?: number;
+  /** The number of waiting items that ends their wait. */
+  readonly enoughItems?: number;
   /** Awaited after a batch's results, while later items still wait. Items then gather even if batches end quickly. */
   rest?(): Promise<void>;
   /** Sends a batch, and returns one result for each item, in order. A rejection fails all items of the batch. */
@@ -32,8 +34,10 @@ export class Batcher<Item, Result> {
   /** Adds an item to the next batch, which is sent no earlier than at the end of this turn of the event loop. */
   add(item: Item): Promise<Result> {
     return new Promise((resolve, reject) => {
-      if (this.#waiting.push({ item, resolve, reject }) > 1) return;
-      const { waitMilliseconds } = this.#options;
+      const { waitMilliseconds, enoughItems } = this.#options;
+      const count = this.#waiting.push({ item, resolve, reject });
+      if (count === enoughItems) setImmediate(this.#flush);
+      if (count > 1) return;
       if (this.#inFlight === 0 || waitMilliseconds === undefined) setImmediate(this.#flush);
       else this.#timer = setTimeout(this.#flush, waitMilliseconds);
     });

@@ -39,6 +39,22 @@ describe("Batcher", () => {
     expect(batches).to.deep.equal([[0], [1, 2]]);
   });
 
+  it("gathers items during the rest after a batch, until there are enough", async () => {
+    const batches: (readonly number[])[] = [];
+    const batcher = new Batcher<number, number>({
+      maximumItems: 9,
+      enoughItems: 3,
+      waitMilliseconds: 60_000,
+      rest: () => new Promise(() => undefined),
+      send: async (items) => (batches.push(items), items),
+    });
+    for (const item of [1, 2, 3, 4]) {
+      void batcher.add(item);
+      await nextTurn();
+    }
+    expect(batches).to.deep.equal([[1], [2, 3, 4]]);
+  });
+
   it("stops waiting for a batch that hangs", async () => {
     const { batcher } = negating(1);
     void batcher.add(0);

@@ -9,16 +9,24 @@ import { type Clock, pause } from "../../../base/runtime/clock.js";
 import { deviceOf } from "../../record/entries.js";
 import { type HandoverRequest, MAXIMUM_NAMED, type RecordPage } from "../../record/pages.js";
 
-/** The longest time for which a lookup waits for others. A certificate can wait twice: at its collector and its signers. */
-const GATHERING_MILLISECONDS = 250;
+/** The longest time for which a lookup waits for others. */
+const GATHERING_MILLISECONDS = 200;
+/** A lookup can occupy a place in the issuance queue, of which ACME has three. Waiting for more would limit its rate. */
+const ENOUGH = 3;
 
-type Read = (request: HandoverRequest) => Promise<RecordPage>;
+/** @param expectWanted throws if the answer is no longer worth decoding */
+type Read = (request: HandoverRequest, expectWanted: () => void) => Promise<RecordPage>;
+
+interface Lookup {
+  readonly request: HandoverRequest;
+  readonly wanted: AbortSignal;
+}
 
 export const isLookup = ({ table, from, to }: HandoverRequest): boolean => table === "claims" && to === from + 1;
 
 export class ClaimLookups {
   readonly #read: Read;
-  readonly #batcher: Batcher<HandoverRequest, RecordPage | undefined>;
+  readonly #batcher: Batcher<Lookup, RecordPage | undefined>;
   #takesNames = true;
 
   constructor(read: Read, { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal }) {
@@ -26,22 +34,30 @@ export class ClaimLookups {
     this.#batcher = new Batcher({
       maximumItems: MAXIMUM_NAMED,
       waitMilliseconds: GATHERING_MILLISECONDS,
+      enoughItems: ENOUGH,
       rest: () => pause(GATHERING_MILLISECONDS, signal, clock),
-      send: (requests) => this.#readTogether(requests),
+      send: (lookups) => this.#readTogether(lookups),
     });
   }
 
-  async read(request: HandoverRequest): Promise<RecordPage> {
-    return (this.#takesNames ? await this.#batcher.add(request) : undefined) ?? this.#read(request);
+  /** @throws the reason of `wanted`; the errors of the request */
+  async read(request: HandoverRequest, wanted: AbortSignal): Promise<RecordPage> {
+    const shared = this.#takesNames ? await this.#batcher.add({ request, wanted }) : undefined;
+    wanted.throwIfAborted();
+    return shared ?? this.#read(request, () => wanted.throwIfAborted());
   }
 
   /** Returns undefined for each request that the common page does not answer. */
-  async #readTogether(requests: readonly HandoverRequest[]): Promise<(RecordPage | undefined)[]> {
+  async #readTogether(lookups: readonly Lookup[]): Promise<(RecordPage | undefined)[]> {
+    const expectWanted = (): void => {
+      if (lookups.every(({ wanted }) => wanted.aborted)) lookups[0]?.wanted.throwIfAborted();
+    };
+    const requests = lookups.map(({ request }) => request);
     const first = requests[0] as HandoverRequest;
-    if (requests.length === 1) return [await this.#read(first)];
+    if (requests.length === 1) return [await this.#read(first, expectWanted)];
     const only = [...new Set(requests.map(({ from }) => from))].sort((a, b) => a - b);
     const range = { from: Math.min(...only), to: Math.max(...only) + 1 };
-    const page = await ifSupported("record-gaps", this.#read({ ...first, ...range, only }));
+    const page = await ifSupported("record-gaps", this.#read({ ...first, ...range, only }, expectWanted));
     if (page === undefined) this.#takesNames = false;
     return requests.map(({ ceremony, since, from, to }) => {
       if (page === undefined || page.end < to || ceremony !== first.ceremony || since !== first.since) return undefined;

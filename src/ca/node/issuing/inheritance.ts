@@ -255,7 +255,9 @@ export class Inheritance {
 
   /** Calls `answerRange` when it is the request's turn. */
   async serveRange(body: Uint8Array, reader: string): Promise<Uint8Array> {
-    const { from, to } = decodeHandoverRequest(body);
+    const { table, from, to, only } = decodeHandoverRequest(body);
+    // Devices are waiting for named claims.
+    if (table === "claims" && only !== undefined) return this.answerRange(body, reader);
     // Only the copy of a whole table gives way. A certificate, a CRL or an unfinished page waits for any smaller range.
     if (to === END_OF_INDEXES && this.#pending) await this.#options.devicesFirst.beforePage("serving", from);
     // A request for many devices first yields to the event loop, since all members send these at once.

@@ -33,10 +33,11 @@ export class PreviousMember {
   constructor(options: PreviousMemberOptions) {
     this.#options = options;
     this.#older = new SerialReport(options);
-    this.#lookups = new ClaimLookups(
-      async (request) => decodeRecordPage(await this.#post(request), request.table, request),
-      options,
-    );
+    this.#lookups = new ClaimLookups(async (request, expectWanted) => {
+      const body = await this.#post(request);
+      expectWanted();
+      return decodeRecordPage(body, request.table, request);
+    }, options);
   }
 
   get isOutdated(): boolean {
@@ -58,7 +59,7 @@ export class PreviousMember {
 
   #read(request: HandoverRequest, wanted: AbortSignal): Promise<RecordPage> {
     return this.#older.page(request, wanted, async () => {
-      if (isLookup(request)) return this.#lookups.read({ ...request, withGaps: undefined });
+      if (isLookup(request)) return this.#lookups.read({ ...request, withGaps: undefined }, wanted);
       const body = await this.#ask(request);
       wanted.throwIfAborted();
       return decodeRecordPage(body, request.table, request);

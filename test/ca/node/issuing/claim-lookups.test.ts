@@ -1,6 +1,4 @@
 /** Devices ask a new member for certificates while its copy of the claims makes no progress. */
-import { setImmediate as nextTurn } from "node:timers/promises";
-
 import { expect } from "chai";
 
 import { RemoteError } from "../../../../src/base/net/error-body.js";
@@ -54,16 +52,6 @@ describe("lookups of claims during a handover", () => {
     await handOver();
     expect(await nextSerials(9, 3, 5, 7)).to.deep.equal([9, 3, 0, 0]);
     expect(asked).to.deep.equal([[3, 5, 7, 9]]);
-  });
-
-  it("wait for each other shortly after a request", async () => {
-    await handOver();
-    Object.assign(mesh.clock, { sleep: mesh.time.sleep.bind(mesh.time) });
-    expect(await nextSerial(1)).to.equal(1);
-    const second = nextSerial(3);
-    await nextTurn();
-    expect(await Promise.all([second, nextSerial(9)])).to.deep.equal([3, 9]);
-    expect(asked).to.deep.equal([[1], [3, 9]]);
   });
 
   it("ask again for the devices that do not fit into the page beside another one's claims", async () => {

@@ -97,8 +97,8 @@ describe("a handover while devices ask", () => {
     for (const number of [2, 3, 4]) mesh.at(number).answer = silent;
     await mesh.rotate([5, 1, 2, 3], [2, 3, 5]);
     onWait = () => ask(1);
-    const delayOf = async (from: number, to: number): Promise<number> => {
-      const [before, request] = [waited, { ceremony: 2, table: "claims", since: 0, from, to } as const];
+    const delayOf = async (from: number, to: number, only?: number[]): Promise<number> => {
+      const [before, request] = [waited, { ceremony: 2, table: "claims", since: 0, from, to, only } as const];
       ask(1);
       await mesh.at(1).inheritance.serveRange(encodeHandoverRequest(request), mesh.at(5).account);
       return waited - before;
@@ -108,6 +108,7 @@ describe("a handover while devices ask", () => {
       .and.be.below(GRACE_MILLISECONDS / 10);
     const others = [await delayOf(0, END_OF_INDEXES), await delayOf(7, 8), await delayOf(7, MEMBER_SERIALS)];
     expect(others).to.deep.equal([0, 0, 0]);
+    expect(await delayOf(7, END_OF_INDEXES, [7, END_OF_INDEXES - 1])).to.equal(0);
   });
 });
 
