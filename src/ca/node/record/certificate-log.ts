@@ -147,6 +147,10 @@ export class CertificateLog {
     return this.#all.ofDevice(index, NO_NOTES);
   }
 
+  hasAny(range: DeviceRange): boolean {
+    return this.#all.hasAny(range);
+  }
+
   page(range: DeviceRange, since: number): Slice {
     if (since === 0) return this.#all.page(range);
     return (since >= this.#recentFrom ? this.#recent : this.#all).page(range, timeFrom(since));

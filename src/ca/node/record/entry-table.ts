@@ -97,6 +97,10 @@ export class EntryTable {
     return this.#entries(`entry > ? AND ${where} ORDER BY entry LIMIT ${limit}`, [bytesOf(entry || "00"), ...values]);
   }
 
+  hasAny({ from, to }: DeviceRange): boolean {
+    return this.#select(from, to, ANY, "LIMIT 1").length > 0;
+  }
+
   ofDevice(index: number, filter = ANY): Entry[] {
     return this.#select(index, index + 1, filter, "");
   }

@@ -11,8 +11,15 @@ import { type SerialOf, meshSerials } from "../../core/mesh-serials.js";
 import { periodAt, slack, spanOf } from "../../core/periods.js";
 import { type Entry, byDevice, certificateOf, deviceOf, isMark, isNote } from "../../record/entries.js";
 import { type Gap, overlapOf } from "../../record/gaps.js";
+import type { DeviceRange } from "../../record/pages.js";
 import type { IssuedStore } from "../issuing/issued-store.js";
 import { type HeadDevice, type ListedDevices, WORD_DEVICES, rankOf } from "./listed-devices.js";
+
+/**
+ * Up to this many listed devices of a word are read one by one. If 1 % of a fleet is revoked, nearly every word has one,
+ * so whole words would amount to the whole record for each head.
+ */
+const READ_SINGLY = 32;
 
 /** The part of the previous committee's record that a member has read ahead of the handover. */
 export interface ReadAhead extends Pick<MemberRecord, "gaps"> {
@@ -42,9 +49,13 @@ export async function recordedSerials(
   const recorded: number[] = [];
   const gapsIfRead = ahead ? overlapOf(gaps, ahead.gaps) : gaps;
   for await (const word of listed.words()) {
-    const entries = entriesOfWord(issued, word);
-    if (entries.size === 0 && gaps.length === 0) continue;
-    for (const device of await listed.inWord(word)) {
+    const whole = { from: word * WORD_DEVICES, to: (word + 1) * WORD_DEVICES };
+    if (gaps.length === 0 && !issued.certificates.hasAny(whole)) continue;
+    const devices = await listed.inWord(word);
+    const ranges =
+      devices.length > READ_SINGLY ? [whole] : devices.map(({ index }) => ({ from: index, to: index + 1 }));
+    const entries = entriesOf(issued, ranges);
+    for (const device of devices) {
       const { index, registrar } = device;
       const [sure, doubtful] = [rankOf(device, "recorded"), rankOf(device, "gap")];
       if (room.isFull(registrar, sure)) continue;
@@ -67,12 +78,17 @@ export async function recordedSerials(
   return { ...fitted, recorded: reportedBy(2, [fitted.places, Float64Array.from(recorded).sort()]) };
 }
 
-function entriesOfWord({ certificates }: MemberRecord["issued"], word: number): Map<number, readonly Entry[]> {
+function entriesOf(
+  { certificates }: MemberRecord["issued"],
+  ranges: readonly DeviceRange[],
+): Map<number, readonly Entry[]> {
   const found = new Map<number, readonly Entry[]>();
-  for (let [from, to] = [word * WORD_DEVICES, (word + 1) * WORD_DEVICES]; from < to;) {
-    const { entries, end } = certificates.page({ from, to }, 0);
-    for (const own of byDevice(entries)) found.set(deviceOf(own[0] as Entry), own);
-    from = end;
+  for (const range of ranges) {
+    for (let from = range.from; from < range.to;) {
+      const { entries, end } = certificates.page({ ...range, from }, 0);
+      for (const own of byDevice(entries)) found.set(deviceOf(own[0] as Entry), own);
+      from = end;
+    }
   }
   return found;
 }

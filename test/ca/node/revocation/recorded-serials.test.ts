@@ -56,6 +56,22 @@ describe("a member's report for a CRL", () => {
     expect(await listed()).to.deep.equal([]);
   });
 
+  it("reads the certificates of a few listed devices, and not those of their neighbours", async () => {
+    const { certificates } = issued;
+    await certificates.store(twoCertificatesEach(256));
+    ledger.flip("revoked", LARGE, 3);
+    const page = certificates.page.bind(certificates);
+    let read = 0;
+    certificates.page = (...given) => {
+      const slice = page(...given);
+      read += slice.entries.length;
+      return slice;
+    };
+    const { places } = await recordedSerials(await devices(), { meshId, issued, gaps: [] });
+    expect([...places].map((place) => indexAt(place) - LARGE)).to.deep.equal([0, 0, 1, 1, 2, 2]);
+    expect(read).to.equal(6);
+  });
+
   it("keeps a certificate whose batch a move did not copy", async () => {
     await issued.certificates.store([issuedEntry(LARGE)]);
     ledger = await yearLedger();
