@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { makeFolder } from "../../src/base/runtime/atomic-file.js";
+import { inParallel } from "../../src/base/runtime/in-parallel.js";
 import { retry } from "../../src/base/runtime/retry.js";
 import { IssuedStore } from "../../src/ca/node/issuing/issued-store.js";
 import { withSender } from "../../src/committee/client/ledger.js";
@@ -39,6 +40,8 @@ const PER_SECOND = 19;
 const GOAL = 0.95;
 /** A device counts as served if it has its certificate this long after its arrival. */
 const SERVED_MILLISECONDS = 5_000;
+/** Devices that enrol before the load begins. After the revocations, each member has to prove the whole list again. */
+const FIRST_DEVICES = 600;
 /** Seconds of each phase with a million devices, and the least in a trial. Requests are prepared for all three. */
 const SECONDS = { warmUp: [30, 10], steady: [120, 20], longestHandover: [4_800, 240] } as const;
 /** The times that decide how a member copies have their production values. Heads are ten times as frequent. */
@@ -178,18 +181,22 @@ async function phase(
 async function measureOn(local: LocalMesh, devices: number): Promise<Record<string, number>> {
   const scaled = ([full, least]: readonly [number, number]): number => Math.max(least, (full * devices) / DEVICES);
   const [warmUp, steady, longest] = [scaled(SECONDS.warmUp), scaled(SECONDS.steady), scaled(SECONDS.longestHandover)];
-  const { indexes, requests } = await registerMillion(local, Math.ceil(PER_SECOND * (warmUp + steady + longest + 60)));
+  const { indexes, requests } = await registerMillion(
+    local,
+    FIRST_DEVICES + Math.ceil(PER_SECOND * (warmUp + steady + longest + 60)),
+  );
   note("the devices are registered");
   const period = currentPeriod();
   await stopValidators(local);
   await storeDay(local, devices, period, true);
   await recordCertificates(local, onePercentOf(devices), period);
-  await shareClaims(local, indexes.slice(0, 1 + PER_SECOND * (warmUp + steady)));
+  await shareClaims(local, indexes.slice(0, 1 + FIRST_DEVICES + PER_SECOND * (warmUp + steady)));
   await startValidators(local);
   note("the records are stored");
   // Restarted validators first read the ledger.
   await retry(requests.shift() as Enrol, { milliseconds: 600_000, delayAfter: () => 1_000 });
   await revokeAll(local, onePercentOf(devices));
+  await inParallel(requests.splice(0, FIRST_DEVICES), VALIDATORS.length, patiently);
   const requestHandover = await approveHandover(local);
 
   const arrivals = new Arrivals(requests);

@@ -80,9 +80,10 @@ export async function storeDay(local: LocalMesh, devices: number, period: number
   for (const number of [2, 3])
     await copyFile(join(issuedOf(local, 1), "issued.sqlite"), join(issuedOf(local, number), "issued.sqlite"));
   for (const number of [1, 2, 3, 4]) {
-    // Simulate a day in office, so that the next handover requests that day's certificates.
+    // Simulate a day in office, so that the next handover requests that day's certificates, and members do not
+    // compare them with each other before.
     const book = await IssuedStore.open(issuedOf(local, number));
-    await book.remember({ through: (period - 1) * DAY });
+    await book.remember({ through: (period - 1) * DAY, witnessed: Math.floor(Date.now() / 1000) });
     await book.close();
   }
 }
