@@ -1,6 +1,6 @@
 /**
  * Lets lookups of single devices' claims share their requests to one previous member (docs/protocol/committee.md,
- * section 2.5). Each signer of a certificate asks every previous member, which would cost more than the certificate.
+ * section 2.5). Each signer of a certificate asks every previous member: nine requests in a committee of four.
  * Each lookup gets the page that a request of its own would have brought, and is decided by itself.
  */
 import { ifSupported } from "../../../base/compat/peer.js";
