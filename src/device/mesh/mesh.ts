@@ -524,10 +524,9 @@ export class Mesh {
     const { exclude = new Set<number>(), first = new Set<number>(), findInvalid, isIssuance, signal } = options;
     const placeOf = ({ seat }: CommitteeMember): number => (first.has(seat) ? -1 : options.last?.has(seat) ? 1 : 0);
     const ordered = options.last === undefined ? this.#ordered() : this.#times.shuffled(this.#ordered());
-    const members = this.#times.withSecondChance(
-      ordered.filter(({ seat }) => !exclude.has(seat)).toSorted((a, b) => placeOf(a) - placeOf(b)),
-      needed,
-    );
+    const placed = ordered.filter(({ seat }) => !exclude.has(seat)).toSorted((a, b) => placeOf(a) - placeOf(b));
+    // A second chance would move one of `last` ahead of the others.
+    const members = options.last === undefined ? this.#times.withSecondChance(placed, needed) : placed;
     this.#times.forgetRestsAhead(clock.now());
     const wait = this.#times.untilAvailable(members, needed, isIssuance) - clock.now();
     if (wait > 0) await clock.sleep(wait, signal);

@@ -104,6 +104,17 @@ describe("the news of members", () => {
     expect(new Set(calls()).size).to.equal(3);
   });
 
+  it("come from t members in turn also if another one refuses", async () => {
+    await start(4, () => 0.1);
+    mesh.validator(1).misbehaviour = "refuses";
+    const answered: string[] = [];
+    for (let check = 0; check < 6; check++) {
+      await agent.checkStanding();
+      answered.push(...calls().filter((call) => call !== "1 proof"));
+    }
+    expect([0, 1, 2, 3].map((at) => new Set(answered.slice(at, at + 3)).size)).to.deep.equal([3, 3, 3, 3]);
+  });
+
   it("come from a distant member too, but not from one that exceeds the patience", async () => {
     let state = 1;
     await start(4, () => (state = (state * 48_271) % 0x7fff_ffff) / 0x7fff_ffff);
