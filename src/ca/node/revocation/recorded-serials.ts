@@ -1,6 +1,7 @@
 /** Reads the content of a member's report for a CRL from its record of certificates. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { Pace } from "../../../base/runtime/pace.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { periodsOf } from "../../core/crl.js";
@@ -48,18 +49,18 @@ export async function recordedSerials(
   const [inGap, serialOf] = [gapFinder(listed), meshSerials(meshId, nativeSha256)];
   const recorded: number[] = [];
   const gapsIfRead = ahead ? overlapOf(gaps, ahead.gaps) : gaps;
+  const pace = new Pace("urgent");
   for await (const word of listed.words()) {
     const whole = { from: word * WORD_DEVICES, to: (word + 1) * WORD_DEVICES };
     if (gaps.length === 0 && !issued.certificates.hasAny(whole)) continue;
     const devices = await listed.inWord(word);
-    const ranges =
-      devices.length > READ_SINGLY ? [whole] : devices.map(({ index }) => ({ from: index, to: index + 1 }));
-    const entries = entriesOf(issued, ranges);
+    const entriesOf = wordReader(issued, whole, devices.length);
     for (const device of devices) {
       const { index, registrar } = device;
       const [sure, doubtful] = [rankOf(device, "recorded"), rankOf(device, "gap")];
       if (room.isFull(registrar, sure)) continue;
-      const used = positionsOf(entries.get(index) ?? [], device, listed, serialOf);
+      await pace.step();
+      const used = positionsOf(entriesOf(index), device, listed, serialOf);
       for (const position of ahead?.positionsOf(device) ?? []) used.add(position);
       for (const position of used) {
         room.add(registrar, sure, placeOf(index, position));
@@ -78,19 +79,18 @@ export async function recordedSerials(
   return { ...fitted, recorded: reportedBy(2, [fitted.places, Float64Array.from(recorded).sort()]) };
 }
 
-function entriesOf(
+/**
+ * Returns a function that gives the entries of a word's device. At most one page is read in bulk, since a fleet can give
+ * a word millions of notes.
+ */
+function wordReader(
   { certificates }: MemberRecord["issued"],
-  ranges: readonly DeviceRange[],
-): Map<number, readonly Entry[]> {
-  const found = new Map<number, readonly Entry[]>();
-  for (const range of ranges) {
-    for (let from = range.from; from < range.to;) {
-      const { entries, end } = certificates.page({ ...range, from }, 0);
-      for (const own of byDevice(entries)) found.set(deviceOf(own[0] as Entry), own);
-      from = end;
-    }
-  }
-  return found;
+  word: DeviceRange,
+  listed: number,
+): (index: number) => readonly Entry[] {
+  const { entries, end } = listed > READ_SINGLY ? certificates.page(word, 0) : { entries: [], end: word.from };
+  const paged = new Map(byDevice(entries).map((own) => [deviceOf(own[0] as Entry), own]));
+  return (index) => (index < end ? (paged.get(index) ?? []) : certificates.ofDevice(index));
 }
 
 /** Returns the positions of a device's unexpired certificates. The record has their serials, but not period and k. */

@@ -11,8 +11,17 @@ import { FORM, IssuedStore } from "../../../../src/ca/node/issuing/issued-store.
 import { prepareClaim } from "../../../../src/ca/node/issuing/pipeline.js";
 import { recordedSerials } from "../../../../src/ca/node/revocation/recorded-serials.js";
 import { selectSerials } from "../../../../src/ca/node/revocation/selection.js";
-import { bytesOf, hexOf, serialOf } from "../../../../src/ca/record/entries.js";
+import {
+  ENTRY_BYTES,
+  type Entry,
+  NOTE_START,
+  bytesOf,
+  digits,
+  hexOf,
+  serialOf,
+} from "../../../../src/ca/record/entries.js";
 import type { Gap } from "../../../../src/ca/record/gaps.js";
+import { PAGE_BYTES } from "../../../../src/ca/record/pages.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { applierTo } from "../../../ledger/support/events.js";
 import { NOW, meshId, signX509 } from "../../core/fixtures.js";
@@ -56,20 +65,40 @@ describe("a member's report for a CRL", () => {
     expect(await listed()).to.deep.equal([]);
   });
 
-  it("reads the certificates of a few listed devices, and not those of their neighbours", async () => {
+  /** Returns the device of each reported serial, and the number of rows that were loaded for the report. */
+  async function countedReport(): Promise<{ reported: number[]; rows: number }> {
     const { certificates } = issued;
-    await certificates.store(twoCertificatesEach(256));
-    ledger.flip("revoked", LARGE, 3);
-    const page = certificates.page.bind(certificates);
-    let read = 0;
+    const [page, ofDevice] = [certificates.page.bind(certificates), certificates.ofDevice.bind(certificates)];
+    let rows = 0;
     certificates.page = (...given) => {
       const slice = page(...given);
-      read += slice.entries.length;
+      rows += slice.entries.length;
       return slice;
     };
+    certificates.ofDevice = (index) => {
+      const entries = ofDevice(index);
+      rows += entries.length;
+      return entries;
+    };
     const { places } = await recordedSerials(await devices(), { meshId, issued, gaps: [] });
-    expect([...places].map((place) => indexAt(place) - LARGE)).to.deep.equal([0, 0, 1, 1, 2, 2]);
-    expect(read).to.equal(6);
+    return { reported: [...places].map((place) => indexAt(place) - LARGE), rows };
+  }
+
+  it("reads the certificates of a few listed devices, and not those of their neighbours", async () => {
+    await issued.certificates.store(twoCertificatesEach(256));
+    ledger.flip("revoked", LARGE, 3);
+    expect(await countedReport()).to.deep.equal({ reported: [0, 0, 1, 1, 2, 2], rows: 6 });
+  });
+
+  it("loads at most one page of the notes of many listed neighbours", async () => {
+    const entries = twoCertificatesEach(40);
+    const notesOf = (entry: Entry): Entry[] =>
+      Array.from({ length: 100 }, (_, part) => `${entry.slice(0, 64)}${NOTE_START}0${digits(part, 27)}04`);
+    await issued.certificates.store([...entries, ...entries.flatMap(notesOf)]);
+    ledger.flip("revoked", LARGE, 40);
+    const { reported, rows } = await countedReport();
+    expect(reported).to.deep.equal(entries.map((_, i) => i >> 1));
+    expect(rows).to.be.at.most(PAGE_BYTES / ENTRY_BYTES.certificates + entries.length);
   });
 
   it("keeps a certificate whose batch a move did not copy", async () => {
