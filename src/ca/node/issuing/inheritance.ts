@@ -48,6 +48,8 @@ const AFTER_FAILURE = 5_000;
 const LOOKUP_MILLISECONDS = 1_500;
 /** Limit for the remembered devices whose claims were fetched ahead of the bulk copy. */
 const LOOKED_UP = 16_384;
+/** Limit for the devices whose claims a request gets without waiting for its turn. Each takes two queries. */
+const NAMED_AT_ONCE = 16;
 
 export interface InheritanceOptions {
   readonly signingStatus: SigningStatus;
@@ -257,7 +259,7 @@ export class Inheritance {
   async serveRange(body: Uint8Array, reader: string): Promise<Uint8Array> {
     const { table, from, to, only } = decodeHandoverRequest(body);
     // Devices are waiting for named claims.
-    if (table === "claims" && only !== undefined) return this.answerRange(body, reader);
+    if (table === "claims" && only !== undefined && only.length <= NAMED_AT_ONCE) return this.answerRange(body, reader);
     // Only the copy of a whole table gives way. A certificate, a CRL or an unfinished page waits for any smaller range.
     if (to === END_OF_INDEXES && this.#pending) await this.#options.devicesFirst.beforePage("serving", from);
     // A request for many devices first yields to the event loop, since all members send these at once.

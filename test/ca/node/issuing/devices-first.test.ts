@@ -2,6 +2,7 @@
 import { expect } from "chai";
 
 import { RemoteError } from "../../../../src/base/net/error-body.js";
+import { ownTurn } from "../../../../src/base/runtime/pace.js";
 import { MEMBER_SERIALS } from "../../../../src/ca/node/issuing/issued-store.js";
 import { entryOfFacts } from "../../../../src/ca/node/record/certificate-log.js";
 import {
@@ -156,6 +157,20 @@ describe("a request that names devices", () => {
     expect(await read(1, { from: 8, to: 10, only: [8, 9] })).to.deep.equal([[8], 2_100, 9]);
     expect(await read(1, { from: 9, to: 10, only: [9] })).to.deep.equal([[9], 1, 10]);
     expect(await read(2, { from: 2, to: 5, only: [2, 4] })).to.deep.equal([[2, 3, 4], 3, 5]);
+  });
+
+  it("waits for its turn of the event loop, unless it is for the claims of a few", async () => {
+    const mesh = await RecordMesh.found(5);
+    await mesh.rotate([5, 1, 2, 3], [1, 2, 3]);
+    const isAnsweredAtOnce = async (count: number): Promise<boolean> => {
+      const only = Array.from({ length: count }, (_, index) => index);
+      const body = encodeHandoverRequest({ ceremony: 2, table: "claims", since: 0, from: 0, to: count, only });
+      let isFirst = true;
+      void ownTurn().then(() => (isFirst = false));
+      await mesh.at(1).inheritance.serveRange(body, mesh.at(5).account);
+      return isFirst;
+    };
+    expect([await isAnsweredAtOnce(16), await isAnsweredAtOnce(17)]).to.deep.equal([true, false]);
   });
 
   it("is refused unless it has 1 to 256 of its range's devices, ascending", async () => {
