@@ -25,6 +25,7 @@ import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { retry } from "../../base/runtime/retry.js";
 import { type Quorum, quorumOf } from "../../base/statements/quorum.js";
+import { visibleText } from "../../base/statements/text.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { keysInOffice, trustUnderLedger } from "./ledger-trust.js";
 
@@ -259,12 +260,21 @@ async function gatherOnce(validators: Signers, digest: Uint8Array, ask: AskForPa
   }
 }
 
-function tooFewParts(error: GatherError<unknown> | CryptoError): SwarmkeepError {
+/** Returns a clause that names the members which lack an approval, since each one's error says only "this validator". */
+function missingApprovals({ failures }: GatherError<CommitteeMember>): string {
+  const endpoints = failures
+    .filter(({ error }) => error instanceof SwarmkeepError && error.code === "not-approved")
+    .map(({ member }) => visibleText(member.endpoint));
+  return endpoints.length === 0 ? "" : `; no approval at ${endpoints.sort().join(", ")}`;
+}
+
+function tooFewParts(error: GatherError<CommitteeMember> | CryptoError): SwarmkeepError {
   const remote =
     error instanceof GatherError
       ? error.failures.map(({ error: reason }) => reason).find((reason) => reason instanceof RemoteError)
       : undefined;
-  return new SwarmkeepError(`the committee did not sign: ${error.message}`, {
+  const reason = error.message + (error instanceof GatherError ? missingApprovals(error) : "");
+  return new SwarmkeepError(`the committee did not sign: ${reason}`, {
     kind: remote?.kind ?? "network",
     code: remote?.code ?? "too-few-parts",
     advice: remote?.advice ?? "Check that enough validators are running and reachable, and try again.",

@@ -44,6 +44,13 @@ describe("a command's request for a swarm signature", () => {
     }
   });
 
+  it("names the members whose approval is missing, and no others", async () => {
+    const messageAfter = (code: string) =>
+      gatherSwarmSignature(listWith(SHARE), DIGEST, () => Promise.reject(refused(code, "no", "Ask."))).catch(String);
+    expect(await messageAfter("not-approved")).to.include("no approval at 127.0.0.1:1");
+    expect(await messageAfter("statement-unknown")).not.to.include("no approval");
+  });
+
   it("is not repeated after a refusal", async () => {
     const validators = listWith(SHARE, () => expect.fail("the list is not read again"));
     const ask = () => Promise.reject(refused("not-approved", "it is not approved", "Approve it."));
