@@ -84,7 +84,8 @@ function rosterAfter(roster: Roster, change: NodeChange): Roster | undefined {
 export function describeNodeChange(change: NodeChange, local: LocalNode | undefined): string[] {
   if (local !== undefined) {
     const next = rosterAfter(local.roster, change);
-    if (next === undefined) return ["The ledger's nodes need no further change, and no coin is created."];
+    if (next === undefined)
+      return ["The ledger's nodes need no further change, so no coin is created by this approval."];
     return titled(describeChange(local.roster, next));
   }
   const [{ name, leaves, joins }, node] = [change, joiningNode(change)];

@@ -236,7 +236,9 @@ export class Session {
       const isListed = allNodes(roster).some((node) => isOwn(folder, node));
       if (plan.start === "wait" || !isListed) {
         const reason =
-          plan.start === "wait" && isListed ? plan.reason : "it is not in the roster; see `swarmkeep chain add`";
+          plan.start === "wait" && isListed
+            ? plan.reason
+            : "it is not in the roster; the operators add it with `swarmkeep mesh admit` or `swarmkeep chain add`";
         if (reason !== logged) log.warn(`the node waits: ${(logged = reason)}`);
         continue;
       }

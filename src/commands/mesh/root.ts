@@ -226,8 +226,12 @@ async function status(
 }
 
 async function awaitValidators(context: CommandContext, ledger: MeshLedger): Promise<void> {
-  if (context.globals.json !== true)
-    ownTerminal().write("waiting for the committee to sign the change with its next head\n");
+  if (context.globals.json !== true) {
+    const { headSeconds } = await ledger.contracts.anchor.parameters();
+    ownTerminal().write(
+      `waiting for the committee to sign the change with its next head; it signs one every ${headSeconds} s\n`,
+    );
+  }
   await untilRootServed(ledger);
 }
 
@@ -401,6 +405,6 @@ async function submit(context: CommandContext, work: RootWork, path: string, isA
     ledger,
     filesLine(context),
     ...(company?.path.length ? [toCompany] : []),
-    `next         earlier spare keys are void: ${context.next("mesh root spare --out FOLDER")}`,
+    `next         the old root's spare keys are void: ${context.next("mesh root spare --out FOLDER")}`,
   );
 }

@@ -90,7 +90,7 @@ function refused(message: string, field: string): SwarmkeepError {
   return new SwarmkeepError(message, {
     kind: "usage",
     code: "bad-statement",
-    advice: "Use the unchanged file that `swarmkeep mesh` created.",
+    advice: "Use the unchanged file that `swarmkeep mesh` created, and submit it with the same command.",
     details: { field },
   });
 }
