@@ -362,7 +362,7 @@ export class InstanceLease {
 
   /** Sends a lease to one member, and processes its response. */
   async #send(seated: Seated, lease: OwnLease, seat: number, signal: AbortSignal): Promise<void> {
-    const { log } = this.#options;
+    const { signingStatus, store, log } = this.#options;
     const answer = decodeLeaseAnswer(await seated.peers.post(seat, PATH.instanceLease, lease.encoded, signal));
     seated.halt.answered(seat);
     if (answer === null || this.#seated !== seated) return;
@@ -381,7 +381,10 @@ export class InstanceLease {
         `this validator does not sign at the moment: ${reason}`,
       );
     }
-    if (this.#contest(number)) await this.#options.store.dispute(seated.office, Math.min(number, HIGHEST_ADOPTED));
+    // Adopting the rival's number confines the dispute to this term. A ledger that is behind may show an earlier term
+    // than the one in which the rival signed, so the claim must then silence this process in the next term too.
+    const adopted = signingStatus.isLedgerCurrent ? Math.min(number, HIGHEST_ADOPTED) : 0;
+    if (this.#contest(number) || adopted > store.number) await store.dispute(seated.office, adopted);
   }
 
   #hasCurrentKey({ tlsKey }: ShownLease): boolean {

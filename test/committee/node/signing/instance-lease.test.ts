@@ -76,6 +76,7 @@ describe("instance leases", () => {
   async function processOf(account: string, path: string): Promise<Process> {
     const signingStatus = new SigningStatus(projection);
     signingStatus.committee = committee;
+    signingStatus.silence = undefined;
     Object.defineProperty(signingStatus, "finalised", { get: () => ({ timestamp: clock.now() / 1000 }) });
     const identity = identityOf(account);
     const store = await LeaseStore.open(join(path, "presence.cbor"));
@@ -214,6 +215,22 @@ describe("instance leases", () => {
     lies.clear();
   });
   after(removeScratchFolders);
+
+  it("silence an old folder in the present term, although its ledger first shows an earlier one", async () => {
+    const original = await seated(await scratchFolder(), NEXT_OFFICE);
+    await confirmed(original);
+    original.instanceLease.close();
+    const restored = await seated(await scratchFolder());
+    restored.signingStatus.silence = "the ledger's node is behind";
+    await disputed(restored);
+    restored.instanceLease.begin(NEXT_OFFICE, committee, true);
+    await disputed(restored);
+
+    restored.signingStatus.silence = undefined;
+    await hasTold(restored, 1);
+    restored.instanceLease.begin({ ...NEXT_OFFICE, epoch: 4n, ceremony: 5n }, committee, true);
+    await confirmed(restored);
+  });
 
   it("are accepted from their own validator, by its key, and the newest is stored", async () => {
     const { instanceLease, signingStatus } = await processOf(THIRD, await scratchFolder());
