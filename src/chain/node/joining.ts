@@ -34,6 +34,10 @@ export type Plan =
  */
 const SHORT_CHAIN = 500;
 const FAILURES_UNTIL_REBUILD = 3;
+/** How far a starting node may be behind an honest one to open its endpoint, and to catch up by consensus. */
+const LAG_BLOCKS = { serving: 5, waiting: 50 } as const;
+/** Limit for the restarts of block sync in one session, since a dishonest peer may be able to end each one early. */
+const MOST_RESYNCS = 3;
 
 /** @param peers the other nodes that answer, the highest block first */
 export function planStart(own: OwnState, roster: Roster, peers: readonly Pick<CometStatus, "height" | "base">[]): Plan {
@@ -74,6 +78,21 @@ export function planStart(own: OwnState, roster: Roster, peers: readonly Pick<Co
   if (reached === 0) return { start: "wait", reason: "too few other nodes have blocks" };
   if (own.head === 0 && reached < SHORT_CHAIN && sources >= witnesses) return { start: "genesis", firstVote };
   return { start: "snapshot", firstVote, witnesses };
+}
+
+/**
+ * Decides how a node goes on when CometBFT has ended its block sync. CometBFT also ends it early, if no connected peer
+ * offers the next block (`BlockPool.IsCaughtUp`), and then gains only a few blocks a second by consensus.
+ * @param peers the other nodes that answer, the highest block first
+ */
+export function stepAfterSync(
+  own: { readonly head: number; readonly resyncs: number },
+  roster: Roster,
+  peers: readonly Pick<CometStatus, "height">[],
+): "serve" | "wait" | "resync" {
+  const lag = (peers[witnessCount(roster) - 1]?.height ?? 0) - own.head;
+  if (lag <= LAG_BLOCKS.serving) return "serve";
+  return lag > LAG_BLOCKS.waiting && own.resyncs < MOST_RESYNCS ? "resync" : "wait";
 }
 
 /** Returns a value that occurs at least `count` times. */

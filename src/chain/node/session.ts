@@ -34,7 +34,7 @@ import type { EngineLog } from "./engine-log.js";
 import { SNAP_SYNC_BLOCKS, fetchChain, hasIndexed } from "./fetching.js";
 import { type GethOptions, changePeers, checkPeers, startGeth } from "./geth.js";
 import { type IdleConsent, Idling } from "./idling.js";
-import { type OwnState, type Plan, agreed, planStart } from "./joining.js";
+import { type OwnState, type Plan, agreed, planStart, stepAfterSync } from "./joining.js";
 import type { PeerReport } from "./link.js";
 import type { Membership } from "./membership.js";
 
@@ -299,14 +299,24 @@ export class Session {
   async #watch(engine: Engine, bridge: Bridge): Promise<never> {
     const { folder, membership, sockets, log } = this.#options;
     let { number: height } = await engine.head();
-    for (let isServing = false; ; await this.#sleep()) {
+    for (let isServing = false, resyncs = 0; ; await this.#sleep()) {
       // Reports would be a quarter of an idle node's traffic. All nodes that wait hear of a transaction by themselves.
       await this.idling.wait;
       const [status, { number }] = await Promise.all([cometStatus(sockets).catch(() => undefined), engine.head()]);
       if (status === undefined) continue;
+      const step =
+        isServing || status.isCatchingUp
+          ? undefined
+          : stepAfterSync({ head: number, resyncs }, this.#chain.roster, await this.#peers());
+      if (step === "resync") {
+        resyncs++;
+        log.warn({ reason: "its block sync has ended far behind the other nodes" }, "CometBFT restarts");
+        await this.#restartComet(bridge);
+        continue;
+      }
       // Open the JSON-RPC port only after catching up, so that no client sees the chain go back. Also wait for block 2,
       // because block 1 carries the chain's founding time instead of the current time.
-      if (!isServing && !status.isCatchingUp && status.height > 1 && (await hasIndexed(engine))) {
+      if (step === "serve" && status.height > 1 && (await hasIndexed(engine))) {
         await serveOnLoopback(engine, folder.settings.rpcPort);
         isServing = true;
         log.info({ height: number }, "the node has caught up");

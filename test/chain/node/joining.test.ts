@@ -1,6 +1,6 @@
 import { expect } from "chai";
 
-import { type OwnState, planStart } from "../../../src/chain/node/joining.js";
+import { type OwnState, planStart, stepAfterSync } from "../../../src/chain/node/joining.js";
 import type { ChainNode } from "../../../src/chain/roster.js";
 
 const ROSTER = { chainId: 1, serial: 0, nodes: Array.from({ length: 4 }, () => ({}) as ChainNode) };
@@ -53,5 +53,27 @@ describe("the start of a ledger node", () => {
     expect(plan({ ...KEPT, failures: 9 }, 1e9, 900, 900).start).to.equal("resume");
     expect(plan({ ...KEPT, failures: 3 }, 950, 950)).to.include({ start: "snapshot", firstVote: undefined });
     expect(plan(KEPT, 2_000, 2_000).start).to.equal("snapshot");
+  });
+});
+
+describe("a ledger node whose block sync has ended", () => {
+  const step = (head: number, heights: number[], resyncs = 0) =>
+    stepAfterSync(
+      { head, resyncs },
+      ROSTER,
+      heights.map((height) => ({ height })),
+    );
+
+  it("opens its endpoint only near the others' height, and repeats the sync if it is far behind", () => {
+    const steps = [295, 294, 250, 249].map((head) => step(head, [300, 300, 300]));
+    expect(steps).to.deep.equal(["serve", "wait", "wait", "resync"]);
+  });
+
+  it("repeats the sync at most three times", () => {
+    expect([2, 3].map((resyncs) => step(6, [300, 300], resyncs))).to.deep.equal(["resync", "wait"]);
+  });
+
+  it("is held back neither by one node's false height nor by silent nodes", () => {
+    expect([step(300, [9_000, 300, 300]), step(300, [])]).to.deep.equal(["serve", "serve"]);
   });
 });
