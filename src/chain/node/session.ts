@@ -308,7 +308,8 @@ export class Session {
         isServing || status.isCatchingUp
           ? undefined
           : stepAfterSync({ head: number, resyncs }, this.#chain.roster, await this.#peers());
-      if (step === "resync") {
+      // After state sync, CometBFT cannot start again until it has stored a block.
+      if (step === "resync" && status.height > 0) {
         resyncs++;
         log.warn({ reason: "its block sync has ended far behind the other nodes" }, "CometBFT restarts");
         await this.#restartComet(bridge);
