@@ -72,11 +72,6 @@ export class SigningStatus {
     this.#silence = reason;
   }
 
-  /** Whether this validator's view of the ledger is recent enough to sign. */
-  get isLedgerCurrent(): boolean {
-    return this.#silence === undefined && !this.isCatchingUp;
-  }
-
   /**
    * Allows the synchronous part of `work` to sign even though the chain has lost revocations. Use it only to resubmit
    * those revocations.

@@ -96,7 +96,7 @@ export class CommitteeTerm {
     signingStatus.office = office;
     signingStatus.signer = signer;
     this.leave();
-    instanceLease.begin(office, committee, signer !== undefined);
+    instanceLease.begin(office, committee, signer !== undefined, timestamp);
     const seat = seatOf(committee.accounts, account);
     // A member without its share cannot sign until the share is repaired, which needs its verification key.
     const isRepairable = seat !== undefined && committee.blsKey.verificationKeys.has(seat);

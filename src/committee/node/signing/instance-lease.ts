@@ -161,10 +161,15 @@ export class InstanceLease {
     return this.#options.store.isDisputed(officeName(office));
   }
 
-  /** Called when a committee takes office. Returns immediately. @param holdsSeat whether this validator is in it */
-  begin(office: Office, committee: Committee, holdsSeat: boolean): void {
+  /**
+   * Called when a committee takes office. Returns immediately.
+   * @param holdsSeat whether this validator is in it
+   * @param time when it took office, in seconds since 1970
+   */
+  begin(office: Office, committee: Committee, holdsSeat: boolean, time = 0): void {
     this.close();
     const { signingStatus, store, channel, account, clock, log } = this.#options;
+    store.adopt(this.#claimedBy(time));
     this.#state = stateAfter(this.#state, "termBegan", {});
     signingStatus.isDisputed = false;
     if (!holdsSeat) return;
@@ -381,10 +386,21 @@ export class InstanceLease {
         `this validator does not sign at the moment: ${reason}`,
       );
     }
-    // Adopting the rival's number confines the dispute to this term. A ledger that is behind may show an earlier term
-    // than the one in which the rival signed, so the claim must then silence this process in the next term too.
-    const adopted = signingStatus.isLedgerCurrent ? Math.min(number, HIGHEST_ADOPTED) : 0;
-    if (this.#contest(number) || adopted > store.number) await store.dispute(seated.office, adopted);
+    const isNew = this.#contest(number);
+    // The projection can be ahead of the term that this process has begun.
+    const isSameTerm = signingStatus.office === signingStatus.projection.office;
+    const adopted = isSameTerm ? this.#claimedBy(signingStatus.finalised?.timestamp ?? 0) : 0;
+    if (isNew || adopted > store.number) await store.dispute(seated.office, adopted);
+  }
+
+  /**
+   * Returns the rival's number if it was known by `time`, in seconds since 1970, and otherwise 0. Adopting that number
+   * confines the dispute to the present term, which must therefore have lasted until then: a ledger that is behind can
+   * show an earlier term than the one in which the rival signed.
+   */
+  #claimedBy(time: number): number {
+    const state = this.#state;
+    return state.name === "disputed" && state.since / 1000 <= time ? Math.min(state.number, HIGHEST_ADOPTED) : 0;
   }
 
   #hasCurrentKey({ tlsKey }: ShownLease): boolean {

@@ -133,10 +133,15 @@ export class LeaseStore {
     return number;
   }
 
+  /** Continues from another process's number. The next write stores it; if that is lost, the dispute only repeats. */
+  adopt(number: number): void {
+    this.#number = Math.max(this.#number, number);
+  }
+
   /** Records that another process has claimed `number` for this validator in a committee term. */
   async dispute(office: string, number: number): Promise<void> {
     this.#disputed = [...this.#disputed.filter((one) => one !== office), office].slice(-DISPUTED);
-    this.#number = Math.max(this.#number, number);
+    this.adopt(number);
     this.#isSilenced = true;
     await this.#write();
   }

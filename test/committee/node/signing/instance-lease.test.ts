@@ -63,6 +63,8 @@ describe("instance leases", () => {
   } as unknown as Committee;
   const identityOf = (account: string): TlsIdentity => identities.get(account) as TlsIdentity;
   let block = 0;
+  /** The age of the newest final block. */
+  let lagSeconds = 0;
   const apply = (name: string, args: object): void =>
     projection.apply(ledgerEvent("registry", name, args, { blockNumber: ++block }));
 
@@ -76,8 +78,7 @@ describe("instance leases", () => {
   async function processOf(account: string, path: string): Promise<Process> {
     const signingStatus = new SigningStatus(projection);
     signingStatus.committee = committee;
-    signingStatus.silence = undefined;
-    Object.defineProperty(signingStatus, "finalised", { get: () => ({ timestamp: clock.now() / 1000 }) });
+    Object.defineProperty(signingStatus, "finalised", { get: () => ({ timestamp: clock.now() / 1000 - lagSeconds }) });
     const identity = identityOf(account);
     const store = await LeaseStore.open(join(path, "presence.cbor"));
     const instanceLease = new InstanceLease({
@@ -213,23 +214,40 @@ describe("instance leases", () => {
     for (const instanceLease of open.splice(0)) instanceLease.close();
     for (const server of servers.splice(0)) await server.close(0);
     lies.clear();
+    lagSeconds = 0;
   });
   after(removeScratchFolders);
 
-  it("silence an old folder in the present term, although its ledger first shows an earlier one", async () => {
-    const original = await seated(await scratchFolder(), NEXT_OFFICE);
-    await confirmed(original);
-    original.instanceLease.close();
-    const restored = await seated(await scratchFolder());
-    restored.signingStatus.silence = "the ledger's node is behind";
-    await disputed(restored);
-    restored.instanceLease.begin(NEXT_OFFICE, committee, true);
-    await disputed(restored);
+  describe("of an old folder whose ledger is behind", () => {
+    let restored: Process, tookOffice: number;
+    beforeEach(async () => {
+      tookOffice = clock.now() / 1000 - 1;
+      const original = await seated(await scratchFolder(), NEXT_OFFICE);
+      await confirmed(original);
+      original.instanceLease.close();
+      lagSeconds = 600;
+      restored = await seated(await scratchFolder());
+      await disputed(restored);
+    });
 
-    restored.signingStatus.silence = undefined;
-    await hasTold(restored, 1);
-    restored.instanceLease.begin({ ...NEXT_OFFICE, epoch: 4n, ceremony: 5n }, committee, true);
-    await confirmed(restored);
+    it("silence it again in the term in which the original signed, also if that term begins late", async () => {
+      // The ledger has caught up, but the process has not begun the projection's term yet.
+      [lagSeconds, restored.signingStatus.office] = [0, OFFICE];
+      await pass(15);
+      restored.instanceLease.begin(NEXT_OFFICE, committee, true, tookOffice);
+      await disputed(restored);
+    });
+
+    it("let it sign in a term that began after it had learnt of the original", async () => {
+      restored.instanceLease.begin(NEXT_OFFICE, committee, true, clock.now() / 1000);
+      await confirmed(restored);
+    });
+
+    it("continue from the original's number once the ledger has caught up in the same term", async () => {
+      expect(restored.store.number).to.equal(0);
+      lagSeconds = 0;
+      await hasTold(restored, 1);
+    });
   });
 
   it("are accepted from their own validator, by its key, and the newest is stored", async () => {
