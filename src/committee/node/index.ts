@@ -7,6 +7,7 @@ import { Probed } from "./measuring/probe-answers.js";
 import { probeMetrics } from "./measuring/probing.js";
 import type { DaemonHost, DaemonModule, MemberHost } from "./module.js";
 import { InstanceLease } from "./signing/instance-lease.js";
+import { PeerLeases } from "./signing/peer-leases.js";
 import { VoteRecord, type Voting } from "./signing/voting.js";
 import { CeremonyRunner } from "./office/ceremony.js";
 import { TURN_SECONDS } from "../core/turns.js";
@@ -51,12 +52,13 @@ export async function openCommittee(
   const votes = await openJournal(await folder.folder("votes"), { segmentBytes: VOTE_SEGMENT_BYTES });
   atEnd(() => votes.close());
   const record = await VoteRecord.open(votes);
-  const instanceLease = new InstanceLease({
+  const leasing = {
     ...common,
     store: await LeaseStore.open(folder.file("presence.cbor")),
     separator: context.separators.anchor,
     signatures: checks.device,
-  });
+  };
+  const [instanceLease, peerLeases] = [new InstanceLease(leasing), new PeerLeases(leasing)];
   const repairs = new RepairHelper(signingStatus, clock);
   const ownRepair = new OwnRepair({
     ...common,
@@ -99,7 +101,7 @@ export async function openCommittee(
     instanceLease,
     calls,
     votes,
-    routes: memberRoutes(member, { instanceLease, repairs, approvals, activating }),
+    routes: memberRoutes(member, { instanceLease, peerLeases, repairs, approvals, activating }),
     async onFinalised(finalised) {
       try {
         await ceremony.advance(finalised);

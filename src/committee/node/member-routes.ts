@@ -13,6 +13,7 @@ import type { MemberHost } from "./module.js";
 import { type CalledRoute, expectMember } from "./network/caller.js";
 import { type FrostTopics, answerBatch, commitTo } from "./signing/frost-signing.js";
 import type { InstanceLease } from "./signing/instance-lease.js";
+import type { PeerLeases } from "./signing/peer-leases.js";
 import { coSignStatement } from "./signing/proposals.js";
 import { voteRoutes } from "./signing/vote-routes.js";
 import type { Voting } from "./signing/voting.js";
@@ -21,6 +22,7 @@ import type { RepairHelper } from "./office/repair-helper.js";
 
 export interface MemberRouteOptions {
   readonly instanceLease: InstanceLease;
+  readonly peerLeases: PeerLeases;
   readonly repairs: RepairHelper;
   /** Folder with the approvals of this validator's operator. */
   readonly approvals: string;
@@ -30,7 +32,7 @@ export interface MemberRouteOptions {
 
 export function memberRoutes(member: MemberHost, options: MemberRouteOptions): CalledRoute[] {
   const { context, signingStatus, limited, term } = member;
-  const { instanceLease, repairs, approvals, activating } = options;
+  const { instanceLease, peerLeases, repairs, approvals, activating } = options;
   const office = (): InOfficeParts => term().expectOffice();
   const topics = (): FrostTopics => term().office?.signing.topics ?? {};
   return [
@@ -98,7 +100,7 @@ export function memberRoutes(member: MemberHost, options: MemberRouteOptions): C
     {
       method: "POST",
       path: PATH.instanceLease,
-      handle: async ({ body }, caller) => ({ body: await instanceLease.receive(body, caller) }),
+      handle: async ({ body }, caller) => ({ body: await peerLeases.receive(body, caller) }),
     },
   ];
 }

@@ -23,7 +23,6 @@ import {
   decodeLease,
   decodeLeaseAnswer,
   encodeLease,
-  encodeLeaseAnswer,
 } from "../../core/instance-lease.js";
 import { type Clock, steadySeconds } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
@@ -32,7 +31,6 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import { when } from "../../../base/statements/time.js";
-import { type Caller, expectValidator } from "../network/caller.js";
 import { type Committee, officeName, seatOf } from "../office/committee.js";
 import { HaltWatch } from "./halt-watch.js";
 import { type MemberChannel, type Peers, registeredPeers } from "../network/peers.js";
@@ -60,8 +58,6 @@ const GRACE = 1_000;
  * random, up to twice this value, so that two silenced processes do not resume together.
  */
 const WATCH = 30_000;
-/** Milliseconds for which members remember a query. */
-const ASKED = 30_000;
 /** Milliseconds without a query after which a copy counts as stopped. */
 const GONE = 60_000;
 
@@ -120,8 +116,6 @@ export class InstanceLease {
   #isAlone = false;
   #state = QUERYING;
   #seated: Seated | undefined;
-  /** The last query of each other validator, and its time. */
-  readonly #asking = new Map<string, { readonly shown: ShownLease; readonly at: number }>();
   /** Nonces of queries by a silent copy of this process, and the times of the first and the last one. */
   #copy: { readonly nonces: Set<string>; readonly first: number; last: number } | undefined;
 
@@ -196,62 +190,6 @@ export class InstanceLease {
     this.#run(seated).catch((error: unknown) => {
       if (!seated.stop.signal.aborted) log.error({ error }, "this process has stopped claiming leases");
     });
-  }
-
-  /**
-   * Processes the lease of another validator. @returns the response
-   * @throws Refusal; SwarmkeepError `not-a-validator`, `bad-presence`, `statement-unknown`
-   */
-  async receive(body: Uint8Array, caller: Caller): Promise<Uint8Array> {
-    const { store, signingStatus, signatures, separator } = this.#options;
-    const { account, tlsKey } = expectValidator(caller);
-    const lease = decodeLease(body, separator);
-    const isOwn = equalBytes(lease.account, fromHex0x(account));
-    if (!isOwn || !verifyEvidence(tlsKey, lease.message, lease.signature, signatures)) {
-      throw new SwarmkeepError(`the instance lease does not belong to its sender ${account}`, {
-        kind: "refused",
-        code: "bad-presence",
-        advice: "Send your own instance lease, signed with the TLS key of this connection.",
-        details: { account },
-      });
-    }
-    if (signingStatus.committee === undefined || seatOf(signingStatus.committee.accounts, account) === undefined) {
-      throw new SwarmkeepError(`${account} is not in office according to the blocks that this validator has read`, {
-        kind: "refused",
-        code: "statement-unknown",
-        advice: "Send it again when this member has read further blocks.",
-        details: { account },
-      });
-    }
-    const known = store.known(account);
-    const isSame = known !== undefined && known.number === lease.number && equalBytes(known.nonce, lease.nonce);
-    // A query repeats the last number claimed from its data folder, so an equal number is up to date.
-    const isNewer =
-      known === undefined || lease.number > known.number || (!lease.isClaim && lease.number === known.number);
-    if (!lease.isClaim) this.#remember(account, { encoded: body, tlsKey });
-    const keep = (): Promise<void> =>
-      store.keep(account, { number: lease.number, nonce: lease.nonce, encoded: body, tlsKey });
-    if (!isNewer && !isSame) {
-      // A claim under a new TLS key is stored despite its lower number, because a thief of the old key may have claimed
-      // a number that the validator never reaches.
-      if (lease.isClaim && !equalBytes(known.tlsKey, tlsKey)) await keep();
-      return encodeLeaseAnswer(known);
-    }
-    if (!lease.isClaim) return encodeLeaseAnswer(null);
-    if (!isSame) await keep();
-    // Returns the last query, from which the signing process learns about a waiting copy. A query starts no dispute.
-    return encodeLeaseAnswer(this.#lastAsking(account) ?? null);
-  }
-
-  #remember(account: string, shown: ShownLease): void {
-    const at = this.#options.clock.now();
-    for (const [name, asked] of this.#asking) if (at - asked.at > ASKED) this.#asking.delete(name);
-    this.#asking.set(account.toLowerCase(), { shown, at });
-  }
-
-  #lastAsking(account: string): ShownLease | undefined {
-    const asked = this.#asking.get(account.toLowerCase());
-    return asked !== undefined && this.#options.clock.now() - asked.at <= ASKED ? asked.shown : undefined;
   }
 
   close(): void {

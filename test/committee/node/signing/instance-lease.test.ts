@@ -31,6 +31,7 @@ import { callerOf as identified } from "../../../../src/ca/node/callers.js";
 import type { Committee } from "../../../../src/committee/node/office/committee.js";
 import { LeaseStore } from "../../../../src/committee/node/signing/lease-store.js";
 import { InstanceLease } from "../../../../src/committee/node/signing/instance-lease.js";
+import { PeerLeases } from "../../../../src/committee/node/signing/peer-leases.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { UNHURRIED } from "../../../base/net/unhurried.js";
@@ -71,6 +72,7 @@ describe("instance leases", () => {
   interface Process {
     readonly signingStatus: SigningStatus;
     readonly instanceLease: InstanceLease;
+    readonly peerLeases: PeerLeases;
     readonly store: LeaseStore;
   }
 
@@ -101,7 +103,8 @@ describe("instance leases", () => {
       log: silentLogger,
     });
     open.push(instanceLease);
-    return { signingStatus, instanceLease, store };
+    const peerLeases = new PeerLeases({ signingStatus, store, separator, signatures: nativeSignatures, clock });
+    return { signingStatus, instanceLease, peerLeases, store };
   }
 
   /** A process in a committee that found no other process at its own endpoint. */
@@ -112,7 +115,7 @@ describe("instance leases", () => {
     return process;
   }
 
-  async function serve(account: string, instanceLease: InstanceLease): Promise<RunningServer> {
+  async function serve(account: string, { instanceLease, peerLeases }: Process): Promise<RunningServer> {
     const calling = {
       context,
       ledger: new SigningStatus(projection),
@@ -131,7 +134,7 @@ describe("instance leases", () => {
             method: "POST",
             path: PATH.instanceLease,
             handle: async ({ body }, caller) => ({
-              body: lies.get(account)?.() ?? (await instanceLease.receive(body, caller)),
+              body: lies.get(account)?.() ?? (await peerLeases.receive(body, caller)),
             }),
           },
         ],
@@ -204,8 +207,8 @@ describe("instance leases", () => {
     for (const account of ACCOUNTS) {
       // In each test, the other members start without records.
       const isUp = account === SECOND || account === THIRD;
-      const { instanceLease } = await processOf(account, await scratchFolder());
-      const endpoint = isUp ? formatEndpoint(await serve(account, instanceLease)) : "127.0.0.1:1";
+      const member = await processOf(account, await scratchFolder());
+      const endpoint = isUp ? formatEndpoint(await serve(account, member)) : "127.0.0.1:1";
       const tlsPin = hexlify(identityOf(account).pin);
       apply("ValidatorRegistered", { account, stake: 1n, tlsPin, endpoint, scope: "", blsKey: {} });
     }
@@ -251,16 +254,16 @@ describe("instance leases", () => {
   });
 
   it("are accepted from their own validator, by its key, and the newest is stored", async () => {
-    const { instanceLease, signingStatus } = await processOf(THIRD, await scratchFolder());
+    const { peerLeases, signingStatus } = await processOf(THIRD, await scratchFolder());
     const told = async (body: Uint8Array): Promise<number | null> => {
-      const shown = decodeLeaseAnswer(await instanceLease.receive(body, callerOf(SECOND)));
+      const shown = decodeLeaseAnswer(await peerLeases.receive(body, callerOf(SECOND)));
       return shown === null ? null : decodeLease(shown.encoded, separator).number;
     };
     expect(await codeOf(told(leaseOf(THIRD, 5, 1)))).to.equal("bad-presence");
     expect(await codeOf(told(leaseOf(THIRD, 5, 1, { signer: SECOND })))).to.equal("bad-presence");
     expect(await codeOf(told(leaseOf(SECOND, 5, 1, { signer: THIRD })))).to.equal("bad-presence");
     expect(await codeOf(told(leaseOf(SECOND, 5, 1, { mesh: new Uint8Array(32) })))).to.equal("bad-presence");
-    expect(await codeOf(instanceLease.receive(leaseOf(SECOND, 5, 1), { kind: "anyone" }))).to.equal("not-a-validator");
+    expect(await codeOf(peerLeases.receive(leaseOf(SECOND, 5, 1), { kind: "anyone" }))).to.equal("not-a-validator");
 
     expect(await told(leaseOf(SECOND, 5, 1))).to.equal(null);
     expect(await told(leaseOf(SECOND, 5, 1)), "again").to.equal(null);
@@ -287,10 +290,10 @@ describe("instance leases", () => {
 
   it("are kept after a restart, like the validator's own number", async () => {
     const path = await scratchFolder();
-    const { instanceLease, store } = await processOf(THIRD, path);
-    await instanceLease.receive(leaseOf(SECOND, 5, 1), callerOf(SECOND));
+    const { peerLeases, store } = await processOf(THIRD, path);
+    await peerLeases.receive(leaseOf(SECOND, 5, 1), callerOf(SECOND));
     const again = await processOf(THIRD, path);
-    const shown = decodeLeaseAnswer(await again.instanceLease.receive(leaseOf(SECOND, 5, 2), callerOf(SECOND)));
+    const shown = decodeLeaseAnswer(await again.peerLeases.receive(leaseOf(SECOND, 5, 2), callerOf(SECOND)));
     expect(shown?.tlsKey).to.deep.equal(identityOf(SECOND).spki);
     await Promise.all([store.next(), store.dispute("1/2/3", 1), store.next()]);
     const last = await LeaseStore.open(join(path, "presence.cbor"));
@@ -560,9 +563,9 @@ describe("instance leases", () => {
       await confirmed(process);
       expect(process.store.number).to.be.below(100);
 
-      const { instanceLease, store } = await processOf(SECOND, await scratchFolder());
+      const { peerLeases, store } = await processOf(SECOND, await scratchFolder());
       await store.keep(OWN, { ...stolen, number, nonce: new Uint8Array(16) });
-      expect(await instanceLease.receive(leaseOf(OWN, 3, 1), callerOf(OWN))).to.deep.equal(encodeLeaseAnswer(stolen));
+      expect(await peerLeases.receive(leaseOf(OWN, 3, 1), callerOf(OWN))).to.deep.equal(encodeLeaseAnswer(stolen));
       expect(store.known(OWN)?.number).to.equal(3);
     });
   }
@@ -570,7 +573,7 @@ describe("instance leases", () => {
   it("stop a process that finds another one at its own endpoint", async () => {
     const path = await scratchFolder();
     const first = await processOf(OWN, path);
-    const server = await serve(OWN, first.instanceLease);
+    const server = await serve(OWN, first);
     const member = projection.member(OWN);
     if (member?.contact === undefined) throw new Error("it is registered");
     const registered = { ...member, contact: { ...member.contact, endpoint: formatEndpoint(server) } };
