@@ -56,7 +56,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/repair/part": OWN_SEAT,
   "POST /v1/repair/sum": OWN_SEAT,
   "GET /v1/presence": ANYONE,
-  "POST /v1/presence": OWN_SEAT,
+  "POST /v1/presence": { ...VALIDATOR, authority: "own seat" },
   "POST /v1/probe/echo": MEMBER,
   "POST /v1/probe/work": MEMBER,
   "GET /v1/snapshot": ANYONE,

@@ -35,6 +35,7 @@ import { type Committee, officeName, seatOf } from "../office/committee.js";
 import { HaltWatch } from "./halt-watch.js";
 import { type MemberChannel, type Peers, registeredPeers } from "../network/peers.js";
 import { pollMembers } from "../network/polling.js";
+import { standingOf } from "../network/standing.js";
 import type { LeaseStore } from "./lease-store.js";
 import { QUERYING, stateAfter } from "./lease-state.js";
 import type { SigningStatus } from "../signing-status.js";
@@ -83,9 +84,11 @@ interface OwnLease {
   readonly encoded: Uint8Array;
 }
 
-/** State while this validator is in a committee in office. */
-interface Seated {
+/** State while one committee is in office. */
+interface Term {
   readonly office: string;
+  /** Whether this validator is a member, and so claims leases. Any other validator only queries. */
+  readonly isMember: boolean;
   readonly peers: Peers;
   /** Number of other members that must answer: t - 1, which forms a signing quorum with this member. */
   readonly needed: number;
@@ -115,7 +118,7 @@ export class InstanceLease {
   /** Whether no other process answers at this validator's endpoint. */
   #isAlone = false;
   #state = QUERYING;
-  #seated: Seated | undefined;
+  #term: Term | undefined;
   /** Nonces of queries by a silent copy of this process, and the times of the first and the last one. */
   #copy: { readonly nonces: Set<string>; readonly first: number; last: number } | undefined;
 
@@ -157,7 +160,7 @@ export class InstanceLease {
 
   /**
    * Called when a committee takes office. Returns immediately.
-   * @param holdsSeat whether this validator is in it
+   * @param holdsSeat whether this validator is in it, and has its share
    * @param time when it took office, in seconds since 1970
    */
   begin(office: Office, committee: Committee, holdsSeat: boolean, time = 0): void {
@@ -166,8 +169,9 @@ export class InstanceLease {
     store.adopt(this.#claimedBy(time));
     this.#state = stateAfter(this.#state, "termBegan", {});
     signingStatus.isDisputed = false;
-    if (!holdsSeat) return;
     const own = seatOf(committee.accounts, account);
+    // The term begins again when this member's share has been repaired.
+    if (!holdsSeat && own !== undefined) return;
     const peers = registeredPeers(signingStatus.projection, committee.accounts, own, channel);
     const { t, f } = quorumOf(committee.keys.verificationKeys.length);
     const needed = t - 1;
@@ -175,8 +179,9 @@ export class InstanceLease {
     const endpointOf = (member: string): string | undefined =>
       signingStatus.projection.member(member)?.contact?.endpoint;
     const halt = new HaltWatch({ members, needed, endpointOf, clock, log });
-    const seated = {
+    const term = {
       office: officeName(office),
+      isMember: holdsSeat,
       peers,
       needed,
       f,
@@ -184,18 +189,18 @@ export class InstanceLease {
       halt,
       stop: new AbortController(),
     };
-    this.#seated = seated;
+    this.#term = term;
     // A restart does not end the dispute.
-    if (store.isDisputed(seated.office)) this.#contest(store.number);
-    this.#run(seated).catch((error: unknown) => {
-      if (!seated.stop.signal.aborted) log.error({ error }, "this process has stopped claiming leases");
+    if (store.isDisputed(term.office)) this.#contest(store.number);
+    this.#run(term).catch((error: unknown) => {
+      if (!term.stop.signal.aborted) log.error({ error }, "this process has stopped claiming leases");
     });
   }
 
   close(): void {
-    this.#seated?.stop.abort(new Error("another committee took office, or the validator stops"));
-    this.#seated?.peers.close();
-    this.#seated = undefined;
+    this.#term?.stop.abort(new Error("another committee took office, or the validator stops"));
+    this.#term?.peers.close();
+    this.#term = undefined;
   }
 
   /** Returns why another instance may be the active signer; undefined if this one is. */
@@ -205,8 +210,8 @@ export class InstanceLease {
     if (state.name === "disputed") return disputedUntil(this.#endOfDispute(state.since));
     const { clock } = this.#options;
     const isLeased = state.name === "leased" && clock.now() <= state.until && steadySeconds(clock) <= state.steadyUntil;
-    if (this.#seated === undefined || isLeased) return undefined;
-    const { warning } = this.#seated.halt;
+    if (!this.#term?.isMember || isLeased) return undefined;
+    const { warning } = this.#term.halt;
     const reason =
       state.name === "querying"
         ? "it is asking the other members whether another process has signed for this validator"
@@ -214,13 +219,16 @@ export class InstanceLease {
     return warning === undefined ? reason : `${reason}; ${warning}`;
   }
 
-  /** Sends a query, and then claims ever higher lease numbers until another committee takes office. */
-  async #run(seated: Seated): Promise<void> {
+  /** Sends a query. A member then claims ever higher lease numbers until another committee takes office. */
+  async #run(term: Term): Promise<void> {
     const { clock, log } = this.#options;
-    const { signal } = seated.stop;
+    const { signal } = term.stop;
     while (!signal.aborted) {
       try {
-        await (this.#state.name === "disputed" ? this.#waitOut(seated) : this.#hold(seated));
+        if (this.#state.name === "disputed") await this.#waitOut(term);
+        else if (term.isMember) await this.#hold(term);
+        else if (await this.#isNewestWithoutSeat(term)) return;
+        else await clock.sleep(INTERVAL, signal);
       } catch (error) {
         signal.throwIfAborted();
         log.warn({ error }, "no instance lease was claimed; trying again");
@@ -229,15 +237,32 @@ export class InstanceLease {
     }
   }
 
-  async #hold(seated: Seated): Promise<void> {
+  /**
+   * Sends one query to each member. An old folder stays silent for the term in which it is detected, so it must be
+   * detected before the term that returns its seat.
+   * @returns whether enough members have answered, and none of them knows of another process
+   */
+  async #isNewestWithoutSeat(term: Term): Promise<boolean> {
+    const { signingStatus, account } = this.#options;
+    // Members refuse a validator that is unregistered, jailed or removed.
+    if (standingOf(signingStatus.projection, account) === undefined) return false;
+    const query = this.#query();
+    const sent = await Promise.allSettled(
+      term.peers.seats.map((seat) => this.#send(term, query, seat, term.stop.signal)),
+    );
+    const answers = sent.filter(({ status }) => status === "fulfilled").length;
+    return answers >= term.needed && this.#state.name !== "disputed";
+  }
+
+  async #hold(term: Term): Promise<void> {
     const { clock, log } = this.#options;
     const isFirst = this.#state.name === "querying";
-    if (isFirst && this.#options.store.isSilenced && !(await this.#hasRivalStopped(seated))) return;
+    if (isFirst && this.#options.store.isSilenced && !(await this.#hasRivalStopped(term))) return;
     // Only the first claim needs a query. If a rival signs later, the answers to the next claim reveal its number.
-    if (isFirst && !(await this.#gather(seated, this.#query()))) return;
+    if (isFirst && !(await this.#gather(term, this.#query()))) return;
     // The lease runs from the start of the claim: members that accept it have seen no rival up to that time.
     const end = { until: clock.now() + LEASE, steadyUntil: steadySeconds(clock) + LEASE / 1000 };
-    if (!(await this.#gather(seated, await this.#claim()))) return;
+    if (!(await this.#gather(term, await this.#claim()))) return;
     await this.#options.store.endSilence();
     this.#state = stateAfter(this.#state, "accepted", end);
     if (isFirst && this.#state.name === "leased") {
@@ -246,18 +271,18 @@ export class InstanceLease {
     }
     this.#lookForCopy();
     // All members claim at the same times, so that each stores the leases of the others together.
-    await clock.sleep(INTERVAL - (clock.now() % INTERVAL), seated.stop.signal);
+    await clock.sleep(INTERVAL - (clock.now() % INTERVAL), term.stop.signal);
   }
 
   /**
    * Returns whether the process that silenced this one has stopped. Without this check, two processes that run side by
    * side would alternately silence each other, each at the beginning of another committee term.
    */
-  async #hasRivalStopped(seated: Seated): Promise<boolean> {
+  async #hasRivalStopped(term: Term): Promise<boolean> {
     const { clock } = this.#options;
     for (const end = clock.now() + randomInt(WATCH, 2 * WATCH); clock.now() < end;) {
-      if (!(await this.#gather(seated, this.#query()))) return false;
-      await clock.sleep(INTERVAL, seated.stop.signal);
+      if (!(await this.#gather(term, this.#query()))) return false;
+      await clock.sleep(INTERVAL, term.stop.signal);
     }
     return true;
   }
@@ -291,11 +316,11 @@ export class InstanceLease {
   }
 
   /** Sends a lease to enough members. @returns whether none of them knows of another process */
-  async #gather(seated: Seated, lease: OwnLease): Promise<boolean> {
+  async #gather(term: Term, lease: OwnLease): Promise<boolean> {
     const { clock } = this.#options;
     this.#current = lease;
-    const { peers, needed, halt, stop } = seated;
-    const ask = (seat: number, signal: AbortSignal): Promise<void> => this.#send(seated, lease, seat, signal);
+    const { peers, needed, halt, stop } = term;
+    const ask = (seat: number, signal: AbortSignal): Promise<void> => this.#send(term, lease, seat, signal);
     await halt.over(
       () => pollMembers({ seats: peers.seats, ask, needed, graceMilliseconds: GRACE, clock, signal: stop.signal }),
       stop.signal,
@@ -304,18 +329,18 @@ export class InstanceLease {
   }
 
   /** Sends a lease to one member, and processes its response. */
-  async #send(seated: Seated, lease: OwnLease, seat: number, signal: AbortSignal): Promise<void> {
+  async #send(term: Term, lease: OwnLease, seat: number, signal: AbortSignal): Promise<void> {
     const { signingStatus, store, log } = this.#options;
-    const answer = decodeLeaseAnswer(await seated.peers.post(seat, PATH.instanceLease, lease.encoded, signal));
-    seated.halt.answered(seat);
-    if (answer === null || this.#seated !== seated) return;
+    const answer = decodeLeaseAnswer(await term.peers.post(seat, PATH.instanceLease, lease.encoded, signal));
+    term.halt.answered(seat);
+    if (answer === null || this.#term !== term) return;
     const other = this.#verifiedOwn(answer);
     // A foreign query only reveals a waiting copy. A foreign claim starts a dispute unless it has the number that this
     // process is querying with, which an earlier process claimed from the same folder.
     if (lease.isClaim && !other.isClaim && !this.#isOwn(other)) return this.#noteCopy(other);
     const lowest = lease.isClaim ? lease.number : lease.number + 1;
     if (other.number < lowest || !other.isClaim || this.#isOwn(other)) return;
-    const number = this.#hasCurrentKey(answer) ? other.number : this.#witnessed(seated, seat, other.number, lowest);
+    const number = this.#hasCurrentKey(answer) ? other.number : this.#witnessed(term, seat, other.number, lowest);
     if (number === undefined) return;
     if (this.#state.name !== "disputed") {
       const reason = disputedUntil(this.#endOfDispute(this.#options.clock.now()));
@@ -328,7 +353,7 @@ export class InstanceLease {
     // The projection can be ahead of the term that this process has begun.
     const isSameTerm = signingStatus.office === signingStatus.projection.office;
     const adopted = isSameTerm ? this.#claimedBy(signingStatus.finalised?.timestamp ?? 0) : 0;
-    if (isNew || adopted > store.number) await store.dispute(seated.office, adopted);
+    if (isNew || adopted > store.number) await store.dispute(term.office, adopted);
   }
 
   /**
@@ -353,7 +378,7 @@ export class InstanceLease {
    * @returns the highest number from `lowest` on that more than f members have shown; undefined if the claim is ignored
    * @throws SwarmkeepError `bad-presence` for the time of one lease, in which further members may show the claim
    */
-  #witnessed({ witnesses, f }: Seated, seat: number, number: number, lowest: number): number | undefined {
+  #witnessed({ witnesses, f }: Term, seat: number, number: number, lowest: number): number | undefined {
     if (number > HIGHEST_ADOPTED) return undefined;
     const now = this.#options.clock.now();
     const since = witnesses.get(seat)?.since ?? now;
@@ -397,14 +422,14 @@ export class InstanceLease {
    * Performs one step of a dispute: queries again, and ends the dispute if the rival's lease number has been unchanged
    * for so long that everything the rival may have signed has expired.
    */
-  async #waitOut(seated: Seated): Promise<void> {
+  async #waitOut(term: Term): Promise<void> {
     const { clock, signingStatus, store, log } = this.#options;
-    await clock.sleep(INTERVAL, seated.stop.signal);
-    await this.#gather(seated, this.#query());
+    await clock.sleep(INTERVAL, term.stop.signal);
+    await this.#gather(term, this.#query());
     const dispute = this.#state;
     if (dispute.name !== "disputed") return;
     if ((signingStatus.finalised?.timestamp ?? 0) <= this.#endOfDispute(dispute.since)) return;
-    await store.endDispute(seated.office);
+    await store.endDispute(term.office);
     this.#state = stateAfter(this.#state, "settled", {});
     signingStatus.isDisputed = false;
     signingStatus.copyWarning = undefined;

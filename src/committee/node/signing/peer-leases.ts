@@ -39,7 +39,9 @@ export class PeerLeases {
         details: { account },
       });
     }
-    if (signingStatus.committee === undefined || seatOf(signingStatus.committee.accounts, account) === undefined) {
+    const isMember =
+      signingStatus.committee !== undefined && seatOf(signingStatus.committee.accounts, account) !== undefined;
+    if (lease.isClaim && !isMember) {
       throw new SwarmkeepError(`${account} is not in office according to the blocks that this validator has read`, {
         kind: "refused",
         code: "statement-unknown",

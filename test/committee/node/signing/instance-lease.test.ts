@@ -56,10 +56,11 @@ describe("instance leases", () => {
   const lies = new Map<string, () => Uint8Array>();
   const clock = new FakeClock();
   const projection = new Projection();
+  const seats = new Map(ACCOUNTS.map((account, i) => [i + 1, account]));
   const committee = {
     generation: 1,
     epoch: 2,
-    accounts: new Map(ACCOUNTS.map((account, i) => [i + 1, account])),
+    accounts: seats,
     keys: { verificationKeys: ACCOUNTS },
   } as unknown as Committee;
   const identityOf = (account: string): TlsIdentity => identities.get(account) as TlsIdentity;
@@ -217,6 +218,7 @@ describe("instance leases", () => {
     for (const instanceLease of open.splice(0)) instanceLease.close();
     for (const server of servers.splice(0)) await server.close(0);
     lies.clear();
+    seats.set(1, OWN);
     lagSeconds = 0;
   });
   after(removeScratchFolders);
@@ -250,6 +252,51 @@ describe("instance leases", () => {
       expect(restored.store.number).to.equal(0);
       lagSeconds = 0;
       await hasTold(restored, 1);
+    });
+  });
+
+  describe("of a validator that has missed a rotation", () => {
+    const THIRD_OFFICE = { generation: 1n, epoch: 4n, ceremony: 5n } as Office;
+    let newest: string, claimed: number;
+    beforeEach(async () => {
+      const original = await seated((newest = await scratchFolder()));
+      await confirmed(original);
+      original.instanceLease.close();
+      claimed = original.store.number;
+      seats.delete(1);
+    });
+    async function withoutSeat(path: string): Promise<Process> {
+      const process = await processOf(OWN, path);
+      await process.instanceLease.expectAlone(undefined);
+      process.instanceLease.begin(NEXT_OFFICE, committee, false);
+      return process;
+    }
+
+    it("let its old folder sign in the first term that returns its seat", async () => {
+      const restored = await withoutSeat(await scratchFolder());
+      await disputed(restored);
+      seats.set(1, OWN);
+      restored.instanceLease.begin(THIRD_OFFICE, committee, true, clock.now() / 1000);
+      await confirmed(restored);
+      expect([NEXT_OFFICE, THIRD_OFFICE].map((one) => restored.instanceLease.wasDisputed(one))).to.deep.equal([
+        true,
+        false,
+      ]);
+    });
+
+    it("are queried again if too few members answer", async () => {
+      lies.set(SECOND, () => encodeLeaseAnswer(null)).set(THIRD, () => new Uint8Array());
+      const restored = await withoutSeat(await scratchFolder());
+      await pass(15);
+      expect(restored.signingStatus.doubts()).to.equal(undefined);
+      lies.clear();
+      await disputed(restored);
+    });
+
+    it("are neither claimed nor disputed if its folder is the newest", async () => {
+      const { store, signingStatus } = await withoutSeat(newest);
+      await pass(25);
+      expect([store.number, signingStatus.doubts()]).to.deep.equal([claimed, undefined]);
     });
   });
 
