@@ -160,6 +160,11 @@ async function openCore(
   const channel = { credentials: () => own.credentials, servers, connections: memberConnections() };
   atEnd(() => channel.connections.close());
 
+  const putOff = metrics.counter("swarmkeep_certificates_put_off_total", "Requests that found the queue full");
+  const queue = new IssuanceQueue({
+    fleetOf: (index) => projection.batchOf(BigInt(index))?.fleetId,
+    onRefusal: () => putOff.inc(),
+  });
   const inheritance = new Inheritance({
     signingStatus,
     issued,
@@ -168,6 +173,7 @@ async function openCore(
     account,
     meshId: mesh.meshId,
     path: folder.file("inherited"),
+    certificateMilliseconds: () => queue.duration,
     clock,
     log,
   });
@@ -186,11 +192,6 @@ async function openCore(
   atEnd(() => replication.close());
   const prover = new WordProver(new MeshReader(source, context.places), signingStatus, nowSeconds);
   const [nodes, devices] = [new ManifestNodes(), new TokenBuckets(DEVICE_RATE)];
-  const putOff = metrics.counter("swarmkeep_certificates_put_off_total", "Requests that found the queue full");
-  const queue = new IssuanceQueue({
-    fleetOf: (index) => projection.batchOf(BigInt(index))?.fleetId,
-    onRefusal: () => putOff.inc(),
-  });
   const calling = { context, ledger: signingStatus, signatures: checks.device, nowSeconds };
   const reach = new ReachWatch({ projection, account, clock, log });
   const calls = metrics.counter("swarmkeep_calls_total", "Requests, by the caller's credentials", ["by"]);

@@ -1,16 +1,15 @@
 /**
- * Makes the copying of records wait while devices request certificates (docs/protocol/committee.md, section 2.5). Each
+ * Makes the copying of records wait while it slows certificates down (docs/protocol/committee.md, section 2.5). Each
  * wait is bounded, and all waiting ends early in a term, so that no load can keep a copy from ending in time.
  */
 import { type Clock, pause, seconds, steadySeconds } from "../../../base/runtime/clock.js";
 
-/** A page waits until no device has asked for this many milliseconds. */
-export const LULL_MILLISECONDS = 200;
-/**
- * Longest wait in milliseconds before a page is requested, and before one is served. The second is far below
- * `GRACE_MILLISECONDS`, after which a reader counts a member as absent.
- */
-export const LONGEST_WAIT = { reading: 300, serving: 100 } as const;
+/** A page waits by as much as recent certificates took longer than this. */
+const TOLERATED_MILLISECONDS = 250;
+/** Longest wait. It is far below `GRACE_MILLISECONDS`, after which a reader counts a member as absent. */
+const LONGEST_MILLISECONDS = 1_000;
+/** Nothing waits if no device has asked for this long. */
+const LULL_MILLISECONDS = 2_000;
 /** The part of an epoch, or of a certificate period if that is shorter, in which copies wait. */
 const YIELDING_PART = 1 / 4;
 
@@ -24,13 +23,16 @@ export interface TermTimes {
 
 export class DevicesFirst {
   readonly #clock: Clock;
+  readonly #certificateMilliseconds: () => number;
   /** Seconds since 1970 from which nothing waits. */
   #end = 0;
   /** Steady milliseconds of the last request. */
   #asked = -Infinity;
 
-  constructor(clock: Clock) {
+  /** @param certificateMilliseconds returns the mean duration of the certificates that this member has recently collected */
+  constructor(clock: Clock, certificateMilliseconds: () => number) {
     this.#clock = clock;
+    this.#certificateMilliseconds = certificateMilliseconds;
   }
 
   /** @param term undefined if its copies must not wait */
@@ -43,17 +45,13 @@ export class DevicesFirst {
   }
 
   /**
-   * Await this before a page. The first page of a table never waits, so small meshes are not delayed.
+   * Await this before requesting or serving a page. The first page of a table never waits, so small meshes are not delayed.
    * @param from the page's first device
    */
-  async beforePage(side: keyof typeof LONGEST_WAIT, from: number, signal?: AbortSignal): Promise<void> {
-    if (from === 0 || seconds(this.#clock) >= this.#end) return;
-    for (let left: number = LONGEST_WAIT[side]; ;) {
-      const wait = Math.min(left, this.#asked + LULL_MILLISECONDS - this.#now());
-      if (wait <= 0) return;
-      await pause(wait, signal, this.#clock);
-      left -= wait;
-    }
+  async beforePage(from: number, signal?: AbortSignal): Promise<void> {
+    if (from === 0 || seconds(this.#clock) >= this.#end || this.#now() - this.#asked >= LULL_MILLISECONDS) return;
+    const wait = Math.min(LONGEST_MILLISECONDS, this.#certificateMilliseconds() - TOLERATED_MILLISECONDS);
+    if (wait > 0) await pause(wait, signal, this.#clock);
   }
 
   #now(): number {

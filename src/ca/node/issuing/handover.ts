@@ -198,7 +198,7 @@ export class Handover {
     while (this.reached[table] < END_OF_INDEXES) {
       await pace.step();
       const from = this.reached[table];
-      await devicesFirst.beforePage("reading", from, signal);
+      await devicesFirst.beforePage(from, signal);
       const range = this.#limits ? this.#limits.rangeFrom(from) : { from, to: END_OF_INDEXES };
       this.reached[table] = range ? await this.#take(table, range, before, this.#later, signal, false) : END_OF_INDEXES;
     }

@@ -61,6 +61,8 @@ export interface InheritanceOptions {
   readonly meshId: Uint8Array;
   /** The file that names the last term of office for which the handover of claims was completed. */
   readonly path: string;
+  /** Returns the mean duration of recent certificates, by which copies give way. */
+  readonly certificateMilliseconds: () => number;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -102,7 +104,7 @@ export class Inheritance {
   #isDisputed = false;
 
   constructor(options: InheritanceOptions) {
-    this.#options = { ...options, devicesFirst: new DevicesFirst(options.clock) };
+    this.#options = { ...options, devicesFirst: new DevicesFirst(options.clock, options.certificateMilliseconds) };
     this.#readers = new SerialReaders(options.issued);
   }
 
@@ -261,7 +263,7 @@ export class Inheritance {
     // Devices are waiting for named claims.
     if (table === "claims" && only !== undefined && only.length <= NAMED_AT_ONCE) return this.answerRange(body, reader);
     // Only the copy of a whole table gives way. A certificate, a CRL or an unfinished page waits for any smaller range.
-    if (to === END_OF_INDEXES && this.#pending) await this.#options.devicesFirst.beforePage("serving", from);
+    if (to === END_OF_INDEXES && this.#pending) await this.#options.devicesFirst.beforePage(from);
     // A request for many devices first yields to the event loop, since all members send these at once.
     if (to > from + 1) await ownTurn();
     return this.answerRange(body, reader);

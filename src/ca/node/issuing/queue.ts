@@ -71,13 +71,17 @@ export class IssuanceQueue {
     PATIENCE_MILLISECONDS,
   );
   readonly #putOff = new BoundedMap<number, true>(PUT_OFF);
-  /** Mean milliseconds of recent certificates. */
   #duration: number = DURATION.first;
 
   constructor(options: IssuanceQueueOptions) {
     this.#options = options;
     this.#now = options.now ?? (() => performance.now());
     this.#spread = new RetrySpread({ ...options, longestSeconds: RETRY_SECONDS.longest });
+  }
+
+  /** Mean milliseconds of recent certificates, without their wait in this queue. */
+  get duration(): number {
+    return this.#duration;
   }
 
   /** Returns the name under which the requests of a device take turns. */

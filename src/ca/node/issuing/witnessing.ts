@@ -82,7 +82,7 @@ async function copySigned(
   const absent = new Set<string>();
   const pace = new Pace("background");
   for (let from = 0; from < END_OF_INDEXES; await pace.step()) {
-    await devicesFirst.beforePage("reading", from, signal);
+    await devicesFirst.beforePage(from, signal);
     const { end, reports, missing } = await members.read(
       { table: "certificates", since, from, to: END_OF_INDEXES },
       own,

@@ -45,6 +45,7 @@ describe("a handover while devices ask", () => {
       waited += milliseconds;
       onWait();
     };
+    mesh.certificateMilliseconds = 2_000;
     Object.assign(mesh.clock, { sleep, steady: () => waited });
   });
   afterEach(removeScratchFolders);
@@ -68,13 +69,18 @@ describe("a handover while devices ask", () => {
     return copyTimes(() => (ask(5), onPage()));
   };
 
-  it("waits for a lull after a request, and not at all without one", async () => {
-    expect(await copyTimes((page) => page === 2 && ask(5))).to.deep.equal([0, 0, 200]);
+  it("waits by as much as certificates take longer than 250 ms", async () => {
+    const durations = [250, 600];
+    expect(await flooded(() => (mesh.certificateMilliseconds = durations.shift() ?? 0))).to.deep.equal([0, 0, 350]);
   });
 
-  it("copies a page every 300 ms under a flood, and tables of one page without waiting", async () => {
-    expect(await flooded()).to.deep.equal([0, 300, 600]);
-    expect(waited).to.equal(600);
+  it("stops waiting two seconds after the last request", async () => {
+    expect(await copyTimes((page) => (page === 1 ? ask(5) : (waited += 1_000)))).to.deep.equal([0, 1_000, 2_000]);
+  });
+
+  it("requests a page every second under a flood, and tables of one page without waiting", async () => {
+    expect(await flooded()).to.deep.equal([0, 1_000, 2_000]);
+    expect(waited).to.equal(2_000);
   });
 
   for (const [what, epochSeconds, seconds] of [
@@ -85,7 +91,7 @@ describe("a handover while devices ask", () => {
       mesh.parameters.epochSeconds = BigInt(epochSeconds);
       const steps = [seconds - 1, 1];
       const times = await flooded(() => mesh.time.set(mesh.time.now() + 1000 * (steps.shift() ?? 0)));
-      expect(times).to.deep.equal([0, 300, 300]);
+      expect(times).to.deep.equal([0, 1_000, 1_000]);
     });
   }
 
@@ -105,8 +111,8 @@ describe("a handover while devices ask", () => {
       return waited - before;
     };
     expect(await delayOf(7, END_OF_INDEXES))
-      .to.equal(100)
-      .and.be.below(GRACE_MILLISECONDS / 10);
+      .to.equal(1_000)
+      .and.be.at.most(GRACE_MILLISECONDS / 4);
     const others = [await delayOf(0, END_OF_INDEXES), await delayOf(7, 8), await delayOf(7, MEMBER_SERIALS)];
     expect(others).to.deep.equal([0, 0, 0]);
     expect(await delayOf(7, END_OF_INDEXES, [7, END_OF_INDEXES - 1])).to.equal(0);

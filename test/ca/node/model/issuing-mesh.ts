@@ -50,7 +50,7 @@ export class IssuingMesh extends RecordMesh {
   protected override furtherParts(number: number, { issued, replication, connect }: BasicParts): FurtherParts {
     const common = { ...this.world.issuing, issued, account: accountOf(number), clock: this.clock, log: silentLogger };
     const [path, timeOf] = [join(this.pathOf(number), "inherited"), async (block: number) => this.ledger.timeOf(block)];
-    const inheritance = new Inheritance({ ...common, connect, timeOf, meshId, path });
+    const inheritance = new Inheritance({ ...common, connect, timeOf, meshId, path, certificateMilliseconds: () => 0 });
     this.#inheritances.set(number, inheritance);
     const [stores, add] = [[] as RecordStore<unknown>[], replication.add.bind(replication)];
     this.stores.set(number, stores);

@@ -106,6 +106,7 @@ export class RecordMesh {
   readonly uncopied: NonNullable<ReturnType<typeof FLEETS.get>>[] = [];
   /** The generation of the next committee's keys. */
   generation = 1n;
+  certificateMilliseconds = 0;
   readonly parameters = {
     certificatePeriodSeconds: BigInt(PERIOD_SECONDS),
     phaseSeconds: BigInt(PHASE_SECONDS),
@@ -149,7 +150,14 @@ export class RecordMesh {
         close: () => undefined,
       }) as unknown as Peers;
     const timeOf = async (block: number) => this.#offices[block - 1]?.time as number;
-    const inheritance = new Inheritance({ ...common, ...RULES, connect, timeOf, path: join(folder, "inherited") });
+    const inheritance = new Inheritance({
+      ...common,
+      ...RULES,
+      connect,
+      timeOf,
+      path: join(folder, "inherited"),
+      certificateMilliseconds: () => this.certificateMilliseconds,
+    });
     closedLater({ close: async () => (inheritance.close(), issued.close()) });
     const route = recordRoute({ ...common, inheritance, separator: SEPARATOR, nowSeconds: () => seconds(this.clock) });
     const answer: Answering = async (path, body, reader) => {
