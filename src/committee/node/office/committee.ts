@@ -72,7 +72,7 @@ export function seatOf(accounts: ReadonlyMap<number, string>, account: string): 
 }
 
 /**
- * Identifies a committee term in files and between members. A committee that returns to office keeps its previous name.
+ * Identifies a committee term in files and between members. A committee that returns to office has a new epoch.
  */
 export function officeName({ generation, epoch, ceremony }: Office): string {
   return `${generation}/${epoch}/${ceremony}`;

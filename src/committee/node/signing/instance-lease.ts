@@ -29,7 +29,6 @@ import { failpoint } from "../../../base/runtime/failpoint.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { quorumOf } from "../../../base/statements/quorum.js";
 import { when } from "../../../base/statements/time.js";
 import { type Committee, officeName, seatOf } from "../office/committee.js";
 import { HaltWatch } from "./halt-watch.js";
@@ -37,7 +36,7 @@ import { type MemberChannel, type Peers, registeredPeers } from "../network/peer
 import { pollMembers } from "../network/polling.js";
 import { standingOf } from "../network/standing.js";
 import type { LeaseStore } from "./lease-store.js";
-import { QUERYING, stateAfter } from "./lease-state.js";
+import { QUERYING, firstSeen, stateAfter } from "./lease-state.js";
 import type { SigningStatus } from "../signing-status.js";
 import { anotherInstance, leaseAt } from "./running-instance.js";
 
@@ -169,11 +168,17 @@ export class InstanceLease {
     store.adopt(this.#claimedBy(time));
     this.#state = stateAfter(this.#state, "termBegan", {});
     signingStatus.isDisputed = false;
+    if (!holdsSeat) signingStatus.copyWarning = undefined;
+    if (this.#returnsToDispute(office)) {
+      store
+        .dispute(officeName(office), 0)
+        .catch((error: unknown) => log.error({ error }, "the dispute was not stored"));
+    }
     const own = seatOf(committee.accounts, account);
     // The term begins again when this member's share has been repaired.
     if (!holdsSeat && own !== undefined) return;
     const peers = registeredPeers(signingStatus.projection, committee.accounts, own, channel);
-    const { t, f } = quorumOf(committee.keys.verificationKeys.length);
+    const { t, f } = committee.quorum;
     const needed = t - 1;
     const members = new Map(peers.seats.map((seat) => [seat, committee.accounts.get(seat) as string]));
     const endpointOf = (member: string): string | undefined =>
@@ -197,6 +202,17 @@ export class InstanceLease {
     });
   }
 
+  /**
+   * Returns whether a committee is back in office after a failed probation, with a dispute in its earlier term or since.
+   * The handover to it may bring no records, so an old folder would still lack the serials that it signed in that term.
+   */
+  #returnsToDispute(office: Office): boolean {
+    const { projection } = this.#options.signingStatus;
+    const failed = projection.takeoverOf(office)?.before;
+    if (failed === undefined || failed.ceremony <= office.ceremony) return false;
+    return projection.offices().some((one) => one.ceremony >= office.ceremony && this.wasDisputed(one));
+  }
+
   close(): void {
     this.#term?.stop.abort(new Error("another committee took office, or the validator stops"));
     this.#term?.peers.close();
@@ -207,7 +223,7 @@ export class InstanceLease {
   #reasonNotToSign(): string | undefined {
     if (!this.#isAlone) return "it has not checked yet whether another process runs for this validator";
     const state = this.#state;
-    if (state.name === "disputed") return disputedUntil(this.#endOfDispute(state.since));
+    if (state.name === "disputed") return disputedUntil(this.#endOfDispute(firstSeen(state, this.#options.clock)));
     const { clock } = this.#options;
     const isLeased = state.name === "leased" && clock.now() <= state.until && steadySeconds(clock) <= state.steadyUntil;
     if (!this.#term?.isMember || isLeased) return undefined;
@@ -221,14 +237,15 @@ export class InstanceLease {
 
   /** Sends a query. A member then claims ever higher lease numbers until another committee takes office. */
   async #run(term: Term): Promise<void> {
-    const { clock, log } = this.#options;
+    const { clock, log, signingStatus } = this.#options;
     const { signal } = term.stop;
     while (!signal.aborted) {
       try {
         if (this.#state.name === "disputed") await this.#waitOut(term);
         else if (term.isMember) await this.#hold(term);
-        else if (await this.#isNewestWithoutSeat(term)) return;
-        else await clock.sleep(INTERVAL, signal);
+        // Every member has to answer, since those that are new know no lease of this validator.
+        else if ((await this.#queryWithoutSeat(term)) < term.peers.seats.length) await clock.sleep(INTERVAL, signal);
+        else if (!signingStatus.isDisputed) return;
       } catch (error) {
         signal.throwIfAborted();
         log.warn({ error }, "no instance lease was claimed; trying again");
@@ -240,18 +257,17 @@ export class InstanceLease {
   /**
    * Sends one query to each member. An old folder stays silent for the term in which it is detected, so it must be
    * detected before the term that returns its seat.
-   * @returns whether enough members have answered, and none of them knows of another process
+   * @returns the number of members that have answered
    */
-  async #isNewestWithoutSeat(term: Term): Promise<boolean> {
+  async #queryWithoutSeat(term: Term): Promise<number> {
     const { signingStatus, account } = this.#options;
     // Members refuse a validator that is unregistered, jailed or removed.
-    if (standingOf(signingStatus.projection, account) === undefined) return false;
+    if (standingOf(signingStatus.projection, account) === undefined) return 0;
     const query = this.#query();
-    const sent = await Promise.allSettled(
-      term.peers.seats.map((seat) => this.#send(term, query, seat, term.stop.signal)),
-    );
-    const answers = sent.filter(({ status }) => status === "fulfilled").length;
-    return answers >= term.needed && this.#state.name !== "disputed";
+    const sent = term.peers.seats.map((seat) => this.#send(term, query, seat, term.stop.signal));
+    const results = await Promise.allSettled(sent);
+    term.stop.signal.throwIfAborted();
+    return results.filter(({ status }) => status === "fulfilled").length;
   }
 
   async #hold(term: Term): Promise<void> {
@@ -363,7 +379,8 @@ export class InstanceLease {
    */
   #claimedBy(time: number): number {
     const state = this.#state;
-    return state.name === "disputed" && state.since / 1000 <= time ? Math.min(state.number, HIGHEST_ADOPTED) : 0;
+    const wasKnown = state.name === "disputed" && firstSeen(state, this.#options.clock) / 1000 <= time;
+    return wasKnown ? Math.min(state.number, HIGHEST_ADOPTED) : 0;
   }
 
   #hasCurrentKey({ tlsKey }: ShownLease): boolean {
@@ -401,7 +418,7 @@ export class InstanceLease {
     const { signingStatus, clock } = this.#options;
     const before = this.#state;
     const since = clock.now();
-    this.#state = stateAfter(before, "contested", { number, since });
+    this.#state = stateAfter(before, "contested", { number, since, steadySince: steadySeconds(clock) });
     if (this.#state === before) return false;
     signingStatus.isDisputed = true;
     signingStatus.copyWarning = disputedUntil(this.#endOfDispute(since));
@@ -425,11 +442,12 @@ export class InstanceLease {
   async #waitOut(term: Term): Promise<void> {
     const { clock, signingStatus, store, log } = this.#options;
     await clock.sleep(INTERVAL, term.stop.signal);
-    await this.#gather(term, this.#query());
+    if (term.isMember) await this.#gather(term, this.#query());
+    else if ((await this.#queryWithoutSeat(term)) < term.needed) return;
     const dispute = this.#state;
     if (dispute.name !== "disputed") return;
-    if ((signingStatus.finalised?.timestamp ?? 0) <= this.#endOfDispute(dispute.since)) return;
-    await store.endDispute(term.office);
+    if ((signingStatus.finalised?.timestamp ?? 0) <= this.#endOfDispute(firstSeen(dispute, clock))) return;
+    await store.endDisputes();
     this.#state = stateAfter(this.#state, "settled", {});
     signingStatus.isDisputed = false;
     signingStatus.copyWarning = undefined;

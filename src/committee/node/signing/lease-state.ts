@@ -1,4 +1,5 @@
 /** States of a validator's instance lease, and all transitions between them (docs/protocol/http.md, section 2). */
+import { type Clock, steadySeconds } from "../../../base/runtime/clock.js";
 
 /**
  * The end of a lease by two clocks, of which the first to reach it counts. The wall clock can be set back, and the
@@ -11,13 +12,25 @@ interface LeaseEnd {
   readonly steadyUntil: number;
 }
 
+/** A rival's highest known claim, and when this process first saw it, by the clocks of `LeaseEnd`. */
+interface RivalClaim {
+  readonly number: number;
+  readonly since: number;
+  readonly steadySince: number;
+}
+
+/** Returns when a claim was first seen, in milliseconds since 1970, also if the wall clock was behind and has been set since. */
+export function firstSeen({ since, steadySince }: RivalClaim, clock: Clock): number {
+  return Math.max(since, clock.now() - Math.round(1000 * (steadySeconds(clock) - steadySince)));
+}
+
 export type LeaseState =
   /** This process has no lease, and asks the other members whether another process has signed. */
   | { readonly name: "querying" }
   /** Enough members accepted this process's claim. It may sign until the lease ends. */
   | ({ readonly name: "leased" } & LeaseEnd)
-  /** This process must not sign. `number` is a rival's highest known claim, which was first seen at `since`. */
-  | { readonly name: "disputed"; readonly number: number; readonly since: number };
+  /** This process must not sign. */
+  | ({ readonly name: "disputed" } & RivalClaim);
 
 interface Events {
   /** Another committee took office. */
@@ -25,7 +38,7 @@ interface Events {
   /** Enough members accepted a claim of this process. */
   readonly accepted: LeaseEnd;
   /** A member, or this process's folder, shows a claim of another process. */
-  readonly contested: { readonly number: number; readonly since: number };
+  readonly contested: RivalClaim;
   /** Everything that the other process may have signed has expired. */
   readonly settled: object;
 }
@@ -37,7 +50,7 @@ export const QUERYING: LeaseState = { name: "querying" };
 const stay = (state: LeaseState): LeaseState => state;
 const query = (): LeaseState => QUERYING;
 const lease = (_: LeaseState, end: LeaseEnd): LeaseState => ({ name: "leased", ...end });
-const dispute = (_: LeaseState, rival: Events["contested"]): LeaseState => ({ name: "disputed", ...rival });
+const dispute = (_: LeaseState, rival: RivalClaim): LeaseState => ({ name: "disputed", ...rival });
 
 const TRANSITIONS: { readonly [State in LeaseState as State["name"]]: Transitions<State> } = {
   querying: { termBegan: stay, accepted: lease, contested: dispute, settled: stay },

@@ -163,9 +163,9 @@ export class LeaseStore {
     await this.#write();
   }
 
-  /** Ends a dispute: everything that the other process signed has expired. */
-  async endDispute(office: string): Promise<void> {
-    this.#disputed = this.#disputed.filter((one) => one !== office);
+  /** Ends the disputes of all terms: everything that the other process signed has expired. */
+  async endDisputes(): Promise<void> {
+    this.#disputed = [];
     await this.#write();
   }
 

@@ -1,6 +1,7 @@
 /** Instance leases: members' records of each other's processes, and false data that they must not accept. */
 import { copyFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { mock } from "node:test";
 
 import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
@@ -61,7 +62,9 @@ describe("instance leases", () => {
     generation: 1,
     epoch: 2,
     accounts: seats,
-    keys: { verificationKeys: ACCOUNTS },
+    quorum: { n: 4, t: 3, f: 1 },
+    // As in a committee whose ceremony did not deal its keys.
+    keys: { verificationKeys: [] },
   } as unknown as Committee;
   const identityOf = (account: string): TlsIdentity => identities.get(account) as TlsIdentity;
   let block = 0;
@@ -218,6 +221,7 @@ describe("instance leases", () => {
     for (const instanceLease of open.splice(0)) instanceLease.close();
     for (const server of servers.splice(0)) await server.close(0);
     lies.clear();
+    mock.restoreAll();
     seats.set(1, OWN);
     lagSeconds = 0;
   });
@@ -240,6 +244,13 @@ describe("instance leases", () => {
       [lagSeconds, restored.signingStatus.office] = [0, OFFICE];
       await pass(15);
       restored.instanceLease.begin(NEXT_OFFICE, committee, true, tookOffice);
+      await disputed(restored);
+    });
+
+    it("silence it in that term although its clock was behind too", async () => {
+      const began = clock.now() / 1000 + 300;
+      clock.set(clock.now() + 600_000);
+      restored.instanceLease.begin(NEXT_OFFICE, committee, true, began);
       await disputed(restored);
     });
 
@@ -284,7 +295,30 @@ describe("instance leases", () => {
       ]);
     });
 
-    it("are queried again if too few members answer", async () => {
+    it("keep its old folder silent for a period if its committee returns after a failed probation", async () => {
+      const restored = await withoutSeat(await scratchFolder());
+      await disputed(restored);
+      const returned = { ...OFFICE, epoch: 4n };
+      mock.method(projection, "takeoverOf", () => ({ before: NEXT_OFFICE }));
+      mock.method(projection, "offices", () => [OFFICE, NEXT_OFFICE, returned]);
+      seats.set(1, OWN);
+      restored.instanceLease.begin(returned, committee, true, clock.now() / 1000);
+      await pass(PERIOD_SECONDS + 170);
+      expect(restored.signingStatus.isDisputed).to.equal(true);
+      await confirmed(restored);
+      restored.instanceLease.begin(returned, committee, true);
+      expect(restored.signingStatus.isDisputed, "the dispute is over for good").to.equal(false);
+    });
+
+    it("leave no warning in a further term without a seat", async () => {
+      const { instanceLease, signingStatus } = await withoutSeat(await scratchFolder());
+      await until("it warns", () => signingStatus.copyWarning !== undefined);
+      instanceLease.begin(THIRD_OFFICE, committee, false, clock.now() / 1000);
+      await pass(15);
+      expect(signingStatus.copyWarning).to.equal(undefined);
+    });
+
+    it("are queried again until the member that knows them answers", async () => {
       lies.set(SECOND, () => encodeLeaseAnswer(null)).set(THIRD, () => new Uint8Array());
       const restored = await withoutSeat(await scratchFolder());
       await pass(15);
