@@ -123,6 +123,7 @@ function shakeHands(
  * certificate or address.
  */
 const RECENT_MILLISECONDS = 300_000;
+const CBOR = "application/cbor";
 
 export class Connection {
   readonly channelBinding: Uint8Array;
@@ -223,11 +224,10 @@ export class Connection {
         port: this.#endpoint.port,
         method,
         path,
-        headers: {
-          accept: "application/cbor",
-          ...(body === undefined ? {} : { "content-type": "application/cbor", "content-length": body.length }),
-        },
+        headers: body === undefined ? {} : { accept: CBOR, "content-type": CBOR, "content-length": body.length },
       });
+      // HTTP/1.1 keeps a connection by default (RFC 9112, section 9.3), and a verifier sends 900 requests a day.
+      outgoing.removeHeader("connection");
       outgoing.on("error", fail);
       // Without this listener, Node closes the socket and emits neither a response nor an error.
       outgoing.once("upgrade", () => {
