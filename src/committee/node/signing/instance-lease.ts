@@ -237,15 +237,20 @@ export class InstanceLease {
 
   /** Sends a query. A member then claims ever higher lease numbers until another committee takes office. */
   async #run(term: Term): Promise<void> {
-    const { clock, log, signingStatus } = this.#options;
+    const { clock, log } = this.#options;
     const { signal } = term.stop;
+    // Without a seat, every member has to answer, since those that are new know no lease of this validator.
+    let open = term.peers.seats;
     while (!signal.aborted) {
       try {
         if (this.#state.name === "disputed") await this.#waitOut(term);
         else if (term.isMember) await this.#hold(term);
-        // Every member has to answer, since those that are new know no lease of this validator.
-        else if ((await this.#queryWithoutSeat(term)) < term.peers.seats.length) await clock.sleep(INTERVAL, signal);
-        else if (!signingStatus.isDisputed) return;
+        else if (open.length === 0) return;
+        else {
+          const answered = await this.#queryWithoutSeat(term, open);
+          open = open.filter((seat) => !answered.includes(seat));
+          await clock.sleep(INTERVAL, signal);
+        }
       } catch (error) {
         signal.throwIfAborted();
         log.warn({ error }, "no instance lease was claimed; trying again");
@@ -255,19 +260,19 @@ export class InstanceLease {
   }
 
   /**
-   * Sends one query to each member. An old folder stays silent for the term in which it is detected, so it must be
+   * Sends one query to each of `seats`. An old folder stays silent for the term in which it is detected, so it must be
    * detected before the term that returns its seat.
-   * @returns the number of members that have answered
+   * @returns the seats that have answered
    */
-  async #queryWithoutSeat(term: Term): Promise<number> {
+  async #queryWithoutSeat(term: Term, seats = term.peers.seats): Promise<number[]> {
     const { signingStatus, account } = this.#options;
     // Members refuse a validator that is unregistered, jailed or removed.
-    if (standingOf(signingStatus.projection, account) === undefined) return 0;
+    if (standingOf(signingStatus.projection, account) === undefined) return [];
     const query = this.#query();
-    const sent = term.peers.seats.map((seat) => this.#send(term, query, seat, term.stop.signal));
+    const sent = seats.map((seat) => this.#send(term, query, seat, term.stop.signal));
     const results = await Promise.allSettled(sent);
     term.stop.signal.throwIfAborted();
-    return results.filter(({ status }) => status === "fulfilled").length;
+    return seats.filter((_, i) => results[i]?.status === "fulfilled");
   }
 
   async #hold(term: Term): Promise<void> {
@@ -378,8 +383,10 @@ export class InstanceLease {
    * show an earlier term than the one in which the rival signed.
    */
   #claimedBy(time: number): number {
-    const state = this.#state;
-    const wasKnown = state.name === "disputed" && firstSeen(state, this.#options.clock) / 1000 <= time;
+    const [state, { clock }] = [this.#state, this.#options];
+    // A clock that is behind the ledger has dated the claim too early.
+    if (time > clock.now() / 1000 + CLOCK_SKEW_SECONDS) return 0;
+    const wasKnown = state.name === "disputed" && firstSeen(state, clock) / 1000 <= time;
     return wasKnown ? Math.min(state.number, HIGHEST_ADOPTED) : 0;
   }
 
@@ -443,7 +450,7 @@ export class InstanceLease {
     const { clock, signingStatus, store, log } = this.#options;
     await clock.sleep(INTERVAL, term.stop.signal);
     if (term.isMember) await this.#gather(term, this.#query());
-    else if ((await this.#queryWithoutSeat(term)) < term.needed) return;
+    else if ((await this.#queryWithoutSeat(term)).length < term.needed) return;
     const dispute = this.#state;
     if (dispute.name !== "disputed") return;
     if ((signingStatus.finalised?.timestamp ?? 0) <= this.#endOfDispute(firstSeen(dispute, clock))) return;
