@@ -173,7 +173,7 @@ async function openCore(
     account,
     meshId: mesh.meshId,
     path: folder.file("inherited"),
-    certificateMilliseconds: () => queue.duration,
+    certificateMilliseconds: () => queue.recentDuration,
     clock,
     log,
   });

@@ -2,14 +2,12 @@
  * Makes the copying of records wait while it slows certificates down (docs/protocol/committee.md, section 2.5). Each
  * wait is bounded, and all waiting ends early in a term, so that no load can keep a copy from ending in time.
  */
-import { type Clock, pause, seconds, steadySeconds } from "../../../base/runtime/clock.js";
+import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 
 /** A page waits by as much as recent certificates took longer than this. */
 const TOLERATED_MILLISECONDS = 250;
 /** Longest wait. It is far below `GRACE_MILLISECONDS`, after which a reader counts a member as absent. */
 const LONGEST_MILLISECONDS = 1_000;
-/** Nothing waits if no device has asked for this long. */
-const LULL_MILLISECONDS = 2_000;
 /** The part of an epoch, or of a certificate period if that is shorter, in which copies wait. */
 const YIELDING_PART = 1 / 4;
 
@@ -26,8 +24,6 @@ export class DevicesFirst {
   readonly #certificateMilliseconds: () => number;
   /** Seconds since 1970 from which nothing waits. */
   #end = 0;
-  /** Steady milliseconds of the last request. */
-  #asked = -Infinity;
 
   /** @param certificateMilliseconds returns the mean duration of the certificates that this member has recently collected */
   constructor(clock: Clock, certificateMilliseconds: () => number) {
@@ -40,21 +36,13 @@ export class DevicesFirst {
     this.#end = term ? term.time + YIELDING_PART * Math.min(term.periodSeconds, term.epochSeconds || Infinity) : 0;
   }
 
-  noteRequest(): void {
-    this.#asked = this.#now();
-  }
-
   /**
    * Await this before requesting or serving a page. The first page of a table never waits, so small meshes are not delayed.
    * @param from the page's first device
    */
   async beforePage(from: number, signal?: AbortSignal): Promise<void> {
-    if (from === 0 || seconds(this.#clock) >= this.#end || this.#now() - this.#asked >= LULL_MILLISECONDS) return;
+    if (from === 0 || seconds(this.#clock) >= this.#end) return;
     const wait = Math.min(LONGEST_MILLISECONDS, this.#certificateMilliseconds() - TOLERATED_MILLISECONDS);
     if (wait > 0) await pause(wait, signal, this.#clock);
-  }
-
-  #now(): number {
-    return Math.round(1000 * steadySeconds(this.#clock));
   }
 }

@@ -177,12 +177,10 @@ export class Inheritance {
   }
 
   /**
-   * Resolves once this validator knows the serials that earlier committees signed for a device in a period. Every
-   * request for a certificate passes here, so copies give way to it.
+   * Resolves once this validator knows the serials that earlier committees signed for a device in a period.
    * @throws SwarmkeepError `counters-pending` if they do not answer in time
    */
   async learn({ index, period }: Omit<DeviceSerial, "k">): Promise<void> {
-    this.#options.devicesFirst.noteRequest();
     if (this.#mayBeLost({ index, period })) throw stillRebuilding();
     const pending = this.#pending;
     if (pending === undefined) return;

@@ -30,6 +30,8 @@ const WAITING = { milliseconds: 4_000, least: 24, most: 120 } as const;
  * weight.
  */
 const DURATION = { first: 100, longest: 2_000, weight: 1 / 16 } as const;
+/** The average describes the present load for this long after its last sample. */
+const RECENT_MILLISECONDS = 10_000;
 /**
  * Retry-After values are spaced so that refused clients would return this many times as fast as the queue serves them.
  * The factor exceeds 1 because many clients add a delay of their own.
@@ -72,6 +74,7 @@ export class IssuanceQueue {
   );
   readonly #putOff = new BoundedMap<number, true>(PUT_OFF);
   #duration: number = DURATION.first;
+  #lastServed = -Infinity;
 
   constructor(options: IssuanceQueueOptions) {
     this.#options = options;
@@ -79,9 +82,9 @@ export class IssuanceQueue {
     this.#spread = new RetrySpread({ ...options, longestSeconds: RETRY_SECONDS.longest });
   }
 
-  /** Mean milliseconds of recent certificates, without their wait in this queue. */
-  get duration(): number {
-    return this.#duration;
+  /** Mean milliseconds of recent certificates, without their wait in this queue; 0 if there were none. */
+  get recentDuration(): number {
+    return this.#now() - this.#lastServed < RECENT_MILLISECONDS ? this.#duration : 0;
   }
 
   /** Returns the name under which the requests of a device take turns. */
@@ -99,6 +102,7 @@ export class IssuanceQueue {
       const begun = this.#now();
       const result = await work();
       this.#duration += DURATION.weight * (Math.min(DURATION.longest, this.#now() - begun) - this.#duration);
+      this.#lastServed = this.#now();
       return result;
     };
     return this.#queue.run(isRepeat ? REPEATS : this.laneOf(index), timed, stays).catch((error: unknown) => {

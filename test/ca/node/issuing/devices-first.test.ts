@@ -34,24 +34,21 @@ const CLAIMS = Array.from({ length: 5_500 }, (_, index) =>
 const silent = (): Promise<never> => new Promise(() => undefined);
 
 describe("a handover while devices ask", () => {
-  let mesh: RecordMesh, waited: number, onWait: () => void;
-  /** A request of a later period, for which no claims are fetched. */
-  const ask = (number: number): void => void mesh.at(number).inheritance.learn({ index: 1, period: PERIOD + 1 });
+  let mesh: RecordMesh, waited: number;
 
   beforeEach(async () => {
-    [mesh, waited, onWait] = [await RecordMesh.found(5), 0, () => undefined];
+    [mesh, waited] = [await RecordMesh.found(5), 0];
     const sleep = async (milliseconds: number, signal?: AbortSignal): Promise<void> => {
       if (milliseconds > 1_000) return mesh.time.sleep(milliseconds, signal);
       waited += milliseconds;
-      onWait();
     };
     mesh.certificateMilliseconds = 2_000;
-    Object.assign(mesh.clock, { sleep, steady: () => waited });
+    Object.assign(mesh.clock, { sleep });
   });
   afterEach(removeScratchFolders);
 
   /** Has member 5 copy all claims, and returns the milliseconds that it had waited when it requested each page. */
-  async function copyTimes(onPage: (page: number) => void): Promise<number[]> {
+  async function copyTimes(onPage: (page: number) => void = () => undefined): Promise<number[]> {
     for (const number of [1, 2]) await mesh.at(number).issued.inherit(CLAIMS);
     const [{ answer }, times] = [mesh.at(1), [] as number[]];
     mesh.at(1).answer = (path, body, reader) => {
@@ -64,22 +61,14 @@ describe("a handover while devices ask", () => {
     expect(mesh.at(5).issued.after("", 10_000, 0)).to.deep.equal(CLAIMS);
     return times;
   }
-  const flooded = (onPage = (): void => undefined): Promise<number[]> => {
-    onWait = () => ask(5);
-    return copyTimes(() => (ask(5), onPage()));
-  };
 
   it("waits by as much as certificates take longer than 250 ms", async () => {
     const durations = [250, 600];
-    expect(await flooded(() => (mesh.certificateMilliseconds = durations.shift() ?? 0))).to.deep.equal([0, 0, 350]);
-  });
-
-  it("stops waiting two seconds after the last request", async () => {
-    expect(await copyTimes((page) => (page === 1 ? ask(5) : (waited += 1_000)))).to.deep.equal([0, 1_000, 2_000]);
+    expect(await copyTimes(() => (mesh.certificateMilliseconds = durations.shift() ?? 0))).to.deep.equal([0, 0, 350]);
   });
 
   it("requests a page every second under a flood, and tables of one page without waiting", async () => {
-    expect(await flooded()).to.deep.equal([0, 1_000, 2_000]);
+    expect(await copyTimes()).to.deep.equal([0, 1_000, 2_000]);
     expect(waited).to.equal(2_000);
   });
 
@@ -90,23 +79,21 @@ describe("a handover while devices ask", () => {
     it(`stops waiting after a quarter of the ${what}`, async () => {
       mesh.parameters.epochSeconds = BigInt(epochSeconds);
       const steps = [seconds - 1, 1];
-      const times = await flooded(() => mesh.time.set(mesh.time.now() + 1000 * (steps.shift() ?? 0)));
+      const times = await copyTimes(() => mesh.time.set(mesh.time.now() + 1000 * (steps.shift() ?? 0)));
       expect(times).to.deep.equal([0, 1_000, 1_000]);
     });
   }
 
   it("does not wait after a change of the group keys", async () => {
     mesh.generation = 2n;
-    expect(await flooded()).to.deep.equal([0, 0, 0]);
+    expect(await copyTimes()).to.deep.equal([0, 0, 0]);
   });
 
   it("delays only the further pages of a whole table that a flooded member serves, by far less than the grace", async () => {
     for (const number of [2, 3, 4]) mesh.at(number).answer = silent;
     await mesh.rotate([5, 1, 2, 3], [2, 3, 5]);
-    onWait = () => ask(1);
     const delayOf = async (from: number, to: number, only?: number[]): Promise<number> => {
       const [before, request] = [waited, { ceremony: 2, table: "claims", since: 0, from, to, only } as const];
-      ask(1);
       await mesh.at(1).inheritance.serveRange(encodeHandoverRequest(request), mesh.at(5).account);
       return waited - before;
     };

@@ -57,6 +57,16 @@ describe("the queue of certificates", () => {
     expect([queue.wasPutOff(0), queue.wasPutOff(500), queue.wasPutOff(500)]).to.deep.equal([false, true, false]);
   });
 
+  it("reports the mean duration of certificates until ten seconds after the last one", async () => {
+    const seen = [queue.recentDuration];
+    void ask({ index: 1 }, 900);
+    for (const seconds of [1, 9, 1]) {
+      await pass(seconds);
+      seen.push(queue.recentDuration);
+    }
+    expect(seen).to.deep.equal([0, 150, 150, 0]);
+  });
+
   for (const milliseconds of [100, 800]) {
     it(`serves a crowd that follows Retry-After at more than 0.9 of the peak: ${milliseconds} ms each`, async () => {
       const count = 1_000;
