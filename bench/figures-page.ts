@@ -2,8 +2,7 @@
 import { writeFileSync } from "node:fs";
 
 import { type GasRow, type OffchainRow, goalText, meetsGoal } from "./figure.js";
-import { UNMEASURED, reasonForMiss } from "./misses.js";
-import { OFFCHAIN } from "./offchain.js";
+import { reasonForMiss } from "./misses.js";
 import { GAS_FILE, OFFCHAIN_FILE, readRows } from "./results.js";
 
 export const FIGURES = new URL("../docs/design/figures.md", import.meta.url);
@@ -78,12 +77,9 @@ export function figuresPage(gas: readonly GasRow[], offchain: readonly OffchainR
     return `## ${title}\n\n${table(["figure", "value", "goal", "best published elsewhere", "version", "commit"], cells)}`;
   });
   const summary = `${missed.length} of the ${withGoal.length} rows with a goal miss it. The tables below mark each with its reason.`;
-  const unmeasured = OFFCHAIN.filter(({ operation }) => UNMEASURED.includes(operation)).map(
-    (figure) => `\`${figure.operation}\`${figure.goal === undefined ? "" : ` (goal: ${goalText(figure)})`}`,
-  );
   return [
     `# Figures\n\n${table(["", "value", "goal", "row"], headlines)}`,
-    `${summary}${unmeasured.length === 0 ? "" : ` **Not measured yet:** ${unmeasured.join(", ")}.`}\n`,
+    `${summary}\n`,
     `${METHOD}\n`,
     ...parts,
   ].join("\n");

@@ -1,16 +1,13 @@
 /** The reason for each missed goal. A test fails for a miss without one, and for a reason that no miss needs. */
 
-/** Figures whose benchmark has never run to its end at full scale. The page of figures names them, with their goals. */
-export const UNMEASURED: readonly string[] = ["handoverOverSteady", "handoverSecondsAt1M"];
-
 export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] = [
   [
-    /^agentVerifierMegabytesPerMonth$/,
-    "a wait is priced like a poll, and polling agents sometimes change to a faster member, with a new handshake. The figure so varies around its goal: another run gave 28.3",
+    /^handoverOverSteady$/,
+    "four validators, the chain and the clients share two cores. The validators need 0.9 of them before the handover and 1.5 during it, so bursts of other work delay devices beyond 5 s although the copy slows down",
   ],
   [
     /^fleetCoresAt1M$/,
-    "a client has to hear from f + 1 members in six hours, which takes eight TLS handshakes a day. On the Xeon of this row, those take about 0.16 cores, renewals 0.2, and verifying devices 0.1",
+    "a client has to hear from f + 1 members in six hours, which takes eight TLS handshakes a day. On the Xeon of this row, those and the renewals each take about 0.2 cores, and verifying devices up to 0.1",
   ],
   [
     /^enrolOverHandshake$/,

@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { COSTS, costsDocument } from "../../bench/costs.js";
 import { type GasRow, type OffchainRow, meetsGoal } from "../../bench/figure.js";
 import { GAS } from "../../bench/gas.js";
-import { MISSES, UNMEASURED, reasonForMiss } from "../../bench/misses.js";
+import { MISSES, reasonForMiss } from "../../bench/misses.js";
 import { OFFCHAIN } from "../../bench/offchain.js";
 import { FIGURES, figuresPage } from "../../bench/figures-page.js";
 import { GAS_FILE, OFFCHAIN_FILE, readRows } from "../../bench/results.js";
@@ -18,7 +18,7 @@ describe("committed results", () => {
   it("cover every figure, with its goal, the goal's direction, and the version and commit of the measurement", () => {
     for (const [figures, rows] of [
       [GAS, gas],
-      [OFFCHAIN.filter(({ operation }) => !UNMEASURED.includes(operation)), offchain],
+      [OFFCHAIN, offchain],
     ] as const) {
       expect(rows.map(({ operation, goal, atLeast }) => ({ operation, goal, atLeast }))).to.deep.equal(
         figures.map(({ operation, goal, atLeast = false }) => ({ operation, goal: goal ?? null, atLeast })),
@@ -43,8 +43,6 @@ describe("committed results", () => {
     const lines = figuresPage(gas, offchain).split("\n");
     const marked = lines.flatMap((line) => /^\| `(\w+)` .* \*\*missed\*\*: \w/.exec(line)?.[1] ?? []);
     expect(marked).to.have.members(missed);
-    for (const operation of UNMEASURED)
-      expect(lines.find((line) => line.includes("Not measured"))).to.include(operation);
     expect(lines.filter((line) => line.startsWith("| `"))).to.have.length(gas.length + offchain.length);
   });
 
