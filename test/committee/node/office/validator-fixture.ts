@@ -89,7 +89,10 @@ export class TestValidator {
     const [identity, log, bls] = [keys.tls, silentLogger, blstBls];
     const file = (name: string): string => join(this.#folder, name);
     const folder = { file, folder: (name: string) => mkdir(file(name), { recursive: true }).then(() => file(name)) };
-    const host = { folder, identity, projection, clock: systemClock, log, atEnd };
+    // Fixtures advance the chain's time, and a daemon signs only if its clock agrees with that time.
+    const ahead = 1000 * (await this.#source.finalised()).timestamp - Date.now();
+    const clock = { ...systemClock, now: () => Date.now() + ahead };
+    const host = { folder, identity, projection, clock, log, atEnd };
     const member = {
       context,
       signingStatus,
