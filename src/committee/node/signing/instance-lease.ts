@@ -384,6 +384,8 @@ export class InstanceLease {
    */
   #claimedBy(time: number): number {
     const [state, { clock }] = [this.#state, this.#options];
+    // A clock that is behind the ledger has dated the claim too early.
+    if (time > clock.now() / 1000 + CLOCK_SKEW_SECONDS) return 0;
     const wasKnown = state.name === "disputed" && firstSeen(state, clock) / 1000 <= time;
     return wasKnown ? Math.min(state.number, HIGHEST_ADOPTED) : 0;
   }

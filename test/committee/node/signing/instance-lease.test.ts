@@ -249,6 +249,8 @@ describe("instance leases", () => {
 
     it("silence it in that term although its clock was behind too", async () => {
       const began = clock.now() / 1000 + 300;
+      lagSeconds = -200;
+      await pass(15);
       clock.set(clock.now() + 600_000);
       restored.instanceLease.begin(NEXT_OFFICE, committee, true, began);
       await disputed(restored);
