@@ -4,7 +4,7 @@
  */
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 
-/** A page waits by as much as recent certificates took longer than this. */
+/** The wait before a page is the mean duration of recent certificates minus this time. */
 const TOLERATED_MILLISECONDS = 250;
 /** Longest wait. It is far below `GRACE_MILLISECONDS`, after which a reader counts a member as absent. */
 const LONGEST_MILLISECONDS = 1_000;
