@@ -4,6 +4,7 @@
  */
 import { decodeRlp, encodeRlp, type RlpStructuredData } from "ethers";
 
+import { flatten } from "../base/collections/flatten.js";
 import { treeKeccak } from "../base/crypto/keccak.js";
 import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
 import { LedgerError } from "./errors.js";
@@ -83,6 +84,7 @@ export function verifyTrieProof(
   const walk: ProofWalk = { nodes, used: root === EMPTY_TRIE_ROOT && nodes.join() === "0x80" ? 1 : 0 };
   const nodeOf = (hash: string): TrieNode => {
     const node = nextNode(hash, walk);
+    node.forEach(flatten);
     known?.set(hash, node);
     return node;
   };

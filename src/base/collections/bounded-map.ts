@@ -1,3 +1,5 @@
+import { flatten } from "./flatten.js";
+
 /** A map with a limited number of entries, for caches and for tables that remote clients can fill. */
 export class BoundedMap<Key, Value> extends Map<Key, Value> {
   readonly #capacity: number;
@@ -12,6 +14,7 @@ export class BoundedMap<Key, Value> extends Map<Key, Value> {
 
   /** Stores the entry as the newest one, and drops the oldest if there is no room. `get` does not change the order. */
   override set(key: Key, value: Value): this {
+    flatten(key);
     this.delete(key);
     super.set(key, value);
     if (this.size > this.#capacity) {

@@ -36,7 +36,7 @@ export function limitHeapGrowth(
 ): () => void {
   let last: number | undefined;
   const adapt = (): void => {
-    const percent = resident() > LARGE ? 15 : 50;
+    const percent = resident() > LARGE ? 30 : 50;
     if (percent !== last) set(`--heap-growing-percent=${(last = percent)}`);
   };
   adapt();

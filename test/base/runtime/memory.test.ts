@@ -1,5 +1,7 @@
+import { bytesToHex, randomBytes } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
+import { BoundedMap } from "../../../src/base/collections/bounded-map.js";
 import { systemClock } from "../../../src/base/runtime/clock.js";
 import {
   type Load,
@@ -27,7 +29,15 @@ describe("memory", () => {
       (flag) => void flags.push(flag),
     );
     for (megabytes of [200, 230, 280, 190]) adapt();
-    expect(flags).to.deep.equal([50, 15, 50].map((percent) => `--heap-growing-percent=${percent}`));
+    expect(flags).to.deep.equal([50, 30, 50].map((percent) => `--heap-growing-percent=${percent}`));
+  });
+
+  it("of a cache's hexadecimal keys is little more than their length", () => {
+    const used = (): number => (collectGarbage(), process.memoryUsage().heapUsed);
+    const [cache, before] = [new BoundedMap<string, true>(4_000), used()];
+    while (cache.size < 4_000) cache.set(bytesToHex(randomBytes(500)), true);
+    // In pieces, a key of 1,000 digits takes 16,000 bytes.
+    expect((used() - before) / cache.size).to.be.below(3_000);
   });
 
   it("is not spent on undici by the program's import of node:http", async () => {
