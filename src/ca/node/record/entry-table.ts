@@ -59,7 +59,7 @@ export class EntryTable {
   page({ from, to }: DeviceRange, filter = ANY, bytes = PAGE_BYTES): Slice {
     const length = ENTRY_BYTES[this.#table];
     const limit = Math.ceil(bytes / length);
-    let far = filter === ANY ? to : this.#deviceAfter({ from, to }, 2 * limit);
+    let far = filter === ANY || to === from + 1 ? to : this.#deviceAfter({ from, to }, 2 * limit);
     let entries = this.#select(from, far, filter, `LIMIT ${limit}`);
     // A handover waits before each page and wants about a seventh of the rows, so such pages have to be filled.
     if (far < to && 2 * entries.length < limit) {

@@ -32,6 +32,8 @@ const placesOf = (answers: readonly Answer[]): Places[] => answers.map(({ places
 
 export class PreviousSerials implements ReadAhead {
   gaps: readonly Gap[] = [];
+  /** The number of kept serials that at most f members have reported, and may have invented. */
+  doubtful = 0;
   readonly #clock: Clock;
   readonly #serialOf: SerialOf;
   readonly #passes = new KeyedQueues();
@@ -46,6 +48,11 @@ export class PreviousSerials implements ReadAhead {
 
   hasRead({ listedIn }: HeadDevice): boolean {
     return listedIn <= this.#block;
+  }
+
+  /** Returns whether all devices that are listed at this head have been read. */
+  covers({ blockNumber }: ListedDevices["head"]): boolean {
+    return blockNumber <= this.#block;
   }
 
   positionsOf({ index, periods, quota }: HeadDevice): number[] {
@@ -63,10 +70,12 @@ export class PreviousSerials implements ReadAhead {
 
   async #pass(listed: ListedDevices, records: PreviousRecords): Promise<void> {
     const { quorum, signal } = records;
-    if (signal.aborted || listed.head.blockNumber <= this.#block) return;
+    if (signal.aborted || this.covers(listed.head)) return;
     const answers = await this.#askAll(listed, records);
     if (answers.length < quorum.t) return;
-    await this.#keep(listed, undenied(placesOf(answers), quorum));
+    const places = undenied(placesOf(answers), quorum);
+    this.doubtful += places.length - reportedBy(quorum.f + 1, placesOf(answers)).length;
+    await this.#keep(listed, places);
     // Adopt a gap that more than f members have.
     this.gaps = unionOf(
       this.gaps,
@@ -117,9 +126,11 @@ export class PreviousSerials implements ReadAhead {
   ): Promise<Answer | undefined> {
     const room = new CrlRoom();
     let [entries, end, gaps] = [new Map<number, readonly Entry[]>(), 0, [] as readonly Gap[]];
+    /** The number of devices that the last ordinary page covered. */
+    let span = Infinity;
     for await (const devices of this.#unread(listed)) {
-      // Where listed devices are dense, one page of all devices covers many groups. If it does not, the rest is named.
-      let isSparse = false;
+      // Where listed devices are dense, one page of all devices covers many groups. Elsewhere they are named.
+      let isSparse = (devices.at(-1)?.index ?? 0) - (devices[0]?.index ?? 0) >= Math.max(span, MAXIMUM_NAMED);
       for (const [i, device] of devices.entries()) {
         signal.throwIfAborted();
         const { index, registrar } = device;
@@ -128,6 +139,9 @@ export class PreviousSerials implements ReadAhead {
           const to = only === undefined ? MEMBER_SERIALS : (only.at(-1) as number) + 1;
           const page = await source.read({ from: index, to, only }, signal);
           if (page.begins === null || page.known === null || !terms.includes(page.known)) return undefined;
+          if (only === undefined) span = page.end - index;
+          // An ordinary page reaches further among devices without certificates.
+          else if (page.entries.length < only.length) span = Infinity;
           entries = new Map(byDevice(page.entries).map((own) => [deviceOf(own[0] as Entry), own]));
           const own = gapsOf({ begins: page.begins, gaps: page.coverage?.gaps ?? [] });
           [end, gaps, isSparse] = [page.end, limited(unionOf(gaps, own)), true];

@@ -41,6 +41,8 @@ const REPORT_LIMITS = { maximumAnswerBytes: MAXIMUM_REPORT_LENGTH, timeoutMillis
 const BEHIND = { delay: 200, longest: 10_000 } as const;
 /** The part of a head's lifetime for which a long list waits for the handover of records. */
 const HANDOVER_WAIT = 1 / 4;
+/** The longest time for which a member hopes for a quick handover, before it reads the listed devices' records ahead. */
+const QUICK_HANDOVER_SECONDS = 30;
 
 export interface SerialAgreementOptions extends Pick<FrostSigning, "committee" | "signer" | "peers" | "clock"> {
   readonly context: Pick<MemberRecord, "meshId">;
@@ -235,7 +237,10 @@ export class SerialAgreement {
     const { context, issued, inheritance, previous, signer } = this.#options;
     if (inheritance.isCopying) await this.#readAhead();
     const { isCopying, recordGaps: gaps } = inheritance;
-    if (isCopying && this.#isTermYoung()) throw pending("this member is still copying records of certificates");
+    const isReadAhead = previous.covers(this.head) && previous.doubtful <= TOLERATED_ENTRIES;
+    if (isCopying && this.#isTermYoung() && !isReadAhead) {
+      throw pending("this member is still copying records of certificates");
+    }
     const record = { meshId: context.meshId, issued, gaps, ahead: isCopying ? previous : undefined };
     const { crowded, ...reported } = await recordedSerials(await this.#listed(), record);
     this.#crowded = crowded;
@@ -245,10 +250,11 @@ export class SerialAgreement {
     return { seat, ...reported, encoded, digest: nativeSha256(encoded) };
   }
 
-  /** Begins halfway through the wait for the handover, so that a quick handover causes no second reading. */
+  /** Does not begin at once, so that a quick handover causes no second reading. */
   async #readAhead(): Promise<void> {
-    const { inheritance, previous } = this.#options;
-    if (this.#isTermYoung(HANDOVER_WAIT / 2) || (await this.#possible()) <= TOLERATED_ENTRIES) return;
+    const { inheritance, previous, clock, since } = this.#options;
+    const isEarly = seconds(clock) < since + QUICK_HANDOVER_SECONDS && this.#isTermYoung(HANDOVER_WAIT / 2);
+    if (isEarly || (await this.#possible()) <= TOLERATED_ENTRIES) return;
     const records = inheritance.previousRecords;
     if (records !== undefined) await previous.read(await this.#listed(), records);
   }

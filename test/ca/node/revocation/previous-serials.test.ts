@@ -81,11 +81,25 @@ describe("the serials that a member reads ahead of a handover", () => {
     return { requests, serials };
   }
 
-  it("take two requests for 256 scattered devices", async () => {
+  it("take one ordinary page, and then one request for each 256 scattered devices", async () => {
     const indexes = Array.from({ length: 300 }, (_, i) => LARGE + 256 * i);
     for (const index of indexes) ledger.flip("revoked", index, 1);
     const all = indexes.map((index) => issuedEntry(index));
-    expect(await readFrom(100, all)).to.deep.equal({ requests: 4, serials: all.map(serialOf) });
+    expect(await readFrom(100, all)).to.deep.equal({ requests: 3, serials: all.map(serialOf) });
+  });
+
+  it("return to ordinary pages where the named devices have no certificates", async () => {
+    for (let i = 0; i < 16; i++) ledger.flip("held", LARGE + 256 * i, 100);
+    const isNamed: boolean[] = [];
+    const member: RecordSource = {
+      name: "",
+      async read({ from, to, only }) {
+        isNamed.push(only !== undefined);
+        return { entries: [], end: from === SMALL ? from + 1 : to, known: "previous", begins: 0 };
+      },
+    };
+    await reported(SILENT, member, other, other);
+    expect(isNamed).to.deep.equal([false, true, false]);
   });
 
   it("take one request if a page covers all devices", async () => {

@@ -19,6 +19,7 @@ import { FrostObjects } from "../../../../src/ca/node/revocation/frost-objects.j
 import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
 import { type Entry, hexOf, serialOf } from "../../../../src/ca/record/entries.js";
 import type { Gap } from "../../../../src/ca/record/gaps.js";
+import type { RecordSource } from "../../../../src/ca/record/merging.js";
 import { FROST_KIND, decodeFrostResult } from "../../../../src/committee/core/member-messages.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { sharedKeys } from "../../../custody/core/shared-key-fixture.js";
@@ -210,12 +211,13 @@ describe("the serials of a CRL", function () {
   it("wait for the handover of records, but not until the last list expires", async () => {
     ledger.flip("held", LARGE, 100);
     for (const seat of [1, 2]) Object.assign(at(seat).inheritance, { isCopying: true, recordGaps: [[0, Infinity]] });
+    now += 449;
     expect(await signed()).to.equal(undefined);
-    now += 450;
+    now += 1;
     expect(await signed()).to.have.length.above(8_000);
   });
 
-  it("are exact while one previous member slows down the handover to a wholly new committee", async () => {
+  it("are exact after 30 s while one previous member slows down the handover to a wholly new committee", async () => {
     const mesh = await RecordMesh.found(8);
     const entries = [issuedEntry(LARGE), issuedEntry(LARGE + 19_999)];
     for (const number of [2, 3, 4]) await mesh.at(number).issued.certificates.store(entries);
@@ -227,11 +229,29 @@ describe("the serials of a CRL", function () {
       }
     }
     ledger.flip("revoked", LARGE, 20_000);
-    now += 450;
+    now += 29;
+    expect(await codeOf(reportOf(1))).to.equal("reports-pending");
+    now += 1;
     const { places } = reports.decodeReported(reports.decodeCrlReport(await reportOf(1)).packed);
     expect(reports.indexAt(places.at(-1) ?? 0)).to.equal(LARGE + 19_999);
     expect(await signed()).to.deep.equal([CERTIFICATE, ...entries].map(serialOf));
     expect(at(1).inheritance.isCopying).to.equal(true);
+  });
+
+  it("still wait for the handover if one previous member can have invented many that were read ahead", async () => {
+    const sourceOf = (entries: readonly Entry[]): RecordSource => ({
+      name: "",
+      read: async ({ to }) => ({ entries, end: to, known: "previous", begins: 0 }),
+    });
+    const down: RecordSource = { name: "", read: () => Promise.reject(new Error("down")) };
+    const sources = [sourceOf(twoCertificatesEach(2_049)), sourceOf([]), sourceOf([]), down];
+    const previousRecords = { sources, quorum: at(1).member.committee.quorum, terms: ["previous"], signal: NEVER };
+    Object.assign(at(1).inheritance, { isCopying: true, recordGaps: [[0, Infinity]], previousRecords });
+    ledger.flip("held", LARGE, 2_049);
+    now += 449;
+    expect(await codeOf(reportOf(1))).to.equal("reports-pending");
+    now += 1;
+    expect(await codeOf(reportOf(1))).to.equal("done");
   });
 
   it("are not taken from another report than the proposed one", async () => {
