@@ -20,6 +20,8 @@ export interface TermTimes {
 }
 
 export class DevicesFirst {
+  /** The number of pages that have waited. */
+  delayedPages = 0;
   readonly #clock: Clock;
   readonly #certificateMilliseconds: () => number;
   /** Seconds since 1970 from which nothing waits. */
@@ -43,6 +45,8 @@ export class DevicesFirst {
   async beforePage(from: number, signal?: AbortSignal): Promise<void> {
     if (from === 0 || seconds(this.#clock) >= this.#end) return;
     const wait = Math.min(LONGEST_MILLISECONDS, this.#certificateMilliseconds() - TOLERATED_MILLISECONDS);
-    if (wait > 0) await pause(wait, signal, this.#clock);
+    if (wait <= 0) return;
+    this.delayedPages++;
+    await pause(wait, signal, this.#clock);
   }
 }

@@ -14,7 +14,7 @@ import { ownTurn } from "../../../base/runtime/pace.js";
 import { retry } from "../../../base/runtime/retry.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
-import { type SigningStatus, officeName } from "../../../committee/node/published.js";
+import { type SigningStatus, formerKeys, officeName } from "../../../committee/node/published.js";
 import type { DeviceSerial } from "../../core/issuance-rules.js";
 import { decodeSerialsRequest } from "../../core/compat/issued-serials.js";
 import { END_OF_INDEXES } from "../../record/entries.js";
@@ -135,7 +135,10 @@ export class Inheritance {
     }
     const times = { time, periodSeconds, patience: 1000 * Number(parameters.phaseSeconds) };
     // After a change of the group keys, new members renew no earlier certificate until the copy ends (`expectRecorded`).
-    const keepsKeys = before?.office.generation === office.generation;
+    const generation = Number(office.generation);
+    const keepsKeys =
+      before?.office.generation === office.generation &&
+      (generation === 1 || formerKeys(signingStatus.projection, generation, time) === undefined);
     devicesFirst.begin(keepsKeys ? { ...times, epochSeconds: Number(parameters.epochSeconds) } : undefined);
     if (holdsSeat) this.#readFellows(office, before?.office, times);
     if (!holdsSeat || (done === name && issued.state.known === name)) return;
@@ -356,9 +359,7 @@ export class Inheritance {
     pending.handover = handover;
     try {
       const claims = this.#takeClaims(handover, pending, times.patience, signal);
-      // The handover of claims may wait for absent members for a long time. After `patience`, the certificates and
-      // refusals, which registrars read, are copied alongside it.
-      await Promise.race([claims, clock.sleep(times.patience, signal)]);
+      await Promise.race([claims, this.#whileClaimsComeFirst(handover, times.patience, signal)]);
       await Promise.all([claims, this.#takeRecord(handover)]);
     } finally {
       over.abort();
@@ -367,6 +368,19 @@ export class Inheritance {
     stop.signal.throwIfAborted();
     await removeReports(issued.store);
     if (this.#pending === pending) this.#pending = undefined;
+  }
+
+  /**
+   * Resolves when certificates and refusals, which registrars read, are to be copied alongside unfinished claims. Claims
+   * may wait for absent members for a long time. While they advance and give way to devices, a second copy would slow both.
+   */
+  async #whileClaimsComeFirst({ reached }: Handover, patience: number, signal: AbortSignal): Promise<void> {
+    const { clock, devicesFirst } = this.#options;
+    let index: number, delayed: number;
+    do {
+      [index, delayed] = [reached.claims, devicesFirst.delayedPages];
+      await clock.sleep(patience, signal);
+    } while (reached.claims > index && devicesFirst.delayedPages > delayed);
   }
 
   /**

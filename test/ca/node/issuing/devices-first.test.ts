@@ -41,6 +41,8 @@ describe("a handover while devices ask", () => {
     const sleep = async (milliseconds: number, signal?: AbortSignal): Promise<void> => {
       if (milliseconds > 1_000) return mesh.time.sleep(milliseconds, signal);
       waited += milliseconds;
+      // Retries to a member that has stopped would otherwise block the event loop.
+      await ownTurn();
     };
     mesh.certificateMilliseconds = 2_000;
     Object.assign(mesh.clock, { sleep });
@@ -88,6 +90,42 @@ describe("a handover while devices ask", () => {
     mesh.generation = 2n;
     expect(await copyTimes()).to.deep.equal([0, 0, 0]);
   });
+
+  it("does not wait at the next rotation either, while certificates of the previous keys can be renewed", async () => {
+    mesh.successions.set((mesh.generation = 2n), { since: BigInt(NOW) });
+    await mesh.rotate([1, 2, 3, 4]);
+    await mesh.settled([1, 2, 3, 4]);
+    waited = 0;
+    expect(await copyTimes()).to.deep.equal([0, 0, 0]);
+  });
+
+  for (const [when, milliseconds, phases] of [
+    ["only when those have not advanced for a phase", 2_000, 2],
+    ["after one phase in which no page gave way", 0, 1],
+  ] as const) {
+    it(`copies certificates beside the claims ${when}`, async () => {
+      [mesh.certificateMilliseconds, mesh.parameters.phaseSeconds] = [milliseconds, 10n];
+      const asked: HandoverRequest[] = [];
+      for (const member of [1, 2, 3, 4].map((number) => mesh.at(number))) {
+        await member.issued.inherit(CLAIMS);
+        const { answer } = member;
+        member.answer = (path, body, reader) => {
+          const request = decodeHandoverRequest(body);
+          if (reader === mesh.at(5).account) asked.push(request);
+          return request.from > 0 ? silent() : answer(path, body, reader);
+        };
+      }
+      await mesh.rotate([5, 1, 2, 3], [1, 2, 3]);
+      await until(() => asked.some(({ from }) => from > 0));
+      const isCopying = (): boolean => asked.some(({ table }) => table === "certificates");
+      for (let phase = 0; phase < phases; phase++) {
+        await ownTurn();
+        expect(isCopying()).to.equal(false);
+        await mesh.time.advance(1000 * Number(mesh.parameters.phaseSeconds));
+      }
+      await until(isCopying);
+    });
+  }
 
   it("delays only the further pages of a whole table that a flooded member serves, by far less than the grace", async () => {
     for (const number of [2, 3, 4]) mesh.at(number).answer = silent;

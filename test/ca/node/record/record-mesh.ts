@@ -1,6 +1,7 @@
 /** Validators in one process with their real records, handover and registrar's route, and a ledger that a test moves. */
 import { join } from "node:path";
 
+import { bls12_381 } from "@noble/curves/bls12-381.js";
 import { Wallet, id } from "ethers";
 
 import { fromHex0x } from "../../../../src/base/encoding/hex.js";
@@ -26,6 +27,10 @@ import type { Peers } from "../../../../src/committee/node/published.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { closedLater, scratchFolder } from "../../../base/runtime/scratch.js";
 import { address } from "../../../committee/node/addresses.js";
+
+const { x, y } = bls12_381.G1.Point.BASE.toAffine();
+/** A public key as the ledger has it (EIP-2537). */
+const BLS_KEY = { xHi: x >> 256n, xLo: BigInt.asUintN(256, x), yHi: y >> 256n, yLo: BigInt.asUintN(256, y) };
 
 export const PERIOD_SECONDS = 3_600;
 export const PHASE_SECONDS = 1_000_000;
@@ -106,6 +111,8 @@ export class RecordMesh {
   readonly uncopied: NonNullable<ReturnType<typeof FLEETS.get>>[] = [];
   /** The generation of the next committee's keys. */
   generation = 1n;
+  /** The times of re-keys, by the new generation. */
+  readonly successions = new Map<bigint, { readonly since: bigint }>();
   certificateMilliseconds = 0;
   readonly parameters = {
     certificatePeriodSeconds: BigInt(PERIOD_SECONDS),
@@ -114,6 +121,8 @@ export class RecordMesh {
   };
   readonly #projection = {
     recoveries: this.recoveries,
+    successions: this.successions,
+    generation: () => ({ blsKey: BLS_KEY, edKey: "0x" }),
     genesis: { parameters: this.parameters },
     fleets: FLEETS,
     uncopiedFleets: () => this.uncopied,
