@@ -1,5 +1,6 @@
 /** HTTP caches in front of validators (docs/devices/traffic.md). A device verifies everything that they send. */
 import type { ClientAnswer } from "../../base/net/client.js";
+import { PROBE_MILLISECONDS } from "../../base/net/dialling.js";
 import { httpRequest } from "../../base/net/http-request.js";
 import { outgoingAgent } from "../../base/net/outgoing-agent.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -26,7 +27,8 @@ export class Mirror {
       });
     }
     this.#url = new URL(address);
-    this.#connections = outgoingAgent(this.#url.protocol, { keepAlive: true });
+    // By default, the kernel would probe the connection each second between two requests.
+    this.#connections = outgoingAgent(this.#url.protocol, { keepAlive: true, keepAliveMsecs: PROBE_MILLISECONDS });
     this.#onWarning = onWarning;
   }
 

@@ -7,7 +7,9 @@ import { type Client, createClient } from "../../../../src/base/net/client.js";
 import { plainServer } from "../../../../src/base/net/http-listener.js";
 import { httpRequest } from "../../../../src/base/net/http-request.js";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../../../../src/base/net/server-limits.js";
+import { ownTurn } from "../../../../src/base/runtime/pace.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
+import { Mirror } from "../../../../src/device/mesh/mirrors.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { type ListServer, ListServers } from "../../../device/revocation/list-servers.js";
 import { eventually } from "../../../e2e/waiting.js";
@@ -128,6 +130,17 @@ describe("requests that wait for another list", () => {
         );
       await change();
       await Promise.all(answers);
+    });
+
+    it("probes an unused connection to a mirror no more often than a waiting one", async () => {
+      await start();
+      const { port } = server.plain;
+      const mirror = new Mirror(`http://127.0.0.1:${port}`);
+      await mirror.get(CA_PATH.crl, {}, undefined);
+      await ownTurn();
+      const sockets = execFileSync("ss", ["-tnoH", `dport = :${port}`], { encoding: "utf8" });
+      mirror.close();
+      expect(sockets).to.match(/keepalive,(1\d|20)sec/);
     });
   });
 });
