@@ -3,7 +3,7 @@
  * at the rate of a million agents, however long earlier ones take. One percent of the fleet is revoked, and one member
  * starts without records, as a new one does.
  */
-import { readFile } from "node:fs/promises";
+import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -21,7 +21,7 @@ import { median } from "../ratio.js";
 import { type Failures, estPort, estRequestsOf, followingRetryAfter } from "./est-requests.js";
 import { withMesh } from "./local-mesh.js";
 import { processorTime } from "./processor-time.js";
-import { REVOKED_EVERY, onePercentOf, revokeAll } from "./revoked-million.js";
+import { REVOKED_EVERY, onePercentOf, peakMegabytes, revokeAll } from "./revoked-million.js";
 import { scatteredDevices } from "./scattered-devices.js";
 import {
   STORED_POLICY,
@@ -100,13 +100,19 @@ async function approveHandover(local: LocalMesh): Promise<() => Promise<unknown>
     });
 }
 
-/** Resolves when all members have copied the previous committee's records. */
+/** Resolves when all members have copied the previous committee's records. Prints how old their CRLs became. */
 async function untilCopied(local: LocalMesh, maximumSeconds: number): Promise<void> {
+  let oldest = 0;
   await until(local.running, "all members have copied the records", maximumSeconds, async () => {
     await sleep(1_000);
+    for (const number of VALIDATORS) {
+      const { mtimeMs } = await stat(join(validatorFolder(local.workspace, number), "crl.der"));
+      oldest = Math.max(oldest, (Date.now() - mtimeMs) / 1000);
+    }
     const logs = await Promise.all(VALIDATORS.map((number) => readFile(logOf(local, number), "utf8")));
     return logs.every((log) => log.includes(COPIED));
   });
+  note(`the longest time without a new CRL at a validator: ${oldest.toFixed(0)} s`);
 }
 
 /** Devices that arrive at a fixed rate from now on. */
@@ -211,6 +217,8 @@ async function measureOn(local: LocalMesh, devices: number): Promise<Record<stri
     );
     arrivals.stop();
     const servedDuring = await during.served();
+    const peaks = await Promise.all(local.running.validators.map(({ pid }) => peakMegabytes(pid)));
+    note(`the highest peak of a validator's memory: ${Math.max(...peaks).toFixed(0)} MB`);
     return { handoverOverSteady: servedDuring / servedBefore, handoverSecondsAt1M: during.seconds };
   } finally {
     arrivals.stop();
