@@ -73,9 +73,13 @@ and the gas prices are assumptions; replace them by your own.
 ${MONTH_ASSUMPTIONS}
 
 ${table(monthHead, month)}
-A mesh needs at least four machines, one for each validator. The processor time is that of a committee of four, and the gas that of seven, with
-\`postEvery\` auto. [Capacity](capacity.md) has the methods, the disk and the margins to plan. Some figures are from earlier versions, as their rows say. The traffic of devices is scaled down from a million, so a small fleet with its shorter
-list takes less. It omits the headers of TCP and IP, and so the [probes of waiting connections](../devices/traffic.md#devices-that-verify-peers). The traffic between validators is not included. A [consortium](../operate/consortium.md) pays no gas, but each site also runs a node of the ledger.
+- **Machines.** A mesh needs at least four, one for each validator. The table shows what a validator in a committee of four uses.
+  [Capacity](capacity.md) says what to plan, including the disk. Validators also need [endpoints of the chain](../operate/chains.md), which are not included.
+- **Traffic.** That of devices is scaled down from a million, so a small fleet with its shorter list takes less. It omits the headers of TCP and IP, and so the
+  [probes of waiting connections](../devices/traffic.md#devices-that-verify-peers). The traffic between validators is not included.
+- **Gas.** It is for a committee of seven, with a daily rotation and \`postEvery\` auto. A [consortium](../operate/consortium.md) pays no gas, but each site also runs a node of the ledger.
+
+Values are rounded. [Figures](figures.md#programs) has the traffic of one device, and the version at which each value was measured.
 
 ## Each day
 

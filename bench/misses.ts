@@ -2,12 +2,8 @@
 
 export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] = [
   [
-    /^handoverOverSteady$/,
-    "four validators, the chain and the clients share two cores. The validators need 0.9 of them before the handover and 1.5 during it, so bursts of other work delay devices beyond 5 s although the copy slows down",
-  ],
-  [
     /^fleetCoresAt1M$/,
-    "a client has to hear from f + 1 members in six hours, which takes eight TLS handshakes a day. On the Xeon of this row, those and the renewals each take about 0.2 cores, and verifying devices up to 0.1",
+    "a client has to hear from f + 1 members in six hours, which takes eight TLS handshakes a day. On the Xeon of this row, those and the renewals each take about 0.2 cores, and verifying devices about 0.1. The profile is flat",
   ],
   [
     /^enrolOverHandshake$/,
