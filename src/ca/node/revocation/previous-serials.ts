@@ -17,7 +17,7 @@ import type { PreviousRecords } from "../issuing/handover.js";
 import { MEMBER_SERIALS } from "../issuing/issued-store.js";
 import { type HeadDevice, type ListedDevices, rankOf } from "./listed-devices.js";
 import { type ReadAhead, positionsOf } from "./recorded-serials.js";
-import { undenied } from "./selection.js";
+import { countDoubtful, undenied } from "./selection.js";
 
 /** Longest wait of a report, which is shorter than the timeout of its readers. The reading continues afterwards. */
 const WAIT_MILLISECONDS = 20_000;
@@ -74,7 +74,7 @@ export class PreviousSerials implements ReadAhead {
     const answers = await this.#askAll(listed, records);
     if (answers.length < quorum.t) return;
     const places = undenied(placesOf(answers), quorum);
-    this.doubtful += places.length - reportedBy(quorum.f + 1, placesOf(answers)).length;
+    this.doubtful += countDoubtful(placesOf(answers), quorum);
     await this.#keep(listed, places);
     // Adopt a gap that more than f members have.
     this.gaps = unionOf(
@@ -109,8 +109,7 @@ export class PreviousSerials implements ReadAhead {
       const all = placesOf(answers);
       // Fewer than t members cannot deny a serial, but those that more than f report keep their places in a full list.
       if (all.length < quorum.t) return this.#keep(listed, reportedBy(quorum.f + 1, all));
-      const isInDoubt = undenied(all, quorum).length > reportedBy(quorum.f + 1, all).length;
-      if (isInDoubt) await pause(clock.now() - started + GRACE_MILLISECONDS, signal, clock);
+      if (countDoubtful(all, quorum) > 0) await pause(clock.now() - started + GRACE_MILLISECONDS, signal, clock);
       over.abort();
     });
     await Promise.race([ended, Promise.allSettled(asked)]);

@@ -4,9 +4,17 @@ import { type Places, type Reported, placeOf, reportedBy } from "../../core/crl-
 import { CRL_ROOM, CrlRoom, type FittedEntries } from "../../core/crl-room.js";
 import { type ListedDevices, rankOf } from "./listed-devices.js";
 
+/** Number of unnecessary entries (150 kB) that a member accepts, rather than wait for a report or refuse a list. */
+export const TOLERATED_ENTRIES = 4_096;
+
 /** Returns the places that fewer than t members deny. @param reports of at least t different members */
 export function undenied(reports: readonly Places[], { t }: Pick<Quorum, "t">): Places {
   return reportedBy(reports.length - t + 1, reports);
+}
+
+/** Counts the undenied places that at most f members report, and may have invented. */
+export function countDoubtful(reports: readonly Places[], quorum: Pick<Quorum, "t" | "f">): number {
+  return undenied(reports, quorum).length - reportedBy(quorum.f + 1, reports).length;
 }
 
 /** Returns the undenied places that fit into a CRL. Those of gaps are cut first, then those that at most f have recorded. */

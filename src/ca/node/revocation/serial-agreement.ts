@@ -23,7 +23,6 @@ import {
   encodeReportRequest,
   encodeReported,
   reportToSign,
-  reportedBy,
   decodeReported,
 } from "../../core/crl-reports.js";
 import type { DrlHead } from "../../core/drl.js";
@@ -32,10 +31,8 @@ import type { Inheritance } from "../issuing/inheritance.js";
 import type { ListedDevices } from "./listed-devices.js";
 import type { PreviousSerials } from "./previous-serials.js";
 import { type MemberRecord, recordedSerials } from "./recorded-serials.js";
-import { selectSerials, undenied } from "./selection.js";
+import { TOLERATED_ENTRIES, countDoubtful, selectSerials } from "./selection.js";
 
-/** Number of unnecessary entries (150 kB) that a member accepts, rather than wait for a report or refuse a list. */
-export const TOLERATED_ENTRIES = 4_096;
 const REPORT_LIMITS = { maximumAnswerBytes: MAXIMUM_REPORT_LENGTH, timeoutMilliseconds: 30_000 } as const;
 /** How often, and for how long, a member that does not have the head yet is asked again, in milliseconds. */
 const BEHIND = { delay: 200, longest: 10_000 } as const;
@@ -196,8 +193,7 @@ export class SerialAgreement {
       if (isShort && (outdated() > 0 || errors.some(isPending))) return undefined;
       if (this.#reports.size < t) continue;
       const all = [...this.#reports.values()].map(({ places }) => places);
-      const doubtful = undenied(all, { t }).length - reportedBy(f + 1, all).length;
-      if (doubtful <= TOLERATED_ENTRIES) return [...this.#reports.values()];
+      if (countDoubtful(all, { t, f }) <= TOLERATED_ENTRIES) return [...this.#reports.values()];
     }
     if (isShort) return undefined;
     if (this.#reports.size + outdated() < t || (this.#isTermYoung() && errors.some(isPending))) {
