@@ -13,8 +13,8 @@ import type { ForwardProxy } from "./proxy-settings.js";
 import { openProxyTunnel } from "./tunnel.js";
 
 /**
- * The silence after which TCP probes a connection whose request waits for news. The probes keep the entries of NAT
- * routers. Node gives up after ten unanswered ones, a second apart.
+ * The silence after which TCP probes a connection to a mirror, or one whose request waits for news. The probes keep the
+ * entries of NAT routers. Node gives up after ten unanswered ones, a second apart.
  */
 export const PROBE_MILLISECONDS = 20_000;
 

@@ -38,7 +38,7 @@ const REPORT_LIMITS = { maximumAnswerBytes: MAXIMUM_REPORT_LENGTH, timeoutMillis
 const BEHIND = { delay: 200, longest: 10_000 } as const;
 /** The part of a head's lifetime for which a long list waits for the handover of records. */
 const HANDOVER_WAIT = 1 / 4;
-/** The longest time for which a member hopes for a quick handover, before it reads the listed devices' records ahead. */
+/** The latest time in a term at which a member that is still copying begins to read ahead. */
 const QUICK_HANDOVER_SECONDS = 30;
 
 export interface SerialAgreementOptions extends Pick<FrostSigning, "committee" | "signer" | "peers" | "clock"> {
