@@ -148,6 +148,6 @@ function recordPending(): SwarmkeepError {
   return new SwarmkeepError("this validator is still taking over the record of certificates", {
     kind: "network",
     code: "record-pending",
-    advice: "Try again in a few seconds; for a million devices, in half an hour.",
+    advice: "Try again in a few seconds; for a million devices, in an hour.",
   });
 }
