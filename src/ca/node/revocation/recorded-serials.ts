@@ -48,7 +48,6 @@ export async function recordedSerials(
   await issued.store.writeUnsynced(() => undefined);
   const [inGap, serialOf] = [gapFinder(listed), meshSerials(meshId, nativeSha256)];
   const recorded: number[] = [];
-  const gapsIfRead = ahead ? overlapOf(gaps, ahead.gaps) : gaps;
   const pace = new Pace("urgent");
   for await (const word of listed.words()) {
     const whole = { from: word * WORD_DEVICES, to: (word + 1) * WORD_DEVICES };
@@ -67,7 +66,8 @@ export async function recordedSerials(
         recorded.push(placeOf(index, position));
       }
       if (room.isFull(registrar, doubtful)) continue;
-      for (const gap of ahead?.hasRead(device) ? gapsIfRead : gaps) {
+      // The reading can end during this loop, and add gaps.
+      for (const gap of ahead?.hasRead(device) ? overlapOf(gaps, ahead.gaps) : gaps) {
         for (const position of await inGap(device, gap)) {
           if (!used.has(position)) room.add(registrar, doubtful, placeOf(index, position));
           used.add(position);

@@ -118,6 +118,18 @@ describe("the serials that a member reads ahead of a handover", () => {
     });
   }
 
+  it("are all possible ones if the reading finds a gap while a report is being made", async () => {
+    const listed = await ledger.newLists().devicesOf(ledger.head, ledger.finalised);
+    const record = { meshId, issued, gaps: [[0, Infinity]], ahead } as const;
+    const withGap = memberWith([], { begins: NOW });
+    const inWord = listed.inWord.bind(listed);
+    listed.inWord = (word) => reported(other, withGap, withGap, other).then(() => inWord(word));
+    const during = await recordedSerials(listed, record);
+    const afterwards = await recordedSerials(listed, record);
+    expect(afterwards.places.length).to.be.above(0);
+    expect(during.places).to.deep.equal(afterwards.places);
+  });
+
   it("are all possible ones if fewer than t members answer within 20 s", async () => {
     const slow: RecordSource = { name: "", read: (...all) => clock.advance(20_000).then(() => SILENT.read(...all)) };
     expect(await reported(other, other, SILENT, slow)).to.include(serialOf(CERTIFICATE));
