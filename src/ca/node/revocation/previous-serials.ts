@@ -7,7 +7,7 @@ import { type Clock, pause } from "../../../base/runtime/clock.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { KeyedQueues } from "../../../base/runtime/work-queue.js";
 import { type Places, placeOf, reportedBy } from "../../core/crl-reports.js";
-import { CrlRoom } from "../../core/crl-room.js";
+import { CRL_ROOM, CrlRoom, type FittedEntries } from "../../core/crl-room.js";
 import { type SerialOf, meshSerials } from "../../core/mesh-serials.js";
 import { type Entry, byDevice, deviceOf } from "../../record/entries.js";
 import { type Gap, coveredBy, gapsOf, limited, unionOf } from "../../record/gaps.js";
@@ -23,9 +23,15 @@ import { countDoubtful, undenied } from "./selection.js";
 const WAIT_MILLISECONDS = 20_000;
 
 /** The serials in one previous member's record, and the gaps of that record. */
-interface Answer {
-  readonly places: Places;
+interface Answer extends FittedEntries {
   readonly gaps: readonly Gap[];
+}
+
+/** A registrar's devices that were listed after one block and up to another, whose serials did not fit into a reading. */
+interface Cut {
+  readonly registrar: string;
+  readonly after: number;
+  readonly upTo: number;
 }
 
 const placesOf = (answers: readonly Answer[]): Places[] => answers.map(({ places }) => places);
@@ -36,18 +42,22 @@ export class PreviousSerials implements ReadAhead {
   doubtful = 0;
   readonly #clock: Clock;
   readonly #serialOf: SerialOf;
+  readonly #room: number;
+  /** These devices count as unread, since a later list may have room for their serials. */
+  readonly #cuts: Cut[] = [];
   readonly #passes = new KeyedQueues();
   /** Each device's serials as period * quota + k, since their positions change from head to head. */
   readonly #used = new Map<number, readonly number[]>();
   /** The devices that were listed up to this block have been read. */
   #block = -1;
 
-  constructor(meshId: Uint8Array, clock: Clock) {
-    [this.#serialOf, this.#clock] = [meshSerials(meshId, nativeSha256), clock];
+  constructor(meshId: Uint8Array, clock: Clock, room = CRL_ROOM) {
+    [this.#serialOf, this.#clock, this.#room] = [meshSerials(meshId, nativeSha256), clock, room];
   }
 
-  hasRead({ listedIn }: HeadDevice): boolean {
-    return listedIn <= this.#block;
+  hasRead({ listedIn, registrar }: HeadDevice): boolean {
+    const isIn = (cut: Cut): boolean => cut.registrar === registrar && listedIn > cut.after && listedIn <= cut.upTo;
+    return listedIn <= this.#block && !this.#cuts.some(isIn);
   }
 
   /** Returns whether all devices that are listed at this head have been read. */
@@ -84,6 +94,10 @@ export class PreviousSerials implements ReadAhead {
         answers.map(({ gaps }) => gaps),
       ),
     );
+    for (const registrar of new Set(answers.flatMap(({ crowded }) => crowded))) {
+      if (answers.filter(({ crowded }) => crowded.includes(registrar)).length <= quorum.f) continue;
+      this.#cuts.push({ registrar, after: this.#block, upTo: listed.head.blockNumber });
+    }
     this.#block = listed.head.blockNumber;
   }
 
@@ -123,7 +137,7 @@ export class PreviousSerials implements ReadAhead {
     listed: ListedDevices,
     { terms, signal }: PreviousRecords,
   ): Promise<Answer | undefined> {
-    const room = new CrlRoom();
+    const room = new CrlRoom(this.#room);
     let [entries, end, gaps] = [new Map<number, readonly Entry[]>(), 0, [] as readonly Gap[]];
     /** The number of devices that the last ordinary page covered. */
     let span = Infinity;
@@ -150,7 +164,7 @@ export class PreviousSerials implements ReadAhead {
         }
       }
     }
-    return { places: room.fit().places, gaps };
+    return { ...room.fit(), gaps };
   }
 
   /** Yields the devices that were listed since the last reading, ascending, in groups that one request can name. */

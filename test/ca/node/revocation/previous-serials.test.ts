@@ -130,6 +130,29 @@ describe("the serials that a member reads ahead of a handover", () => {
     expect(during.places).to.deep.equal(afterwards.places);
   });
 
+  describe("if answers exceed the room of a list", () => {
+    const many = [0, 1, 2].map((k) => issuedEntry(SMALL + 1, NOW - DAY, { k }));
+    const crowded = memberWith(many);
+    beforeEach(() => void (ahead = new PreviousSerials(meshId, clock, many.length - 1)));
+
+    it("include those that were cut, once the list has room for them", async () => {
+      expect(await reported(SILENT, other, crowded, crowded)).to.include.members(many.map(serialOf));
+    });
+
+    it("stay exact for the devices that the same registrar revokes later", async () => {
+      const large = memberWith([0, 1, 2].map((k) => issuedEntry(LARGE, NOW - DAY, { k })));
+      ledger.flip("revoked", LARGE, 1);
+      const earlier = await reported(SILENT, other, large, large);
+      ledger.flip("revoked", LARGE + 256, 1, 11);
+      Object.assign(ledger.head, { number: 11, blockNumber: 11 });
+      expect(await reported(SILENT, other, large, large)).to.deep.equal(earlier);
+    });
+
+    it("stay exact if only f members have so many", async () => {
+      expect(await reported(crowded, signer, signer, signer)).to.deep.equal([serialOf(CERTIFICATE)]);
+    });
+  });
+
   it("are all possible ones if fewer than t members answer within 20 s", async () => {
     const slow: RecordSource = { name: "", read: (...all) => clock.advance(20_000).then(() => SILENT.read(...all)) };
     expect(await reported(other, other, SILENT, slow)).to.include(serialOf(CERTIFICATE));
