@@ -377,7 +377,8 @@ describe("a thief of the root key", () => {
   it("cannot have the group keys disabled with a former committee whose record has ended", async () => {
     const mesh = await savedInOffice(4);
     const { honest: former } = await captureSeats(mesh);
-    await mesh.chain.networkHelpers.time.increase(WINDOW);
+    // A witness's record lasts two windows.
+    await mesh.chain.networkHelpers.time.increase(2n * WINDOW);
     const recovery = await request(mesh, former);
     await expect(declare(mesh, former)).to.be.revertedWithCustomError(recovery, "NotInOffice");
   });
