@@ -80,7 +80,8 @@ describe("measuring a chain's time to finality", () => {
     const chain = { blockSeconds: 0.1, finalised: (newest: number) => newest - 90 };
     expect((await measured(chain, { finalityBlocks: 90 })).finalitySeconds).to.equal(9);
     expect((await measured(chain)).finalitySeconds).to.be.within(9, 10);
-    expect((await measured(chain)).blockSeconds).to.be.closeTo(0.1, 0.011);
+    // Hardhat's matchers, which an earlier file may have loaded, refuse fractions in `closeTo`.
+    expect((await measured(chain)).blockSeconds).to.be.within(0.089, 0.111);
   });
 
   it("fails if the chain finalises no block for an hour", async () => {
