@@ -61,7 +61,8 @@ function asScript(code) {
 }
 
 mkdirSync(outDir);
-mkdirSync(join(outDir, "..", "compiled"));
+for (const name of ["compiled", "scrypt"]) mkdirSync(join(outDir, "..", name));
 writeFileSync(join(outDir, "program.js"), asScript(output[0].code));
 writeFileSync(join(outDir, "package.json"), '{ "type": "commonjs" }\n');
 copyFileSync(new URL("start-program.cjs", import.meta.url), join(outDir, "main.js"));
+copyFileSync(new URL("cached-scrypt.cjs", import.meta.url), join(outDir, "cached-scrypt.cjs"));

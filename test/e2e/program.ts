@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const BUNDLER = fileURLToPath(new URL("./bundle-program.mjs", import.meta.url));
-const STARTER = fileURLToPath(new URL("./start-program.cjs", import.meta.url));
+const STARTERS = ["start-program.cjs", "cached-scrypt.cjs"].map((name) => join(ROOT, "test", "e2e", name));
 const BUNDLES = join(ROOT, "cache", "program");
 /** Age from which the bundle of another build is removed: no run of tests uses it any more. */
 const STALE_MILLISECONDS = 6 * 3_600_000;
@@ -35,7 +35,7 @@ function digestOfBuild(): string {
   const hash = createHash("sha256");
   for (const path of [
     BUNDLER,
-    STARTER,
+    ...STARTERS,
     join(ROOT, "package-lock.json"),
     ...built.filter((file) => file.endsWith(".js")).sort(),
   ]) {

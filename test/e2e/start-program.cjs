@@ -7,6 +7,8 @@ const { pathToFileURL } = require("node:url");
 const { cachedDataVersionTag, setFlagsFromString } = require("node:v8");
 const { Script } = require("node:vm");
 
+const { cacheScrypt } = require("./cached-scrypt.cjs");
+
 /** Node's exit code for a module whose top-level `await` never ends. */
 const UNSETTLED = 13;
 
@@ -37,6 +39,8 @@ if (found !== own) {
     }
   });
 }
+
+cacheScrypt(join(__dirname, "..", "scrypt"));
 
 const unsettled = () => (process.exitCode ??= UNSETTLED);
 process.once("beforeExit", unsettled);
