@@ -1,6 +1,7 @@
 // Runs the given files of tests in this process; with `--grep PATTERN`, only the tests whose titles match.
 // It loads Hardhat only if a file imports it.
 import { flushCompileCache } from "node:module";
+import { relative, sep } from "node:path";
 import { parseArgs } from "node:util";
 
 import Mocha from "mocha";
@@ -9,6 +10,16 @@ import "./typescript.mjs";
 
 /** The same timeout as in hardhat.config.ts. */
 const TIMEOUT_MILLISECONDS = 600_000;
+/**
+ * Files in a part's folder run with test/fast-cryptography.ts, except for these: scenarios, measurements, and tests of
+ * the cryptography itself.
+ */
+const REAL_CRYPTOGRAPHY = ["e2e/", "bench/", "base/", "attestation/anonymous/scheme.", "contracts/BLS12381."];
+
+function hasFastCryptography({ file }) {
+  const path = relative("test", file).replaceAll(sep, "/");
+  return /^\w+\//.test(path) && !REAL_CRYPTOGRAPHY.some((start) => path.startsWith(start));
+}
 
 // As under Hardhat: a promise that a test has left behind does not end the other tests.
 process.env.NODE_ENV ??= "test";
@@ -26,8 +37,13 @@ const { values, positionals } = parseArgs({ options: { grep: { type: "string" } 
 const mocha = new Mocha({ timeout: TIMEOUT_MILLISECONDS, grep: values.grep, failZero: values.grep !== undefined });
 for (const file of positionals) mocha.addFile(file);
 await mocha.loadFilesAsync();
+const fastSuites = mocha.suite.suites.filter(hasFastCryptography);
+const fast = fastSuites.length > 0 ? await import("../../test/fast-cryptography.ts") : undefined;
 // Node would write the cache on exit, too late for the processes that start meanwhile.
 flushCompileCache();
-mocha.run((failures) => {
+const runner = mocha.run((failures) => {
   if (failures > 0) process.exitCode = 1;
 });
+// These events enclose a suite's own hooks, in which it founds its mesh.
+runner.on("suite", (suite) => fastSuites.includes(suite) && fast.startFastCryptography());
+runner.on("suite end", (suite) => fastSuites.includes(suite) && fast.endFastCryptography());

@@ -1,10 +1,11 @@
 /** Saves processor time in a campaign's process, for good. */
-import { AbiCoder, AbstractProvider, Interface, keccak256 } from "ethers";
+import { AbiCoder, AbstractProvider, Interface } from "ethers";
 
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { DEVICE_KDF } from "../../src/ca/client/provisioning/keystore.js";
 import { INTERFACES } from "../../src/ledger/contracts.js";
-import { cached, keyOfBytes, keyOfValues, skipDiskSynchronisation, verifyOnce } from "../savings.js";
+import { startFastCryptography } from "../fast-cryptography.js";
+import { cached, keyOfValues, skipDiskSynchronisation } from "../savings.js";
 
 /** Many commands read the ledger's whole history, and would spend a third of their time in these pure functions. */
 function decodeOnce(): void {
@@ -19,7 +20,6 @@ function decodeOnce(): void {
     prototype.decodeFunctionResult,
     (fragment, data) => `${typeof fragment === "string" ? fragment : fragment.format("full")} ${data}`,
   );
-  keccak256.register(cached(keccak256._, keyOfBytes));
 }
 
 /** The code of a contract never changes, and each command would fetch and parse it. */
@@ -36,7 +36,7 @@ function fetchCodeOnce(): void {
 export async function saveTime(): Promise<void> {
   // Devices have no --fast-keystore, and hashing the passphrase would take most of each command's time.
   Object.assign(DEVICE_KDF, LIGHT_KDF);
-  verifyOnce();
+  startFastCryptography();
   decodeOnce();
   fetchCodeOnce();
   await skipDiskSynchronisation();

@@ -29,7 +29,7 @@ import { BASE } from "../../est/node/est-world.js";
 import { AcmeClient } from "./acme-client.js";
 import { AcmeMesh, DOMAIN, binding } from "./acme-mesh.js";
 import { AcmeUser, type Binding, send } from "./acme-user.js";
-import { endSavings, skipDiskSynchronisation, verifyOnce } from "../../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 const NAME = `shop.${DOMAIN}`;
 const [NAMES, MEMBERS, DAY] = [[NAME], [1, 2, 3, 4], 86_400];
@@ -43,9 +43,7 @@ describe("the owner of an ACME account", () => {
   let user: AcmeUser;
   const given = ofDevice(0);
 
-  before(verifyOnce);
-  before(skipDiskSynchronisation);
-  after(endSavings);
+  withoutDiskSynchronisation();
   beforeEach(async () => {
     mesh = await AcmeMesh.start();
     const fleet = { fleetId: 2, base: 1_024, count: 1, registrar: tenant.address, expiry: 1n << 40n };

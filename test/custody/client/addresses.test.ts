@@ -16,10 +16,10 @@ import type { KeyRecord } from "../../../src/custody/core/record.js";
 import { DAY, HOUR, MESSAGE, type World, openWorld } from "../node/custody-world.js";
 import { deleteApproved, permit } from "./approving.js";
 import { PASSPHRASE, codeOf, revokedPins } from "./custodian-servers.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 describe("custodians that change their address", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let world: World;
   let record: KeyRecord;
   const closing: (() => unknown)[] = [];

@@ -29,13 +29,13 @@ import { messageSigner } from "../../../src/custody/node/custodian.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type CustodianServer, codeOf, keysClient, newKey, revokedPins, startCustodians } from "./custodian-servers.js";
 import { type ListedWorld, listedWorld } from "./listed-world.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
 const REFRESH = 7_200;
 
 describe("an owner whose key has parted from the ledger", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   const clock = new FakeClock(Date.now());
   let world: ListedWorld;
   let client: Awaited<ReturnType<typeof keysClient>>;

@@ -30,7 +30,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { deleteApproved, permit } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 import { expectNoSecretInFolder, expectOverwritten } from "../../secrets.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
 
@@ -42,7 +42,7 @@ async function adviceOf(work: Promise<unknown>): Promise<unknown> {
 }
 
 describe("custody keys of a client", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   const clock = new FakeClock();
   let client: Awaited<ReturnType<typeof keysClient>>;
   let other: Awaited<ReturnType<typeof keysClient>>;

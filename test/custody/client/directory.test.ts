@@ -47,10 +47,10 @@ import { type CustodianServer, codeOf, keysClient, newKey, revokedPins, startCus
 import { copiesAt } from "../../../src/custody/client/access.js";
 import type { DirectoryCopies } from "../../../src/custody/client/directory-copies.js";
 import { omitBefore, refuseBefore } from "../../ledger/support/pruning.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 describe("the ledger's directory of custody keys", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let path: string;
   let deployed: Awaited<ReturnType<typeof withDirectory>>;
   let served: Served;

@@ -16,7 +16,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { CustodianServer, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 import { bundle } from "../../e2e/bundle.js";
 import { IS_LONG_RUN } from "../../long-run.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 const CHILD = fileURLToPath(new URL("custodian-child.ts", import.meta.url));
 const SOURCE = fileURLToPath(new URL("../../../src/base/runtime/atomic-file.ts", import.meta.url));
@@ -42,7 +42,7 @@ const MESSAGE = new TextEncoder().encode("a message");
 const [REFRESH, TURN] = [7_200, 301];
 
 describe("a custodian that is killed", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let ahead = 0;
   let path: string;
   let port = "0";

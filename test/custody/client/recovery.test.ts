@@ -30,13 +30,13 @@ import { recordKeys } from "../core/custodians.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { approveAll, asRecovery, deleteApproved, recoveryFile } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
 const DELAY = 3_600_000;
 
 describe("the approvers of a key", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   const clock = new FakeClock();
   let path: string;
   let client: Awaited<ReturnType<typeof keysClient>>;

@@ -19,13 +19,13 @@ import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js
 import { messageSigner } from "../../../src/custody/node/custodian.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type CustodianServer, codeOf, keysClient, newKey, revokedPins, startCustodians } from "./custodian-servers.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
 const [SILENCE, REFRESH] = [3_600, 30 * 86_400];
 
 describe("custodians of a key with a mandate", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let clock: FakeClock;
   let client: Awaited<ReturnType<typeof keysClient>>;
   /** Another customer of the same custodians. */

@@ -19,7 +19,7 @@ import type { ShareVault } from "../../../src/custody/node/share-vault.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { announce, withhold } from "../node/custody-world.js";
 import { type CustodianServer, codeOf, keysClient, newKey, revokedPins, startCustodians } from "./custodian-servers.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
 const REFRESH = 7_200;
@@ -27,7 +27,7 @@ const REFRESH = 7_200;
 const REPAIRED = [3, 1, 2];
 
 describe("a custodian that a repair has replaced", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let clock: FakeClock;
   let client: Awaited<ReturnType<typeof keysClient>>;
   let servers: CustodianServer[];

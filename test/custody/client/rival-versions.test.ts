@@ -35,7 +35,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { announce, refreshOf, withhold } from "../node/custody-world.js";
 import { permit } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, revokedPins, startCustodians } from "./custodian-servers.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
 const REFRESH = 7_200;
@@ -43,7 +43,7 @@ const LAST_NONCE = customerNonce(2 ** 48 - 1, randomBytes);
 const WITHOUT_OTHER = { without: [], policy: { users: [] } };
 
 describe("rival versions of a key", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   const clock = new FakeClock();
   let client: Awaited<ReturnType<typeof keysClient>>;
   let other: typeof client;

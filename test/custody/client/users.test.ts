@@ -38,14 +38,14 @@ import { context } from "../../est/node/est-world.js";
 import { deleteApproved } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 import { madeTwins, twinOf } from "../../ca/core/issuer/made-twins.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
 const [DEVICE, REVOKED] = [7, 1];
 const WORKED = "it worked";
 
 describe("users of a key in custody", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   const wallet = Wallet.createRandom();
   let path: string;
   let owner: Awaited<ReturnType<typeof keysClient>>;

@@ -23,14 +23,14 @@ import { ShareOperations } from "../../../src/custody/node/share-operations.js";
 import { flip } from "../../base/crypto/ceremony-fixture.js";
 import { sharedKeys } from "./shared-key-fixture.js";
 import { type TestCustodian, coordination, create, custodians, hex, planOf, recordKeys, sign } from "./custodians.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 const FAULTS = ["dropped", "repeated", "reordered", "altered", "replayed"] as const;
 type Fault = (typeof FAULTS)[number];
 const MESSAGE = new TextEncoder().encode("a message");
 
 describe("messages of custodians", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   describe("that deal a key", () => {
     const shares = [1, 1, 1];
     const isHeld = ({ held }: TestCustodian, record: KeyRecord): boolean => held.has(hex(recordDigest(record)));

@@ -14,10 +14,10 @@ import { type CompleteRecord, mandatedPlan } from "../../../src/custody/core/suc
 import { permit } from "../client/approving.js";
 import { codeOf, revokedPins } from "../client/custodian-servers.js";
 import { DAY, MESSAGE, type World, announce, invented, openWorld, refreshOf, withhold } from "./custody-world.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 describe("a thief of the client, during repairs,", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let world: World;
   let first: KeyRecord;
 

@@ -19,10 +19,10 @@ import { Mandates } from "../../../src/custody/node/mandates.js";
 import { OPEN_RUNS } from "../../../src/custody/node/run-files.js";
 import { codeOf, revokedPins } from "../client/custodian-servers.js";
 import { HOUR, type World, announce, invented, openWorld, withhold } from "./custody-world.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 describe("customers of the same custodians", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let world: World;
   beforeEach(async () => void (world = await openWorld(4)));
   afterEach(() => world.close());

@@ -18,12 +18,12 @@ import type { ShareOperations } from "../../../src/custody/node/share-operations
 import { permit } from "../client/approving.js";
 import { codeOf, newKey, revokedPins } from "../client/custodian-servers.js";
 import { HOUR, MESSAGE, type World, announce, invented, openWorld, refreshOf, withhold } from "./custody-world.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 const LAST_NONCE = customerNonce(2 ** 48 - 1, randomBytes);
 
 describe("a client that approvers replace as the customer of a key", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let world: World;
   before(async () => void (world = await openWorld(6)));
   after(() => world.close());

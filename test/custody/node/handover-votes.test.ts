@@ -17,10 +17,10 @@ import { asRecovery, recoveryFile } from "../client/approving.js";
 import { codeOf, newKey } from "../client/custodian-servers.js";
 import { inventedRecord } from "../core/directory-fixture.js";
 import { HOUR, MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 describe("the votes for a handover", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let world: World;
   before(async () => void (world = await openWorld(5)));
   after(() => world.close());

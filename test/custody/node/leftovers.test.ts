@@ -16,10 +16,10 @@ import { readKey } from "../../../src/custody/node/share-vault.js";
 import { deleteApproved, permit } from "../client/approving.js";
 import { codeOf, newKey, revokedPins } from "../client/custodian-servers.js";
 import { DAY, HOUR, MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 describe("what a custodian keeps of a key", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let world: World;
   before(async () => void (world = await openWorld(5)));
   after(() => world.close());

@@ -10,10 +10,10 @@ import { type CompleteRecord, mandatedPlan } from "../../../src/custody/core/suc
 import { firstPlan } from "../../../src/custody/client/custody-keys.js";
 import { codeOf, revokedPins } from "../client/custodian-servers.js";
 import { DAY, MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 describe("rival repairs of a listed key", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let world: World;
   /** With the custodians 0, 1, 3 and 0, 1, 4. The second one is completed last. */
   let [listed, rival] = [] as unknown as [CompleteRecord, CompleteRecord];

@@ -15,10 +15,10 @@ import type { KeptKey } from "../../../src/custody/node/kept-key.js";
 import { permit } from "../client/approving.js";
 import { codeOf, newKey, revokedPins } from "../client/custodian-servers.js";
 import { MESSAGE, type World, announce, invented, openWorld, refreshOf, withhold } from "./custody-world.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 describe("a custodian on standby", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let world: World;
   let first: KeyRecord;
 

@@ -11,10 +11,10 @@ import { mandatedPlan } from "../../../src/custody/core/succession.js";
 import { permit } from "../client/approving.js";
 import { codeOf, newKey, revokedPins } from "../client/custodian-servers.js";
 import { MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 describe("unfinished versions of a key", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let world: World;
   let first: KeyRecord;
   beforeEach(async () => {

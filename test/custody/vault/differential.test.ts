@@ -10,7 +10,7 @@ import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { withTool } from "../../tools.js";
 import { type Agent, type Server, ask, runAt, startAgent, startDevelopmentVault } from "./agent-fixture.js";
 import { type Reply, askAll } from "./requests.js";
-import { withSavings } from "../savings.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 /** Debian's, which has the package python3-hvac. */
 const PYTHON = "/usr/bin/python3";
@@ -112,7 +112,7 @@ function without(value: unknown, fields: RegExp): unknown {
 }
 
 describe("the transit API beside HashiCorp Vault", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   withTool("vault", "comparisons with Vault", () => {
     let agent: Agent;
     let vault: Server;

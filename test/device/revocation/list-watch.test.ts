@@ -11,7 +11,7 @@ import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { MIRROR, Programs } from "../../e2e/tls-programs.js";
 import { eventually } from "../../e2e/waiting.js";
-import { endSavings, skipDiskSynchronisation, verifyOnce } from "../../savings.js";
+import { endSavings, skipDiskSynchronisation } from "../../savings.js";
 import { withTool } from "../../tools.js";
 import { type ListServer, ListServers } from "./list-servers.js";
 
@@ -40,7 +40,6 @@ describe("waiting for a change of the revocation list", () => {
   }
 
   before(async () => {
-    verifyOnce();
     await skipDiskSynchronisation();
   });
   beforeEach(async () => {

@@ -21,7 +21,6 @@ import {
   keyOfBytes,
   replace as replaceFunction,
   skipDiskSynchronisation,
-  verifyOnce,
 } from "../../../savings.js";
 
 const replace = async ({ world }: ServedMesh, name = "second", overlapUntil?: number) =>
@@ -57,7 +56,6 @@ describe("every verifier of trust bundles", () => {
   let mesh: ServedMesh;
   let turn = 0;
 
-  before(verifyOnce);
   before(skipDiskSynchronisation);
   before(() => {
     // The gateway and the explorer use the portable implementations.

@@ -6,7 +6,7 @@ import { expect } from "chai";
 
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { IS_LONG_RUN } from "../../../long-run.js";
-import { endSavings, skipDiskSynchronisation, verifyOnce } from "../../../savings.js";
+import { withoutDiskSynchronisation } from "../../../savings.js";
 import { KNOWN_FAULTS } from "./known-faults.js";
 import { runModel } from "./model.js";
 import { INVARIANTS, type Run, type Violation } from "./state.js";
@@ -32,9 +32,7 @@ function expectOnlyKnownFaults(run: Run): void {
 }
 
 describe("the model of issuance", () => {
-  before(verifyOnce);
-  before(skipDiskSynchronisation);
-  after(endSavings);
+  withoutDiskSynchronisation();
   afterEach(removeScratchFolders);
 
   for (const seed of SEEDS) {

@@ -15,7 +15,7 @@ import { drawsOf } from "./draws.js";
 import { KIND_NAMES, type TestRecord, acknowledged, missing } from "./record-kinds.js";
 import { type Call, RecordMesh, accountOf, away } from "./record-mesh.js";
 import { IS_LONG_RUN } from "../../../long-run.js";
-import { endSavings, skipDiskSynchronisation, verifyOnce } from "../../../savings.js";
+import { withoutDiskSynchronisation } from "../../../savings.js";
 
 const COUNT = process.env["SWARMKEEP_RECORD_SEEDS"] ?? (IS_LONG_RUN ? 4 : undefined);
 /** The short form has one seed for each size of committee. */
@@ -121,9 +121,7 @@ async function campaign(mesh: RecordMesh, seed: number): Promise<void> {
 }
 
 describe("acknowledged records, while all members are replaced", () => {
-  before(verifyOnce);
-  before(skipDiskSynchronisation);
-  after(endSavings);
+  withoutDiskSynchronisation();
   afterEach(removeScratchFolders);
 
   for (const seed of SEEDS) {

@@ -16,7 +16,7 @@ import { NOW } from "../../core/fixtures.js";
 import { BASE, FLEET, hostNamesMessage, plainRequest } from "../../../est/node/est-world.js";
 import { KIND_NAMES, type TestRecord, acknowledged, codeFor, judge, missing } from "./record-kinds.js";
 import { RecordMesh, away, holder } from "./record-mesh.js";
-import { endSavings, skipDiskSynchronisation, verifyOnce } from "../../../savings.js";
+import { withoutDiskSynchronisation } from "../../../savings.js";
 
 const FIRST = [1, 2, 3, 4];
 const SECOND = [5, 6, 7, 8];
@@ -24,9 +24,7 @@ const THIRD = [9, 10, 11, 12];
 
 describe("replication of records", () => {
   let mesh: RecordMesh;
-  before(verifyOnce);
-  before(skipDiskSynchronisation);
-  after(endSavings);
+  withoutDiskSynchronisation();
   beforeEach(async () => void (mesh = await RecordMesh.found(FIRST)));
   afterEach(() => mesh.close());
   after(removeScratchFolders);

@@ -17,7 +17,7 @@ import { deployInOffice, passEpoch, passProbation } from "../../../contracts/rot
 import { saveTransactionTime } from "../../../contracts/savings.js";
 import { eventually } from "../../../e2e/waiting.js";
 import { IS_LONG_RUN } from "../../../long-run.js";
-import { endSavings, skipDiskSynchronisation } from "../../../savings.js";
+import { withoutDiskSynchronisation } from "../../../savings.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { walletOf } from "../../client/mesh-ledger.js";
 import { Thief } from "./thief-fixture.js";
@@ -26,8 +26,7 @@ import { TestValidator, startCommittee } from "./validator-fixture.js";
 describe("validators after a thief of the group keys has taken every seat", function () {
   this.timeout(600_000);
   saveTransactionTime();
-  before(skipDiskSynchronisation);
-  after(endSavings);
+  withoutDiskSynchronisation();
 
   let mesh: CeremonyMesh;
   let ledger: MeshLedger;

@@ -8,7 +8,7 @@ import { run } from "./run.js";
 import { sequenceOf } from "./sequence.js";
 import { EVENTS, describeStep } from "./steps.js";
 import { STATES, TABLE } from "./table.js";
-import { withSavings } from "../../savings.js";
+import { withoutDiskSynchronisation } from "../../../savings.js";
 
 /** Seeds whose sequences have shown faults, with the events that lead to these. */
 const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: string[]])[] = [
@@ -94,7 +94,7 @@ function lengthIn(text: string): number {
 }
 
 describe("the life of a custody key", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   const length = lengthIn(process.env["SWARMKEEP_MODEL_STEPS"] ?? String(FIXED_LENGTH));
   let ledger: Ledger;
 

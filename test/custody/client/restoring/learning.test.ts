@@ -34,7 +34,7 @@ import {
 } from "../custodian-servers.js";
 import { listedWorld } from "../listed-world.js";
 import { PLAINTEXT, startApplication } from "../whole-key/transit-clients.js";
-import { withSavings } from "../../savings.js";
+import { withoutDiskSynchronisation } from "../../../savings.js";
 
 const library = (access: KeyAccess): CustodyKeys => new CustodyKeys({ ...access, close: async () => undefined });
 
@@ -48,7 +48,7 @@ function withoutLabels({ custodian }: CustodianServer): void {
 }
 
 describe("a restored client of custodians", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   const clock = new FakeClock();
   let client: Awaited<ReturnType<typeof keysClient>>;
   let servers: [CustodianServer, CustodianServer, CustodianServer];

@@ -27,10 +27,10 @@ import { subkeysIn } from "../../../../src/custody/client/whole-key/names.js";
 import { WholeKey } from "../../../../src/custody/client/whole-key/whole-key.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "../custodian-servers.js";
-import { withSavings } from "../../savings.js";
+import { withoutDiskSynchronisation } from "../../../savings.js";
 
 describe("the subkeys of a key", () => {
-  withSavings();
+  withoutDiskSynchronisation();
   let client: Awaited<ReturnType<typeof keysClient>>;
   let stranger: typeof client;
   let servers: CustodianServer[] = [];

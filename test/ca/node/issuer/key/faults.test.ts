@@ -11,7 +11,7 @@ import { codeOf } from "../../../../errors.js";
 import { ISSUER_FAILPOINTS } from "./failpoints.js";
 import { KeyMesh, type Link, type Message, type Validator, keyMeshes, lost, newest, shareFiles } from "./key-mesh.js";
 import { IS_LONG_RUN } from "../../../../long-run.js";
-import { endSavings, skipDiskSynchronisation, verifyOnce } from "../../../../savings.js";
+import { withoutDiskSynchronisation } from "../../../../savings.js";
 
 const KINDS: readonly Message["kind"][] = [
   "getRecords",
@@ -67,9 +67,7 @@ const provenFaults = (member: Validator): Promise<number> =>
 describe("the P-256 issuer's key with faults", () => {
   const open = keyMeshes();
 
-  before(verifyOnce);
-  before(skipDiskSynchronisation);
-  after(endSavings);
+  withoutDiskSynchronisation();
 
   for (const [name, fault] of Object.entries(FAULTS)) {
     it(`is handed over and signs if each message of a member is ${name}`, async () => {
