@@ -27,7 +27,7 @@ export class Replacements {
 
 export const { replace, restore: endSavings } = new Replacements();
 
-/** Returns a function that calls the pure function `compute` once for each key. */
+/** Returns a function that caches the latest results of the pure function `compute`. */
 export function cached<A extends unknown[], R>(compute: (...args: A) => R, keyOf: (...args: A) => string) {
   const results = new BoundedMap<string, R>(CACHED_RESULTS);
   return function (this: unknown, ...args: A): R {
@@ -49,7 +49,7 @@ export async function skipDiskSynchronisation(): Promise<void> {
   await handle.close();
 }
 
-/** Applies to the enclosing `describe`, which must not simulate power failures. */
+/** Skips `fsync` in the enclosing `describe`, which must not simulate power failures. */
 export function withoutDiskSynchronisation(): void {
   before(skipDiskSynchronisation);
   after(endSavings);
