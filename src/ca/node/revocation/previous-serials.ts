@@ -34,6 +34,7 @@ interface Cut {
   readonly upTo: number;
 }
 
+const isComplete = ({ crowded }: Answer): boolean => crowded.length === 0;
 const placesOf = (answers: readonly Answer[]): Places[] => answers.map(({ places }) => places);
 
 export class PreviousSerials implements ReadAhead {
@@ -83,8 +84,11 @@ export class PreviousSerials implements ReadAhead {
     if (signal.aborted || this.covers(listed.head)) return;
     const answers = await this.#askAll(listed, records);
     if (answers.length < quorum.t) return;
-    const places = undenied(placesOf(answers), quorum);
-    this.doubtful += countDoubtful(placesOf(answers), quorum);
+    // A cut answer cannot deny a serial: either t complete ones decide, or the devices that it affects stay unread.
+    const complete = answers.filter(isComplete);
+    const counted = complete.length >= quorum.t ? complete : answers;
+    const places = undenied(placesOf(counted), quorum);
+    this.doubtful += countDoubtful(placesOf(counted), quorum);
     await this.#keep(listed, places);
     // Adopt a gap that more than f members have.
     this.gaps = unionOf(
@@ -94,8 +98,7 @@ export class PreviousSerials implements ReadAhead {
         answers.map(({ gaps }) => gaps),
       ),
     );
-    for (const registrar of new Set(answers.flatMap(({ crowded }) => crowded))) {
-      if (answers.filter(({ crowded }) => crowded.includes(registrar)).length <= quorum.f) continue;
+    for (const registrar of new Set(counted.flatMap(({ crowded }) => crowded))) {
       this.#cuts.push({ registrar, after: this.#block, upTo: listed.head.blockNumber });
     }
     this.#block = listed.head.blockNumber;
@@ -110,7 +113,7 @@ export class PreviousSerials implements ReadAhead {
     }
   }
 
-  /** If the first t answers leave a serial in doubt, the other members get as much time again, and a grace. */
+  /** If the first t answers are cut or leave a serial in doubt, the other members get as much time again, and a grace. */
   async #askAll(listed: ListedDevices, records: PreviousRecords): Promise<Answer[]> {
     const [{ sources, quorum }, clock] = [records, this.#clock];
     const [over, started, answers] = [new AbortController(), clock.now(), [] as Answer[]];
@@ -123,8 +126,10 @@ export class PreviousSerials implements ReadAhead {
       const all = placesOf(answers);
       // Fewer than t members cannot deny a serial, but those that more than f report keep their places in a full list.
       if (all.length < quorum.t) return this.#keep(listed, reportedBy(quorum.f + 1, all));
-      if (countDoubtful(all, quorum) > 0) await pause(clock.now() - started + GRACE_MILLISECONDS, signal, clock);
-      over.abort();
+      const complete = placesOf(answers.filter(isComplete));
+      if (complete.length >= quorum.t && countDoubtful(complete, quorum) === 0) return over.abort();
+      // Not awaited, so that the reading ends once every member has answered or failed.
+      void pause(clock.now() - started + GRACE_MILLISECONDS, signal, clock).then(() => over.abort());
     });
     await Promise.race([ended, Promise.allSettled(asked)]);
     over.abort();

@@ -1,4 +1,6 @@
 /** A member with an empty record reads ahead from four previous members, of which the first may be dishonest. */
+import { setImmediate } from "node:timers/promises";
+
 import { expect } from "chai";
 
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
@@ -35,7 +37,7 @@ describe("the serials that a member reads ahead of a handover", () => {
   async function reported(...sources: RecordSource[]): Promise<string[]> {
     const [{ head, finalised }, lists, { signal }] = [ledger, ledger.newLists(), new AbortController()];
     const listed = await lists.devicesOf(head, finalised);
-    await ahead.read(listed, { sources, quorum: quorumOf(4), terms: ["previous"], signal });
+    await ahead.read(listed, { sources, quorum: quorumOf(sources.length), terms: ["previous"], signal });
     const { places } = await recordedSerials(
       listed,
       { meshId, issued, gaps: [[0, Infinity]], ahead },
@@ -132,20 +134,36 @@ describe("the serials that a member reads ahead of a handover", () => {
 
   describe("if answers exceed the room of a list", () => {
     const many = [0, 1, 2].map((k) => issuedEntry(SMALL + 1, NOW - DAY, { k }));
+    const failing: RecordSource = { name: "", read: () => Promise.reject(new Error("unreachable")) };
     const crowded = memberWith(many);
     beforeEach(() => void (ahead = new PreviousSerials(meshId, clock, many.length - 1)));
 
     it("include those that were cut, once the list has room for them", async () => {
-      expect(await reported(SILENT, other, crowded, crowded)).to.include.members(many.map(serialOf));
+      expect(await reported(failing, other, crowded, crowded)).to.include.members(many.map(serialOf));
+    });
+
+    it("include one that is cut from one signer's answer, denied by a dishonest signer and reported by the third", async () => {
+      const third = memberWith(many.slice(-1));
+      expect(await reported(other, other, crowded, third)).to.include.members(many.slice(-1).map(serialOf));
+    });
+
+    it("include those that are cut from one signer's answer, if a dishonest signer denies them and the third fails", async () => {
+      expect(await reported(other, other, crowded, failing)).to.include.members(many.map(serialOf));
     });
 
     it("stay exact for the devices that the same registrar revokes later", async () => {
       const large = memberWith([0, 1, 2].map((k) => issuedEntry(LARGE, NOW - DAY, { k })));
       ledger.flip("revoked", LARGE, 1);
-      const earlier = await reported(SILENT, other, large, large);
+      const earlier = await reported(failing, other, large, large);
       ledger.flip("revoked", LARGE + 256, 1, 11);
       Object.assign(ledger.head, { number: 11, blockNumber: 11 });
-      expect(await reported(SILENT, other, large, large)).to.deep.equal(earlier);
+      expect(await reported(failing, other, large, large)).to.deep.equal(earlier);
+    });
+
+    it("stay exact if two of seven members invent different ones, and an honest member answers last", async () => {
+      const invented = [0, 1, 2].map((k) => issuedEntry(SMALL, NOW - DAY, { k }));
+      const last: RecordSource = { name: "", read: (...all) => setImmediate().then(() => other.read(...all)) };
+      expect(await reported(crowded, memberWith(invented), other, other, other, other, last)).to.deep.equal([]);
     });
 
     it("stay exact if only f members have so many", async () => {
