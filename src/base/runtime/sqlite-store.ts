@@ -28,6 +28,9 @@ const POSTPONED = { bytes: 256 << 20, milliseconds: 600_000 } as const;
 const CACHE_KILOBYTES = 8_192;
 /** Milliseconds of writes after which a transaction ends, so that the event loop can turn. */
 const TRANSACTION_MILLISECONDS = 10;
+/** Messages of SQLite (`sqlite3_errstr`) and of its WebAssembly package whose cause is the disk, memory or a lock. */
+const MACHINE_FAULT =
+  /disk I\/O error|database is locked|locking protocol|(unable to|could not) open|readonly database|permission denied|out of memory/i;
 
 interface Write {
   readonly work: () => unknown;
@@ -110,7 +113,7 @@ export class SqliteStore {
   /**
    * Runs `work` in a transaction, after all earlier ones, and resolves to its result once that is on disk.
    * @param work short and synchronous. It may refuse with a `SwarmkeepError` before it has changed anything.
-   * @throws that error; SwarmkeepError `database-failed`, `disk-full` and other file errors
+   * @throws that error; SwarmkeepError `database-failed`, `database-statement`, `disk-full` and other file errors
    */
   write<T>(work: () => T): Promise<T> {
     return this.#enqueue(work, true);
@@ -251,7 +254,18 @@ export function isDamage(error: unknown): boolean {
 function storeError(path: string, error: unknown): SwarmkeepError {
   if (error instanceof SwarmkeepError) return error;
   if (/disk is full/.test(String(error))) return fileError(path, Object.assign(new Error(), { code: "ENOSPC" }));
-  return /^E[A-Z]+$/.test(systemCode(error) ?? "") ? fileError(path, error) : failed(path, error);
+  if (/^E[A-Z]+$/.test(systemCode(error) ?? "")) return fileError(path, error);
+  if (isDamage(error) || MACHINE_FAULT.test(String(error))) return failed(path, error);
+  return new SwarmkeepError(
+    `a statement for the database ${path} failed: ${error instanceof Error ? error.message : error}`,
+    {
+      kind: "internal",
+      code: "database-statement",
+      advice: `This is a fault of the program. Keep the database, and report this error with your version of Node, ${process.versions.node}.`,
+      details: { path },
+      cause: error,
+    },
+  );
 }
 
 function failed(path: string, cause: unknown): SwarmkeepError {

@@ -7,6 +7,7 @@ export type Value = string | number | Uint8Array | null;
 /** The part of `DatabaseSync` that is used, as in `node:sqlite`. */
 export interface Sqlite {
   exec(sql: string): void;
+  /** Parameters have to be a plain `?`: before 22.20 and 24.7, Node cannot bind numbered ones by position. */
   prepare(sql: string): SqliteStatement;
   close(): void;
 }

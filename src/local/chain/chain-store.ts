@@ -86,12 +86,13 @@ export class ChainStore {
 
   /** Returns the numbers of the blocks with a log of one of the addresses and first topics; an empty list matches all. */
   blocksWithLogs(from: number, to: number, addresses: readonly string[], topics: readonly string[]): number[] {
+    const [addressList, topicList] = [addresses.join(), topics.join()];
     const rows = this.#store
       .statement(
-        `SELECT DISTINCT number FROM events WHERE number BETWEEN ?1 AND ?2
-          AND (?3 = '' OR instr(?3, address)) AND (?4 = '' OR instr(?4, topic)) ORDER BY number`,
+        `SELECT DISTINCT number FROM events WHERE number BETWEEN ? AND ?
+          AND (? = '' OR instr(?, address)) AND (? = '' OR instr(?, topic)) ORDER BY number`,
       )
-      .all(from, Math.min(to, this.#newest), addresses.join(), topics.join());
+      .all(from, Math.min(to, this.#newest), addressList, addressList, topicList, topicList);
     return rows.map((row) => (row as { number: number }).number);
   }
 

@@ -144,9 +144,9 @@ export class AuditStore {
 
   /** Returns the content of a device's last certificate until a time, or of that with a serial. */
   certified(device: number, time: number, serial: string | null = null): Certified | undefined {
-    const sql = `SELECT ${columns(CERTIFIED)} FROM entries WHERE device = ?1 AND time <= ?2 AND type = 'issuance'
-      AND (certificate = ?3 OR ?3 IS NULL AND isConfirmed) ORDER BY time DESC LIMIT 1`;
-    const [row] = this.#all(sql, device, time, serial);
+    const sql = `SELECT ${columns(CERTIFIED)} FROM entries WHERE device = ? AND time <= ? AND type = 'issuance'
+      AND (certificate = ? OR ? IS NULL AND isConfirmed) ORDER BY time DESC LIMIT 1`;
+    const [row] = this.#all(sql, device, time, serial, serial);
     return row && ({ ...row, names: listOf(row["names"]) } as unknown as Certified);
   }
 
@@ -213,12 +213,12 @@ export class AuditStore {
   /** Returns up to `limit` entries that follow one, by time and then by device. */
   page(filter: AuditFilter, after: StoredEntry | undefined, limit: number): StoredEntry[] {
     const { fleet = null, device, since = 0, until = Number.MAX_SAFE_INTEGER } = filter;
-    const position =
-      device === undefined ? "(time, device, id) > (?1, ?2, ?3)" : "device = ?2 AND (time, id) > (?1, ?3)";
-    const sql = `SELECT * FROM entries WHERE ${position} AND time < ?4 AND (?5 IS NULL OR fleet = ?5)
-      ORDER BY time, device, id LIMIT ?6`;
-    const start = [after?.time ?? since, after?.device ?? device ?? 0, after?.id ?? ""];
-    return this.#all(sql, ...start, until, fleet, limit).map(
+    const position = device === undefined ? "(time, device, id) > (?, ?, ?)" : "device = ? AND (time, id) > (?, ?)";
+    const sql = `SELECT * FROM entries WHERE ${position} AND time < ? AND (? IS NULL OR fleet = ?)
+      ORDER BY time, device, id LIMIT ?`;
+    const [time, id] = [after?.time ?? since, after?.id ?? ""];
+    const start = device === undefined ? [time, after?.device ?? 0, id] : [device, time, id];
+    return this.#all(sql, ...start, until, fleet, fleet, limit).map(
       (row) =>
         ({ ...row, isConfirmed: row["isConfirmed"] === 1, names: listOf(row["names"]) }) as unknown as StoredEntry,
     );

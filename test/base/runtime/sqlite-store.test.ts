@@ -75,11 +75,24 @@ for (const [name, engine] of Object.entries(ENGINES)) {
       };
       const outcomes = [() => add(store, 1), refuse, () => add(store, 2)].map((work) => codeOf(store.write(work)));
       expect(await Promise.all(outcomes)).to.deep.equal(["done", "no", "done"]);
-      expect(await codeOf(store.write(() => [add(store, 3), add(store, 1)]))).to.equal("database-failed");
+      expect(await codeOf(store.write(() => [add(store, 3), add(store, 1)]))).to.equal("database-statement");
       await store.write(() => add(store, 4));
       expect(numbers(store)).to.deep.equal([1, 2, 4]);
       await store.close();
       expect(await codeOf(store.write(() => add(store, 5)))).to.equal("database-closed");
+    });
+
+    it("blames the program for a wrong statement, and the machine for a database that cannot be written", async () => {
+      const { store } = await fresh();
+      const failureOf = (work: () => unknown) => store.write(work).catch((error: unknown) => error);
+      for (const sql of ["SELECT ?", "SELECT absent FROM rows", "SELEKT"]) {
+        const failure = await failureOf(() => store.statement(sql).all(1, 2));
+        expect(failure, sql).to.include({ kind: "internal", code: "database-statement" });
+        expect(failure).to.have.property("advice").that.contains(process.versions.node).and.not.contains("disk");
+      }
+      store.statement("PRAGMA query_only = ON").all();
+      expect(await failureOf(() => add(store, 1))).to.include({ kind: "environment", code: "database-failed" });
+      await store.close();
     });
 
     it("reports a full disk, and continues when there is room", async () => {

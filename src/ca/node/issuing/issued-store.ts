@@ -27,7 +27,15 @@ import type { Gap } from "../../record/gaps.js";
 import type { DeviceRange } from "../../record/pages.js";
 import { addBareSerials } from "../compat/bare-serials.js";
 import { type CertificateFacts, CertificateLog, entryOfFacts } from "../record/certificate-log.js";
-import { ALL_DEVICES, EntryTable, type Filter, type Slice, given, inSlices, keyOf } from "../record/entry-table.js";
+import {
+  ALL_DEVICES,
+  EntryTable,
+  type Filter,
+  type Slice,
+  inSlices,
+  runForEntries,
+  keyOf,
+} from "../record/entry-table.js";
 import { RefusalLog } from "../record/refusal-log.js";
 import { type JournalSlice, migrateJournal } from "../compat/issued-journal.js";
 
@@ -278,10 +286,9 @@ export class IssuedStore {
    */
   inherit(entries: readonly Entry[]): Promise<void> {
     const next = "(SELECT substr(entry, 1, 16) FROM claims WHERE entry > substr(one, 1, 16) ORDER BY entry LIMIT 1)";
-    const sql = `${given("claims")} INSERT INTO claims (entry) SELECT one FROM given WHERE ${next} IS NOT substr(one, 1, 16)`;
+    const sql = `INSERT INTO claims (entry) SELECT one FROM given WHERE ${next} IS NOT substr(one, 1, 16)`;
     return inSlices(this.store, entries, (slice) => {
-      const { changes } = this.store.statement(sql).run(bytesOf(slice.join(""))) as { changes: number };
-      if (changes === slice.length) return;
+      if (runForEntries(this.store, "claims", slice, sql) === slice.length) return;
       const block = this.store.statement("INSERT OR IGNORE INTO claims (entry) VALUES (?)");
       for (const entry of slice) if (this.#taken(entry) !== entry) block.run(bytesOf(blockingClaim(entry)));
     });

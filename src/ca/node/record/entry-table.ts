@@ -107,11 +107,16 @@ export class EntryTable {
 
   /** Inserts entries, ignoring duplicates. Like `remove`, it must be called within a database write. */
   add(entries: readonly Entry[]): void {
-    this.#each(entries, `INSERT OR IGNORE INTO ${this.#name} (entry) SELECT one FROM given`);
+    runForEntries(
+      this.#store,
+      this.#table,
+      entries,
+      `INSERT OR IGNORE INTO ${this.#name} (entry) SELECT one FROM given`,
+    );
   }
 
   remove(entries: readonly Entry[]): void {
-    this.#each(entries, `DELETE FROM ${this.#name} WHERE entry IN given`);
+    runForEntries(this.#store, this.#table, entries, `DELETE FROM ${this.#name} WHERE entry IN given`);
   }
 
   /** Deletes all matching rows, in short writes. */
@@ -124,13 +129,6 @@ export class EntryTable {
       await this.#store.write(() => this.#store.statement(sql).run(keyOf(range.from), keyOf(range.to), ...values));
       from = range.to;
     }
-  }
-
-  /**
-   * Runs one statement for all entries, which is cheaper than one each. The SQL finds them in column `one` of `given`.
-   */
-  #each(entries: readonly Entry[], sql: string): void {
-    if (entries.length > 0) this.#store.statement(`${given(this.#table)} ${sql}`).run(bytesOf(entries.join("")));
   }
 
   /** Returns the device index about `rows` rows into a range, advancing by at least one device. */
@@ -170,11 +168,16 @@ export function pageOfNamed(devices: readonly number[], to: number, read: (range
   return { entries: found.flat(), end: to };
 }
 
-/** Returns the clause that splits the first value of a statement into the rows of `given`. */
-export function given(table: Table): string {
-  const length = ENTRY_BYTES[table];
-  return `WITH RECURSIVE places(at) AS (SELECT 1 UNION ALL SELECT at + ${length} FROM places WHERE at + ${length} < length(?1)),
-    given(one) AS (SELECT substr(?1, at, ${length}) FROM places)`;
+/**
+ * Runs one statement for all entries, which is cheaper than one each. The SQL finds them in column `one` of `given`.
+ * @returns the number of changed rows
+ */
+export function runForEntries(store: SqliteStore, table: Table, entries: readonly Entry[], sql: string): number {
+  if (entries.length === 0) return 0;
+  const [length, bytes] = [ENTRY_BYTES[table], bytesOf(entries.join(""))];
+  const given = `WITH RECURSIVE places(at) AS (SELECT 1 UNION ALL SELECT at + ${length} FROM places WHERE at + ${length} < ?),
+    given(one) AS (SELECT substr(?, at, ${length}) FROM places)`;
+  return (store.statement(`${given} ${sql}`).run(bytes.length, bytes) as { changes: number }).changes;
 }
 
 /** Stores any number of entries, in short writes. */
