@@ -13,7 +13,7 @@ import { Database } from "../../src/explorer/database.js";
 import { Decoder } from "../../src/explorer/decoding.js";
 import { Indexer, type IndexerOptions } from "../../src/explorer/indexer.js";
 import { CORE_TABLES } from "../../src/explorer/schema.js";
-import { loadViews } from "../../src/explorer/views/index.js";
+import { VIEWS } from "../../src/explorer/views/index.js";
 import { sendAll } from "../../src/ledger/batch.js";
 import { INTERFACES, type MeshAddresses } from "../../src/ledger/contracts.js";
 import { Endpoint } from "../../src/ledger/endpoint.js";
@@ -137,10 +137,9 @@ async function index(
 ): Promise<Indexed> {
   const database = await Database.open(path);
   try {
-    const views = await loadViews();
     database.exec(CORE_TABLES);
-    for (const { tables } of views) if (tables !== undefined) database.exec(tables);
-    const options = { chain, database, decoder: new Decoder(addresses), views, firstBlock: 0 };
+    for (const { tables } of VIEWS) if (tables !== undefined) database.exec(tables);
+    const options = { chain, database, decoder: new Decoder(addresses), views: VIEWS, firstBlock: 0 };
     const indexer = new Indexer(options);
     let [blocks, events] = [0, 0];
     const taken = await seconds(async () => {

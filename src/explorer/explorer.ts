@@ -25,7 +25,7 @@ import { RequestRecord } from "./requests/record.js";
 import { contextOf, startExplorerServer } from "./server.js";
 import { readStaticFiles } from "./static-files.js";
 import type { IndexStatus } from "./status.js";
-import { loadViews } from "./views/index.js";
+import { VIEWS } from "./views/index.js";
 import { type Trust, openCommandEndpoints, sameAddress } from "../ledger/endpoints/group.js";
 
 export interface ExplorerOptions extends CompanionAddresses, Trust {
@@ -100,12 +100,11 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
   );
   const database = await Database.open(folder?.file(INDEX_FILE) ?? ":memory:");
   const live = new Live();
-  const views = await loadViews();
   const follower = new Follower({
     endpoint,
     anchor,
     database,
-    views,
+    views: VIEWS,
     firstBlock,
     retained: options.retained,
     moveEvidence: options.moveEvidence,

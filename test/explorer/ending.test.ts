@@ -4,7 +4,7 @@ import { expect } from "chai";
 import { conditionsOf } from "../../src/explorer/alerts/rules.js";
 import { Database } from "../../src/explorer/database.js";
 import { Follower } from "../../src/explorer/follower.js";
-import { loadViews } from "../../src/explorer/views/index.js";
+import { VIEWS } from "../../src/explorer/views/index.js";
 import { type Facts, factsOf } from "../../src/explorer/views/overview/facts.js";
 import { findingsOf } from "../../src/explorer/views/overview/findings.js";
 import { deadlinesOf, healthOf } from "../../src/explorer/views/overview/health.js";
@@ -30,11 +30,7 @@ describe("the explorer of a mesh that has moved", () => {
     await hold(6n);
     await from.registry.connect(from.members[0]).exit();
 
-    const [endpoint, database, views] = [
-      endpointOf(file.rpc[0] as string),
-      await Database.open(":memory:"),
-      await loadViews(),
-    ];
+    const [endpoint, database, views] = [endpointOf(file.rpc[0] as string), await Database.open(":memory:"), VIEWS];
     const options = { endpoint, database, views, anchor: file.anchor, firstBlock: 1, pollMs: 20 };
     const follower: Follower = new Follower({
       ...options,

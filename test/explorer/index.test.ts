@@ -350,12 +350,11 @@ describe("explorer", () => {
     const { Database } = await import("../../src/explorer/database.js");
     const { Follower } = await import("../../src/explorer/follower.js");
     const { Endpoint } = await import("../../src/ledger/endpoint.js");
-    const { loadViews } = await import("../../src/explorer/views/index.js");
+    const { VIEWS } = await import("../../src/explorer/views/index.js");
     const database = await Database.open(":memory:");
-    const views = await loadViews();
     const endpoint = new Endpoint({ url: served.url, chainId: 31337n });
     const follow = (anchor: string) =>
-      new Follower({ endpoint, anchor, database, views, firstBlock: 1, pollMs: 30, onChange: () => undefined });
+      new Follower({ endpoint, anchor, database, views: VIEWS, firstBlock: 1, pollMs: 30, onChange: () => undefined });
     const anchor = await mesh.anchor.getAddress();
     const first = follow(anchor);
     const ran = first.run();

@@ -10,7 +10,7 @@ import { Decoder } from "../../src/explorer/decoding.js";
 import { Follower } from "../../src/explorer/follower.js";
 import { Indexer } from "../../src/explorer/indexer.js";
 import { CORE_TABLES, writeMeta } from "../../src/explorer/schema.js";
-import { loadViews } from "../../src/explorer/views/index.js";
+import { VIEWS } from "../../src/explorer/views/index.js";
 import { endpointOf, startChain } from "../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { ADDRESSES } from "./large-chain.js";
@@ -23,13 +23,19 @@ describe("an index", () => {
   async function indexed(mesh: StagedMesh, step: number, retained?: number): Promise<Map<string, unknown[]>> {
     const database = await Database.open(":memory:");
     try {
-      const views = await loadViews();
       database.exec(CORE_TABLES);
-      for (const { tables } of views) if (tables !== undefined) database.exec(tables);
+      for (const { tables } of VIEWS) if (tables !== undefined) database.exec(tables);
       const end = await mesh.chain.head();
       let head = 0;
       const chain = { ...mesh.chain, head: async () => head };
-      const indexer = new Indexer({ chain, database, decoder: new Decoder(ADDRESSES), views, firstBlock: 1, retained });
+      const indexer = new Indexer({
+        chain,
+        database,
+        decoder: new Decoder(ADDRESSES),
+        views: VIEWS,
+        firstBlock: 1,
+        retained,
+      });
       while (head < end) {
         head = Math.min(end, head + step);
         while ((await indexer.advance()).blocks > 0);

@@ -1,8 +1,11 @@
 /** The description of the API: generated from the definitions by which the server checks requests. */
+import { readdirSync } from "node:fs";
+
 import { expect } from "chai";
 
 import type { RunningExplorerServer } from "../../src/explorer/server.js";
 import type { ApiDescription, ApiRoute } from "../../src/explorer/views/api/view.js";
+import { VIEWS } from "../../src/explorer/views/index.js";
 import { releasedRoutes } from "../docs/released-routes.js";
 import { accountOf } from "./large-chain.js";
 import { type OpenStage, StagedMesh, openStage } from "./staged.js";
@@ -31,6 +34,11 @@ describe("the description of the explorer's API", () => {
   after(async () => {
     await server?.close();
     stage?.close();
+  });
+
+  it("has a view for each folder", () => {
+    const folders = readdirSync("src/explorer/views").filter((name) => !name.includes("."));
+    expect(VIEWS.map(({ manifest }) => manifest.name)).to.have.members(folders);
   });
 
   it("keeps the explorer's API paths of all released versions", () => {

@@ -20,7 +20,7 @@ import {
 import { readStaticFiles } from "../../src/explorer/static-files.js";
 import type { IndexStatus } from "../../src/explorer/status.js";
 import type { ViewContext, ViewServer } from "../../src/explorer/view.js";
-import { loadViews } from "../../src/explorer/views/index.js";
+import { VIEWS } from "../../src/explorer/views/index.js";
 import { type ContractName, INTERFACES } from "../../src/ledger/contracts.js";
 import type { LedgerLog } from "../../src/ledger/source.js";
 import { packClasses } from "../../src/base/statements/classes.js";
@@ -138,7 +138,7 @@ export interface OpenStage {
 
 export async function openStage(stage: Pick<Stage, "chain" | "height" | "time">): Promise<OpenStage> {
   const database = await Database.open(":memory:");
-  const views = await loadViews();
+  const views = VIEWS;
   database.exec(CORE_TABLES);
   for (const { tables } of views) if (tables !== undefined) database.exec(tables);
   const decoder = new Decoder(ADDRESSES);

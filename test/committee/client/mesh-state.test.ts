@@ -20,7 +20,7 @@ import { Database } from "../../../src/explorer/database.js";
 import { Follower } from "../../../src/explorer/follower.js";
 import { SHOWN_PARTS } from "../../../src/explorer/snapshot-events.js";
 import type { IndexStatus } from "../../../src/explorer/status.js";
-import { loadViews } from "../../../src/explorer/views/index.js";
+import { VIEWS } from "../../../src/explorer/views/index.js";
 import { devicesOf } from "../../../src/shards/client/registrar/shard-runs.js";
 import { failure } from "../../ledger/support/failure.js";
 import { Proxy } from "../../ledger/support/proxy.js";
@@ -136,7 +136,7 @@ describe("the state of an old mesh", function () {
   /** Runs an explorer until it is up to date or lacks history. It repeats requests that time out. */
   function explore(): Promise<{ readonly status: IndexStatus; readonly tables: unknown[][] }> {
     return open(async ({ endpoint, mesh: { anchor } }) => {
-      const [database, views] = [await Database.open(":memory:"), await loadViews()];
+      const [database, views] = [await Database.open(":memory:"), VIEWS];
       const onChange = ({ phase, problem }: IndexStatus): void => {
         if (phase === "live" || problem?.message.includes("lacks the history") === true) follower.close();
       };

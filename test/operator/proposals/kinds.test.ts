@@ -1,3 +1,5 @@
+import { readdirSync } from "node:fs";
+
 import { expect } from "chai";
 import { getAddress, getBytes, hexlify } from "ethers";
 
@@ -87,6 +89,12 @@ function fileOf(kind: AnyProposalKind): string {
 }
 
 describe("proposals to the committee", () => {
+  it("lists every kind that a file of the folder exports", async () => {
+    const folder = new URL("../../../src/operator/proposals/kinds/", import.meta.url);
+    const modules = await Promise.all(readdirSync(folder).map((name) => import(new URL(name, folder).href)));
+    expect(modules.flatMap(Object.values).filter((value) => value.proposed)).to.have.members([...PROPOSAL_KINDS]);
+  });
+
   for (const kind of PROPOSAL_KINDS) {
     it(`round-trips a proposal of ${kind.command.name} as a file and as a request to validators`, () => {
       const file = fileOf(kind);
