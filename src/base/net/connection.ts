@@ -290,8 +290,9 @@ const contexts = new WeakMap<ClientCredentials | typeof TLS_PROFILE, SecureConte
 
 function contextOf(credentials: ClientCredentials | undefined): SecureContext {
   const owner = credentials ?? TLS_PROFILE;
+  // No public root decides on these connections. Without `ca`, Node would take 40 ms to parse them all.
   const context =
-    contexts.get(owner) ?? createSecureContext({ ...TLS_PROFILE, ...(credentials && shownAs(credentials)) });
+    contexts.get(owner) ?? createSecureContext({ ...TLS_PROFILE, ca: [], ...(credentials && shownAs(credentials)) });
   contexts.set(owner, context);
   return context;
 }
