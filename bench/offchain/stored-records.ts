@@ -50,7 +50,7 @@ export async function startValidators(local: LocalMesh): Promise<void> {
 async function fill(folder: string, devices: number, period: number, hasNotes: boolean): Promise<void> {
   const book = await IssuedStore.open(folder);
   const { store } = book;
-  const numbers = "WITH RECURSIVE n(i) AS (SELECT CAST(?1 AS INTEGER) UNION ALL SELECT i + 1 FROM n WHERE i + 1 < ?2)";
+  const numbers = "WITH RECURSIVE n(i) AS (SELECT CAST(? AS INTEGER) UNION ALL SELECT i + 1 FROM n WHERE i + 1 < ?)";
   // Two devices have nine claims: six of the first, in both forms, and three of the second.
   const k = `i % ${RENEWALS} + CASE WHEN i % 9 BETWEEN 3 AND 5 THEN ${2 ** 31} ELSE 0 END`;
   const claim = `unhex(printf('%012x%012x%08x', i / 9 * 2 + i % 9 / 6, ${period}, ${k}) || hex(randomblob(32)))`;

@@ -72,7 +72,7 @@ function refusal(status: number, cause: unknown): HttpError {
 function withoutFolder(error: SwarmkeepError): SwarmkeepError {
   const { kind, code } = error;
   const { path, ...details } = error.details;
-  if (kind !== "environment" || typeof path !== "string") return error;
+  if ((kind !== "environment" && kind !== "internal") || typeof path !== "string") return error;
   const shorten = (text: string): string => text.replaceAll(path, () => basename(path));
   return new SwarmkeepError(shorten(error.message), {
     kind,

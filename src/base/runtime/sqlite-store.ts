@@ -261,7 +261,7 @@ function storeError(path: string, error: unknown): SwarmkeepError {
     {
       kind: "internal",
       code: "database-statement",
-      advice: `This is a fault of the program. Keep the database, and report this error with your version of Node, ${process.versions.node}.`,
+      advice: "This is a fault of the program. Keep the database, and report this error with the version of Node.",
       details: { path },
       cause: error,
     },

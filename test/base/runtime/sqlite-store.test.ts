@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { SqliteStore } from "../../../src/base/runtime/sqlite-store.js";
+import { typed } from "../../../src/base/net/server-errors.js";
 import { openSqlite, openWebAssembly } from "../../../src/base/runtime/sqlite.js";
 import { refused } from "../../../src/base/statements/errors.js";
 import { codeOf } from "../../errors.js";
@@ -88,7 +89,8 @@ for (const [name, engine] of Object.entries(ENGINES)) {
       for (const sql of ["SELECT ?", "SELECT absent FROM rows", "SELEKT"]) {
         const failure = await failureOf(() => store.statement(sql).all(1, 2));
         expect(failure, sql).to.include({ kind: "internal", code: "database-statement" });
-        expect(failure).to.have.property("advice").that.contains(process.versions.node).and.not.contains("disk");
+        expect(failure).to.have.property("advice").that.contains("report").and.not.contains("disk");
+        expect(typed(failure).message, "as a client gets it").to.contain("the database test.sqlite failed");
       }
       store.statement("PRAGMA query_only = ON").all();
       expect(await failureOf(() => add(store, 1))).to.include({ kind: "environment", code: "database-failed" });
