@@ -198,7 +198,7 @@ describe("a device of a mesh under a company's root", () => {
       await write(issuer);
       expect(await verdict(forged, await text("ca.crt"))).not.to.equal("accepted");
       const tls = await DeviceTls.open({ ...device, issuer });
-      const server = tls.protect(createServer((socket) => socket.end("accepted")));
+      const server = tls.protect(createServer((socket) => socket.on("error", () => undefined).end("accepted")));
       const refusal = once(server, "tlsClientError").catch(() => undefined);
       const client = connect({ ...forged, port: await listen(server), host: "127.0.0.1", rejectUnauthorized: false });
       const received = once(

@@ -310,6 +310,7 @@ describe("mutual TLS with a lookup in the revocation list", () => {
       cleanUp.push(() => thief.destroy());
       thief.on("error", () => undefined);
       const [socket] = (await once(server, "secureConnection")) as [TLSSocket];
+      socket.on("error", () => undefined);
       cleanUp.push(() => socket.destroy());
       mesh.clock.now = () => Date.now() + 1000 * HANDOVER_SECONDS;
       mesh.nextHead();

@@ -409,7 +409,9 @@ describe("a device with the P-256 issuer", () => {
     cleanUp.push(() => other.agent.close());
     const own = await DeviceTls.open({ ...device, issuer: "p256", minVersion: "TLSv1.2" });
     const theirs = await DeviceTls.open({ ...other, issuer: "p256" });
-    const server = own.watch(createServer(own.serverOptions())).listen(0, "127.0.0.1");
+    const server = own
+      .watch(createServer(own.serverOptions(), (socket) => socket.on("error", () => undefined)))
+      .listen(0, "127.0.0.1");
     cleanUp.push(() => server.close());
     await once(server, "listening");
     const { port } = server.address() as AddressInfo;
@@ -437,7 +439,7 @@ describe("a device with the P-256 issuer", () => {
       await DeviceTls.open({ ...device, issuer: "p256" }),
       await DeviceTls.open({ ...other, issuer: "p256" }),
     ];
-    const server = own.protect(createServer()).listen(0, "127.0.0.1");
+    const server = own.protect(createServer((socket) => socket.on("error", () => undefined))).listen(0, "127.0.0.1");
     cleanUp.push(() => server.close());
     await once(server, "listening");
     const outcome = (): Promise<unknown> => {

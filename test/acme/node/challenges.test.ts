@@ -300,7 +300,11 @@ describe("challenges", () => {
       return { cert: readFileSync(cert), key: readFileSync(key) };
     };
     let [protocol, asked] = ["acme-tls/1", ""];
-    const ALPNCallback = ({ servername }: { servername: string }): string => ((asked = servername), protocol);
+    // Node 22.18 throws if the callback selects a protocol that the client has not offered.
+    const ALPNCallback = ({ servername, protocols }: { servername: string; protocols: string[] }) => {
+      asked = servername;
+      return protocols.find((offered) => offered === protocol);
+    };
     const server = createTlsServer({ ...certificateFor(NAME, DIGEST), ALPNCallback } as object, (socket: TLSSocket) =>
       socket.on("error", () => undefined),
     );

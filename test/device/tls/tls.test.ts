@@ -23,6 +23,9 @@ import { RealClock } from "../tls-mesh.js";
  */
 const REFUSED = /^(ERR_SSL_|ECONNRESET|ENDED)/;
 
+/** On Node 22.18, a reset by the client is an uncaught exception if the server has no listener for it. */
+const ignoreErrors = (socket: TLSSocket): TLSSocket => socket.on("error", () => undefined);
+
 describe("mutual TLS of devices", () => {
   let mesh: TestMesh;
   const cleanUp: (() => unknown)[] = [];
@@ -382,7 +385,10 @@ describe("mutual TLS of devices", () => {
   });
 
   it("does not identify a peer without a certificate", async () => {
-    const server = createServer({ ...(await open(await certified())).serverOptions(), requestCert: false });
+    const server = createServer(
+      { ...(await open(await certified())).serverOptions(), requestCert: false },
+      ignoreErrors,
+    );
     const asked = once(server, "secureConnection") as Promise<[TLSSocket]>;
     server.listen(0, "127.0.0.1");
     await once(server, "listening");
@@ -397,7 +403,7 @@ describe("mutual TLS of devices", () => {
   it("does not identify a peer whose certificate TLS has not verified", async () => {
     const options = (await open(await certified())).serverOptions();
     // The server trusts no authority of the mesh, so the client's certificate is as good as a forged one.
-    const server = createServer({ ...options, ca: [], crl: undefined, rejectUnauthorized: false });
+    const server = createServer({ ...options, ca: [], crl: undefined, rejectUnauthorized: false }, ignoreErrors);
     const asked = once(server, "secureConnection") as Promise<[TLSSocket]>;
     server.listen(0, "127.0.0.1");
     await once(server, "listening");
