@@ -11,6 +11,7 @@ import { ArgumentType } from "hardhat/types/arguments";
 import { PROFILE } from "./scripts/tooling/compiler-settings.mjs";
 import { committedContracts } from "./scripts/tooling/hardhat/committed-contracts.js";
 import { compiler } from "./scripts/tooling/hardhat/compiler.js";
+import { mochaTests } from "./scripts/tooling/hardhat/mocha-tests.js";
 import { quietNode } from "./scripts/tooling/hardhat/quiet-node.js";
 import { solidityTests } from "./scripts/tooling/hardhat/solidity-tests.js";
 
@@ -39,6 +40,7 @@ export default defineConfig({
     // Described in CONTRIBUTING.md, "Contracts".
     committedContracts,
     compiler,
+    mochaTests,
     quietNode,
     solidityTests,
   ],

@@ -10,6 +10,7 @@
 import { spawnSync } from "node:child_process";
 
 import { inCheckout, readText, replaceFile } from "./checkout-files.mjs";
+import { OUTPUTS, archivedOutputs, compiledOutputs, writeOutputs } from "./compiler-output.mjs";
 import { SOLC_CACHE } from "./compiler-settings.mjs";
 import { DEPLOYED_SOURCES, areDeployedCurrent, deployedSources } from "./contract-sources.mjs";
 import { hasAllTypes, writeAllTypes, writeDeployedTypes } from "./contract-types.mjs";
@@ -81,6 +82,7 @@ async function check() {
   compileAll(["--config", "scripts/tooling/check.config.ts"]);
   const stale = (await differingFiles()).map(([path]) => path);
   if (compiledText(ARTIFACTS) !== archivedText()) stale.push(ARCHIVE);
+  if (compiledOutputs(ARTIFACTS) !== archivedOutputs()) stale.push(OUTPUTS);
   if (stale.length === 0) return;
   process.stderr.write(
     `error: files differ from the contracts' sources: ${stale.join(", ")}. Run \`npm run contracts\` and commit it.\n`,
@@ -93,6 +95,8 @@ async function update() {
   for (const [path, text] of await differingFiles()) replaceFile(path, text);
   const archive = compiledText(ARTIFACTS);
   if (archive !== archivedText()) writeArchive(archive);
+  const outputs = compiledOutputs(ARTIFACTS);
+  if (outputs !== archivedOutputs()) writeOutputs(outputs);
   await writeAllTypes();
 }
 

@@ -1,5 +1,5 @@
 // The artifacts of all contracts in one committed archive, so that tests and scripts need no compiler until a contract
-// changes. The archive lacks the compiler's whole output, which tests in Solidity and stack traces need.
+// changes. Unlike the compiler's whole output (compiler-output.mjs), it stays valid for the other contracts then.
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { posix } from "node:path";
 import { brotliCompressSync, brotliDecompressSync } from "node:zlib";

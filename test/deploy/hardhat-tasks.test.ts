@@ -135,6 +135,30 @@ describe("Hardhat's commands in a fresh checkout", () => {
     expect(await hardhat("test")).to.match(order);
   });
 
+  it("run the tests in Solidity without the compiler, until a contract changes", async () => {
+    await copyCheckout("contracts");
+    cpSync("test/contracts", join(folder, "test/contracts"), { recursive: true });
+    expect(await hardhat("test solidity test/contracts/Scope.t.sol"))
+      .to.match(/[1-9] passing/)
+      .and.not.contain("Compiling");
+
+    const edited = "contracts/test/StatementsHarness.sol";
+    appendFileSync(join(folder, edited), "not Solidity");
+    const { child, output } = start(HARDHAT, "test", "solidity");
+    expect(await once(child, "close")).to.include(1);
+    expect(output()).to.contain("ParserError").and.contain(edited);
+  });
+
+  it("fail if a file of tests throws while it loads, in one process and in several", async () => {
+    await copyCheckout(SMALL);
+    write("test/contracts/Own.test.ts", 'it("passes", () => undefined); throw new Error("too early");');
+    for (const files of [["test/contracts/Own.test.ts"], []]) {
+      const { child, output } = start(HARDHAT, "test", "mocha", ...files);
+      expect(await once(child, "close"), output()).to.include(1);
+      expect(output()).to.contain("too early");
+    }
+  });
+
   it("start a node on loopback that prints transactions and no polling", async () => {
     await copyCheckout(SMALL);
     const { child, output } = start(HARDHAT, "node", "--port", "0");

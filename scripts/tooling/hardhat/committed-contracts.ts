@@ -1,6 +1,6 @@
 /**
  * Hardhat plugin that gives scripts, deployments and tests the committed artifacts of unchanged contracts, so that they
- * wait only for contracts that were edited or added. `hardhat compile` still compiles everything.
+ * wait only for contracts that were edited or added. `hardhat compile` still builds everything.
  */
 import { resolve } from "node:path";
 

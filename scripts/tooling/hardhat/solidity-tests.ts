@@ -1,4 +1,4 @@
-/** Hardhat plugin that runs the tests in Solidity last, and compiles for them: the other tests need no compiler. */
+/** Hardhat plugin that runs the tests in Solidity last, since they wait for a whole compilation after a change. */
 import type { HardhatPlugin } from "hardhat/types/plugins";
 import type { TaskOverrideActionFunction } from "hardhat/types/tasks";
 
@@ -19,7 +19,6 @@ const test: TaskOverrideActionFunction = (args, hre, runSuper) => {
 
 const testSolidity: TaskOverrideActionFunction = async (args, hre, runSuper) => {
   if (!(noCompile ?? args["noCompile"])) {
-    console.log("The tests in Solidity need the compiler. `npx hardhat test mocha` runs only those in TypeScript.");
     // Build everything even for a single test: Hardhat's runner needs the full compiler output of every artifact.
     await hre.tasks.getTask("build").run({ quiet: true });
   }
