@@ -7,6 +7,8 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
+import { PACKAGE_FOLDER } from "../../src/base/runtime/package-folder.js";
+
 export interface ReleasedVersion {
   readonly version: string;
   readonly commit: string;
@@ -18,6 +20,12 @@ export interface ReleasedVersion {
 
 /** Newest first. */
 export const RELEASED_VERSIONS: readonly [ReleasedVersion, ...ReleasedVersion[]] = [
+  {
+    version: "0.5.0",
+    commit: "289f16ea60f4c3ba1a9e640a5144ba6fb3e3d59c",
+    shownAs: "0.5.0",
+    build: (folder) => buildWithBorrowedTools(folder, "scripts/tooling"),
+  },
   {
     version: "0.4.0",
     commit: "b5e9ad85a17d3c166b1088a9dfb5af1ca89a5f06",
@@ -39,7 +47,7 @@ export const RELEASED_VERSIONS: readonly [ReleasedVersion, ...ReleasedVersion[]]
   { version: "0.1.0", commit: "2da8fb20ca1cb7837066e29ab86f0d2f4358472d", shownAs: "<=0.3.0", build: buildWithHardhat },
 ];
 
-const ROOT = fileURLToPath(new URL("../../", import.meta.url));
+const ROOT = fileURLToPath(PACKAGE_FOLDER);
 const TOOLS = join(ROOT, "node_modules");
 /** The cache of `.ci/run`. */
 const CACHE = join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "swarmkeep-tests");

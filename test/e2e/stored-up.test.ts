@@ -15,6 +15,7 @@ import type { Page } from "../../src/explorer/lines.js";
 import type { KeyLine } from "../../src/explorer/views/keys/view.js";
 import type { LocalAcme } from "../../src/local/local-acme.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
+import { callerOf } from "../registrar/http/client.js";
 import { STORED_AT, VERSIONS, type Version } from "../releases/archives.js";
 import { expectPages } from "./explorer-beside.js";
 import { StoredMesh } from "./stored-mesh.js";
@@ -216,6 +217,35 @@ function scenario(storedBy: Version): void {
     const words = ["keys", "decrypt", "x25519-key", sample("message.age"), "--out", "-"];
     expect(await mesh.succeed("../restored-customer", ...words)).to.equal(message);
     await expectP256Signature("../restored-customer");
+  });
+
+  if (VERSIONS.indexOf(storedBy) < VERSIONS.indexOf("0.5.0")) return;
+
+  it("gives its device a chain to the stored root of the company", async () => {
+    const chain = mesh.file("tls", "company", "tls.crt");
+    await mesh.succeed("devices/lamp", "device", "run", "--once", "--out", mesh.file("tls", "company"));
+    const words = ["verify", "-CAfile", sample("company-root.pem"), "-untrusted", chain, chain];
+    expect(await mesh.tool("openssl", ...words)).to.include({ code: 0, stderr: "" });
+  });
+
+  it("exports the stored entries of its audit record", async () => {
+    const entriesOf = (text: string): object[] => text.split("\n").map((line) => JSON.parse(line));
+    const entries = entriesOf(await mesh.succeed("registrar", "fleet", "audit", "--offline"));
+    for (const [i, entry] of entriesOf(await textOf("audit.jsonl")).entries())
+      expect(entries[i]).to.deep.include(entry);
+  });
+
+  it("shows a replaced device to the stored API token, which has only its stored rights", async () => {
+    const [port] = await freePorts(1);
+    await mesh.serve("registrar", "fleet", "run", `--api=127.0.0.1:${port}`);
+    const call = callerOf(`http://127.0.0.1:${port}`, await textOf("backend.token"));
+    const { body } = await eventually("the API answers", () => call("GET /v1/fleets/2/devices/SN-004"));
+    expect(body.device, JSON.stringify(body)).to.nested.include({
+      index: 512,
+      "predecessor.index": 259,
+      "predecessor.state": "revoked",
+    });
+    expect((await call("POST /v1/fleets/2/hold", { devices: ["SN-001"] })).status).to.equal(403);
   });
 
   if (storedBy !== VERSIONS.at(-1)) return;

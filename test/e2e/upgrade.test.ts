@@ -221,7 +221,9 @@ function scenario(): void {
 
   it("lists fewer serials with four new members, and still the revoked certificates from before the upgrade", async () => {
     // The versions before 0.3.0 kept no record of certificates, so all their possible serials stay listed.
-    const most = ["0.1.0", "0.2.0"].includes(OLD.version) ? Infinity : possibleSerials;
+    // From 0.5.0 on, the list has only the issued serials before the upgrade too.
+    const shortened = ["0.3.0", "0.4.0"].includes(OLD.version) ? possibleSerials : possibleSerials + 1;
+    const most = ["0.1.0", "0.2.0"].includes(OLD.version) ? Infinity : shortened;
     for (const member of mesh.validators) {
       await eventually(`the list of validator ${member.place.number} is short`, async () =>
         expect(await listedBy(member))

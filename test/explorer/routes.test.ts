@@ -43,7 +43,9 @@ describe("the description of the explorer's API", () => {
 
   it("keeps the explorer's API paths of all released versions", () => {
     expect(releasedRoutes("explorer")).to.have.length.above(70);
-    const paths = new Set(routes.map(({ path }) => path));
+    // This server has no registrar, and so no private view.
+    const unserved = VIEWS.filter(({ manifest }) => manifest.isPrivate).flatMap((view) => view.routes);
+    const paths = new Set([...routes, ...unserved].map(({ path }) => path));
     expect(releasedRoutes("explorer").filter((path) => !paths.has(path))).to.deep.equal([]);
   });
 
