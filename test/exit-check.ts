@@ -1,5 +1,5 @@
 /**
- * Fails a run whose process stays alive after its last test, and names what keeps it alive. scripts/tooling/test.mjs adds this
+ * Fails a run whose process stays alive after its last test, and names what keeps it alive. scripts/tooling/test-jobs.mjs adds this
  * file to each run; without it, one forgotten socket makes the run wait for ever.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Fails a run whose code has tried to start another program than Node, even if it caught the error: a test that looks
- * for a program would run differently where that is installed. scripts/tooling/test.mjs adds this file to `npm test`.
+ * for a program would run differently where that is installed. scripts/tooling/test-jobs.mjs adds this file to `npm test`.
  */
 import childProcess from "node:child_process";
 import { syncBuiltinESMExports } from "node:module";

@@ -1,6 +1,6 @@
 /**
  * Gives each property of fast-check the same inputs in every run, so that a result depends on the code alone.
- * SWARMKEEP_SEED chooses others. scripts/tooling/test.mjs adds this file to each run.
+ * SWARMKEEP_SEED chooses others. scripts/tooling/test-jobs.mjs adds this file to each run.
  */
 import fc from "fast-check";
 

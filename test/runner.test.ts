@@ -43,7 +43,7 @@ describe("the runner of tests", () => {
 });
 
 describe("the pool of jobs", () => {
-  it("keeps to its limits, starts scenarios first, before them one that runs beside no other, and a job only after the one that it needs", async () => {
+  it("keeps to its limits, starts scenarios first, and before them one that runs beside no other", async () => {
     const started: string[] = [];
     const ends = new Map<string, () => void>();
     const job = (name: string, more = {}) => ({
@@ -51,9 +51,8 @@ describe("the pool of jobs", () => {
       ...more,
       run: () => new Promise((resolve) => void (started.push(name), ends.set(name, () => resolve(name)))),
     });
-    const compiler = job("compiler");
     const scenarios = ["first", "second"].map((name) => job(name, { isScenario: true }));
-    const jobs = [compiler, job("contracts", { after: compiler }), job("one"), job("other"), ...scenarios];
+    const jobs = [job("compiler"), job("one"), job("other"), job("contracts"), ...scenarios];
     jobs.push(job("alone", { isScenario: true, isAlone: true }));
     jobs.push(job("third", { isScenario: true }));
     const results = runJobs(jobs, { all: 3, scenarios: 2 }, () => undefined);
@@ -64,16 +63,16 @@ describe("the pool of jobs", () => {
     };
     expect(started.splice(0)).to.deep.equal(["alone", "compiler", "one"]);
     expect(await startedAfter("one")).to.deep.equal(["other"]);
-    expect(await startedAfter("other")).to.deep.equal([]);
-    expect(await startedAfter("alone")).to.deep.equal(["first", "second"]);
-    expect(await startedAfter("compiler")).to.deep.equal(["contracts"]);
+    expect(await startedAfter("other")).to.deep.equal(["contracts"]);
     expect(await startedAfter("contracts")).to.deep.equal([]);
+    expect(await startedAfter("alone")).to.deep.equal(["first", "second"]);
+    expect(await startedAfter("compiler")).to.deep.equal([]);
     expect(await startedAfter("first")).to.deep.equal(["third"]);
     for (const name of ["second", "third"]) await startedAfter(name);
-    expect(await results).to.deep.equal(["one", "other", "alone", "compiler", "contracts", "first", "second", "third"]);
+    expect(await results).to.deep.equal(["one", "other", "contracts", "alone", "compiler", "first", "second", "third"]);
   });
 
-  it("runs an exclusive job beside no other, as soon as the job that it needs has ended", async () => {
+  it("runs an exclusive job first, and beside no other", async () => {
     const events: string[] = [];
     const job = (name: string, more = {}) => ({
       ...more,
@@ -83,10 +82,9 @@ describe("the pool of jobs", () => {
         events.push(`${name} ends`);
       },
     });
-    const bundler = job("bundler");
-    const jobs = [job("other"), bundler, job("campaign", { isExclusive: true, after: bundler })];
+    const jobs = [job("other"), job("campaign", { isExclusive: true })];
     await runJobs(jobs, { all: 3, scenarios: 2 }, () => undefined);
-    expect(events).to.deep.equal(["bundler", "bundler ends", "campaign", "campaign ends", "other", "other ends"]);
+    expect(events).to.deep.equal(["campaign", "campaign ends", "other", "other ends"]);
   });
 });
 
@@ -136,14 +134,14 @@ describe("the plan of a run", () => {
         describe("an outer", () => it("hook", () => {}));
       });`,
     );
-    const words = ["scripts/tooling/mocha.mjs", file, "test/run-report.ts"];
-    await runWatched(process.execPath, words, { silenceSeconds: 60, env: { SWARMKEEP_TEST_REPORT: path } });
-    const { skipped, durations: measured } = JSON.parse(await readFile(path, "utf8"));
-    const [{ file: name }] = skipped;
-    expect(measured).to.have.all.keys(name);
+    const words = ["scripts/tooling/mocha.mjs", file, `--report=${path}`];
+    await runWatched(process.execPath, words, { silenceSeconds: 60, env: {} });
+    const results = JSON.parse(await readFile(path, "utf8"));
+    expect(results).to.have.all.keys(file);
+    const skipped = results[file].skipped.map((title: string) => ({ file, title }));
     const allowed = [
-      { file: name, title: "definition", reason: "it takes hours" },
-      { file: name, title: "itself" },
+      { file, title: "definition", reason: "it takes hours" },
+      { file, title: "itself" },
       { file: "test/other", title: "hook", reason: "it takes hours" },
     ];
     const titles = unexpectedSkips(skipped, allowed).map(({ title }: { title: string }) => title);

@@ -1,4 +1,4 @@
-# Runs the shards of .ci/run, which installs what the tests need. The tests of published vectors are skipped here.
+# Runs all tests in the shards of `.ci/run --all`, which installs what the tests need. The tests of published vectors are skipped here.
 name: CI
 
 on:
@@ -30,8 +30,6 @@ jobs:
     env:
       GOCACHE: /root/.cache/go-build
       GOMODCACHE: /root/go/pkg/mod
-      # Four machines have the time for campaigns at their full length.
-      SWARMKEEP_LONG_RUN: "1"
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -57,10 +55,11 @@ jobs:
             /root/.npm
             /root/.cache/swarmkeep-tests/cometbft-*
             /root/.cache/swarmkeep-tests/geth-*
+            /root/.cache/swarmkeep-tests/node-*
             /root/.cache/swarmkeep-tests/release-*
             /root/.cache/swarmkeep-tests/solc
-          key: tests-${{ matrix.shard }}-${{ hashFiles('.ci/run', 'package-lock.json', 'contracts/**', 'test/e2e/released-program.ts') }}
+          key: tests-${{ matrix.shard }}-${{ hashFiles('.ci/run', 'package-lock.json', 'contracts/**', 'test/e2e/released-program.ts', 'test/node-versions.ts') }}
           restore-keys: tests-${{ matrix.shard }}-
       - run: npm install --global npm@11.19.1
       # The home folder that the runner provides belongs to another user too.
-      - run: HOME=/root .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }}
+      - run: HOME=/root .ci/run --all --shard ${{ matrix.shard }}/${{ strategy.job-total }}

@@ -1,18 +1,18 @@
 // Builds if a source has changed since the last build, so that commands work directly after `npm ci`.
 import { execSync } from "node:child_process";
-import { existsSync, readdirSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 
-const BUILT = "dist/src/cli/main.js";
-const SOURCES = ["src", "contracts", "deploy/modules", "deploy/compiled"];
+/** The build writes these in this order, so one that was interrupted leaves the pages missing or older. */
+const [PROGRAM, PAGES] = ["dist/src/cli/main.js", "dist/pages/index.html"];
+const FOLDERS = ["src", "contracts", "deploy/modules", "deploy/compiled"];
+/** These determine the bundle too. */
+const FILES = ["package-lock.json", "scripts/tooling/program.config.ts", "scripts/tooling/program-chunks.ts"];
 
-function newest(folder) {
-  return readdirSync(folder, { recursive: true })
-    .map((name) => statSync(join(folder, name)).mtimeMs)
-    .reduce((latest, time) => Math.max(latest, time), 0);
-}
+const timeOf = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? -1;
+const sources = FOLDERS.flatMap((folder) => readdirSync(folder, { recursive: true }).map((name) => join(folder, name)));
 
-if (!existsSync(BUILT) || Math.max(...SOURCES.map(newest)) > statSync(BUILT).mtimeMs) {
+if (Math.max(...[...sources, ...FILES].map(timeOf)) > timeOf(PROGRAM) || timeOf(PROGRAM) > timeOf(PAGES)) {
   process.stderr.write("Building, which takes a few seconds ...\n");
   try {
     execSync("npm run --silent build", { stdio: ["ignore", "inherit", "inherit"] });

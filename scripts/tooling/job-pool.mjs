@@ -2,7 +2,7 @@
 // before the other scenarios, and beside none of them. A job with `isExclusive` runs first, and beside no other job.
 
 /**
- * Starts each job, in the order given, as soon as it has a place and its job `after` has ended. Resolves with the results
+ * Starts each job, in the order given, as soon as it has a place. Resolves with the results
  * in the order in which the jobs ended, and passes each to `onEnd` with its job and duration in seconds.
  */
 export async function runJobs(jobs, limits, onEnd) {
@@ -16,14 +16,10 @@ export async function runJobs(jobs, limits, onEnd) {
   };
   const isExcluded = (job) => {
     const exclusive = [...running.keys(), ...waiting].find(({ isExclusive }) => isExclusive);
-    return exclusive !== undefined && job !== exclusive && job !== exclusive.after;
+    return exclusive !== undefined && job !== exclusive;
   };
   const mayStart = (job) =>
-    !isExcluded(job) &&
-    running.size < limits.all &&
-    !waiting.has(job.after) &&
-    !running.has(job.after) &&
-    (!job.isScenario || hasPlaceAsScenario(job));
+    !isExcluded(job) && running.size < limits.all && (!job.isScenario || hasPlaceAsScenario(job));
   const finish = async (job) => {
     const begun = performance.now();
     const result = await job.run();

@@ -10,17 +10,15 @@
  * `npm run soak -- --matrix 5 [--seed 7]`: that many plans of the matrix of features, in its long form (test/matrix).
  * `npm run soak -- --units`: the units of deploy/systemd in a container. `--npm`: the advice to install, with npm 10 and 12.
  * `npm run soak -- --registrar`: a generated client as a factory line, and schemathesis (test/e2e/registrar-api.soak.ts).
- * `npm run soak -- --long`: the tests that CI leaves out or runs in a short form, at their full length (test/long-run.ts).
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
 import { spawnSync } from "node:child_process";
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 
 import { npmTool, pythonTool } from "./cached-tools.mjs";
 import { canShiftClock } from "./test-clock.mjs";
-import { longFiles, testFiles } from "./test-sources.mjs";
 
 /** The disks of a campaign's sites are in memory, and its certificates last a day. */
 const MOST_FAULTS = 500;
@@ -39,15 +37,13 @@ const options = {
   units: { type: "boolean" },
   npm: { type: "boolean" },
   registrar: { type: "boolean" },
-  long: { type: "boolean" },
 };
-const { upgrade, consortium, long, units, npm, registrar, ...values } = parseArgs({ options }).values;
+const { upgrade, consortium, units, npm, registrar, ...values } = parseArgs({ options }).values;
 for (const [name, value] of Object.entries(values)) {
   if (/^[1-9][0-9]{0,5}$/.test(value)) continue;
   refuse(`--${name} must be a whole number from 1 to 999999, not ${JSON.stringify(value)}`);
 }
 if (consortium !== undefined) await consortiumLife(consortium);
-else if (long) longRuns();
 else if (units) runTests("test/deploy/units.soak.ts");
 else if (npm) runTests("test/package/advice.soak.ts");
 else if (registrar) registrarApi();
@@ -81,7 +77,7 @@ async function campaign(faults, seed) {
 
 async function consortiumLife(version) {
   const [other] =
-    Object.entries({ ...values, upgrade, long, units, npm, registrar }).find(([, value]) => value !== undefined) ?? [];
+    Object.entries({ ...values, upgrade, units, npm, registrar }).find(([, value]) => value !== undefined) ?? [];
   if (other !== undefined) refuse(`--consortium excludes --${other}`);
   if (version !== "current" && version !== "0.4.0")
     refuse(`--consortium must be current or 0.4.0, not ${JSON.stringify(version)}`);
@@ -124,13 +120,6 @@ function registrarApi() {
     SWARMKEEP_SCHEMATHESIS: pythonTool("schemathesis", { schemathesis: "4.32.5" }),
     SWARMKEEP_SOAK_SEED: values.seed ?? "1",
   });
-}
-
-function longRuns() {
-  const [other] = upgrade === undefined ? Object.keys(values) : ["upgrade"];
-  if (other !== undefined) refuse(`--long excludes --${other}`);
-  const withLongForm = testFiles().filter((path) => readFileSync(path, "utf8").includes('/long-run.js"'));
-  for (const path of new Set([...longFiles(), ...withLongForm])) runTests(path, { SWARMKEEP_LONG_RUN: "1" });
 }
 
 function model(option, file, variable) {

@@ -23,14 +23,6 @@ export function listedFiles(list) {
   return lines.filter((line) => line !== "" && !line.startsWith("#"));
 }
 
-export const longFiles = () => listedFiles("test/long-run.txt");
-
-/** Returns the files of a run that is not long (test/long-run.ts). */
-export function shortFiles() {
-  const long = longFiles();
-  return testFiles().filter((path) => !long.includes(path));
-}
-
 /** Returns the texts of a test and of all fixtures that it uses, directly or not, by path. */
 export function sourcesOf(path, found = new Map()) {
   const text = readFileSync(path, "utf8");

@@ -21,8 +21,8 @@ const NEEDS = {
 const DEFINITIONS = ["test/tools.ts", "test/vectors.ts"];
 const COMMENT = /^\s*(\/\/|\/?\*)/;
 
-/** Variables that the suite inherits: those that Node itself may need, and the seed of the properties. */
-const INHERITED = /^(TMPDIR|TEMP|TMP|SYSTEMROOT|LD_LIBRARY_PATH|NODE_COMPILE_CACHE|SWARMKEEP_SEED)$/i;
+/** Variables that the suite inherits: those that Node itself may need. */
+const INHERITED = /^(TMPDIR|TEMP|TMP|SYSTEMROOT|LD_LIBRARY_PATH|NODE_COMPILE_CACHE)$/i;
 
 export const suiteFiles = () => listedFiles(SUITE);
 

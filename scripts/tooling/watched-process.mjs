@@ -2,15 +2,25 @@
 import { spawn } from "node:child_process";
 import { getPriority, setPriority } from "node:os";
 
+import { signalTree } from "./process-tree.mjs";
+
 /** Time for the last output after an exit. A process that the command left behind can keep the pipes open. */
 const DRAIN_MILLISECONDS = 5_000;
 
 /**
  * Resolves with the output, and whether the command succeeded. It is killed after `silenceSeconds` without output.
- * `isShown` passes the output on as it arrives, and `env` replaces the environment.
+ * `isShown` passes the output on as it arrives, and `env` replaces the environment. `onAlarm` gets what the command
+ * writes to its file descriptor 3, as it arrives. `signal` ends the command with its descendants.
  */
-export function runWatched(command, args, { silenceSeconds, niceness = 0, isShown = false, env }) {
-  const child = spawn(command, args, { stdio: ["ignore", "pipe", "pipe"], env });
+export function runWatched(command, args, { silenceSeconds, niceness = 0, isShown = false, env, onAlarm, signal }) {
+  const child = spawn(command, args, { stdio: ["ignore", "pipe", "pipe", ...(onAlarm ? ["pipe"] : [])], env });
+  child.stdio[3]?.on("data", onAlarm);
+  let killing;
+  const stop = () => {
+    signalTree(child.pid, "SIGTERM");
+    killing = setTimeout(() => signalTree(child.pid, "SIGKILL"), DRAIN_MILLISECONDS);
+  };
+  signal?.addEventListener("abort", stop);
   // Only root may raise the priority that the child has inherited.
   if (child.pid !== undefined && niceness > Math.max(getPriority(), 0)) setPriority(child.pid, niceness);
   const printed = [];
@@ -27,9 +37,12 @@ export function runWatched(command, args, { silenceSeconds, niceness = 0, isShow
       silence.refresh();
       print(bytes, to);
     });
-  const streams = [read(child.stdout, process.stdout), read(child.stderr, process.stderr)];
+  read(child.stdout, process.stdout);
+  read(child.stderr, process.stderr);
   child.once("exit", () => {
-    setTimeout(() => streams.forEach((stream) => stream.destroy()), DRAIN_MILLISECONDS).unref();
+    signal?.removeEventListener("abort", stop);
+    clearTimeout(killing);
+    setTimeout(() => child.stdio.forEach((stream) => stream?.destroy()), DRAIN_MILLISECONDS).unref();
   });
   return new Promise((resolve, reject) => {
     child.once("error", reject);

@@ -24,6 +24,8 @@ export interface Question {
   readonly seen: HeadMark | undefined;
 }
 
+/** This file as the compiler writes it. In the bundled program, `import.meta.url` names a chunk with other modules. */
+const PROGRAM = fileURLToPath(new URL("../demo/verifier.js", import.meta.url));
 const MARK = v.object({ number: v.number(), issued: v.number() });
 const QUESTION = v.object({
   ...v.each(["rootFingerprint", "bundle", "presentation", "challenge"], v.bytes()),
@@ -42,7 +44,7 @@ export type Verdict = v.InferOutput<typeof VERDICT>;
 /** Runs a verifier in a separate process. */
 export function askVerifier(question: Question): Promise<Verdict> {
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [fileURLToPath(import.meta.url)], { stdio: ["pipe", "pipe", "inherit"] });
+    const child = spawn(process.execPath, [PROGRAM], { stdio: ["pipe", "pipe", "inherit"] });
     let answer = "";
     child.stdout.setEncoding("utf8").on("data", (part: string) => (answer += part));
     child.once("error", reject);
@@ -89,6 +91,6 @@ function judge(input: string, bls: Bls): Verdict {
   return { accepted: true, index, scope, head: { number: head.number, issued: head.issued }, milliseconds };
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
+if (process.argv[1] === PROGRAM) {
   process.stdout.write(JSON.stringify(judge(readFileSync(0, "utf8"), await loadBls())));
 }

@@ -4,7 +4,7 @@ import { once } from "node:events";
 
 import { shellWord } from "../../src/base/statements/shell.js";
 import { guarded } from "../e2e/processes.js";
-import { program } from "../e2e/program.js";
+import { MAIN } from "./command-line.js";
 
 /** Types `answer` after the program's question. @returns its exit code, and all that the terminal showed */
 export async function answered(
@@ -12,7 +12,7 @@ export async function answered(
   words: readonly string[],
   variables: Readonly<Record<string, string>> = {},
 ): Promise<{ readonly code: number; readonly shown: string }> {
-  const line = [process.execPath, program(), ...words].map(shellWord).join(" ");
+  const line = [process.execPath, MAIN, ...words].map(shellWord).join(" ");
   const env = { PATH: process.env["PATH"], TERM: "xterm", ...variables };
   const child = spawn("script", ["-qec", line, "/dev/null"], { env, stdio: ["pipe", "pipe", "inherit"] });
   guarded(child);

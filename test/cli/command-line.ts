@@ -4,9 +4,7 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { program } from "../e2e/program.js";
-
-/** The program as it is shipped; `swarmkeep` runs its bundle, which starts faster. */
+/** The program as it is shipped. */
 export const MAIN = fileURLToPath(new URL("../../dist/src/cli/main.js", import.meta.url));
 export const PASSPHRASE = "correct horse battery staple";
 
@@ -22,7 +20,7 @@ export function swarmkeep(
 ): Promise<Outcome> {
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("SWARMKEEP_"));
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [program(), ...words], {
+    const child = spawn(process.execPath, [MAIN, ...words], {
       env: { ...Object.fromEntries(inherited), ...environment },
       stdio: ["ignore", "pipe", "pipe"],
     });

@@ -9,9 +9,8 @@ import { expect } from "chai";
 import { shellWord } from "../../src/base/statements/shell.js";
 import { typedPassphrase } from "../../src/terminal/typed-passphrase.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
-import { program } from "../e2e/program.js";
 import { withTool } from "../tools.js";
-import { expectSentence, swarmkeep } from "./command-line.js";
+import { MAIN, expectSentence, swarmkeep } from "./command-line.js";
 import { expectNoSecret } from "../secrets.js";
 
 describe("a passphrase at a terminal", () => {
@@ -45,7 +44,7 @@ describe("a passphrase at a terminal", () => {
   withTool("script", "a real terminal", () => {
     /** Runs the program at a pseudo-terminal, and types each answer after its question. */
     async function atTerminal(words: readonly string[], answers: readonly string[], variables = {}) {
-      const line = [process.execPath, program(), ...words].map(shellWord).join(" ");
+      const line = [process.execPath, MAIN, ...words].map(shellWord).join(" ");
       const env = { PATH: process.env["PATH"], TERM: "xterm", ...variables };
       const child = spawn("script", ["-qec", line, "/dev/null"], { env, stdio: ["pipe", "pipe", "inherit"] });
       let [shown, asked] = ["", 0];

@@ -30,7 +30,7 @@ import { generateDeviceKey } from "../../src/ca/client/provisioning/identity.js"
 import { meshId } from "../ca/core/fixtures.js";
 import { answered } from "../cli/at-terminal.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
-import { program } from "../e2e/program.js";
+import { MAIN } from "../cli/command-line.js";
 import { eventually } from "../e2e/waiting.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { withTool } from "../tools.js";
@@ -62,7 +62,7 @@ describe("commands of a device", function () {
 
   const globals = (): string[] => ["--data", join(folder, "device"), "--passphrase-file", passphraseFile];
   const start = (args: readonly string[], failpoint?: string): ChildProcess =>
-    spawn(process.execPath, [program(), ...globals(), ...args], {
+    spawn(process.execPath, [MAIN, ...globals(), ...args], {
       env: { ...process.env, HOME: folder, ...(failpoint === undefined ? {} : { SWARMKEEP_FAILPOINT: failpoint }) },
       stdio: ["ignore", "pipe", "pipe"],
     });

@@ -46,7 +46,7 @@ import { run, withTool } from "../tools.js";
 import { type Fleet, makeFleet, provisioningOf } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { guarded } from "./processes.js";
-import { program } from "./program.js";
+import { MAIN } from "../cli/command-line.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 const GATEWAY = "hall-3";
@@ -94,7 +94,7 @@ describe("a CoAP gateway", () => {
         const validators = endpoints().flatMap((endpoint) => ["--validator", formatEndpoint(endpoint)]);
         const words = ["--json", "--data", folder(), "coap", "run", "--listen", "127.0.0.1:0", ...validators];
         const env = { ...process.env, SWARMKEEP_PASSPHRASE: "of the gateway", SWARMKEEP_LOG: "warn" };
-        const started = spawn(process.execPath, [program(), ...words], { env, stdio: ["ignore", "pipe", "inherit"] });
+        const started = spawn(process.execPath, [MAIN, ...words], { env, stdio: ["ignore", "pipe", "inherit"] });
         guarded((child = started));
         const signal = AbortSignal.timeout(120_000);
         const [line] = (await once(createInterface(started.stdout), "line", { signal })) as [string];

@@ -13,11 +13,10 @@ import { withSender } from "../../src/committee/client/ledger.js";
 import { LOCAL_PARAMETERS } from "../../src/committee/client/parameters.js";
 import { fittingTimes } from "../../src/base/statements/mesh-times.js";
 import { KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
-import { EXIT } from "../cli/command-line.js";
+import { MAIN, EXIT } from "../cli/command-line.js";
 import { OfflineVerifier, makeFleet, openFrom } from "./devices.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { guarded } from "./processes.js";
-import { program } from "./program.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 const FINALITY_LAG = 90;
@@ -53,7 +52,7 @@ describe("a mesh on a chain with slow finality", () => {
   it("has its keys certified again at a terminal only after a confirmation of their holders", async function () {
     const version = spawnSync("script", ["--version"], { encoding: "utf8" });
     if (!/util-linux/.test(version.stdout ?? "")) this.skip();
-    const words = [process.execPath, program(), "mesh", "certify", "--again", "--data", join(mesh.folder, "operator")];
+    const words = [process.execPath, MAIN, "mesh", "certify", "--again", "--data", join(mesh.folder, "operator")];
     // Runs the command in a separate terminal. @returns its exit code
     const child = spawn("script", ["-qec", words.map((word) => `'${word}'`).join(" "), "/dev/null"], {
       env: { ...process.env, SWARMKEEP_PASSPHRASE: PASSPHRASE },

@@ -367,7 +367,7 @@ const SHARED = {
 const shared = new Map<keyof typeof SHARED, Promise<ScenarioMesh>>();
 
 /**
- * Returns a mesh that is founded once in a process. scripts/tooling/test.mjs gives files that name the same one to the same
+ * Returns a mesh that is founded once in a process. scripts/tooling/test-jobs.mjs gives files that name the same one to the same
  * process. A test that changes the mesh restores it, or founds its own.
  */
 export function sharedMesh(name: keyof typeof SHARED = "seven"): Promise<ScenarioMesh> {

@@ -28,7 +28,7 @@ import { type Device, SCOPE, openFrom, untilRead } from "./devices.js";
 import { ON_DEMAND, rotate } from "./epochs.js";
 import { RARE_HEADS, ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { type Command, command, guarded, succeed } from "./processes.js";
-import { program } from "./program.js";
+import { MAIN } from "../cli/command-line.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 /** Seconds. No wait of the scenario reaches three quarters of it, after which a device is overdue. */
@@ -208,7 +208,7 @@ describe("a fleet from a spreadsheet", () => {
 
   withTool("script", "a real terminal", () => {
     it("revokes nothing that is not confirmed at a terminal", async () => {
-      const words = [process.execPath, program(), ...withFolder(["revoke", "--index", certificateOf(FAITHFUL)])];
+      const words = [process.execPath, MAIN, ...withFolder(["revoke", "--index", certificateOf(FAITHFUL)])];
       const env = { ...process.env, SWARMKEEP_PASSPHRASE: PASSPHRASE };
       const child = spawn("script", ["-qec", words.map(shellWord).join(" "), "/dev/null"], { env });
       guarded(child);

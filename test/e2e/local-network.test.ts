@@ -21,7 +21,7 @@ import { describeInNamespace } from "./network/own-namespace.js";
 import { type Running, Segments, addressOf } from "./network/segments.js";
 import { noSlowNetwork } from "./network/slow-network.js";
 import { type Ended, command } from "./processes.js";
-import { program } from "./program.js";
+import { MAIN } from "../cli/command-line.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 import { TYPESCRIPT } from "../tools.js";
 
@@ -62,7 +62,7 @@ async function succeeds<T = Record<string, unknown>>(device: Device | undefined,
 }
 
 function keepRunning(device: Device | undefined, ...words: string[]): Running {
-  const line = [process.execPath, program(), "device", ...words, `--data=${device?.path}`];
+  const line = [process.execPath, MAIN, "device", ...words, `--data=${device?.path}`];
   return network.start(device?.host, line, { SWARMKEEP_PASSPHRASE: PASSPHRASE });
 }
 

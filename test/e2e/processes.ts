@@ -11,7 +11,6 @@ import { promisify } from "node:util";
 
 import { MAIN } from "../cli/command-line.js";
 import type { Host } from "./network/host.js";
-import { program } from "./program.js";
 import { PASSPHRASE } from "./waiting.js";
 
 const GUARD = fileURLToPath(new URL("./guard.mjs", import.meta.url));
@@ -58,9 +57,10 @@ export interface Ended {
   readonly stderr: string;
 }
 
-/** TEST_PROGRAM names another program. test-root.mjs changes modules while Node loads them, and the bundle is not one. */
-function programFor(environment: Record<string, string>): string {
-  return environment["TEST_PROGRAM"] ?? ("TEST_ROOT" in environment ? MAIN : program());
+/** TEST_PROGRAM names a released program, and TEST_NODE another Node. */
+function programFor({ TEST_PROGRAM, TEST_NODE = process.execPath }: Record<string, string>): string[] {
+  // 0.4.0 and 0.5.0 cannot sign with the SQLite of Node 22.18, so they get the engine that they use on Node 20.
+  return TEST_PROGRAM === undefined ? [TEST_NODE, MAIN] : [TEST_NODE, "--no-experimental-sqlite", TEST_PROGRAM];
 }
 
 export interface Command {
@@ -74,7 +74,7 @@ process.once("exit", () => rmSync(OWN_CONTEXTS.SWARMKEEP_CONTEXTS, { recursive: 
 
 /** Starts the command `swarmkeep` like a user, by default on this host. */
 export function command(args: readonly string[], environment: Record<string, string> = {}, host?: Host): Command {
-  const [file = "", ...words] = [...(host?.enter ?? []), process.execPath, programFor(environment), ...args];
+  const [file = "", ...words] = [...(host?.enter ?? []), ...programFor(environment), ...args];
   const child = spawn(file, words, {
     env: { ...process.env, ...OWN_CONTEXTS, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...environment },
     stdio: ["ignore", "pipe", "pipe"],
@@ -119,7 +119,7 @@ export function daemon(
   host?: Host,
 ): { readonly child: ChildProcess; readonly ready: Promise<string>; readonly ended: Promise<NodeJS.Signals | number> } {
   const log = openSync(logFile, "a");
-  const [file = "", ...words] = [...(host?.enter ?? []), process.execPath, programFor(environment), ...args];
+  const [file = "", ...words] = [...(host?.enter ?? []), ...programFor(environment), ...args];
   const child = spawn(file, words, {
     env: { ...process.env, ...OWN_CONTEXTS, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...environment },
     stdio: ["ignore", "pipe", log],

@@ -5,6 +5,7 @@ import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { DEVICE_KDF } from "../../src/ca/client/provisioning/keystore.js";
 import { INTERFACES } from "../../src/ledger/contracts.js";
 import { startFastCryptography } from "../fast-cryptography.js";
+import { IS_LONG_RUN } from "../long-run.js";
 import { cached, keyOfValues, skipDiskSynchronisation } from "../savings.js";
 
 /** Many commands read the ledger's whole history, and would spend a third of their time in these pure functions. */
@@ -34,9 +35,11 @@ function fetchCodeOnce(): void {
 }
 
 export async function saveTime(): Promise<void> {
-  // Devices have no --fast-keystore, and hashing the passphrase would take most of each command's time.
-  Object.assign(DEVICE_KDF, LIGHT_KDF);
-  startFastCryptography();
+  if (!IS_LONG_RUN) {
+    // Devices have no --fast-keystore, and hashing the passphrase would take most of each command's time.
+    Object.assign(DEVICE_KDF, LIGHT_KDF);
+    startFastCryptography();
+  }
   decodeOnce();
   fetchCodeOnce();
   await skipDiskSynchronisation();

@@ -11,7 +11,6 @@ import { type CustodianServer, startCustodians } from "../client/custodian-serve
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type Ran, run, withTool } from "../../tools.js";
 import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
-import { bundle } from "../../e2e/bundle.js";
 
 const TEXT = "a file for a key that no machine has\n";
 
@@ -54,8 +53,8 @@ describe("X25519 keys in custody", () => {
     identity = String(created["identity"]);
     await writeFile(at("text"), TEXT);
     await writeFile(at("identity"), `# ${recipient}\n${identity}\n`);
-    // Under the name with which npm installs it; test/commands/custody/import.test.ts runs the file that is shipped.
-    const plugin = await bundle(join(dirname(MAIN), "age-plugin.js"));
+    // Under the name with which npm installs it.
+    const plugin = join(dirname(MAIN), "age-plugin.js");
     await writeFile(at("age-plugin-swarmkeep"), `#!/bin/sh\nexec "${process.execPath}" "${plugin}" "$@"\n`);
     await chmod(at("age-plugin-swarmkeep"), 0o755);
   });

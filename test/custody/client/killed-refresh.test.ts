@@ -14,9 +14,9 @@ import { createKey } from "../../../src/custody/client/custody-keys.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { CustodianServer, keysClient, newKey, startCustodians } from "./custodian-servers.js";
-import { bundle } from "../../e2e/bundle.js";
 import { IS_LONG_RUN } from "../../long-run.js";
 import { withoutDiskSynchronisation } from "../../savings.js";
+import { BUILT_SOURCES } from "../../tools.js";
 
 const CHILD = fileURLToPath(new URL("custodian-child.ts", import.meta.url));
 const SOURCE = fileURLToPath(new URL("../../../src/base/runtime/atomic-file.ts", import.meta.url));
@@ -46,7 +46,6 @@ describe("a custodian that is killed", () => {
   let ahead = 0;
   let path: string;
   let port = "0";
-  let program: string;
   let key: Uint8Array;
   /** The killed custodian, in this process. */
   let restarted: CustodianServer | undefined;
@@ -59,7 +58,7 @@ describe("a custodian that is killed", () => {
   /** Starts it, and waits until it serves or is gone. */
   async function start(task: "coordinate" | "serve", failpoint?: string): Promise<ChildProcess> {
     const env = { ...process.env, ...(failpoint !== undefined && { SWARMKEEP_FAILPOINT: failpoint }) };
-    const words = [program, join(path, "killed"), client.pin, port, String(ahead)];
+    const words = [...BUILT_SOURCES, CHILD, join(path, "killed"), client.pin, port, String(ahead)];
     if (task === "coordinate") words.push("--look");
     const child = spawn(process.execPath, words, { env, stdio: ["pipe", "pipe", "inherit"] });
     children.push(child);
@@ -92,7 +91,6 @@ describe("a custodian that is killed", () => {
     path = await scratchFolder();
     client = await keysClient(join(path, "client"));
     servers = await startCustodians(path, 2, [client.pin], { now: () => Date.now() + ahead });
-    program = await bundle(CHILD);
     key = await generateTlsKey();
     await writeFile(join(path, "killed.key"), key);
     const { pin } = await tlsIdentity(Uint8Array.from(key));

@@ -10,7 +10,7 @@ import { fundFromNode } from "../../../src/committee/client/dev-account.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
 import { CHAIN } from "../../e2e/harness.js";
 import { forgetPid, watchPid } from "../../e2e/processes.js";
-import { program } from "../../e2e/program.js";
+import { MAIN } from "../../cli/command-line.js";
 import { finalisePromptly } from "../../e2e/prompt-finality.js";
 import { PASSPHRASE } from "../../e2e/waiting.js";
 import { type ByHand, follow } from "./follow.js";
@@ -50,7 +50,7 @@ export async function accountOf(participant: Participant, role: string): Promise
 /** Returns a search path in which `swarmkeep` is the built program. */
 export async function pathWithProgram(): Promise<string> {
   const programs = await scratchFolder();
-  const words = [process.execPath, program()].map(shellWord).join(" ");
+  const words = [process.execPath, MAIN].map(shellWord).join(" ");
   await writeFile(join(programs, "swarmkeep"), `#!/bin/sh\nexec ${words} "$@"\n`, { mode: 0o755 });
   return [programs, process.env["PATH"]].join(delimiter);
 }

@@ -1,9 +1,8 @@
 /** The kept chain under `kill -9` of all its processes, with a writer and a validator's follower at work. */
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
@@ -61,10 +60,9 @@ describe("a kept chain that is killed", function () {
 
   it(`loses no block that a validator took as final, in ${KILLS} kills`, async function () {
     if (!availableKinds().includes("anvil") || process.platform !== "linux") this.skip();
-    const [bundle, folder] = [await scratchFolder(), await scratchFolder()];
-    execFileSync(process.execPath, [pathOf("../../e2e/bundle-program.mjs"), bundle, pathOf("chain-process.mjs")]);
+    const folder = await scratchFolder();
     const start = (): Promise<string> => {
-      const started = spawn(process.execPath, [join(bundle, "cli", "main.js"), folder], {
+      const started = spawn(process.execPath, [pathOf("chain-process.mjs"), folder], {
         stdio: ["ignore", "pipe", "inherit"],
       });
       child = started;

@@ -1,15 +1,15 @@
-// Lets the processes of a bundle share results of scrypt, since each command on a data folder derives the same key
-// again. The keys are stored in the clear, which suits only the passphrases of tests.
+// Lets the program's processes share results of scrypt, since each command on a data folder derives the same key again.
+// scripts/tooling/mocha.mjs preloads this file. The keys are stored in the clear, which suits only the passphrases of tests.
 "use strict";
 const crypto = require("node:crypto");
-const { readFile, rename, writeFile } = require("node:fs/promises");
+const { mkdir, readFile, rename, writeFile } = require("node:fs/promises");
 const { join } = require("node:path");
 const { promisify } = require("node:util");
 
 /** The cost N of a device's keystore; that of a server is higher. Probes, whose duration validators measure, have a lower one. */
 const LEAST_COST = 1 << 14;
 
-exports.cacheScrypt = (folder) => {
+function cacheScrypt(folder) {
   const { scrypt } = crypto;
   async function derive(password, salt, length, options) {
     const name = crypto
@@ -21,7 +21,8 @@ exports.cacheScrypt = (folder) => {
     if (known !== undefined) return known;
     const key = await promisify(scrypt)(password, salt, length, options);
     // A test may limit the size of files.
-    await writeFile(draft, key, { mode: 0o600 })
+    await mkdir(folder, { recursive: true })
+      .then(() => writeFile(draft, key, { mode: 0o600 }))
       .then(() => rename(draft, path))
       .catch(() => undefined);
     return key;
@@ -31,4 +32,7 @@ exports.cacheScrypt = (folder) => {
     // Copies, since the caller may erase its bytes at once.
     derive(Buffer.from(password), Buffer.from(salt), length, options).then((key) => done(null, key), done);
   };
-};
+}
+
+if (process.argv[1]?.startsWith(join(__dirname, "..", "dist", "src", "cli")))
+  cacheScrypt(join(__dirname, "..", "cache", "scrypt"));

@@ -1,0 +1,159 @@
+// Runs files of tests in several processes at a time. Scenarios of real processes mostly wait for blocks and have
+// deadlines, so they have priority on the processor.
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
+import { join } from "node:path";
+
+import { runJobs } from "./job-pool.mjs";
+import { shiftedClock } from "./test-clock.mjs";
+import { batchesOf, isScenario, unexpectedSkips } from "./test-plan.mjs";
+import { pathOf } from "./test-promises.mjs";
+import { readDurations, readJson } from "./test-record.mjs";
+import { sourcesOf } from "./test-sources.mjs";
+import { SUITE, bareEnvironment } from "./test-suite.mjs";
+import { failureOf, totalsOf } from "./test-summary.mjs";
+import { runWatched } from "./watched-process.mjs";
+
+/** More than 8 would exhaust the memory of small machines with many cores. */
+const CORES = Math.min(availableParallelism(), 8);
+/**
+ * Processes at a time. Tests wait for two fifths of their time, so two for each core keep it busy. More would only make
+ * each of them slower, and the daemons in tests have the deadlines of real ones. A slower scenario also costs more:
+ * an idle mesh of four validators takes an eighth of a core.
+ */
+const LIMITS = { all: 2 * CORES, scenarios: CORES };
+/** Lower priority of tests that are not scenarios: a third of a scenario's share if both are busy. */
+const NICENESS = 5;
+/**
+ * A run that prints nothing for this long is killed. Mocha's timeouts cannot end a test that blocks its process.
+ * Beside scenarios on two slow cores, the installations of test/package are silent for 18 minutes.
+ */
+const SILENCE_SECONDS = 3_000;
+/**
+ * Scenarios that run beside no other one: the demonstration's eight validators have only 8 s for each phase of a handover,
+ * and the fault campaign has limits of 30 s.
+ * Tests with a lower priority use the time in which they wait for blocks.
+ */
+const RUNS_ALONE = /\bcommand\(\["start"|\brunCampaign\(/;
+/** The four sites of the fault campaign need both cores of a slow machine, so no other test runs beside it. */
+const RUNS_EXCLUSIVELY = /\brunCampaign\(/;
+const HOOKS = ["test/property-seed.ts", "test/exit-check.ts"];
+const ONLY_NODE = "test/only-node.ts";
+const ALLOWED_SKIPS = "test/allowed-skips.json";
+
+export const MOCHA = "scripts/tooling/mocha.mjs";
+/** Stands among the names of files for the check of the committed contracts, and for the tests in Solidity. */
+export const SOLIDITY = "tests in Solidity";
+
+const start = (command, args, options) => runWatched(command, args, { silenceSeconds: SILENCE_SECONDS, ...options });
+export const contracts = (mode, options) => start("node", ["scripts/tooling/contracts.mjs", mode], options);
+
+/** Returns the variables of a setting. The build keeps the real clock, by which its caches expire. */
+export function variablesOf({ seed, isLong, daysAhead }) {
+  return {
+    SWARMKEEP_SEED: seed,
+    SWARMKEEP_LONG_RUN: isLong ? "1" : undefined,
+    ...(daysAhead !== undefined && shiftedClock(86_400 * daysAhead)),
+  };
+}
+
+/** Returns whether the text of a test, or of a fixture or measurement that it imports, matches. */
+function contains(name, pattern) {
+  return [...sourcesOf(pathOf(name)).values()].some((text) => pattern.test(text));
+}
+
+/** Counts the skipped tests that the setting does not allow as failed, and returns a line for each. */
+function refuseSkips(results, { isSuite, refusesSkips }) {
+  if (!isSuite && !refusesSkips) return [];
+  const [allowed, rule] = isSuite ? [[], `but in ${SUITE}`] : [readJson(ALLOWED_SKIPS), `and not in ${ALLOWED_SKIPS}`];
+  return Object.entries(results).flatMap(([name, result]) => {
+    const skipped = result.skipped.map((title) => ({ file: pathOf(name), title }));
+    const refused = unexpectedSkips(skipped, allowed).map(({ title }) => title);
+    result.failed += refused.length;
+    result.skipped = result.skipped.filter((title) => !refused.includes(title));
+    return refused.map((title) => `error: skipped, ${rule}: ${name}: ${title}`);
+  });
+}
+
+/** Runs some files in one process. */
+async function mocha(names, setting, options) {
+  const { isSuite } = setting;
+  const report = `cache/report-${names[0].replaceAll("/", "-")}.json`;
+  rmSync(report, { force: true });
+  const home = isSuite ? mkdtempSync(join(tmpdir(), "swarmkeep-home-")) : undefined;
+  const env = { ...(isSuite ? bareEnvironment(process.env, home) : process.env), ...variablesOf(setting) };
+  const words = [MOCHA, `--report=${report}`, ...(options.onAlarm ? ["--bail"] : []), ...(isSuite ? [ONLY_NODE] : [])];
+  const ended = await start(process.execPath, [...words, ...names, ...HOOKS], { ...options, env });
+  if (isSuite) rmSync(home, { recursive: true, force: true });
+  const results = existsSync(report) ? readJson(report) : {};
+  const ok = ended.ok && names.every((name) => name in results);
+  if (!ok && !Object.values(results).some(({ failed }) => failed > 0)) {
+    // The process has ended early, or failed after its last test. Any of its files may be the cause.
+    for (const name of names) results[name] = { passed: 0, failed: 1, skipped: [] };
+  }
+  return { ...ended, ok, results };
+}
+
+async function solidity({ signal }) {
+  const options = { niceness: NICENESS, signal };
+  const words = ["--config", "scripts/tooling/check.config.ts", "test", "solidity", "--no-compile"];
+  const compiled = await contracts("--check", options);
+  const ended = compiled.ok ? await start("hardhat", words, options) : compiled;
+  const { passing, failing } = totalsOf(ended);
+  return { ...ended, results: { [SOLIDITY]: { passed: passing, failed: failing, skipped: [] } } };
+}
+
+function jobsOf(names, setting) {
+  const meshOf = (name) => /\bsharedMesh\([^)]*\)/.exec(readFileSync(pathOf(name), "utf8"))?.[0];
+  const files = names.filter((name) => name !== SOLIDITY);
+  const jobs = batchesOf(files, readDurations(), meshOf, LIMITS.all).map((batch) => {
+    const hasPriority = isScenario(batch[0]);
+    const isAlone = hasPriority && contains(batch[0], RUNS_ALONE);
+    return {
+      name: batch.length === 1 ? batch[0] : `${batch[0]} and ${batch.length - 1} more`,
+      isScenario: hasPriority,
+      isAlone,
+      isExclusive: isAlone && contains(batch[0], RUNS_EXCLUSIVELY),
+      work: (options) => mocha(batch, setting, { ...options, niceness: hasPriority ? 0 : NICENESS }),
+    };
+  });
+  return [...(names.includes(SOLIDITY) ? [{ name: SOLIDITY, work: solidity }] : []), ...jobs];
+}
+
+/**
+ * Runs files, and returns the texts of their failures. The output of a process is shown when it ends, except in the
+ * suite of `npm test`, which prints one screen.
+ * @param bails whether the first failure is printed at once, and ends the other processes
+ * @param onResults gets the results of each process that ends by itself, by name
+ */
+export async function runFiles(names, setting, bails, onResults) {
+  const failures = [];
+  const stops = new Map(jobsOf(names, setting).map((job) => [job, new AbortController()]));
+  // The process that has failed goes on, since its hooks clean up and add logs to the failure.
+  const stopOthers = (job) => stops.forEach((stop, other) => other !== job && stop.abort());
+  const run = async (job, signal) => {
+    if (signal.aborted) return undefined;
+    const onAlarm = (bytes) => {
+      if (signal.aborted) return;
+      process.stdout.write(bytes);
+      stopOthers(job);
+    };
+    const { ok, text, results } = await job.work({ signal, onAlarm: bails ? onAlarm : undefined });
+    if (signal.aborted) return undefined;
+    const found = [...(ok ? [] : [failureOf(text)]), ...refuseSkips(results, setting)];
+    if (bails && found.length > 0) stopOthers(job);
+    failures.push(...found);
+    onResults(results);
+    if (!setting.isSuite) process.stdout.write(text);
+    return found.length === 0 ? "passed" : "FAILED";
+  };
+  const jobs = [...stops].map(([job, { signal }]) => ({ ...job, run: () => run(job, signal) }));
+  let ended = 0;
+  await runJobs(jobs, LIMITS, ({ name }, verdict, seconds) => {
+    if (verdict === undefined) return;
+    console.log(
+      `[${++ended}/${jobs.length} at ${Math.round(process.uptime())} s] ${verdict} in ${Math.round(seconds)} s: ${name}`,
+    );
+  });
+  return failures;
+}

@@ -1,0 +1,31 @@
+// The results of the last run of tests, and the committed durations that are taken from them.
+import { existsSync, readFileSync } from "node:fs";
+
+import { replaceFile } from "./checkout-files.mjs";
+import { pathOf } from "./test-promises.mjs";
+
+const RECORD = "cache/tests.json";
+const DURATIONS = "test/durations.json";
+
+export const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
+
+/** Returns the results by name: those of test-report.mjs, each with the `setting` in which it ran. */
+export const lastResults = () => (existsSync(RECORD) ? readJson(RECORD) : {});
+
+export const saveResults = (results) => replaceFile(RECORD, JSON.stringify(results));
+
+/** Returns the seconds of the clock and of processors, by name. */
+export const readDurations = () => readJson(DURATIONS);
+
+/** Stores the durations of the files that have passed in their short form. Those of other files stay. */
+export function recordDurations(results) {
+  const durations = readDurations();
+  for (const [name, { failed, duration, setting }] of Object.entries(results)) {
+    if (failed === 0 && duration !== undefined && !setting.isLong) durations[name] = duration;
+  }
+  const lines = Object.keys(durations)
+    .filter((name) => existsSync(pathOf(name)))
+    .toSorted()
+    .map((name) => `  "${name}": [${durations[name].map((seconds) => Number(seconds.toFixed(1))).join(", ")}]`);
+  replaceFile(DURATIONS, `{\n${lines.join(",\n")}\n}\n`);
+}

@@ -1,0 +1,155 @@
+/** The gate of `.ci/run` gives each slow file its turn, and ends at the first failure. */
+import { execFileSync } from "node:child_process";
+import { appendFileSync, chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
+
+import { expect } from "chai";
+
+import { removeScratchFolders } from "./base/runtime/scratch.js";
+import { folderWith, projectWith } from "./runner-project.js";
+
+/** Returns a test that notes its title and its seed in the file `ran`. */
+const noting = (title: string): string =>
+  `it("${title}", () => process.getBuiltinModule("fs").appendFileSync("ran", "${title} " + process.env.SWARMKEEP_SEED + "\\n"));`;
+
+/** Creates a repository with the slow files a to e, one in each turn, of which e has a test of a promise. */
+async function gateWith(more: Record<string, string> = {}) {
+  const programs = await folderWith({ hardhat: "#!/bin/sh\necho 1 passing\n" });
+  chmodSync(join(programs, "hardhat"), 0o755);
+  const slow = [..."abcde"];
+  const files = {
+    ...Object.fromEntries(slow.map((name) => [`test/${name}.test.ts`, noting(name)])),
+    "test/e.test.ts": noting("e") + noting("promise (of 4)"),
+    "docs/design/promise-tests.md": "- `test/e.test.ts`\n  - promise (of ${n})\n",
+    "test/turns.json": JSON.stringify({ landing: 0, always: {}, turns: slow.map((name) => [`test/${name}.test.ts`]) }),
+    ...more,
+  };
+  const run = await projectWith(noting("quick"), files, {
+    PATH: programs + delimiter + process.env["PATH"],
+    SWARMKEEP_SEED: "77",
+  });
+  const at = (path: string): string => join(run.cwd, path);
+  const git = (words: string) =>
+    execFileSync("git", `-c user.name=a -c user.email=a@example.com -c commit.gpgsign=false ${words}`.split(" "), {
+      cwd: run.cwd,
+    });
+  const commit = (): void => ["add test", "commit -qm change --allow-empty"].forEach(git);
+  /** Lands the present files, and begins the next change. */
+  const land = (): void => {
+    commit();
+    git("update-ref refs/remotes/origin/main HEAD");
+    commit();
+  };
+  const ran = (...words: string[]) => {
+    writeFileSync(at("ran"), "");
+    return { ...run(...words), titles: readFileSync(at("ran"), "utf8").split("\n").slice(0, -1) };
+  };
+  git("init -q -b main");
+  land();
+  run("--next-landing");
+  return { ran, land, at };
+}
+
+describe("a run of the gate", () => {
+  after(removeScratchFolders);
+
+  it("has each slow file once in five landings, and always quick files and promises, with the landing's seed", async () => {
+    const { ran, land } = await gateWith();
+    for (const [i, name] of [..."abcdea"].entries()) {
+      const { titles, lines } = ran("--gate");
+      expect(titles).to.have.members([name, "quick", "promise (of 4)"].map((title) => `${title} ${i + 1}`));
+      expect(lines.slice(-7)).to.include(`  until landing ${i + 2}: ${"bcdeab"[i]}`);
+      expect(lines.at(-1)).to.equal("5 passed, 0 failed");
+      land();
+      ran("--next-landing");
+    }
+  });
+
+  it("refuses a change that would repeat the turn of the last landing", async () => {
+    const { ran, land } = await gateWith();
+    land();
+    expect(ran("--gate")).to.include({ status: 2 }).and.to.have.property("stderr").that.contains("--next-landing");
+    for (let i = 0; i < 2; i++) expect(ran("--next-landing").stdout).to.contain("Landing 2 begins");
+  });
+
+  it("runs changed files first, also outside their turn, and counts them once", async () => {
+    const { ran, at } = await gateWith();
+    appendFileSync(at("test/c.test.ts"), "\n");
+    writeFileSync(at("test/new.test.ts"), noting("new"));
+    expect(ran("--changed").titles).to.have.members(["c 1", "new 1"]);
+    const { titles, lines } = ran("--gate", "--rest");
+    expect(titles).to.have.members(["a 1", "quick 1", "promise (of 4) 1"]);
+    expect(lines.at(-1)).to.equal("7 passed, 0 failed");
+  });
+
+  it("fails if a cited test of a promise is missing, or if a process exits before its end", async () => {
+    for (const code of [noting("renamed"), 'it("promise (of 4)", () => process.exit(0));']) {
+      const { status, lines } = (await gateWith({ "test/e.test.ts": code })).ran("--gate");
+      expect(status).to.equal(1);
+      expect(lines.at(-1)).not.to.contain(" 0 failed");
+    }
+  });
+
+  it("prints the first failure at once, ends the other processes, and repeats only that file with its seed", async () => {
+    // The failing file's hook ends only when the scenario's process has been ended.
+    const { ran, at } = await gateWith({
+      "test/e2e/endless.test.ts": `import { createServer } from "node:net";
+        it("never ends", () => new Promise(() => createServer().listen("socket")));`,
+      "test/broken.test.ts": `import { existsSync } from "node:fs"; import { once } from "node:events"; import { connect } from "node:net";
+        let closed;
+        ${noting("broken")}
+        it("breaks", async () => {
+          if (existsSync("mended")) return;
+          while (!existsSync("socket")) await new Promise((resolve) => setTimeout(resolve, 20));
+          closed = once(connect("socket").resume(), "close").catch(() => {});
+          throw Error("the cause");
+        });
+        after(() => closed);`,
+    });
+    const first = ran("--gate", "--bail");
+    expect(first.status).to.equal(1);
+    expect(first.stdout).to.contain("FAILED: test/broken.test.ts: breaks\nError: the cause");
+    expect(first.titles).to.deep.equal(["a 1", "broken 1"]);
+    expect(first.lines.at(-1)).to.match(/ 1 failed$/);
+
+    writeFileSync(at("mended"), "");
+    expect(ran("--failed")).to.deep.include({ status: 0, titles: ["broken 1"] });
+    expect(ran("--failed").stderr).to.contain("no test has failed");
+    rmSync(at("test/e2e"), { recursive: true });
+    expect(ran("--gate", "--rest").titles).to.have.members(["quick 1", "promise (of 4) 1"]);
+  });
+
+  it("records the processor time of a child process that still runs for the file that has used it", async function () {
+    if (!existsSync("/proc")) this.skip();
+    const busy = "while (process.cpuUsage().user < 1e6); console.log(); process.stdin.resume()";
+    const { ran, at } = await gateWith({
+      "test/a.test.ts": `import { spawn } from "node:child_process"; import { once } from "node:events";
+        let child;
+        it("computes", () => once((child = spawn(process.execPath, ["-e", "${busy}"])).stdout, "data"));
+        after(() => child.kill());`,
+    });
+    ran("--record", "test/a.test.ts", "test/b.test.ts");
+    const durations = JSON.parse(readFileSync(at("test/durations.json"), "utf8"));
+    expect(durations["test/a.test.ts"][1] - durations["test/b.test.ts"][1]).to.be.above(0.7);
+  });
+});
+
+describe("the long run", () => {
+  after(removeScratchFolders);
+
+  it("has none of the substitutes for cryptography that other runs have", async () => {
+    const files = {
+      "test/fast-cryptography.ts":
+        'export const startFastCryptography = () => console.log("substitute"), endFastCryptography = () => {};',
+      "test/part/some.test.ts": 'describe("a part", () => it("reports", () => console.log(process.env.NODE_OPTIONS)));',
+    };
+    const outputOf = async (SWARMKEEP_LONG_RUN: string) =>
+      (await projectWith("", files, { SWARMKEEP_LONG_RUN, NODE_OPTIONS: "" }))("part").stdout;
+    expect(await outputOf(""))
+      .to.contain("substitute")
+      .and.contain("cached-scrypt");
+    expect(await outputOf("1"))
+      .to.contain("1 passed")
+      .and.not.match(/substitute|cached-scrypt/);
+  });
+});
