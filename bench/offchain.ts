@@ -21,6 +21,7 @@ import {
   explorerWriteOverGetLogs,
 } from "./offchain/explorerIndexOverGetLogs.js";
 import { explorerBlocksPerSecond, explorerEventsPerSecond } from "./offchain/explorerPerSecond.js";
+import { commandsOverUnbundled } from "./offchain/commandsOverUnbundled.js";
 import { firstStartSeconds } from "./offchain/firstStartSeconds.js";
 import { agentFlashMegabytesPerDay } from "./offchain/agentFlashMegabytesPerDay.js";
 import { fleetTraffic } from "./offchain/fleetTraffic.js";
@@ -115,6 +116,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   explorerBlocksPerSecond,
   explorerEventsPerSecond,
   firstStartSeconds,
+  ...commandsOverUnbundled,
   agentInstalledMegabytes,
   validatorInstalledMegabytes,
   agentResidentMegabytes,
