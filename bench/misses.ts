@@ -27,7 +27,7 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
   ],
   [
     /^(agent|validator)InstalledMegabytes$/,
-    "there is one package for all roles, with the code of every part, its type declarations, the contracts' bindings and the manual",
+    "there is one package for all roles, with the bundled command, the code of every part, its type declarations, the contracts' bindings and the manual",
   ],
   [
     /^overloadOverPeak$/,
