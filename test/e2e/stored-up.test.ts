@@ -229,7 +229,12 @@ function scenario(storedBy: Version): void {
   });
 
   it("exports the stored entries of its audit record", async () => {
-    const entriesOf = (text: string): object[] => text.split("\n").map((line) => JSON.parse(line));
+    // The time since the mesh was stored is a gap in the record.
+    const entriesOf = (text: string): object[] =>
+      text
+        .split("\n")
+        .map((line) => JSON.parse(line))
+        .filter(({ type }) => type !== "gap");
     const entries = entriesOf(await mesh.succeed("registrar", "fleet", "audit", "--offline"));
     for (const [i, entry] of entriesOf(await textOf("audit.jsonl")).entries())
       expect(entries[i]).to.deep.include(entry);

@@ -94,6 +94,8 @@ export async function unsealedOf(root: string, passphrase: string): Promise<Buff
 function partsOf(purpose: string, content: Uint8Array): Secret[] {
   const held = purpose.startsWith('"ceremony ') ? decodeState(content).held?.shares : undefined;
   if (held !== undefined) return [held.g1, held.ed25519];
+  // Once its version is generated, a chain of shards is only that version's number.
+  if (purpose === '"shard chain"' && content.length === 8) return [];
   if (purpose.endsWith('.share"')) return [content.subarray(0, 32)];
   if (content[0] === 0x30 && content.length > 40 && content.length < 200) {
     return [createPrivateKey({ key: Buffer.from(content), format: "der", type: "pkcs8" })];
@@ -107,7 +109,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
   operator: [
     /^(deployment|genesis|mesh-parameters)\.json$/,
     /^ignition\/deployments\/[^/]+\/(artifacts\/Mesh#\w+\.json|deployed_addresses\.json|journal\.jsonl)$/,
-    /^((issuer|company)-chain\.cbor|root-crl\.der|(p256\/)?root\.pem)$/,
+    /^((issuer|company)-chain\.cbor|root-crl\.der|(p256\/)?root\.pem|cross-certificates\.pem)$/,
   ],
   validator: [
     /^(member|validator)\.json$/,
@@ -121,6 +123,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
     /^batches\/[^/]+\/(batch\.json|devices\.bin|inventory\.bin|devices\/\d+\/provisioning\.json)$/,
     /^shards\/[\d-]+\/(devices\.bin|envelopes\.bin|run\.json)$/,
     /^shards\/replaced-\d+\.txt$/,
+    /^(audit\/audit\.sqlite|tokens\/[^/]+\.json)$/,
   ],
   keys: [
     /^(audits|keys|directories)\/.+\.(cbor|short)$/,
@@ -130,7 +133,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
   device: [
     /^(bundle|certificate|commitments|company-chain|issuer-chain|shard-map)\.cbor$/,
     /^(ca|certificate|chain|root|twin|twin-crls)\.pem$/,
-    /^(certified|latencies|messages|provisioning)\.json$/,
+    /^(certified|erasure-time|latencies|messages|provisioning)\.json$/,
   ],
   "coap-gateway": [/^(gateway\.json|issuer-chain\.cbor)$/],
   explorer: [/^(index|requests)\.sqlite$/],
