@@ -2,9 +2,12 @@
  * A mesh of real processes in a separate folder: a chain, validators as `swarmkeep validator run`, founded with an
  * operator's commands. It uses only loopback, and ends with the tests.
  */
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
 import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect } from "node:tls";
 
 import { Wallet } from "ethers";
 
@@ -366,12 +369,24 @@ const SHARED = {
 } satisfies Record<string, MeshOptions>;
 const shared = new Map<keyof typeof SHARED, Promise<ScenarioMesh>>();
 
+/** Any file can be the first on a shared mesh, and a new validator shows a self-signed certificate for some seconds. */
+async function untilEstIsServed(mesh: ScenarioMesh): Promise<ScenarioMesh> {
+  const ca = new X509Certificate(mesh.mesh.rootCertificate).toString();
+  for (const { place } of mesh.validators) {
+    await eventually(`validator ${place.number} has its certificate`, () => {
+      const socket = connect({ host: "127.0.0.1", port: place.estPort, ca });
+      return once(socket, "secureConnect").finally(() => socket.destroy());
+    });
+  }
+  return mesh;
+}
+
 /**
  * Returns a mesh that is founded once in a process. scripts/tooling/test-jobs.mjs gives files that name the same one to the same
  * process. A test that changes the mesh restores it, or founds its own.
  */
 export function sharedMesh(name: keyof typeof SHARED = "seven"): Promise<ScenarioMesh> {
-  const mesh = shared.get(name) ?? ScenarioMesh.found(SHARED[name]);
+  const mesh = shared.get(name) ?? ScenarioMesh.found(SHARED[name]).then(untilEstIsServed);
   shared.set(name, mesh);
   return mesh;
 }
