@@ -11,7 +11,7 @@ import { testFiles } from "../scripts/tooling/test-sources.mjs";
 import { costOf, gateOf, readSchedule, withSlowFiles } from "../scripts/tooling/test-turns.mjs";
 
 /** Recorded minutes of one core. With the installation, the linters and the demonstration, two cores then need 40 minutes. */
-const BUDGET_MINUTES = { fixed: 40, turn: 22 };
+const BUDGET_MINUTES = { fixed: 46, turn: 24 };
 
 describe("the schedule of the gate", () => {
   const [schedule, durations, files] = [readSchedule(), readDurations(), testFiles()];

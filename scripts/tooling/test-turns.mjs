@@ -1,7 +1,7 @@
 // The turns of slow files in the gate, which is the run of `.ci/run` before a change lands (CONTRIBUTING.md). The choice
 // depends only on committed files, and never on the clock or on the speed of the machine.
 import { replaceFile } from "./checkout-files.mjs";
-import { promisesOf } from "./test-promises.mjs";
+import { pathOf, promisesOf } from "./test-promises.mjs";
 import { readJson } from "./test-record.mjs";
 
 /**
@@ -20,9 +20,9 @@ export const turnOf = ({ landing, turns }) => (landing - 1) % turns.length;
 
 /** Returns the seconds of one core that files take. A file that only waits still takes one of the runner's four processes. */
 export function costOf(names, durations) {
-  return names
-    .map((name) => durations[name] ?? [0, 0])
-    .reduce((sum, [clock, processor]) => sum + Math.max(processor, clock / 4), 0);
+  const secondsOf = ([clock, processor] = [0, 0]) => Math.max(processor, clock / 4);
+  // A part of a file costs at most the whole, also if it was timed in a slower run.
+  return names.reduce((sum, name) => sum + Math.min(secondsOf(durations[name]), secondsOf(durations[pathOf(name)])), 0);
 }
 
 /**
