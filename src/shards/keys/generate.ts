@@ -17,7 +17,7 @@ import {
   shardId,
 } from "./derivation.js";
 import { encodeEntry } from "./entry.js";
-import { oneTimeRoot } from "./one-time-keys.js";
+import { pacedOneTimeRoot } from "./one-time-keys.js";
 import { OPENING_INDEX, saltWithRetention } from "./retention.js";
 import { sealShard, sealShards } from "./shard.js";
 import { type Sharing, joinPieces, splitStream, streamLength } from "./splitting.js";
@@ -80,7 +80,7 @@ export async function generateDevice(context: ShardContext, options: GenerateOpt
       let oneTimeTree: Uint8Array = new Uint8Array(KEY_LENGTH);
       if (oneTime.count > 0) {
         seed = await joinPieces(new Map(pieces.entries()), sharing, context);
-        oneTimeTree = oneTimeRoot(seed, oneTime.count, oneTime.type);
+        oneTimeTree = await pacedOneTimeRoot(seed, oneTime.count, oneTime.type);
       }
       const entry = encodeEntry({
         device: context.device,

@@ -18,6 +18,7 @@ import { KEY_TYPE, type KeyType } from "../../base/statements/cose.js";
 import { TAG } from "../../base/statements/tags.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { hkdf, sha256, u16, wipe } from "../../base/runtime/kdf.js";
+import { Pace } from "../../base/runtime/pace.js";
 import { ShardError } from "../core/errors.js";
 
 /** Default number of keys for each device. */
@@ -114,6 +115,17 @@ function rootOver(tree: Uint8Array, count: number): Uint8Array {
  */
 export function oneTimeRoot(seed: Uint8Array, count: number, type: KeyType): Uint8Array {
   return rootOver(merkleRoot(nobleSha256, leavesOf(seed, count, type)), count);
+}
+
+/** Computes `oneTimeRoot` in time slices. The default keys take seconds on Node 22.18, and `up` serves its chain meanwhile. */
+export async function pacedOneTimeRoot(seed: Uint8Array, count: number, type: KeyType): Promise<Uint8Array> {
+  const pace = new Pace("urgent");
+  const leaves: Uint8Array[] = [];
+  for (let index = 0; index < count; index++) {
+    leaves.push(leafOf(oneTimeKey(seed, index, type)));
+    await pace.step();
+  }
+  return rootOver(merkleRoot(nobleSha256, leaves), count);
 }
 
 /**
