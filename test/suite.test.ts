@@ -10,8 +10,8 @@ import { machineNeeds, suiteFiles } from "../scripts/tooling/test-suite.mjs";
 import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
 import { folderWith, projectWith } from "./runner-project.js";
 
-/** Stops the growth of the suite's recorded processor time, which misses its goal of 160 s (CONTRIBUTING.md). */
-const CEILING_SECONDS = 285;
+/** Recorded processor time of the suite's files, with their loading and child processes. */
+const BUDGET_SECONDS = 160;
 const SCREEN_LINES = 24;
 
 describe("the suite of npm test", () => {
@@ -26,10 +26,10 @@ describe("the suite of npm test", () => {
     expect(files).to.deep.equal([...new Set(files)]);
   });
 
-  it("stays below its ceiling of recorded processor time", () => {
+  it("stays within its budget of recorded processor time", () => {
     const durations = JSON.parse(readFileSync("test/durations.json", "utf8"));
     expect(durations, "run `npm test -- --record` after `npm test`").to.include.all.keys(files);
-    expect(files.reduce((sum, path) => sum + durations[path][1], 0)).to.be.at.most(CEILING_SECONDS);
+    expect(files.reduce((sum, path) => sum + durations[path][1], 0)).to.be.at.most(BUDGET_SECONDS);
   });
 
   for (const [line, need] of [
