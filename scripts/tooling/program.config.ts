@@ -11,6 +11,7 @@ import { fileURLToPath } from "node:url";
 import { defineConfig, normalizePath } from "vite";
 
 import manifest from "../../package.json" with { type: "json" };
+import libraries from "./bundle.config.js";
 import { chunkNames } from "./program-chunks.js";
 
 const path = (name: string): string => normalizePath(fileURLToPath(new URL(`../../${name}`, import.meta.url)));
@@ -33,11 +34,7 @@ export default defineConfig({
     { name: "previous-bundle", renderStart: () => rmSync(path("dist/src/program"), { recursive: true, force: true }) },
   ],
   build: {
-    ssr: true,
-    outDir: path("dist"),
-    emptyOutDir: false,
-    copyPublicDir: false,
-    target: "node20",
+    ...libraries.build,
     license: { fileName: "src/program/licenses.md" },
     rolldownOptions: {
       input: [path("src/cli/main.ts"), path("src/cli/age-plugin.ts")],
