@@ -219,7 +219,7 @@ function scenario(): void {
   it("lists the revoked devices in the CRLs of three new members", () => expectListedBy(mesh.validators.slice(0, 3)));
   it("serves both agents and EST with four new members", () => upgrade(4));
 
-  it("lists fewer serials with four new members, and still the revoked certificates from before the upgrade", async () => {
+  it("lists no needless serials with four new members, and still the revoked certificates from before the upgrade", async () => {
     // The versions before 0.3.0 kept no record of certificates, so all their possible serials stay listed.
     // From 0.5.0 on, the list has only the issued serials before the upgrade too.
     const shortened = ["0.3.0", "0.4.0"].includes(OLD.version) ? possibleSerials : possibleSerials + 1;
