@@ -77,7 +77,7 @@ ${table(monthHead, month)}
   [Capacity](capacity.md) says what to plan, including the disk. Validators also need [endpoints of the chain](../operate/chains.md), which are not included.
 - **Traffic.** That of devices is scaled down from a million, so a small fleet with its shorter list takes less. It omits the headers of TCP and IP, and so the
   [probes of waiting connections](../devices/traffic.md#devices-that-verify-peers). The traffic between validators is not included.
-- **Gas.** It is for a committee of seven, with a daily rotation and \`postEvery\` auto. A [consortium](../operate/consortium.md) pays no gas, but each site also runs a node of the ledger.
+- **Gas.** It is for a committee of seven, with a daily rotation and \`postEvery\` auto. A [consortium](../options/consortium.md) pays no gas, but each site also runs a node of the ledger.
 
 Values are rounded. [Figures](figures.md#programs) has the traffic of one device, and the version at which each value was measured.
 

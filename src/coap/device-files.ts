@@ -1,4 +1,4 @@
-/** Files for a device that enrols through a CoAP gateway with other software (docs/devices/constrained-devices.md). */
+/** Files for a device that enrols through a CoAP gateway with other software (docs/options/constrained-devices.md). */
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 

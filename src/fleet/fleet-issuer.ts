@@ -70,7 +70,7 @@ export async function giveFleetIssuer(
       {
         kind: "refused",
         code: "no-p256-issuer",
-        advice: "Ask the founder to add it first (docs/operate/issuer.md).",
+        advice: "Ask the founder to add it first (docs/options/issuer.md).",
       },
     );
   }

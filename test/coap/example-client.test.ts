@@ -76,7 +76,7 @@ withHeaders(["mbedtls/ssl.h", "sodium.h"], "libmbedtls-dev and libsodium-dev", (
     it("needs no more memory than the manual states", async () => {
       const { code, stdout, stderr, isStored } = await enrol({});
       expect([code, isStored], stderr).to.deep.equal([0, true]);
-      const manual = readFileSync(new URL("../../docs/devices/constrained-devices.md", import.meta.url), "utf8");
+      const manual = readFileSync(new URL("../../docs/options/constrained-devices.md", import.meta.url), "utf8");
       for (const name of ["heap", "stack"]) {
         const stated = Number(
           new RegExp(`^\\| ${name}[^|]*\\| [\\d,]+ \\| ([\\d,]+) \\|`, "m").exec(manual)?.[1]?.replace(",", ""),

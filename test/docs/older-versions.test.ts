@@ -5,7 +5,7 @@ import { expect } from "chai";
 
 const UPGRADE = "docs/operate/upgrade.md";
 /** The protocol and the threat model are absent, since they have to cover every version that is still supported. */
-const FOLDERS = ["begin", "devices", "internals", "operate", "other-software"];
+const FOLDERS = ["begin", "devices", "internals", "operate", "options", "other-software"];
 
 const VERSIONS = readFileSync(UPGRADE, "utf8").match(/(?<=^\| )\d+\.\d+\.\d+(?= \|)/gm) ?? [];
 const CAVEATS = [

@@ -34,7 +34,7 @@ function commandLines(page: string): string[] {
 describe("the pages", () => {
   it("point only to files that the package has", () => {
     const files = packagedFiles();
-    expect(files).to.include.members(["deploy/Containerfile", "docs/other-software/custody.md", "examples/nginx.conf"]);
+    expect(files).to.include.members(["deploy/Containerfile", "docs/options/custody.md", "examples/nginx.conf"]);
     expect(missingTargets(".", files)).to.deep.equal([]);
     const without = files.filter((file) => file !== "docs/reference/errors.md");
     expect(missingTargets(".", without)).to.include("docs/reference/commands.md -> docs/reference/errors.md");

@@ -1,5 +1,5 @@
 /**
- * Scenario: devices enrol and renew through the process of `coap run` (docs/devices/constrained-devices.md), and validators refuse
+ * Scenario: devices enrol and renew through the process of `coap run` (docs/options/constrained-devices.md), and validators refuse
  * what a dishonest gateway makes of their requests.
  */
 import { type ChildProcess, spawn } from "node:child_process";

@@ -22,7 +22,7 @@ import { StoredMesh } from "./stored-mesh.js";
 import { eventually } from "./waiting.js";
 
 const NAMES = ["10.20.0.0/16", "example.test"];
-/** Age of a mesh of 0.3.0 or later from which its device has erased its keys (docs/devices/sealing.md). */
+/** Age of a mesh of 0.3.0 or later from which its device has erased its keys (docs/options/sealing.md). */
 const RETAINED_DAYS = 92;
 
 /** JSON of `keys show`. */

@@ -103,7 +103,7 @@ export class Campaign {
     await device.look();
     if (event !== "re-key" || issuer !== "p256" || hasAgent(device.setup))
       return void (await PARTS[part].use(device, this.#verifier));
-    // A known gap (docs/devices/combinations.md): `mesh issuer renew` revokes the twins of clients without an agent.
+    // A known gap (docs/options/combinations.md): `mesh issuer renew` revokes the twins of clients without an agent.
     if (part !== "TLS") return;
     const outcome = await failureOf(PARTS.TLS.use(device, this.#verifier));
     expect(outcome, "the known gap").to.match(/unable.to.get|issuer is unknown|revoked/is);

@@ -35,7 +35,7 @@ describe("the plan of the matrix", () => {
   });
 
   it("refuses exactly what the manual's table lists", () => {
-    const page = readFileSync(new URL("../../docs/devices/combinations.md", import.meta.url), "utf8");
+    const page = readFileSync(new URL("../../docs/options/combinations.md", import.meta.url), "utf8");
     const rows = [...page.matchAll(/^\| (.+?) \| (.+?) \| `(.+?)` \| `(.+?)` \| .+ \|$/gm)].map((row) => row.slice(1));
     expect(rows).to.deep.equal(
       REFUSALS.map(({ these, those, only, command, code }) => [

@@ -224,7 +224,7 @@ describe("the package", function () {
     await writeFile(join(folder, "hardhat.config.ts"), `export default { solidity: ${JSON.stringify(solc)} };`);
     cpSync(join(CHECKOUT, "examples", "contracts"), join(folder, "contracts"), { recursive: true });
     const manual = readFileSync(
-      join(folder, "node_modules", "swarmkeep", "docs", "devices", "anonymous-credentials.md"),
+      join(folder, "node_modules", "swarmkeep", "docs", "options", "anonymous-credentials.md"),
       "utf8",
     );
     await writeFile(join(folder, "contracts", "Readings.sol"), /^```solidity\n(.*?)^```/ms.exec(manual)?.[1] ?? "");

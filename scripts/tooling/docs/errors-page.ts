@@ -6,7 +6,7 @@ const HEAD = `# Errors
 Every error has a stable code for programs, a message with the cause, and advice. With \`--json\` a command prints
 \`{"error":{"code","kind","message","advice","details"}}\`; servers respond with the same fields. The kind determines the exit code
 ([commands](commands.md)). "…" is a placeholder for values. Errors of contracts are documented in \`contracts/interfaces\`.
-The [P-256 issuer](../operate/issuer.md), which some of these errors concern, is experimental.
+The [P-256 issuer](../options/issuer.md), which some of these errors concern, is experimental.
 
 Errors are grouped by the part that reports them. A code can have several causes, in several parts, so search the whole page.
 `;

@@ -224,7 +224,7 @@ export const POLICY = {
   "evidence.KIND.eventLog": [
     "object",
     NONE,
-    "[rules](../devices/attestation.md#rules-over-the-event-log) over a TPM's log",
+    "[rules](../options/attestation.md#rules-over-the-event-log) over a TPM's log",
   ],
   "evidence.KIND.eventLog.secureBoot": ["boolean", false, "requires Secure Boot"],
   "evidence.KIND.eventLog.authorities": [DIGESTS, "any", "certificates that may authorise programs"],
@@ -294,7 +294,7 @@ export const FILES: readonly SettingsFile[] = [
       node: [
         "object",
         NONE,
-        "the address and public keys of its node of a [consortium's ledger](../operate/consortium.md)",
+        "the address and public keys of its node of a [consortium's ledger](../options/consortium.md)",
       ],
     } satisfies Rows<GenesisMember & { node?: unknown }>,
   },
@@ -395,7 +395,7 @@ export const FILES: readonly SettingsFile[] = [
   {
     title: "transit/keys/NAME.json",
     about:
-      "In the client's folder, in UTF-8; the transit API writes it. The defaults apply to a key without the file. The text file `vault-tokens` has the [tokens](../other-software/transit.md#tokens).",
+      "In the client's folder, in UTF-8; the transit API writes it. The defaults apply to a key without the file. The text file `vault-tokens` has the [tokens](../options/transit.md#tokens).",
     rows: TRANSIT_KEY,
   },
   {

@@ -92,7 +92,7 @@ export function parsePolicyFile(content: Uint8Array, path: string): AttestationP
     new SwarmkeepError(`${path}: ${place}${place === "" ? "" : " "}${problem}`, {
       kind: "usage",
       code: "bad-policy",
-      advice: "docs/devices/attestation.md explains each field.",
+      advice: "docs/options/attestation.md explains each field.",
       details: { path, place },
     });
   const { fields } = parseJsonObject(decodeText(content), (problem) => refuse("", problem));

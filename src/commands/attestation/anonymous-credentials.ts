@@ -24,7 +24,7 @@ async function enable(context: CommandContext, { period }: { readonly period?: s
       `contract     ${address}`,
       `period       ${periodSeconds} s`,
       `mesh file    ${meshFile}; restart each validator with it`,
-      "experimental: no cryptographer has reviewed the scheme (docs/devices/anonymous-credentials.md)",
+      "experimental: no cryptographer has reviewed the scheme (docs/options/anonymous-credentials.md)",
     ];
     context.print({ anonymousCredentials: address, periodSeconds, meshFile }, lines.join("\n"));
   });

@@ -39,7 +39,7 @@ export function registerGovernance(group: Command): void {
 }
 
 const NODE_PENDING =
-  "The ledger's nodes have not changed yet. If `swarmkeep chain status` does not show the change soon, see docs/operate/join-and-leave.md.";
+  "The ledger's nodes have not changed yet. If `swarmkeep chain status` does not show the change soon, see docs/options/join-and-leave.md.";
 
 interface GovernOptions {
   readonly mesh?: string;

@@ -199,7 +199,7 @@ async function confirmCost({ quorum }: OperatedMesh, isAgreed: boolean): Promise
   throw new SwarmkeepError("the P-256 issuer was not added: its lower threshold was not confirmed", {
     kind: "refused",
     code: "not-confirmed",
-    advice: "docs/operate/issuer.md says which issuer to choose.",
+    advice: "docs/options/issuer.md says which issuer to choose.",
   });
 }
 

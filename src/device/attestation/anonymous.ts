@@ -1,4 +1,4 @@
-/** A device's anonymous credentials (experimental; docs/devices/anonymous-credentials.md): obtains, stores and presents them. */
+/** A device's anonymous credentials (experimental; docs/options/anonymous-credentials.md): obtains, stores and presents them. */
 import { randomBytes } from "node:crypto";
 
 import { WorkQueue } from "../../base/runtime/work-queue.js";

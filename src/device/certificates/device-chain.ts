@@ -181,7 +181,7 @@ function noChain(failure: GatherError<unknown>): SwarmkeepError {
   return new SwarmkeepError("the validators of this mesh have no P-256 issuer", {
     kind: "refused",
     code: "no-p256-issuer",
-    advice: "Ask the founder to add it (docs/operate/issuer.md), or use the issuer ed25519.",
+    advice: "Ask the founder to add it (docs/options/issuer.md), or use the issuer ed25519.",
     cause: failure,
   });
 }

@@ -1,4 +1,4 @@
-/** Keeps the issuers valid under a replaced P-256 root during its overlap (docs/operate/issuer.md). */
+/** Keeps the issuers valid under a replaced P-256 root during its overlap (docs/options/issuer.md). */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { X509Certificate } from "../../base/encoding/x509/x509.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

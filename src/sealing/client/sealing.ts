@@ -1,5 +1,5 @@
 /**
- * Seals data on a device, and opens it for as long as the shard version that sealed it is retained (docs/devices/sealing.md).
+ * Seals data on a device, and opens it for as long as the shard version that sealed it is retained (docs/options/sealing.md).
  */
 import type { ShardMapTerms } from "../../shards/core/shard-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";

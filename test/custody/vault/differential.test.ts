@@ -41,7 +41,7 @@ function comparable(value: unknown, field = "", request = ""): unknown {
 const OTHER_MOUNTS = /^(agent-registry|cubbyhole|identity|secret|sys)\/$/;
 
 interface Difference {
-  /** The first cell of its row in docs/other-software/transit.md. */
+  /** The first cell of its row in docs/options/transit.md. */
   readonly title: string;
   readonly requests: readonly string[];
   /** The only fields that differ, at any depth. Without them the status may differ too. */
@@ -142,7 +142,7 @@ describe("the transit API beside HashiCorp Vault", () => {
       expect(wrong.length, `\n${wrong.join("\n")}\n`).to.equal(0);
       expect([...used], "differences that have gone").to.have.members(DIFFERENCES.flatMap(({ requests }) => requests));
 
-      const page = await readFile("docs/other-software/transit.md", "utf8");
+      const page = await readFile("docs/options/transit.md", "utf8");
       for (const { title } of DIFFERENCES) expect(page).to.contain(`\n| ${title} |`);
       expect(page).to.contain(`${real.size - used.size} of ${real.size} requests`);
     });
@@ -198,7 +198,7 @@ describe("the transit API beside HashiCorp Vault", () => {
 
     it("takes over ciphertexts from Vault by the program in the guide", async () => {
       const [, program = ""] =
-        /```python\n(.*?)```/s.exec(await readFile("docs/other-software/transit.md", "utf8")) ?? [];
+        /```python\n(.*?)```/s.exec(await readFile("docs/options/transit.md", "utf8")) ?? [];
       const file = join(agent.path, "move.py");
       await writeFile(file, program);
       const rows = ["a", "b", "c"].map((one) => ({

@@ -1,4 +1,4 @@
-/** What the documentation says about trust under attack: docs/other-software/custody.md and docs/design/threat-model.md. */
+/** What the documentation says about trust under attack: docs/options/custody.md and docs/design/threat-model.md. */
 import { expect } from "chai";
 
 import { TRUST_FLOOR } from "../../../src/custody/core/trust.js";

@@ -1,4 +1,4 @@
-/** Founds a consortium of four sites with the commands of docs/operate/consortium.md. Devices and the registrar are on a fifth host. */
+/** Founds a consortium of four sites with the commands of docs/options/consortium.md. Devices and the registrar are on a fifth host. */
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";

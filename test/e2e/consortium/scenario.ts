@@ -1,5 +1,5 @@
 /**
- * The life of a consortium, by the commands of docs/operate/join-and-leave.md: `npm run soak -- --consortium VERSION`.
+ * The life of a consortium, by the commands of docs/options/join-and-leave.md: `npm run soak -- --consortium VERSION`.
  * Runs in namespaces of its own. Its arguments are the folder for logs, and the released program that founds the mesh, if any.
  */
 import assert from "node:assert/strict";

@@ -140,7 +140,7 @@ export function claimIn({ period, policy }: Pick<HeldCredential, "period" | "pol
 
 /**
  * Verifies offline that some machine of the mesh satisfies `expected.policy`, and has made this presentation for the session.
- * Experimental: see docs/devices/anonymous-credentials.md.
+ * Experimental: see docs/options/anonymous-credentials.md.
  * @param expected the session, and SHA-256 of the appraisal policy
  * @param now seconds since 1970
  * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid` or
