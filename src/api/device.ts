@@ -191,7 +191,7 @@ export type { CommitteeList, CommitteeMember } from "../ca/core/committee-list.j
 export type { DrlHead, HeadDomains, HeadTrust, SignedDrlHead } from "../ca/core/drl.js";
 export type { DeviceProof, KnownList, KnownListing, KnownProof, SeenHead } from "../ca/core/head-mark.js";
 export type { HeadMark, HeadMemory, ShownHead } from "../ca/core/head-memory.js";
-export { ISSUER_NAMES } from "../ca/core/issuer/issuer-name.js";
+export { ISSUER_NAMES } from "../ca/core/issuer-name.js";
 export type { ManifestEntry, ManifestProof } from "../ca/core/manifest.js";
 export type { Enrolment } from "../ca/core/request.js";
 export type { MeshAuthority } from "../ca/core/x509/x509-authority.js";

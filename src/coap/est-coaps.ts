@@ -7,7 +7,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 
 import { BoundedMap } from "../base/collections/bounded-map.js";
 import { equalBytes } from "../base/crypto/bytes.js";
-import { ISSUER_NAMES, type IssuerName, isIssuerName } from "../ca/core/issuer/issuer-name.js";
+import { ISSUER_NAMES, type IssuerName, isIssuerName } from "../ca/core/issuer-name.js";
 import { encodeCertsOnly } from "../ca/core/x509/cms.js";
 import { WANTED_ATTRIBUTES, encodeCsrAttributes } from "../ca/core/x509/csr-attributes.js";
 import { enrolmentOf } from "../ca/core/x509/csr-proofs.js";

@@ -10,7 +10,7 @@ import { WorkQueue } from "../base/runtime/work-queue.js";
 import { readBundleFile } from "../ca/client/bundle-file.js";
 import type { DeliveredTrust } from "../ca/client/provisioning/delivered-trust.js";
 import type { MeshTrust } from "../ca/core/bundle.js";
-import type { ChainTrust } from "../ca/core/issuer/chain.js";
+import type { ChainTrust } from "../ca/core/roots/document-kinds.js";
 import { type TrustedBundle, nextBundle } from "../ca/core/next-bundle.js";
 import { trustedRoots } from "../ca/core/roots/root-history.js";
 import { hasSameKey } from "../ca/core/roots/root-steps.js";

@@ -10,17 +10,16 @@ import { seconds, systemClock } from "../base/runtime/clock.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { WorkQueue } from "../base/runtime/work-queue.js";
 import {
-  CHAIN_PATH,
-  type ChainTrust,
   type IssuerChain,
   MAXIMUM_CHAIN_LENGTH,
   continues,
   hasEarlierCrl,
   leafIssuer,
-  underRootInForce,
   verifyIssuerChain,
 } from "../ca/core/issuer/chain.js";
-import { type IssuerName, isIssuerName } from "../ca/core/issuer/issuer-name.js";
+import type { ChainTrust } from "../ca/core/roots/document-kinds.js";
+import { CHAIN_PATH, underRootInForce } from "../ca/core/roots/document-paths.js";
+import { type IssuerName, isIssuerName } from "../ca/core/issuer-name.js";
 import { TWIN_PATH, decodeTwinAnswer, encodeTwinRequest } from "../ca/core/issuer/twin-api.js";
 import { verifyTwin } from "../ca/core/issuer/twin.js";
 import type { EstServers } from "./est-servers.js";

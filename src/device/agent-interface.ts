@@ -16,7 +16,7 @@ import type { DeviceTwins } from "./certificates/device-twins.js";
 import type { MeshTrust } from "../ca/core/bundle.js";
 import type { Certificate } from "../ca/core/certificate.js";
 import type { SignedDrlHead } from "../ca/core/drl.js";
-import type { IssuerName } from "../ca/core/issuer/issuer-name.js";
+import type { IssuerName } from "../ca/core/issuer-name.js";
 import type { Nearby, NeighbourOptions } from "./nearby/nearby.js";
 import type { SealingShards } from "./sealing.js";
 import type { EvidenceSource } from "../attestation/client/evidence-source.js";

@@ -9,9 +9,8 @@ import { type Account, signAsAccount } from "../ledger/account.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import type { Validators } from "../ca/client/swarm-signature.js";
-import { CHAIN_PATH } from "../ca/core/issuer/chain.js";
+import { CHAIN_PATH } from "../ca/core/roots/document-paths.js";
 import {
-  FLEET_ISSUER_PATH,
   type FleetIssuer,
   type IssuerChoice,
   NO_CHOICE,
@@ -19,6 +18,7 @@ import {
   encodeFleetIssuer,
   fleetIssuerDigest,
 } from "../ca/core/issuer/fleet-issuer.js";
+import { FLEET_ISSUER_PATH } from "../ca/core/paths.js";
 import { deliverToCandidates } from "./compat/candidate-deliveries.js";
 import { type Delivery, deliver } from "./deliveries.js";
 import { policyOf } from "./fleet-policy.js";

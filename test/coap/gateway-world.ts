@@ -33,7 +33,8 @@ import {
   signX509,
 } from "../ca/core/fixtures.js";
 import { encodeCbor } from "../../src/base/encoding/cbor.js";
-import { CHAIN_PATH, type CertifiedIssuer } from "../../src/ca/core/issuer/chain.js";
+import type { CertifiedIssuer } from "../../src/ca/core/issuer/chain.js";
+import { CHAIN_PATH } from "../../src/ca/core/roots/document-paths.js";
 import { TWIN_PATH, decodeTwinRequest, encodeTwinAnswer } from "../../src/ca/core/issuer/twin-api.js";
 import { madeChain } from "../ca/core/issuer/made-chain.js";
 import { twinOf } from "../ca/core/issuer/made-twins.js";

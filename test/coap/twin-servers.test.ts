@@ -4,7 +4,7 @@ import { expect } from "chai";
 
 import { TwinServers } from "../../src/coap/twin-servers.js";
 import { type IssuerChain, createIssuerChain } from "../../src/ca/core/issuer/chain.js";
-import { createRootCrl } from "../../src/ca/core/issuer/root-crl.js";
+import { createRootCrl } from "../../src/ca/core/roots/root-crl.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { NOW, meshId } from "../ca/core/fixtures.js";
 import { madeChain } from "../ca/core/issuer/made-chain.js";

@@ -27,7 +27,7 @@ import { CLOCK_SKEW_SECONDS, HANDOVER_SECONDS } from "../../src/base/statements/
 import { rootsPem } from "../../src/ca/client/roots/device-roots.js";
 import { decodeBundle } from "../../src/ca/core/bundle.js";
 import { twinExtension } from "../../src/ca/core/issuer/twin-frame.js";
-import { decodeOriginal } from "../../src/ca/core/issuer/twin.js";
+import { decodeOriginal } from "../../src/ca/core/x509/twin-original.js";
 import { authorityName, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
 import { readCrlFrame } from "../../src/ca/core/x509/x509-crl.js";
 import { leafToSign } from "../../src/ca/core/x509/x509-leaf-frame.js";

@@ -2,9 +2,10 @@
 import { setImmediate } from "node:timers/promises";
 
 import type { Transport } from "../../src/device/mesh/transport.js";
-import { CHAIN_PATH, type IssuerChain, createIssuerChain, leafIssuer } from "../../src/ca/core/issuer/chain.js";
-import { ISSUER_HEADER } from "../../src/ca/core/issuer/issuer-name.js";
-import { createRootCrl, isListed } from "../../src/ca/core/issuer/root-crl.js";
+import { type IssuerChain, createIssuerChain, leafIssuer } from "../../src/ca/core/issuer/chain.js";
+import { CHAIN_PATH } from "../../src/ca/core/roots/document-paths.js";
+import { ISSUER_HEADER } from "../../src/ca/core/issuer-name.js";
+import { createRootCrl, isListed } from "../../src/ca/core/roots/root-crl.js";
 import { TWIN_PATH, crlTwinPath, decodeTwinRequest, encodeTwinAnswer } from "../../src/ca/core/issuer/twin-api.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { decodeError, encodeError } from "../../src/base/net/error-body.js";

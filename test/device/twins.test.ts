@@ -12,12 +12,8 @@ import { parsePem, pem } from "../../src/base/encoding/pem.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { decodeBundle, encodeBundle } from "../../src/ca/core/bundle.js";
 import { generateDeviceKey } from "../../src/ca/client/provisioning/identity.js";
-import {
-  CHAIN_PATH,
-  type CertifiedIssuer,
-  type IssuerChain,
-  createIssuerChain,
-} from "../../src/ca/core/issuer/chain.js";
+import { type CertifiedIssuer, type IssuerChain, createIssuerChain } from "../../src/ca/core/issuer/chain.js";
+import { CHAIN_PATH } from "../../src/ca/core/roots/document-paths.js";
 import { TWIN_PATH, encodeTwinAnswer } from "../../src/ca/core/issuer/twin-api.js";
 import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";
 import { DeviceTls, type IssuerName, peerDevice, tlsMaterial } from "../../src/device/tls/tls.js";

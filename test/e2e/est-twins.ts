@@ -11,7 +11,7 @@ import { decodeX509Certificate } from "../../src/base/encoding/x509/x509.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/provisioning/identity.js";
 import { giveFleetIssuer } from "../../src/fleet/fleet-issuer.js";
-import { isTwin } from "../../src/ca/core/issuer/twin.js";
+import { isTwin } from "../../src/ca/core/x509/twin-original.js";
 import { decodeCertsOnly } from "../../src/ca/core/x509/cms.js";
 import { enrolmentAttribute, makeCertificateRequest } from "../../src/ca/core/x509/csr-proofs.js";
 import { replaced } from "../ca/core/issuer/made-twins.js";

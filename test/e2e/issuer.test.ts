@@ -8,7 +8,7 @@ import { expect } from "chai";
 import { createClient } from "../../src/base/net/client.js";
 import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import { fromHex0x } from "../../src/base/encoding/hex.js";
-import { CHAIN_FILE_PATH } from "../../src/ca/core/issuer/chain.js";
+import { CHAIN_FILE_PATH } from "../../src/ca/core/roots/document-paths.js";
 import { decodeCrlTwin } from "../../src/ca/core/issuer/crl-twin.js";
 import { TWIN_PATH, crlTwinPath, decodeTwinAnswer, encodeTwinRequest } from "../../src/ca/core/issuer/twin-api.js";
 import type { IssuerStatus } from "../../src/ca/node/issuer/signing.js";

@@ -15,7 +15,7 @@ import { subjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { type GenerationTrust, keysOfCertificate } from "../../committee/core/succession.js";
 import { checkSignedBySwarm } from "../../ca/core/x509/x509-authority.js";
-import { judgedCertificate } from "../../ca/core/issuer/twin.js";
+import { judgedCertificate } from "../../ca/core/x509/twin-original.js";
 import { decodeServerCertificate } from "../../ca/core/x509/server-certificate.js";
 import { REVOCATION_REASON, type RevocationReason } from "../../base/statements/cose.js";
 import { refused } from "../../base/statements/errors.js";

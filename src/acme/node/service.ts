@@ -22,7 +22,7 @@ import {
 } from "../../committee/node/published.js";
 import { authorityEnd, neededAuthority } from "../../ca/node/issuing/authority.js";
 import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";
-import type { IssuerName } from "../../ca/core/issuer/issuer-name.js";
+import type { IssuerName } from "../../ca/core/issuer-name.js";
 import { TWIN_PATH } from "../../ca/core/issuer/twin-api.js";
 import { asX509Issuer } from "../../ca/core/issuer/twin-frame.js";
 import { certificatesAbove } from "../../ca/core/company/company-chain.js";

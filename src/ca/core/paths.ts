@@ -67,3 +67,8 @@ export const CA_PATH = {
 
 /** Asks for the bundle with the root history. */
 export const WHOLE_BUNDLE = announcing("root-history", CA_PATH.bundle);
+
+export const FLEET_ISSUER_PATH = {
+  /** POST: submits a signed choice. GET: lists all choices, or with `/<fleet>` only that fleet's choice, if any. */
+  choices: "/v1/fleet-issuers",
+} as const;

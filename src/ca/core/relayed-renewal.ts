@@ -9,7 +9,7 @@ import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbo
 import { bytes, list, tuple, uint } from "../../base/encoding/reader.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { TAG } from "../../base/statements/tags.js";
-import type { IssuerName } from "./issuer/issuer-name.js";
+import type { IssuerName } from "./issuer-name.js";
 
 /**
  * The settings that a device learns from each member when it contacts a whole quorum itself. A single coordinator could

@@ -23,7 +23,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import type { Member } from "../../ledger/members.js";
 import type { Peer } from "../../base/net/server.js";
 import { deviceOnHold } from "../core/issuance-rules.js";
-import { isTwin, originalOf } from "../core/issuer/twin.js";
+import { isTwin, originalOf } from "../core/x509/twin-original.js";
 import { indexOfIdentity } from "../core/pre-shared-key.js";
 import { SwarmkeepError, deviceRevoked } from "../../base/statements/errors.js";
 import { isRevoked, isUnattested, registeredDevice } from "./issuing/issuing.js";

@@ -24,7 +24,6 @@ import { decodeRequest } from "../core/request.js";
 import { isRefusal } from "./issuing/collecting.js";
 import { signedRoute } from "./issuing/late-repeats.js";
 import { coSignCandidacy } from "./candidacy.js";
-import type { FleetIssuers } from "./issuer/fleet-issuers.js";
 import { rootHeaders } from "./root-news.js";
 import { MAXIMUM_ACME_REQUEST } from "../core/revoked-certificates.js";
 import { TIME_HEADER } from "../core/time-header.js";
@@ -33,12 +32,17 @@ import type { Naming } from "./names/naming.js";
 import { issue, noteRefusal, type IssueOptions } from "./issuing/agent-requests.js";
 import type { IssuingHost } from "./issuing/issuing.js";
 import { type RenewingOptions, renewalRoutes } from "./issuing/renewing.js";
+import type { IssuerName } from "../core/issuer-name.js";
 
 export interface DeviceRouteOptions extends Pick<Stores, "heads" | "files" | "listPath" | "roots"> {
   readonly revoking: RevokingOptions;
   readonly naming: Naming;
   readonly firstBootCodes: NonNullable<IssueOptions["codes"]>;
-  readonly fleetIssuers: Pick<FleetIssuers, "headersFor" | "ofDevice">;
+  readonly fleetIssuers: {
+    ofDevice(index: number): { readonly issuer: IssuerName } | undefined;
+    /** Returns the response headers that name the default issuer of the requesting device's fleet. */
+    headersFor(request: Uint8Array): Record<string, string>;
+  };
   readonly identity: TlsIdentity;
   /** The name of this validator's operator, if it has one. */
   readonly operatorName?: string | undefined;

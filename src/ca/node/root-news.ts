@@ -3,7 +3,7 @@
  * (docs/protocol/root.md, section 3).
  */
 import type { CalledRoute } from "../../committee/node/published.js";
-import { rankOfVersion } from "../core/issuer/document-kinds.js";
+import { rankOfVersion } from "../core/roots/document-kinds.js";
 import { COMPANY_HEADER, CROSS_HEADER, ROOTS_HEADER, crossMark } from "../core/roots/root-history.js";
 import type { RootStore } from "./issuing/root-store.js";
 

@@ -16,7 +16,7 @@ import {
   type RevocationReason,
 } from "../../base/statements/cose.js";
 import { REVOCATION_REASON_NAMES, findReason } from "../../base/statements/revocation-reason.js";
-import type { IssuerName } from "../../ca/core/issuer/issuer-name.js";
+import type { IssuerName } from "../../ca/core/issuer-name.js";
 import type { CustodySettings } from "../../custody/node/settings.js";
 import type { HolderSettings } from "../../daemon/holder-folder.js";
 import { parseHex } from "../../terminal/command.js";

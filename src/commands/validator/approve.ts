@@ -18,7 +18,7 @@ import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { when } from "../../base/statements/time.js";
 import { approvalName } from "../../committee/core/open-transfer.js";
 import { approve, isApproved } from "../../committee/node/signing/approvals.js";
-import { isApprovalCode } from "../../ca/core/issuer/document-kinds.js";
+import { isApprovalCode } from "../../ca/core/issuer/chain-kind.js";
 import { approveP256Root } from "../../ca/node/issuer/chain-admission.js";
 import { localNode, reviewNodeChange } from "../../chain/member-change.js";
 import { numbersOf } from "../../fleet/grants.js";

@@ -19,7 +19,7 @@ import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.j
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
-import { isTwin, originalOf } from "../../ca/core/issuer/twin.js";
+import { isTwin, originalOf } from "../../ca/core/x509/twin-original.js";
 import { DEVICE_GRANT_FILE, decodeDeviceGrant, isGrantedTo } from "../../ca/core/device-grant.js";
 
 const FILE = "client.json";

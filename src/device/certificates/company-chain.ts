@@ -28,7 +28,7 @@ const FILE = "company-chain.cbor";
 /** Loads the code for company chains, which most devices do not need, and binds it to the stored bundle's roots. */
 async function readerOf(store: DeviceStore) {
   const { certificatesAbove, companyChainKind } = await import("../../ca/core/company/company-chain.js");
-  const { chainTrustOf, orderOf, signerOf } = await import("../../ca/core/issuer/document-kinds.js");
+  const { chainTrustOf, orderOf, signerOf } = await import("../../ca/core/roots/document-kinds.js");
   const bundle = (await store.bundle()) as Uint8Array;
   const trust = chainTrustOf(store.provisioning.meshId, rootsIn(bundle));
   const kind = companyChainKind(trust, nativeSignatures);

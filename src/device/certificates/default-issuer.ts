@@ -5,7 +5,7 @@
  */
 import type { ClientAnswer } from "../../base/net/client.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
-import { ISSUER_HEADER, type IssuerName } from "../../ca/core/issuer/issuer-name.js";
+import { ISSUER_HEADER, type IssuerName } from "../../ca/core/issuer-name.js";
 import { agreedByMoreThan } from "../../base/statements/quorum.js";
 
 /** Header and file: the issuer, and the time at which the registrar signed the choice. */

@@ -10,19 +10,18 @@ import { seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { GatherError } from "../../committee/core/gather.js";
 import {
-  CHAIN_PATH,
   type IssuerChain,
   MAXIMUM_CHAIN_LENGTH,
   expectContinues,
-  hasNoDocument,
   haveSameRootKey,
-  underRootInForce,
   usableIssuers,
 } from "../../ca/core/issuer/chain.js";
+import { CHAIN_PATH, hasNoDocument, underRootInForce } from "../../ca/core/roots/document-paths.js";
 import type { IssuanceContext } from "./issuance.js";
 import { tooFewAnswers } from "../mesh/refusals.js";
 import { damagedFile } from "../store.js";
-import { type DocumentKind, chainKind, chainTrustOf, orderOf } from "../../ca/core/issuer/document-kinds.js";
+import { type DocumentKind, chainTrustOf, orderOf } from "../../ca/core/roots/document-kinds.js";
+import { chainKind } from "../../ca/core/issuer/chain-kind.js";
 import { nativeSha256 } from "../../base/runtime/sha256.js";
 import { SINCE, contentTag } from "../../ca/core/x509/list-changes.js";
 import { askMembers } from "../mesh/public-data.js";

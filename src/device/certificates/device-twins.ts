@@ -32,7 +32,8 @@ import {
   usableIssuers,
 } from "../../ca/core/issuer/chain.js";
 import { MAXIMUM_CRL_TWIN_LENGTH, decodeCrlTwin, verifyCrlTwin } from "../../ca/core/issuer/crl-twin.js";
-import { originalOf, verifyTwin } from "../../ca/core/issuer/twin.js";
+import { verifyTwin } from "../../ca/core/issuer/twin.js";
+import { originalOf } from "../../ca/core/x509/twin-original.js";
 import { TWIN_PATH, crlTwinPath, decodeTwinAnswer, encodeTwinRequest } from "../../ca/core/issuer/twin-api.js";
 import { meshAuthority } from "../../ca/core/x509/x509-authority.js";
 import type { IssuanceContext } from "./issuance.js";

@@ -44,7 +44,7 @@ import {
 import { keepX509 } from "./x509-files.js";
 import { obtainOnCorrectedTerms } from "./corrected-terms.js";
 import { type Coordinated, renewThroughOneMember } from "./relayed-renewal.js";
-import type { IssuerName } from "../../ca/core/issuer/issuer-name.js";
+import type { IssuerName } from "../../ca/core/issuer-name.js";
 
 /**
  * Whether to request the X.509 form: `wanted` if the fleet's policy allows it, `needed` to fail otherwise. `names` must

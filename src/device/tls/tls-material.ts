@@ -9,7 +9,7 @@ import { isSameKey } from "../../base/encoding/same-key.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { SealedKeystore } from "../../ca/client/provisioning/keystore.js";
 import { derOfPem } from "../certificates/x509-files.js";
-import { ISSUER_NAMES, type IssuerName, isIssuerName } from "../../ca/core/issuer/issuer-name.js";
+import { ISSUER_NAMES, type IssuerName, isIssuerName } from "../../ca/core/issuer-name.js";
 import { readCrlFrame } from "../../ca/core/x509/x509-crl.js";
 import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
 import type { Agent } from "../agent.js";

@@ -37,9 +37,9 @@ import {
   completeTlsMaterial,
   partialTlsMaterial,
 } from "./tls-material.js";
-import { judgedCertificate } from "../../ca/core/issuer/twin.js";
+import { judgedCertificate } from "../../ca/core/x509/twin-original.js";
 
-export type { IssuerName } from "../../ca/core/issuer/issuer-name.js";
+export type { IssuerName } from "../../ca/core/issuer-name.js";
 export type { DeviceTlsEvent, IssuerOptions, PeerLapse, TlsMaterial };
 
 /**

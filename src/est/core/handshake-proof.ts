@@ -22,7 +22,7 @@ import {
 } from "../../base/encoding/tls-handshake.js";
 import { KEY_TYPE } from "../../base/statements/cose.js";
 import { type SwarmkeepError, refused } from "../../base/statements/errors.js";
-import { judgedCertificate } from "../../ca/core/issuer/twin.js";
+import { judgedCertificate } from "../../ca/core/x509/twin-original.js";
 import { type RequestSignature, isRequestSigned, readEcdsaSignature } from "../../ca/core/x509/csr-signature.js";
 import { type X509Trust, verifyMemberCertificate } from "../../ca/core/x509/x509-leaf.js";
 

@@ -18,7 +18,7 @@ import { FROST_KIND } from "../../committee/core/member-messages.js";
 import { hashOfKey } from "../../ca/core/enrolment-codes.js";
 import { MAXIMUM_SERIALS_PER_DEVICE } from "../../base/statements/x509.js";
 import { certificateSerial } from "../../ca/core/certificate.js";
-import { judgedCertificate } from "../../ca/core/issuer/twin.js";
+import { judgedCertificate } from "../../ca/core/x509/twin-original.js";
 import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
 import type { HostNameRule } from "../../ca/core/names/host-name-rule.js";
 import type { DevicePage } from "../../ca/core/names/device-page.js";

@@ -4,7 +4,7 @@ import { isIP } from "node:net";
 import { formatEndpoint, parseEndpoint, parseListen } from "../../base/net/endpoint.js";
 import type { Route } from "../../base/net/server.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import type { IssuerName } from "../../ca/core/issuer/issuer-name.js";
+import type { IssuerName } from "../../ca/core/issuer-name.js";
 
 const MAXIMUM_PROXIES = 64;
 

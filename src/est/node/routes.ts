@@ -21,7 +21,7 @@ import type { Answer, Exchange, Peer, Route } from "../../base/net/server.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
 import { presentedCertificate } from "../core/est-proofs.js";
 import type { EstProof } from "../core/est-request.js";
-import { judgedCertificate } from "../../ca/core/issuer/twin.js";
+import { judgedCertificate } from "../../ca/core/x509/twin-original.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 
 /** Rate limits for all enrolment requests and for failed ones: per credential if it is valid, otherwise per address. */

@@ -25,7 +25,7 @@ import { notCertified } from "../../ca/node/issuing/authority.js";
 import { type FrostTopic, listedOn } from "../../committee/node/published.js";
 import { parseListen } from "../../base/net/endpoint.js";
 import type { X509Files } from "../../ca/node/revocation/x509-files.js";
-import type { IssuerName } from "../../ca/core/issuer/issuer-name.js";
+import type { IssuerName } from "../../ca/core/issuer-name.js";
 import type { TwinOffer, TwinSource } from "../../ca/node/issuer/twins/twin-source.js";
 import { RECORD_PATHS } from "../../ca/node/replication/carrying.js";
 import { CodeStore } from "./code-store.js";
@@ -42,7 +42,7 @@ import { trustedRoots } from "../../ca/core/roots/root-history.js";
 import { COMMON_NAMES, DNS_NAMES, IP_ADDRESSES, LATE_RENEWALS, SERIALS } from "../../ca/core/names/device-page.js";
 import { enrolWithTwin, type Enrol } from "./twin-enrolment.js";
 import { authoritiesUnderCompany } from "../../ca/core/company/company-chain.js";
-import { noCompanyChain } from "../../ca/node/issuer/root-document.js";
+import { noCompanyChain } from "../../ca/node/roots/root-document.js";
 import { IssuerEnds } from "./issuer-ends.js";
 
 /** Limit of a body in bytes: a request in base64 with line breaks, and a margin. */

@@ -20,7 +20,7 @@ import {
   decodeDeviceCertificate,
   decodeMemberCertificate,
 } from "../../ca/core/x509/x509-leaf.js";
-import { type MeshLeaf, decodeOriginal } from "../../ca/core/issuer/twin.js";
+import { type MeshLeaf, decodeOriginal } from "../../ca/core/x509/twin-original.js";
 import { addressText } from "../../base/encoding/ip-address.js";
 import { meshLabel } from "../../base/encoding/x509/x509-names.js";
 import { GROUP_KEYS, readMeshFacts, verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";

@@ -9,7 +9,7 @@ import { quotedText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { rootsPem } from "../../ca/client/roots/device-roots.js";
 import { type CompanyChain, companyChainKind, companyEnd } from "../../ca/core/company/company-chain.js";
-import type { ChainTrust } from "../../ca/core/issuer/chain.js";
+import type { ChainTrust } from "../../ca/core/roots/document-kinds.js";
 import { type DocumentHolder, fetchDocument } from "../issuer/document-holders.js";
 
 /** Returns the last second in which validators and devices present the company's chain; Infinity if there is none. */

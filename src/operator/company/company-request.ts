@@ -9,7 +9,7 @@ import {
 } from "../../base/encoding/x509/x509.js";
 import { meshLabel, meshName } from "../../base/encoding/x509/x509-names.js";
 import { NEEDED_PATH_LENGTH } from "../../ca/core/company/company-path.js";
-import type { ChainTrust } from "../../ca/core/issuer/chain.js";
+import type { ChainTrust } from "../../ca/core/roots/document-kinds.js";
 import { EXTENSION_REQUEST } from "../../ca/core/x509/pkcs10.js";
 import type { RootAuthority } from "../mesh/root-ca.js";
 

@@ -13,8 +13,8 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { MINIMUM_COMMITTEE, quorumOf } from "../../base/statements/quorum.js";
 import { type MeshLedger, VALIDATOR_STATES } from "../../committee/client/ledger.js";
 import { MAXIMUM_BUNDLE_LENGTH } from "../../ca/core/bundle.js";
-import { hasNoDocument, underRootInForce } from "../../ca/core/issuer/chain.js";
-import { type DocumentKind, type Signed, orderOf } from "../../ca/core/issuer/document-kinds.js";
+import { hasNoDocument, underRootInForce } from "../../ca/core/roots/document-paths.js";
+import { type DocumentKind, type Signed, orderOf } from "../../ca/core/roots/document-kinds.js";
 
 const TIMEOUT_MILLISECONDS = 5_000;
 /** A trust bundle is the largest answer. */

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { PUBLIC_FILE, makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { decodeText } from "../../base/statements/text.js";
-import { type DocumentKind, type Signed, orderOf } from "../../ca/core/issuer/document-kinds.js";
+import { type DocumentKind, type Signed, orderOf } from "../../ca/core/roots/document-kinds.js";
 import { type Published, fetchDocument, publishDocument } from "./document-holders.js";
 import type { OperatedMesh } from "./operated-mesh.js";
 import { DRAFT_SECONDS } from "../mesh/root-ca.js";

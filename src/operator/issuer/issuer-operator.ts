@@ -27,7 +27,7 @@ import {
   hasCrlUrl,
 } from "../../ca/core/issuer/issuer-certificate.js";
 import { serialsOf } from "../../ca/core/issuer/issuer-serials.js";
-import { type IssuerRevocationReason, isListed } from "../../ca/core/issuer/root-crl.js";
+import { type IssuerRevocationReason, isListed } from "../../ca/core/roots/root-crl.js";
 import { RENEWAL_SECONDS, newestIssuer, replacedFrom } from "../../ca/core/issuer/root-deadlines.js";
 import { isRenewal } from "../../ca/core/roots/root-steps.js";
 import { type ChainChange, ChainVersions, type ChainVersionsOptions } from "./chain-versions.js";

@@ -9,17 +9,12 @@ import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { fingerprintOf } from "../../base/runtime/mesh-file.js";
 import type { Quorum } from "../../base/statements/quorum.js";
 import { when } from "../../base/statements/time.js";
-import {
-  type ChainTrust,
-  type IssuerChain,
-  leafIssuer,
-  rootCrlsAt,
-  usableIssuers,
-} from "../../ca/core/issuer/chain.js";
+import { type IssuerChain, leafIssuer, rootCrlsAt, usableIssuers } from "../../ca/core/issuer/chain.js";
+import { type ChainTrust, firstRootCrlKind, type Signed, signerOf } from "../../ca/core/roots/document-kinds.js";
 import { companyChainKind } from "../../ca/core/company/company-chain.js";
 import { companyFiles, companyReport, describeCompany } from "../company/company-report.js";
-import { chainKind, firstRootCrlKind, type Signed, signerOf } from "../../ca/core/issuer/document-kinds.js";
-import type { RootCrl } from "../../ca/core/issuer/root-crl.js";
+import { chainKind } from "../../ca/core/issuer/chain-kind.js";
+import type { RootCrl } from "../../ca/core/roots/root-crl.js";
 import { type RootDocuments, rootWarnings } from "../../ca/core/issuer/root-deadlines.js";
 import { type DocumentHolder, fetchDocument } from "./document-holders.js";
 import { rootsPem } from "../../ca/client/roots/device-roots.js";

@@ -10,14 +10,13 @@ import { OPEN_ADMISSION, type Quorum, quorumOf } from "../../base/statements/quo
 import { when } from "../../base/statements/time.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import { trustFrom } from "../../ca/core/bundle.js";
-import type { ChainTrust } from "../../ca/core/issuer/chain.js";
+import { type ChainTrust, chainTrustOf } from "../../ca/core/roots/document-kinds.js";
 import type { RecordTrust } from "../../ca/core/issuer/record.js";
 import { permittedHosts } from "../../ca/core/x509/x509-authority.js";
 import { type DocumentHolder, documentHolders } from "./document-holders.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
 import { crossCertificatesBy } from "../../ca/client/roots/ledger-certificates.js";
 import { ifValid, rootsOf } from "../../ca/client/roots/ledger-roots.js";
-import { chainTrustOf } from "../../ca/core/issuer/document-kinds.js";
 import { expectOwnNames } from "../mesh/own-certificates.js";
 import type { RootAuthority } from "../mesh/root-ca.js";
 import { readCertifiedState, readRoots } from "../mesh/root-state.js";

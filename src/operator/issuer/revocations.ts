@@ -4,7 +4,7 @@ import { derInteger } from "../../base/encoding/der.js";
 import { type CertifiedIssuer, type IssuerChain, haveSameRootKey } from "../../ca/core/issuer/chain.js";
 import { ISSUER_LIFETIME, ISSUER_LIFETIMES } from "../../ca/core/issuer/issuer-certificate.js";
 import { isLastingSerial, isRevisionOf, serialsOf } from "../../ca/core/issuer/issuer-serials.js";
-import type { IssuerRevocationReason, RevokedIssuer } from "../../ca/core/issuer/root-crl.js";
+import type { IssuerRevocationReason, RevokedIssuer } from "../../ca/core/roots/root-crl.js";
 
 /** Returns the time by which a revoked certificate has certainly expired. */
 const latestEnd = ({ serial, revoked }: RevokedIssuer): number =>

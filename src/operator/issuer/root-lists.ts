@@ -4,14 +4,14 @@ import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import type { RootAuthority } from "../mesh/root-ca.js";
-import { firstRootCrlKind } from "../../ca/core/issuer/document-kinds.js";
+import { firstRootCrlKind } from "../../ca/core/roots/document-kinds.js";
 import {
   type IssuerRevocationReason,
   type RevokedIssuer,
   type RootCrl,
   createRootCrl,
   isListed,
-} from "../../ca/core/issuer/root-crl.js";
+} from "../../ca/core/roots/root-crl.js";
 import { RENEWAL_SECONDS, replacedFrom } from "../../ca/core/issuer/root-deadlines.js";
 import { DocumentPublisher } from "./document-publisher.js";
 import type { Published } from "./document-holders.js";

@@ -5,14 +5,14 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { when } from "../../base/statements/time.js";
 import { type CertifiedIssuer, type IssuerChain, usableIssuers } from "../../ca/core/issuer/chain.js";
 import type { ChainOverlap } from "../../ca/core/issuer/chain-overlap.js";
-import { signerOf } from "../../ca/core/issuer/document-kinds.js";
+import { signerOf } from "../../ca/core/roots/document-kinds.js";
 import {
   type IssuerCertificateRequest,
   certifyUnder,
   createIssuerCertificate,
 } from "../../ca/core/issuer/issuer-certificate.js";
 import { serialsOf } from "../../ca/core/issuer/issuer-serials.js";
-import { createRootCrl, isListed } from "../../ca/core/issuer/root-crl.js";
+import { createRootCrl, isListed } from "../../ca/core/roots/root-crl.js";
 import { ifRunning } from "../../ca/core/roots/overlap.js";
 import { hasSameKey } from "../../ca/core/roots/root-steps.js";
 import type { RootAuthority } from "../mesh/root-ca.js";

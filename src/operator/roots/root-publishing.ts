@@ -11,7 +11,7 @@ import type { MeshLedger } from "../../committee/client/ledger.js";
 import { newestCrossCertificate } from "../mesh/certification.js";
 import { readRoots } from "../mesh/root-state.js";
 import { decodeBundle, rootsIn } from "../../ca/core/bundle.js";
-import { firstRootCrlKind } from "../../ca/core/issuer/document-kinds.js";
+import { firstRootCrlKind } from "../../ca/core/roots/document-kinds.js";
 import { WHOLE_BUNDLE } from "../../ca/core/paths.js";
 import { followCompanyChain } from "../company/company-operator.js";
 import { DocumentPublisher } from "../issuer/document-publisher.js";

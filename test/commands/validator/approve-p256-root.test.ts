@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { approvalCode } from "../../../src/ca/core/issuer/document-kinds.js";
+import { approvalCode } from "../../../src/ca/core/issuer/chain-kind.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { NOW, meshId } from "../../ca/core/fixtures.js";
 import { madeChain } from "../../ca/core/issuer/made-chain.js";

@@ -26,7 +26,7 @@ import {
   isLinked,
 } from "../../../src/ca/core/company/company-chain.js";
 import { deviceKeyOf } from "../../../src/ca/client/provisioning/identity.js";
-import { RootDocument } from "../../../src/ca/node/issuer/root-document.js";
+import { RootDocument } from "../../../src/ca/node/roots/root-document.js";
 import { carryRecords, mergeCarried } from "../../../src/ca/node/replication/carrying.js";
 import type { RecordStore } from "../../../src/ca/node/replication/record-store.js";
 import { deviceCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";

@@ -22,8 +22,8 @@ import {
 } from "../../../src/operator/issuer/issuer-report.js";
 import { renewFirstRootCrl } from "../../../src/operator/issuer/root-lists.js";
 import { createIssuerChain, expectContinues, leafIssuer, usableIssuers } from "../../../src/ca/core/issuer/chain.js";
-import { approvalCode, chainKind } from "../../../src/ca/core/issuer/document-kinds.js";
-import { isListed } from "../../../src/ca/core/issuer/root-crl.js";
+import { approvalCode, chainKind } from "../../../src/ca/core/issuer/chain-kind.js";
+import { isListed } from "../../../src/ca/core/roots/root-crl.js";
 import { decodeIssuerRecord, encodeIssuerRecords } from "../../../src/ca/core/issuer/record.js";
 import { rootWarnings } from "../../../src/ca/core/issuer/root-deadlines.js";
 import { addLaterRoot, adoptRoot, createRoot, openRoot, openRootOf } from "../../../src/operator/mesh/root-ca.js";

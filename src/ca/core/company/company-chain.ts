@@ -18,9 +18,8 @@ import {
 } from "../../../base/encoding/x509/x509.js";
 import { nameText } from "../../../base/encoding/x509/x509-directory-names.js";
 import { TAG } from "../../../base/statements/tags.js";
-import type { ChainTrust } from "../issuer/chain.js";
-import { type DocumentKind, underAnyRoot } from "../issuer/document-kinds.js";
-import { type RootCrl, verifyRootCrl } from "../issuer/root-crl.js";
+import { type ChainTrust, type DocumentKind, underAnyRoot } from "../roots/document-kinds.js";
+import { type RootCrl, verifyRootCrl } from "../roots/root-crl.js";
 import { hasSameKey } from "../roots/root-steps.js";
 import {
   type CompanyCertificate,

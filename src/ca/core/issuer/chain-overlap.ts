@@ -19,7 +19,7 @@ import { verifyRootCertificate } from "../../../base/encoding/x509/x509-root.js"
 import { TAG } from "../../../base/statements/tags.js";
 import type { Overlap } from "../roots/overlap.js";
 import { hasSameKey } from "../roots/root-steps.js";
-import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, verifyRootCrl } from "./root-crl.js";
+import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, verifyRootCrl } from "../roots/root-crl.js";
 
 export interface ChainOverlap extends Overlap {
   /** The replaced root's CRL. */

@@ -4,7 +4,6 @@
  * they pin. It does not cross-certify the P-256 root, because software that trusts the first root would then accept
  * P-256 leaves too. Experimental.
  */
-import { announcing, lacks } from "../../../base/compat/peer.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import type { Signer } from "../../../base/encoding/cose.js";
@@ -22,42 +21,13 @@ import {
 import { meshLabel, meshName } from "../../../base/encoding/x509/x509-names.js";
 import { verifyRootCertificate } from "../../../base/encoding/x509/x509-root.js";
 import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
-import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { TAG } from "../../../base/statements/tags.js";
 import { isRevisionOf } from "./issuer-serials.js";
-import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, isListed, verifyRootCrl } from "./root-crl.js";
+import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, isListed, verifyRootCrl } from "../roots/root-crl.js";
 import { type ChainOverlap, envelopeOf, verifyOverlap } from "./chain-overlap.js";
 import { ifRunning } from "../roots/overlap.js";
 import { isRenewal } from "../roots/root-steps.js";
-
-export const CHAIN_PATH = {
-  /** GET: the newest chain. POST: a chain; the answer is the newest. */
-  chain: "/v1/issuer/chain",
-  /** GET and POST work as for `chain`, with the CRL of the mesh's first root. */
-  firstRootCrl: "/v1/root-crl",
-} as const;
-
-/** Returns the path of a document as signed by the current root key, and of the chain with its overlap. */
-export function underRootInForce(path: string): string {
-  const current = announcing("root-history", path);
-  return path === CHAIN_PATH.chain ? announcing("issuer-overlap", current) : current;
-}
-
-/** Returns whether a request for a root document failed because the validator has none. */
-export function hasNoDocument(error: unknown): boolean {
-  return lacks("root-documents", error) || (error instanceof SwarmkeepError && error.code === "no-root-document");
-}
-
-/** Paths of the files for TLS software, which are also served over plain HTTP. */
-export const CHAIN_FILE_PATH = {
-  /** DER. */
-  firstRootCrl: "/crl/mesh-root.crl",
-  rootCrl: "/crl/mesh-p256-root.crl",
-  root: "/p256/root.cer",
-  /** PEM: the root, and the certificates of its issuers. */
-  rootPem: "/p256/root.pem",
-  issuersPem: "/p256/issuers.pem",
-} as const;
+import type { ChainTrust } from "../roots/document-kinds.js";
 
 /** Maximum number of issuers in a chain: two during an overlap. */
 export const MAXIMUM_ISSUERS = 2;
@@ -107,16 +77,6 @@ export interface IssuerChain extends IssuerChainFields {
   readonly encoded: Uint8Array;
   /** Present after a replacement of the P-256 root, until the founder signs a CRL after the overlap. */
   readonly overlap?: ChainOverlap | undefined;
-}
-
-/** The mesh under which a chain is verified. */
-export interface ChainTrust {
-  /** 32 bytes. */
-  readonly meshId: Uint8Array;
-  /** The mesh's root in force, DER. */
-  readonly rootCertificate: Uint8Array;
-  /** One certificate for each replaced root key, oldest first. Only `DocumentKind.verify` accepts their signatures. */
-  readonly replacedRoots?: readonly Uint8Array[];
 }
 
 /** The subject of an issuer, DER. Each number has its own, so that verifiers tell CRLs apart by name alone. */

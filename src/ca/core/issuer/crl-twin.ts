@@ -18,16 +18,8 @@ import {
   readListExtensions,
   verifyCrl,
 } from "../x509/x509-crl.js";
-import {
-  type OriginalParts,
-  TWIN,
-  type TwinIssuer,
-  asX509Issuer,
-  issuerNamed,
-  originalCrlUrl,
-  readOriginalParts,
-  twinExtension,
-} from "./twin-frame.js";
+import { type TwinIssuer, asX509Issuer, issuerNamed, twinExtension } from "./twin-frame.js";
+import { type OriginalParts, TWIN, originalCrlUrl, readOriginalParts } from "../x509/twin-original.js";
 
 /** Maximum length in bytes: that of a list, and room for the issuer's name, signature and extension. */
 export const MAXIMUM_CRL_TWIN_LENGTH = MAXIMUM_CRL_LENGTH + 1_024;

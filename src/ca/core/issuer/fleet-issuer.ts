@@ -5,12 +5,7 @@
 import { type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { boolean, bytes, list, text, tuple, uint } from "../../../base/encoding/reader.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
-import { type IssuerName, isIssuerName } from "./issuer-name.js";
-
-export const FLEET_ISSUER_PATH = {
-  /** POST: submits a signed choice. GET: lists all choices, or with `/<fleet>` only that fleet's choice, if any. */
-  choices: "/v1/fleet-issuers",
-} as const;
+import { type IssuerName, isIssuerName } from "../issuer-name.js";
 
 export interface IssuerChoice {
   /** The default issuer for clients that do not request one. */

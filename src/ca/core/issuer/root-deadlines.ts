@@ -6,7 +6,7 @@ import { DEADLINES, type Deadline, deadlineOf, renewalSeconds } from "../../../b
 import { when } from "../../../base/statements/time.js";
 import { type CompanyChain, companyEnd, isLinked } from "../company/company-chain.js";
 import type { CertifiedIssuer, IssuerChain } from "./chain.js";
-import type { RootCrl } from "./root-crl.js";
+import type { RootCrl } from "../roots/root-crl.js";
 import { ifRunning } from "../roots/overlap.js";
 
 export const RENEWAL_SECONDS = renewalSeconds(DEADLINES["p256-issuer"]);

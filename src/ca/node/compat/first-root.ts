@@ -1,6 +1,6 @@
 /** Serves clients before 0.4.0, which know only the mesh's first root key and cannot read the root history. */
 import { announces } from "../../../base/compat/peer.js";
-import type { DocumentKind, Signed } from "../../core/issuer/document-kinds.js";
+import type { DocumentKind, Signed } from "../../core/roots/document-kinds.js";
 import { authorityToSign } from "../../core/x509/x509-authority.js";
 import type { RootStore } from "../issuing/root-store.js";
 

@@ -5,10 +5,9 @@
 import { NO_ROUTE } from "../../../base/compat/capabilities.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { CHAIN_PATH } from "../../core/issuer/chain.js";
-import { FLEET_ISSUER_PATH } from "../../core/issuer/fleet-issuer.js";
+import { CHAIN_PATH } from "../../core/roots/document-paths.js";
+import { FLEET_ISSUER_PATH, CA_PATH } from "../../core/paths.js";
 import { pageOf } from "../../core/names/device-page.js";
-import { CA_PATH } from "../../core/paths.js";
 import type { RecordSummary } from "../../core/replication.js";
 import { MAXIMUM_REVOKED_LENGTH } from "../../core/revoked-certificates.js";
 import type { Ask, Intake } from "../replication/reading.js";

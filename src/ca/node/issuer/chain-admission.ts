@@ -7,8 +7,10 @@ import { join } from "node:path";
 import { makeFolder, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
-import { type IssuerChain, continues, hasNoDocument, underRootInForce } from "../../core/issuer/chain.js";
-import { type DocumentKind, approvalCode, signerOf } from "../../core/issuer/document-kinds.js";
+import { type IssuerChain, continues } from "../../core/issuer/chain.js";
+import { hasNoDocument, underRootInForce } from "../../core/roots/document-paths.js";
+import { type DocumentKind, signerOf } from "../../core/roots/document-kinds.js";
+import { approvalCode } from "../../core/issuer/chain-kind.js";
 import type { CommitteeAnswers, Replicating } from "../replication/replication.js";
 
 /** Shorter than the time for which the founder's command waits for this validator. */

@@ -16,7 +16,6 @@ import {
   signerCheck,
 } from "../../../committee/node/published.js";
 import {
-  FLEET_ISSUER_PATH,
   type FleetIssuer,
   MAXIMUM_FLEET_ISSUERS,
   MAXIMUM_FLEET_ISSUERS_LENGTH,
@@ -25,9 +24,10 @@ import {
   encodeFleetIssuers,
   fleetIssuerDigest,
 } from "../../core/issuer/fleet-issuer.js";
-import { ISSUER_HEADER } from "../../core/issuer/issuer-name.js";
+import { FLEET_ISSUER_PATH } from "../../core/paths.js";
+import { ISSUER_HEADER } from "../../core/issuer-name.js";
 import { decodeRequest } from "../../core/request.js";
-import { fleetIssuersListing } from "../compat/record-listings.js";
+import { fleetIssuersListing } from "./compat/choice-listing.js";
 import { listFile } from "../replication/record-files.js";
 import { type RecordKind, RecordStore } from "../replication/record-store.js";
 

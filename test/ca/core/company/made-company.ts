@@ -11,7 +11,7 @@ import {
 } from "../../../../src/base/encoding/x509/x509.js";
 import { type CompanyChain, createCompanyChain } from "../../../../src/ca/core/company/company-chain.js";
 import { readCompanyCertificate } from "../../../../src/ca/core/company/company-path.js";
-import { createRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
+import { createRootCrl } from "../../../../src/ca/core/roots/root-crl.js";
 import { type Holder, meshId, p256Holder, rootHolder } from "../fixtures.js";
 
 export const companyHolder = p256Holder("company");

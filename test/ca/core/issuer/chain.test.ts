@@ -19,7 +19,7 @@ import {
   createIssuerChain,
   verifyIssuerChain,
 } from "../../../../src/ca/core/issuer/chain.js";
-import { createRootCrl, verifyRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
+import { createRootCrl, verifyRootCrl } from "../../../../src/ca/core/roots/root-crl.js";
 import { codeOf, codeOfCall } from "../../../errors.js";
 import { madeChain, madeRoot, plainKey } from "./made-chain.js";
 import { expectDeviceKey } from "../../../../src/base/encoding/certified-key.js";

@@ -10,7 +10,7 @@ import {
   certifyUnder,
   createIssuerCertificate,
 } from "../../../../src/ca/core/issuer/issuer-certificate.js";
-import { createRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
+import { createRootCrl } from "../../../../src/ca/core/roots/root-crl.js";
 import { encodeWithOverlap } from "../../../../src/ca/core/issuer/chain-overlap.js";
 
 /** A P-256 key that follows from `seed`, 1 to 254. */

@@ -2,17 +2,11 @@
 import { derTime } from "../../../../src/base/encoding/der.js";
 import { subjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-info.js";
 import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
-import { TWIN } from "../../../../src/ca/core/issuer/twin-frame.js";
+import { TWIN, decodeOriginal } from "../../../../src/ca/core/x509/twin-original.js";
 import { scopeDomain } from "../../../../src/base/encoding/x509/x509-names.js";
 import { serverCertificateToSign } from "../../../../src/ca/core/x509/server-certificate.js";
 import { crlTwinToSign } from "../../../../src/ca/core/issuer/crl-twin.js";
-import {
-  type TwinIssuer,
-  type TwinOptions,
-  decodeOriginal,
-  signedByIssuer,
-  twinToSign,
-} from "../../../../src/ca/core/issuer/twin.js";
+import { type TwinIssuer, type TwinOptions, signedByIssuer, twinToSign } from "../../../../src/ca/core/issuer/twin.js";
 import { meshAuthority } from "../../../../src/ca/core/x509/x509-authority.js";
 import { type CrlFields, crlToSign } from "../../../../src/ca/core/x509/x509-crl.js";
 import { deviceCertificateToSign, memberCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";

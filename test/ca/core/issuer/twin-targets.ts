@@ -1,7 +1,7 @@
 import { decodeCrlTwin } from "../../../../src/ca/core/issuer/crl-twin.js";
 import * as batch from "../../../../src/ca/core/issuer/step-batch.js";
 import * as api from "../../../../src/ca/core/issuer/twin-api.js";
-import { decodeOriginal, judgedCertificate } from "../../../../src/ca/core/issuer/twin.js";
+import { decodeOriginal, judgedCertificate } from "../../../../src/ca/core/x509/twin-original.js";
 import { type FuzzTarget, fuzzTarget } from "../../../fuzz-target.js";
 import { NOW } from "../fixtures.js";
 import { crlTwinOf, madeTwins, twinOf } from "./made-twins.js";

@@ -9,8 +9,9 @@ import { nativeSignatures } from "../../../../src/base/runtime/device-signatures
 import { serverCertificateToSign } from "../../../../src/ca/core/x509/server-certificate.js";
 import { decodeCrlTwin, verifyCrlTwin } from "../../../../src/ca/core/issuer/crl-twin.js";
 import { crlTwinPath } from "../../../../src/ca/core/issuer/twin-api.js";
-import { originalCrlUrl, twinCrlUrl } from "../../../../src/ca/core/issuer/twin-frame.js";
-import { decodeOriginal, judgedCertificate, verifyTwin } from "../../../../src/ca/core/issuer/twin.js";
+import { twinCrlUrl } from "../../../../src/ca/core/issuer/twin-frame.js";
+import { originalCrlUrl, decodeOriginal, judgedCertificate } from "../../../../src/ca/core/x509/twin-original.js";
+import { verifyTwin } from "../../../../src/ca/core/issuer/twin.js";
 import { authorityToSign } from "../../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign, verifyDeviceCertificate } from "../../../../src/ca/core/x509/x509-leaf.js";
 import {

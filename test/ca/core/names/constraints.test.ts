@@ -16,7 +16,7 @@ import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
 import { generateDeviceKey, softwareIdentity } from "../../../../src/ca/client/provisioning/identity.js";
 import { serverCertificateToSign } from "../../../../src/ca/core/x509/server-certificate.js";
 import { createIssuerCertificate } from "../../../../src/ca/core/issuer/issuer-certificate.js";
-import { originalOf } from "../../../../src/ca/core/issuer/twin.js";
+import { originalOf } from "../../../../src/ca/core/x509/twin-original.js";
 import { meshAuthority, permittedHosts } from "../../../../src/ca/core/x509/x509-authority.js";
 import { decodeDeviceCertificate, deviceCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";

@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
-import { CHAIN_PATH, type IssuerChain, createIssuerChain } from "../../../../src/ca/core/issuer/chain.js";
-import { approvalCode, chainKind } from "../../../../src/ca/core/issuer/document-kinds.js";
+import { type IssuerChain, createIssuerChain } from "../../../../src/ca/core/issuer/chain.js";
+import { CHAIN_PATH } from "../../../../src/ca/core/roots/document-paths.js";
+import { approvalCode, chainKind } from "../../../../src/ca/core/issuer/chain-kind.js";
 import { approveP256Root } from "../../../../src/ca/node/issuer/chain-admission.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";

@@ -13,11 +13,8 @@ import {
   hashOfKey,
 } from "../../../../src/ca/core/enrolment-codes.js";
 import { firstBootKeyHash } from "../../../../src/ca/core/first-boot.js";
-import {
-  FLEET_ISSUER_PATH,
-  encodeFleetIssuer,
-  fleetIssuerDigest,
-} from "../../../../src/ca/core/issuer/fleet-issuer.js";
+import { encodeFleetIssuer, fleetIssuerDigest } from "../../../../src/ca/core/issuer/fleet-issuer.js";
+import { FLEET_ISSUER_PATH, CA_PATH } from "../../../../src/ca/core/paths.js";
 import {
   COMMON_NAMES,
   LATE_RENEWALS,
@@ -27,7 +24,6 @@ import {
   encodePageValues,
   pageOf,
 } from "../../../../src/ca/core/names/device-page.js";
-import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { SCOPE, context, factoryMessage, hostNamesMessage } from "../../../est/node/est-world.js";
 import type { RecordValidator } from "../replication/record-mesh.js";
 import { DAY } from "./ledger.js";

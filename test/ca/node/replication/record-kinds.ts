@@ -7,16 +7,12 @@ import { nativeSignatures } from "../../../../src/base/runtime/device-signatures
 import { statementDigest } from "../../../../src/base/statements/eip712.js";
 import { encodeEstRequest } from "../../../../src/est/core/est-request.js";
 import { retry } from "../../../../src/base/runtime/retry.js";
-import { CHAIN_PATH } from "../../../../src/ca/core/issuer/chain.js";
-import {
-  FLEET_ISSUER_PATH,
-  encodeFleetIssuer,
-  fleetIssuerDigest,
-} from "../../../../src/ca/core/issuer/fleet-issuer.js";
+import { CHAIN_PATH } from "../../../../src/ca/core/roots/document-paths.js";
+import { encodeFleetIssuer, fleetIssuerDigest } from "../../../../src/ca/core/issuer/fleet-issuer.js";
+import { FLEET_ISSUER_PATH, CA_PATH } from "../../../../src/ca/core/paths.js";
 import { COMPANY_PATH, companyChainKind } from "../../../../src/ca/core/company/company-chain.js";
-import { createRootCrl, verifyRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
+import { createRootCrl, verifyRootCrl } from "../../../../src/ca/core/roots/root-crl.js";
 import { PAGE_DEVICES, encodeDevicePage, encodePageValues, pageOf } from "../../../../src/ca/core/names/device-page.js";
-import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { encodeRevokedCertificates, revocationToSign } from "../../../../src/ca/core/revoked-certificates.js";
 import { codeOf } from "../../../errors.js";
 import { NOW, meshId } from "../../core/fixtures.js";

@@ -11,7 +11,8 @@ import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../../base/ru
 import type { DataFolder } from "../../../../base/runtime/data-folder.js";
 import type { Logger } from "../../../../base/runtime/log.js";
 import { leafIssuer } from "../../../core/issuer/chain.js";
-import { decodeOriginal, verifyTwin } from "../../../core/issuer/twin.js";
+import { verifyTwin } from "../../../core/issuer/twin.js";
+import { decodeOriginal } from "../../../core/x509/twin-original.js";
 import type { IssuingOptions } from "../../issuing/issuing.js";
 import type { MemberCertificates } from "../../issuing/member-certificates.js";
 import type { ChainStore } from "../chain-store.js";

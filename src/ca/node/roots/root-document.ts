@@ -8,7 +8,7 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import type { Route } from "../../../base/net/server.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { type DocumentKind, type Signed, orderOf, signerOf } from "../../core/issuer/document-kinds.js";
+import { type DocumentKind, type Signed, orderOf, signerOf } from "../../core/roots/document-kinds.js";
 import { type Rank, outranks } from "../../core/replication.js";
 import { documentFor } from "../compat/first-root.js";
 import { singleFile } from "../replication/record-files.js";

@@ -10,22 +10,24 @@ import { when } from "../../../base/statements/time.js";
 import type { DaemonHost } from "../../../committee/node/published.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { COMPANY_PATH, companyChainKind } from "../../core/company/company-chain.js";
-import { CHAIN_FILE_PATH, type IssuerChain, type ChainTrust } from "../../core/issuer/chain.js";
+import type { IssuerChain } from "../../core/issuer/chain.js";
 import {
+  type ChainTrust,
   type DocumentKind,
   type Signed,
-  chainKind,
   firstRootCrlKind,
   chainTrustOf,
   signerOf,
-} from "../../core/issuer/document-kinds.js";
-import type { RootCrl } from "../../core/issuer/root-crl.js";
+} from "../../core/roots/document-kinds.js";
+import { CHAIN_FILE_PATH } from "../../core/roots/document-paths.js";
+import { chainKind } from "../../core/issuer/chain-kind.js";
+import type { RootCrl } from "../../core/roots/root-crl.js";
 import { type RootDeadline, rootDeadlines } from "../../core/issuer/root-deadlines.js";
 import type { IssuingOptions } from "../issuing/issuing.js";
 import { entityTag } from "../revocation/x509-files.js";
 import { fileAnswer } from "../revocation/x509-routes.js";
-import type { ChainStore } from "./chain-store.js";
-import { admitChain } from "./chain-admission.js";
+import type { ChainStore } from "../issuer/chain-store.js";
+import { admitChain } from "../issuer/chain-admission.js";
 import { type Admission, RootDocument, type RootInForce, noCompanyChain } from "./root-document.js";
 import type { RootStore } from "../issuing/root-store.js";
 import { rootsAt } from "../../core/roots/overlap.js";

@@ -1,21 +1,10 @@
 /** A common interface to the documents that roots sign: the issuer chain, the first root's CRL and the company chain. */
-import { sha256 } from "@noble/hashes/sha2.js";
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
-import { encodeCbor } from "../../../base/encoding/cbor.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { decodeX509Certificate, type X509Certificate } from "../../../base/encoding/x509/x509.js";
-import { underFirstKey, withoutOverlap } from "../compat/first-key-chain.js";
-import {
-  CHAIN_PATH,
-  type ChainTrust,
-  type IssuerChain,
-  MAXIMUM_CHAIN_LENGTH,
-  expectContinues,
-  verifyIssuerChain,
-} from "./chain.js";
+import { CHAIN_PATH } from "./document-paths.js";
 import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, verifyRootCrl } from "./root-crl.js";
-import { lastOfEachKey } from "../roots/root-steps.js";
+import { lastOfEachKey } from "./root-steps.js";
 
 export interface Signed {
   readonly encoded: Uint8Array;
@@ -83,25 +72,6 @@ export function rankOfVersion(document: Signed, number: number): number {
   return signerOf(document) * (MAXIMUM_DOCUMENT_NUMBER + 1) + Math.min(number, MAXIMUM_DOCUMENT_NUMBER);
 }
 
-/**
- * Returns the code by which operators approve the P-256 root of a verified chain: 64 hexadecimal digits. It covers the
- * number of the signing root key, so that a later key cannot return to that P-256 root.
- */
-export function approvalCode(chain: IssuerChain): string {
-  return withCheckDigits(sha256(encodeCbor([chain.meshId, signerOf(chain), chain.root.key.bytes])));
-}
-
-/** Returns whether a text has the form and the check digits of an `approvalCode`. */
-export function isApprovalCode(text: string): boolean {
-  return /^[0-9a-f]{64}$/.test(text) && withCheckDigits(hexToBytes(text)) === text;
-}
-
-/** Replaces the last 4 of 32 bytes by a checksum of the others, which reveals a mistyped code without the chain. */
-function withCheckDigits(digest: Uint8Array): string {
-  const kept = digest.subarray(0, 28);
-  return bytesToHex(kept) + bytesToHex(sha256(kept).subarray(0, 4));
-}
-
 /** Returns the trust anchors for a history of root certificates, of which the last is in force. */
 export function chainTrustOf(meshId: Uint8Array, certificates: readonly X509Certificate[]): Required<ChainTrust> {
   const roots = lastOfEachKey(certificates).map(({ encoded }) => encoded);
@@ -133,28 +103,6 @@ export function underAnyRoot<T extends Signed>(
   };
 }
 
-export function chainKind(trust: ChainTrust, signatures: DeviceSignatures): DocumentKind<IssuerChain> {
-  return {
-    name: "issuer chain",
-    path: CHAIN_PATH.chain,
-    file: "issuer-chain.cbor",
-    maximumLength: MAXIMUM_CHAIN_LENGTH,
-    command: "swarmkeep mesh issuer add",
-    ...underAnyRoot(trust, (encoded, rootCertificate) =>
-      verifyIssuerChain(encoded, { meshId: trust.meshId, rootCertificate }, signatures),
-    ),
-    expectContinues,
-    underFirstKey,
-    withoutOverlap,
-    numberOf: ({ sequence }) => sequence,
-    // Anyone can remove the envelope, so a chain with its overlap outranks the same chain without.
-    timeOf: ({ rootCrl, overlap }) => rootCrl.thisUpdate + Number(overlap !== undefined),
-    endsAt: ({ root, rootCrl }) => Math.min(root.notAfter, rootCrl.nextUpdate),
-    beginsAt: ({ rootCrl, issuers }) =>
-      Math.max(rootCrl.thisUpdate, ...issuers.map(({ certificate }) => certificate.notBefore)),
-  };
-}
-
 export function firstRootCrlKind(trust: ChainTrust, signatures: DeviceSignatures): DocumentKind<RootCrl> {
   return {
     name: "CRL of the root",
@@ -167,4 +115,14 @@ export function firstRootCrlKind(trust: ChainTrust, signatures: DeviceSignatures
     timeOf: ({ thisUpdate }) => thisUpdate,
     endsAt: ({ nextUpdate }) => nextUpdate,
   };
+}
+
+/** The mesh under which a chain is verified. */
+export interface ChainTrust {
+  /** 32 bytes. */
+  readonly meshId: Uint8Array;
+  /** The mesh's root in force, DER. */
+  readonly rootCertificate: Uint8Array;
+  /** One certificate for each replaced root key, oldest first. Only `DocumentKind.verify` accepts their signatures. */
+  readonly replacedRoots?: readonly Uint8Array[];
 }

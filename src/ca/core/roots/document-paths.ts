@@ -1,0 +1,32 @@
+/** The routes of the documents that the root signs (docs/protocol/issuer.md, section 4). */
+import { announcing, lacks } from "../../../base/compat/peer.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+
+export const CHAIN_PATH = {
+  /** GET: the newest chain. POST: a chain; the answer is the newest. */
+  chain: "/v1/issuer/chain",
+  /** GET and POST work as for `chain`, with the CRL of the mesh's first root. */
+  firstRootCrl: "/v1/root-crl",
+} as const;
+
+/** Returns the path of a document as signed by the current root key, and of the chain with its overlap. */
+export function underRootInForce(path: string): string {
+  const current = announcing("root-history", path);
+  return path === CHAIN_PATH.chain ? announcing("issuer-overlap", current) : current;
+}
+
+/** Returns whether a request for a root document failed because the validator has none. */
+export function hasNoDocument(error: unknown): boolean {
+  return lacks("root-documents", error) || (error instanceof SwarmkeepError && error.code === "no-root-document");
+}
+
+/** Paths of the files for TLS software, which are also served over plain HTTP. */
+export const CHAIN_FILE_PATH = {
+  /** DER. */
+  firstRootCrl: "/crl/mesh-root.crl",
+  rootCrl: "/crl/mesh-p256-root.crl",
+  root: "/p256/root.cer",
+  /** PEM: the root, and the certificates of its issuers. */
+  rootPem: "/p256/root.pem",
+  issuersPem: "/p256/issuers.pem",
+} as const;
