@@ -34,6 +34,8 @@ import { openValidatorShards } from "../shards/node/index.js";
 import { type Stores, openStores } from "../ca/node/stores.js";
 import { type IssuingHost, registeredDevice } from "../ca/node/issuing/issuing.js";
 import { expectRecorded } from "../ca/node/record/retired-keys.js";
+import { openRootDocuments } from "../ca/node/roots/root-documents.js";
+import { type RootModule, rootModule } from "./root-module.js";
 
 /** The feature modules that build on the committee and the CA, in the order in which they are opened. */
 const MODULES: readonly ((host: DaemonHost<Core>, settings: ValidatorSettings) => Promise<ValidatorModule>)[] = [
@@ -83,6 +85,7 @@ interface Core extends IssuingHost, Reached {
 
 export interface Parts extends Core {
   readonly modules: readonly ValidatorModule[];
+  readonly root: RootModule;
   readonly issuer: IssuerModule;
   readonly snapshots: SnapshotModule;
   readonly lost: LostRevocationsModule;
@@ -119,10 +122,12 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
   modules.unshift(lost);
   modules.push(core.committee, core.ca, core.measuring);
   for (const open of MODULES) modules.push(await open(host, settings));
-  const issuer = await openIssuer(host);
+  const documents = await openRootDocuments(host, core.issuing, core.stores.roots);
+  const issuer = await openIssuer(host, documents);
+  const root = rootModule(host, core, documents, issuer);
   const snapshots = openSnapshots(host, core);
-  modules.push(issuer, snapshots);
-  return { ...core, modules, issuer, snapshots, lost };
+  modules.push(root, issuer, snapshots);
+  return { ...core, modules, root, issuer, snapshots, lost };
 }
 
 async function openCore(

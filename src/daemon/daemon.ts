@@ -215,6 +215,7 @@ class Validator implements RunningValidator {
       routes: modules.flatMap(({ routes }) => routes),
       guard: parts.guard,
       acme: ca.acme,
+      root: parts.root,
       issuer: parts.issuer,
       memberOf: (peer) => validatorAt(calling, peer),
       credentials: parts.own.credentials,
@@ -222,7 +223,8 @@ class Validator implements RunningValidator {
       health: () => ({
         ...this.#health(),
         ...funds.health(),
-        ...parts.issuer.health(),
+        ...parts.root.health(),
+        crlWarning: parts.issuer.twins.crlWarning() ?? ca.lists.warning ?? null,
         lostRevocations: parts.lost.report(),
       }),
       expectOffice: () => expectIssuing(parts),

@@ -27,6 +27,7 @@ import type { ValidatorSettings } from "./settings.js";
 import { type GuardOptions, guardedRoutes, deviceAt } from "../committee/node/network/access.js";
 import type { CalledRoute } from "../committee/node/network/caller.js";
 import { listedOn, rowOf } from "../committee/node/network/route-table.js";
+import type { RootModule } from "./root-module.js";
 
 export interface ListeningOptions {
   readonly settings: ValidatorSettings;
@@ -35,6 +36,7 @@ export interface ListeningOptions {
   readonly routes: readonly CalledRoute[];
   readonly guard: GuardOptions;
   readonly acme: AcmeService;
+  readonly root: RootModule;
   readonly issuer: IssuerModule;
   /** Returns the account of a client that is a validator. */
   readonly memberOf: (peer: Peer) => string | undefined;
@@ -93,7 +95,7 @@ export class Listening {
    */
   async open(options: ListeningOptions): Promise<void> {
     const { settings, identity, psk, routes, acme, memberOf, credentials, files, health, metrics, log } = options;
-    const { attestations, issuer } = options;
+    const { attestations, root, issuer } = options;
     const limits = { ...settings.limits, ...options.limits };
     const shared = { identity, log, metrics, explain: explained };
     this.#server = await startServer({
@@ -113,7 +115,7 @@ export class Listening {
     ): Promise<RunningServer> => {
       const base = (): string => publicOrigin(settings, twins === undefined ? "ed25519" : "p256", server()?.port ?? 0);
       const ready = readyRoute(async () => [await options.expectOffice(), await twins?.expectReady()]);
-      const more = [...acme.routes(base, twins), ...issuer.openRoutes, ready];
+      const more = [...acme.routes(base, twins), ...root.openRoutes, ...issuer.openRoutes, ready];
       return this.#est.listen({ ...shared, listen, limits, routes: more, twins, proxies: settings.estProxies });
     };
     if (settings.estListen !== undefined) {
@@ -131,7 +133,7 @@ export class Listening {
     if (settings.crlListen !== undefined) {
       this.#plain = await startPlainServer({
         ...parseListen(settings.crlListen),
-        routes: listedOn("plain", [...files, ...issuer.files]),
+        routes: listedOn("plain", [...files, ...root.files, ...issuer.files]),
         limits,
         log,
       });

@@ -3,7 +3,7 @@
  * state of the P-256 issuer and the roots' CRLs.
  */
 import * as v from "../base/encoding/schema.js";
-import { DOCUMENT_SUBJECTS, type RootDeadline } from "../ca/core/issuer/root-deadlines.js";
+import { DOCUMENT_SUBJECTS, type RootDeadline } from "../ca/core/roots/document-deadlines.js";
 import { pause, untilAborted } from "../base/runtime/clock.js";
 import { type Condition, conditionIn, isOfHandover } from "../committee/core/condition.js";
 import { type NodeCount, nodeCountItems, readNodeCount } from "../committee/core/margin.js";

@@ -94,6 +94,7 @@ export async function assembledValidator() {
     routes: routes.map(watched),
     guard: parts.guard,
     acme: parts.ca.acme,
+    root: parts.root,
     issuer: parts.issuer,
     memberOf: (peer) => validatorAt(parts.calling, peer),
     credentials: parts.own.credentials,

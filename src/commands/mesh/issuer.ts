@@ -29,7 +29,8 @@ import { type OperatedMesh, operatedMesh, readOperatedMesh } from "../../operato
 import { ROOT_CRL_LIFETIMES, renewFirstRootCrl } from "../../operator/issuer/root-lists.js";
 import { type RootOwner, secondRootFolder } from "../../operator/issuer/second-root.js";
 import { usableIssuers } from "../../ca/core/issuer/chain.js";
-import { type RootDocuments, asDeadlines, rootDeadlines } from "../../ca/core/issuer/root-deadlines.js";
+import { type RootDocuments, rootDeadlines } from "../../ca/core/issuer/root-deadlines.js";
+import { asDeadlines } from "../../ca/core/roots/document-deadlines.js";
 import { ISSUER_LIFETIMES } from "../../ca/core/issuer/issuer-certificate.js";
 import { ROOT_LIFETIME, rootLifetimeOf } from "./root.js";
 

@@ -28,7 +28,8 @@ import {
 } from "../../ca/core/issuer/issuer-certificate.js";
 import { serialsOf } from "../../ca/core/issuer/issuer-serials.js";
 import { type IssuerRevocationReason, isListed } from "../../ca/core/roots/root-crl.js";
-import { RENEWAL_SECONDS, newestIssuer, replacedFrom } from "../../ca/core/issuer/root-deadlines.js";
+import { RENEWAL_SECONDS, newestIssuer } from "../../ca/core/issuer/root-deadlines.js";
+import { replacedFrom } from "../../ca/core/roots/document-deadlines.js";
 import { isRenewal } from "../../ca/core/roots/root-steps.js";
 import { type ChainChange, ChainVersions, type ChainVersionsOptions } from "./chain-versions.js";
 import { generatedKey } from "./issuer-key.js";

@@ -1,5 +1,4 @@
 /** A common interface to the documents that roots sign: the issuer chain, the first root's CRL and the company chain. */
-
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { decodeX509Certificate, type X509Certificate } from "../../../base/encoding/x509/x509.js";
 import { CHAIN_PATH } from "./document-paths.js";

@@ -1,6 +1,6 @@
 /** Findings about the P-256 issuer, the roots' CRLs and the company chain, by the validators' `/health`. */
 import { DEADLINES } from "../../../base/statements/deadlines.js";
-import { type RootDeadline, UNLINKED } from "../../../ca/core/issuer/root-deadlines.js";
+import { type RootDeadline, UNLINKED } from "../../../ca/core/roots/document-deadlines.js";
 import { capital, span } from "../../wording.js";
 import type { Facts } from "./facts.js";
 import type { Finding } from "./view.js";

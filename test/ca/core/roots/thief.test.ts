@@ -43,6 +43,7 @@ import { NOW, checks, facts, meshId, p256Holder, seed } from "../fixtures.js";
 import { madeChain, plainKey } from "../issuer/made-chain.js";
 import { type ServedMesh, servedMesh } from "../trust/served-mesh.js";
 import { YEAR, cross, group, rootWorld, testRoot } from "./root-world.js";
+import { openChainStore } from "../../../../src/ca/node/issuer/chain-store.js";
 
 type World = Awaited<ReturnType<typeof rootWorld>>;
 type Forgery = (world: World) => Promise<Uint8Array> | Uint8Array;
@@ -322,7 +323,8 @@ describe("validators whose root key is stolen", () => {
       nowSeconds: () => NOW,
       signingStatus: world,
     };
-    const { routes } = await openRootDocuments(host as never, member as never, world.roots);
+    const documents = await openRootDocuments(host as never, member as never, world.roots);
+    const routes = [...documents.routes, ...(await openChainStore(host as never, member as never, documents)).routes];
     const offer = async (path: string, { encoded: body }: { readonly encoded: Uint8Array }) =>
       routes.find((one) => one.method === "POST" && one.path === path)?.handle({ body } as never);
 
@@ -349,7 +351,8 @@ describe("validators whose root key is stolen", () => {
     const stores: RecordStore<unknown>[] = [];
     const replication = { ...WITHOUT_CHAINS, add: (...added: typeof stores) => stores.push(...added) };
     const member = { replication, nowSeconds: () => NOW, signingStatus: world };
-    const { chain } = await openRootDocuments(host as never, member as never, world.roots);
+    const documents = await openRootDocuments(host as never, member as never, world.roots);
+    const { chain } = await openChainStore(host as never, member as never, documents);
     const made = async (sequence: number, rootSeed = 2) =>
       (await madeChain({ meshId, now: NOW, sequence, rootSeed, sign: world.root.sign })).chain;
     const [earlier, good, own] = [await made(1), await made(2), await made(3, 66)];

@@ -24,7 +24,7 @@ describe("validators without an issuer chain of the root key in force", () => {
     (await madeChain({ meshId, now: NOW, sequence, rootSeed, sign })).chain;
   const offer = (number: number, { encoded }: IssuerChain) =>
     codeOf(mesh.at(number).request(CHAIN_PATH.chain, encoded));
-  const sequences = (...numbers: number[]) => numbers.map((one) => mesh.at(one).documents.chain.current()?.sequence);
+  const sequences = (...numbers: number[]) => numbers.map((one) => mesh.at(one).chain.current()?.sequence);
   const corrupt = ({ encoded }: IssuerChain) => mesh.at(4).chainRecords.merge([encoded], NOW, "own");
 
   it("take no other P-256 root and no earlier CRL from a client or a member, before or after a rotation", async () => {

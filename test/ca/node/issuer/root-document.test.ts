@@ -9,7 +9,7 @@ import { createMetrics } from "../../../../src/base/runtime/metrics.js";
 import type { IssuerChain } from "../../../../src/ca/core/issuer/chain.js";
 import { chainKind } from "../../../../src/ca/core/issuer/chain-kind.js";
 import { rootDeadlines } from "../../../../src/ca/core/issuer/root-deadlines.js";
-import { issuerHealth } from "../../../../src/ca/node/issuer/health.js";
+import { rootHealth } from "../../../../src/daemon/root-health.js";
 import { RootDocument } from "../../../../src/ca/node/roots/root-document.js";
 import { carryRecords, mergeCarried } from "../../../../src/ca/node/replication/carrying.js";
 import type { RecordStore } from "../../../../src/ca/node/replication/record-store.js";
@@ -64,7 +64,7 @@ describe("a document of a root in validators", () => {
   it("reports the P-256 issuer's expiry and warnings in health and metrics, if there is one", async () => {
     const metrics = createMetrics(false);
     const state = { chain: undefined as IssuerChain | undefined, now, warnings: [] as string[] };
-    const health = issuerHealth(metrics, {
+    const health = rootHealth(metrics, {
       deadlines: () => rootDeadlines({ chain: state.chain, firstRootCrl: undefined }, 1, state.now),
       status: () => ({ keys: [], oldShares: 0, warnings: state.warnings }),
     });

@@ -98,7 +98,7 @@ const KINDS = {
     return {
       // A validator asks the members about its first chain. If messages are lost, the founder repeats its command.
       send: (validator) => retry(() => send(validator), { attempts: 50, delayAfter: () => 0 }),
-      isInForce: ({ documents }) => (documents.chain.current()?.sequence ?? 0) >= sequence,
+      isInForce: ({ chain }) => (chain.current()?.sequence ?? 0) >= sequence,
     };
   },
   async rootCrl(_, number) {

@@ -39,6 +39,7 @@ import { NOW, meshId, p256Holder } from "../../core/fixtures.js";
 import { madeChain } from "../../core/issuer/made-chain.js";
 import { type EstWorld, context, estWorld } from "../../../est/node/est-world.js";
 import { type TestMember, callRoute, fourMembers } from "../four-members.js";
+import { openChainStore } from "../../../../src/ca/node/issuer/chain-store.js";
 
 export const holder = p256Holder();
 export const { trust, first: root } = await madeChain({ meshId, now: NOW });
@@ -143,13 +144,15 @@ export class RecordMesh {
     const issuers = await FleetIssuers.open({ ...issuing, path, separator: context.separators.fleets, projection });
     replication.add(revoked.store, issuers.store);
     const documents = await openRootDocuments({ folder, mesh: this.trust as never }, issuing);
-    const chainRecords = (documents.chain as RootDocument<IssuerChain>).store;
+    const chainPart = await openChainStore({ folder }, issuing, documents);
+    const chainRecords = (chainPart.chain as RootDocument<IssuerChain>).store;
     const limited = () => undefined;
     const routes = [
       ...replication.routes,
       ...revoked.routes,
       ...issuers.routes(limited),
       ...documents.routes,
+      ...chainPart.routes,
       ...estRegistrarRoutes(est, { projection, limited }),
       ...(further?.routes ?? []),
     ] as CalledRoute[];
@@ -162,7 +165,7 @@ export class RecordMesh {
       est,
       revoked,
       issuers,
-      documents,
+      chain: chainPart.chain,
       chainRecords,
       routes,
       request,

@@ -1,14 +1,14 @@
 /** The P-256 issuer and the roots' CRLs in `/health` and `/metrics`. */
-import type { Metrics } from "../../../base/runtime/metrics.js";
-import type { RootDeadline } from "../../core/issuer/root-deadlines.js";
-import type { IssuerStatus } from "./signing.js";
+import type { Metrics } from "../base/runtime/metrics.js";
+import type { RootDeadline } from "../ca/core/roots/document-deadlines.js";
+import type { IssuerStatus } from "../ca/node/issuer/signing.js";
 
-export interface IssuerHealthSources {
+export interface RootHealthSources {
   deadlines(): readonly RootDeadline[];
   status(): IssuerStatus;
 }
 
-export interface IssuerHealth {
+export interface RootHealth {
   /**
    * Returns the issuer's fields in `/health`; none if the mesh has neither an issuer chain nor a root CRL. They never
    * make the health check fail.
@@ -18,7 +18,7 @@ export interface IssuerHealth {
   measure(): void;
 }
 
-export function issuerHealth(metrics: Metrics, { deadlines, status }: IssuerHealthSources): IssuerHealth {
+export function rootHealth(metrics: Metrics, { deadlines, status }: RootHealthSources): RootHealth {
   const ends = metrics.gauge(
     "swarmkeep_root_deadline_timestamp_seconds",
     "End of the P-256 issuer's certificate, of its root, or of a root's CRL; 0 without a certified issuer",

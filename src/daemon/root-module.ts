@@ -1,0 +1,68 @@
+/** Serves the root's documents in a validator, and reports the mesh's deadlines. */
+import type { FileRoute } from "../base/net/plain-server.js";
+import type { Route } from "../base/net/server.js";
+import { crossCertificateOf } from "../ca/client/roots/ledger-certificates.js";
+import { runningOverlap } from "../ca/client/roots/ledger-overlap.js";
+import { rootDeadlines } from "../ca/core/issuer/root-deadlines.js";
+import { ledgerDeadlines } from "../ca/core/ledger-deadlines.js";
+import { asDeadlines, type RootDeadline } from "../ca/core/roots/document-deadlines.js";
+import { watchDeadlines } from "../ca/node/deadline-watch.js";
+import { rootHealth } from "./root-health.js";
+import type { IssuerModule } from "../ca/node/issuer/index.js";
+import type { IssuingHost } from "../ca/node/issuing/issuing.js";
+import { bundleRoute } from "../ca/node/public-routes.js";
+import { withRootHeaders } from "../ca/node/root-news.js";
+import type { RootDocumentsPart } from "../ca/node/roots/root-documents.js";
+import type { Stores } from "../ca/node/stores.js";
+import type { DaemonHost, DaemonModule } from "../committee/node/published.js";
+import { MeshRecords } from "../ledger/mesh-records.js";
+
+interface Member extends IssuingHost {
+  readonly stores: Stores;
+}
+
+export interface RootModule extends DaemonModule {
+  /** Routes that are also served on the EST ports, the only ports that a CoAP gateway knows. */
+  readonly openRoutes: readonly Route[];
+  /** Routes for the plain HTTP port. */
+  readonly files: readonly FileRoute[];
+  /** Returns this module's fields in `/health`. */
+  health(): Readonly<Record<string, unknown>>;
+}
+
+export function rootModule(
+  { projection }: DaemonHost,
+  { issuing, metrics, nowSeconds, stores }: Member,
+  documents: RootDocumentsPart,
+  issuer: Pick<IssuerModule, "chain" | "status">,
+): RootModule {
+  function ofDocuments(): RootDeadline[] {
+    const { committee } = issuing.signingStatus;
+    const current = { ...documents.current(), chain: issuer.chain.current() };
+    return committee === undefined ? [] : rootDeadlines(current, committee.generation, issuing.nowSeconds());
+  }
+  const health = rootHealth(metrics, { deadlines: ofDocuments, status: issuer.status });
+  const deadlines = watchDeadlines(
+    metrics,
+    () => [
+      ...ledgerDeadlines(
+        projection,
+        projection.stateOf(MeshRecords),
+        crossCertificateOf(projection),
+        runningOverlap(projection, projection.time),
+      ),
+      ...asDeadlines(ofDocuments()),
+    ],
+    nowSeconds,
+  );
+  return {
+    health: () => ({ ...health.fields(), deadlines: deadlines.report() }),
+    routes: withRootHeaders(documents.routes, stores.roots),
+    openRoutes: [bundleRoute(issuing, stores)],
+    files: documents.files,
+    onFinalised() {
+      health.measure();
+      deadlines.measure();
+    },
+  };
+}
