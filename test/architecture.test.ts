@@ -10,6 +10,7 @@ const LAYERS = [
   ["ledger"],
   ["committee"],
   ["ca"],
+  ["issuer"],
   ["est", "acme"],
   ["coap", "fleet"],
   ["operator"],
@@ -29,7 +30,7 @@ const OPTIONAL_PARTS = ["shards", "sealing", "custody", "attestation"];
 /** The enrolment protocols that a validator's CA serves. */
 const PROTOCOLS = ["est", "acme"];
 /** Folders that are divided into sides, such as `core` and `node`. */
-const PARTS = [...REQUIRED_PARTS, ...PROTOCOLS, ...OPTIONAL_PARTS];
+const PARTS = [...REQUIRED_PARTS, "issuer", ...PROTOCOLS, ...OPTIONAL_PARTS];
 const PURE_BASE = ["statements", "crypto", "encoding", "collections", "compat"];
 
 interface Source {
@@ -127,7 +128,8 @@ describe("architecture", () => {
   it("hides a part's daemon code from clients, and from other parts except through published.ts", () => {
     const mayUse = (from: Source, to: Source): boolean => {
       if (!isPart(from)) return ["daemon", "commands", "local", "demo"].includes(from.top);
-      if (from.top === to.top || (PROTOCOLS.includes(from.top) && to.top === "ca")) return from.side === "node";
+      if (from.top === to.top || [from, to].every(({ top }) => ["ca", "issuer", ...PROTOCOLS].includes(top)))
+        return from.side === "node";
       return from.side === "node" && to.path === `${to.top}/node/published.ts` && REQUIRED_PARTS.includes(to.top);
     };
     expect(violations((from, to) => isSide(to, "node") && !mayUse(from, to))).to.deep.equal([]);

@@ -16,12 +16,12 @@ import {
   hasEarlierCrl,
   leafIssuer,
   verifyIssuerChain,
-} from "../ca/core/issuer/chain.js";
+} from "../issuer/core/chain.js";
 import type { ChainTrust } from "../ca/core/roots/document-kinds.js";
 import { CHAIN_PATH, underRootInForce } from "../ca/core/roots/document-paths.js";
 import { type IssuerName, isIssuerName } from "../ca/core/issuer-name.js";
-import { TWIN_PATH, decodeTwinAnswer, encodeTwinRequest } from "../ca/core/issuer/twin-api.js";
-import { verifyTwin } from "../ca/core/issuer/twin.js";
+import { TWIN_PATH, decodeTwinAnswer, encodeTwinRequest } from "../issuer/core/twin-api.js";
+import { verifyTwin } from "../issuer/core/twin.js";
 import type { EstServers } from "./est-servers.js";
 import { announcing } from "../base/compat/peer.js";
 import { authoritiesAt } from "../ca/core/roots/overlap.js";

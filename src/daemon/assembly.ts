@@ -17,7 +17,7 @@ import { type SnapshotModule, openSnapshots } from "../committee/node/chain/snap
 import { Inheritance } from "../ca/node/issuing/inheritance.js";
 import { openCustody, openDirectorySigning } from "../custody/node/index.js";
 import { type CaModule, openCa } from "./ca-module.js";
-import { type IssuerModule, openIssuer } from "../ca/node/issuer/index.js";
+import { type IssuerModule, openIssuer } from "../issuer/node/index.js";
 import { type LostRevocationsModule, openLostRevocations } from "../ca/node/revocation/lost-revocations.js";
 import { MemberCertificates } from "../ca/node/issuing/member-certificates.js";
 import { IssuanceQueue } from "../ca/node/issuing/queue.js";

@@ -17,7 +17,7 @@ import {
   registeredPeers,
 } from "../committee/node/published.js";
 import { EstService } from "../est/node/service.js";
-import { FleetIssuers } from "../ca/node/issuer/fleet-issuers.js";
+import { FleetIssuers } from "../issuer/node/fleet-issuers.js";
 import { RevokedStore, serialName } from "../ca/node/revocation/revoked-store.js";
 import { RECORD_PATHS } from "../ca/node/replication/carrying.js";
 import type { Replication } from "../ca/node/replication/replication.js";

@@ -1,7 +1,7 @@
 /** The P-256 issuer and the roots' CRLs in `/health` and `/metrics`. */
 import type { Metrics } from "../base/runtime/metrics.js";
 import type { RootDeadline } from "../ca/core/roots/document-deadlines.js";
-import type { IssuerStatus } from "../ca/node/issuer/signing.js";
+import type { IssuerStatus } from "../issuer/node/signing.js";
 
 export interface RootHealthSources {
   deadlines(): readonly RootDeadline[];

@@ -17,7 +17,7 @@ import {
   decodeFleetIssuers,
   encodeFleetIssuer,
   fleetIssuerDigest,
-} from "../ca/core/issuer/fleet-issuer.js";
+} from "../issuer/core/fleet-issuer.js";
 import { FLEET_ISSUER_PATH } from "../ca/core/paths.js";
 import { deliverToCandidates } from "./compat/candidate-deliveries.js";
 import { type Delivery, deliver } from "./deliveries.js";

@@ -13,7 +13,7 @@ import type { RegistrarFolder } from "../fleet/registrar-folder.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { rootsOf } from "../ca/client/roots/ledger-roots.js";
 import { chainTrustOf } from "../ca/core/roots/document-kinds.js";
-import { chainKind } from "../ca/core/issuer/chain-kind.js";
+import { chainKind } from "../issuer/core/chain-kind.js";
 import { fetchCompanyEnd } from "../operator/company/company-report.js";
 import { documentHolders, fetchDocument } from "../operator/issuer/document-holders.js";
 import type { Confined } from "./requests.js";

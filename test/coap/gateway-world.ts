@@ -33,11 +33,11 @@ import {
   signX509,
 } from "../ca/core/fixtures.js";
 import { encodeCbor } from "../../src/base/encoding/cbor.js";
-import type { CertifiedIssuer } from "../../src/ca/core/issuer/chain.js";
+import type { CertifiedIssuer } from "../../src/issuer/core/chain.js";
 import { CHAIN_PATH } from "../../src/ca/core/roots/document-paths.js";
-import { TWIN_PATH, decodeTwinRequest, encodeTwinAnswer } from "../../src/ca/core/issuer/twin-api.js";
-import { madeChain } from "../ca/core/issuer/made-chain.js";
-import { twinOf } from "../ca/core/issuer/made-twins.js";
+import { TWIN_PATH, decodeTwinRequest, encodeTwinAnswer } from "../../src/issuer/core/twin-api.js";
+import { madeChain } from "../issuer/core/made-chain.js";
+import { twinOf } from "../issuer/core/made-twins.js";
 import { UNHURRIED } from "../base/net/unhurried.js";
 import { enrolment } from "../ca/core/issuance-fixture.js";
 import { scratchFolder } from "../base/runtime/scratch.js";

@@ -7,7 +7,7 @@ import { EstServers } from "../../src/coap/est-servers.js";
 import { TwinServers } from "../../src/coap/twin-servers.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { facts, meshId, rootHolder } from "../ca/core/fixtures.js";
-import { madeChain } from "../ca/core/issuer/made-chain.js";
+import { madeChain } from "../issuer/core/made-chain.js";
 import { codeOf } from "../errors.js";
 import { chain as trueChain, credentialsOf, estServer, root, twinRoutes } from "./gateway-world.js";
 

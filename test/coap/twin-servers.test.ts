@@ -3,11 +3,11 @@ import { dirname, join } from "node:path";
 import { expect } from "chai";
 
 import { TwinServers } from "../../src/coap/twin-servers.js";
-import { type IssuerChain, createIssuerChain } from "../../src/ca/core/issuer/chain.js";
+import { type IssuerChain, createIssuerChain } from "../../src/issuer/core/chain.js";
 import { createRootCrl } from "../../src/ca/core/roots/root-crl.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { NOW, meshId } from "../ca/core/fixtures.js";
-import { madeChain } from "../ca/core/issuer/made-chain.js";
+import { madeChain } from "../issuer/core/made-chain.js";
 import { withFullDisk } from "../device/full-disk.js";
 
 const { chain, first, second, trust } = await madeChain({ meshId, now: NOW });

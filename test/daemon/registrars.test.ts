@@ -10,7 +10,7 @@ import { type Client, type Trust, createClient } from "../../src/base/net/client
 import { statementDigest } from "../../src/base/statements/eip712.js";
 import { encodeCodeList, encodeEnrolmentCodes } from "../../src/ca/core/enrolment-codes.js";
 import { encodeHostNameRule, encodeHostNames } from "../../src/ca/core/names/host-name-rule.js";
-import { encodeFleetIssuer, fleetIssuerDigest } from "../../src/ca/core/issuer/fleet-issuer.js";
+import { encodeFleetIssuer, fleetIssuerDigest } from "../../src/issuer/core/fleet-issuer.js";
 import { encodeKeyList, encodePreSharedKeys, encodeRevokeRequest } from "../../src/ca/core/messages.js";
 import {
   encodeDevicePage,

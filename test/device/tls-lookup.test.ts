@@ -26,7 +26,7 @@ import {
 import { CLOCK_SKEW_SECONDS, HANDOVER_SECONDS } from "../../src/base/statements/cose.js";
 import { rootsPem } from "../../src/ca/client/roots/device-roots.js";
 import { decodeBundle } from "../../src/ca/core/bundle.js";
-import { twinExtension } from "../../src/ca/core/issuer/twin-frame.js";
+import { twinExtension } from "../../src/issuer/core/twin-frame.js";
 import { decodeOriginal } from "../../src/ca/core/x509/twin-original.js";
 import { authorityName, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
 import { readCrlFrame } from "../../src/ca/core/x509/x509-crl.js";

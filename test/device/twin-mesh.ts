@@ -2,16 +2,16 @@
 import { setImmediate } from "node:timers/promises";
 
 import type { Transport } from "../../src/device/mesh/transport.js";
-import { type IssuerChain, createIssuerChain, leafIssuer } from "../../src/ca/core/issuer/chain.js";
+import { type IssuerChain, createIssuerChain, leafIssuer } from "../../src/issuer/core/chain.js";
 import { CHAIN_PATH } from "../../src/ca/core/roots/document-paths.js";
 import { ISSUER_HEADER } from "../../src/ca/core/issuer-name.js";
 import { createRootCrl, isListed } from "../../src/ca/core/roots/root-crl.js";
-import { TWIN_PATH, crlTwinPath, decodeTwinRequest, encodeTwinAnswer } from "../../src/ca/core/issuer/twin-api.js";
+import { TWIN_PATH, crlTwinPath, decodeTwinRequest, encodeTwinAnswer } from "../../src/issuer/core/twin-api.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { decodeError, encodeError } from "../../src/base/net/error-body.js";
 import { meshId, rootHolder } from "../ca/core/fixtures.js";
-import { madeChain } from "../ca/core/issuer/made-chain.js";
-import { crlTwinOf, issuerKey, twinOf } from "../ca/core/issuer/made-twins.js";
+import { madeChain } from "../issuer/core/made-chain.js";
+import { crlTwinOf, issuerKey, twinOf } from "../issuer/core/made-twins.js";
 import { type TestMesh, refused } from "./mesh-fixture.js";
 
 export class TwinMesh {

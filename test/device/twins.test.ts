@@ -12,9 +12,9 @@ import { parsePem, pem } from "../../src/base/encoding/pem.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { decodeBundle, encodeBundle } from "../../src/ca/core/bundle.js";
 import { generateDeviceKey } from "../../src/ca/client/provisioning/identity.js";
-import { type CertifiedIssuer, type IssuerChain, createIssuerChain } from "../../src/ca/core/issuer/chain.js";
+import { type CertifiedIssuer, type IssuerChain, createIssuerChain } from "../../src/issuer/core/chain.js";
 import { CHAIN_PATH } from "../../src/ca/core/roots/document-paths.js";
-import { TWIN_PATH, encodeTwinAnswer } from "../../src/ca/core/issuer/twin-api.js";
+import { TWIN_PATH, encodeTwinAnswer } from "../../src/issuer/core/twin-api.js";
 import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";
 import { DeviceTls, type IssuerName, peerDevice, tlsMaterial } from "../../src/device/tls/tls.js";
 import {
@@ -27,14 +27,14 @@ import {
 import { pkcs12Form } from "../../src/device/tls/tls-pkcs12.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { makeRoot, meshId, rootHolder } from "../ca/core/fixtures.js";
-import { madeChain, plainKey, withOverlap } from "../ca/core/issuer/made-chain.js";
-import { crlTwinOf, twinOf } from "../ca/core/issuer/made-twins.js";
+import { madeChain, plainKey, withOverlap } from "../issuer/core/made-chain.js";
+import { crlTwinOf, twinOf } from "../issuer/core/made-twins.js";
 import { run, withTool } from "../tools.js";
 import { type TestDevice, expectFailure, makeDevice, openTestDevice } from "./device-fixture.js";
 import { withFullDisk } from "./full-disk.js";
 import { LeapingClock, TestMesh } from "./mesh-fixture.js";
 import { TwinMesh } from "./twin-mesh.js";
-import { certifyUnder } from "../../src/ca/core/issuer/issuer-certificate.js";
+import { certifyUnder } from "../../src/issuer/core/issuer-certificate.js";
 
 describe("a device with the P-256 issuer", () => {
   let mesh: TestMesh;

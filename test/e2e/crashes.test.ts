@@ -14,7 +14,7 @@ import {
 } from "./crashes.js";
 import { type Fleet, askOne, makeFleet, messageOf, openFrom, provisioningOf, stayInPeriod } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
-import { ISSUER_FAILPOINTS } from "../ca/node/issuer/key/failpoints.js";
+import { ISSUER_FAILPOINTS } from "../issuer/node/key/failpoints.js";
 import { codeOf } from "../errors.js";
 
 describe("validators that are killed at any point", () => {

@@ -14,7 +14,7 @@ import { giveFleetIssuer } from "../../src/fleet/fleet-issuer.js";
 import { isTwin } from "../../src/ca/core/x509/twin-original.js";
 import { decodeCertsOnly } from "../../src/ca/core/x509/cms.js";
 import { enrolmentAttribute, makeCertificateRequest } from "../../src/ca/core/x509/csr-proofs.js";
-import { replaced } from "../ca/core/issuer/made-twins.js";
+import { replaced } from "../issuer/core/made-twins.js";
 import { makeFleet, provisioningOf } from "./devices.js";
 import type { ScenarioMesh } from "./harness.js";
 

@@ -9,7 +9,7 @@ import { freePorts } from "../../src/base/net/free-ports.js";
 import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { createLogger } from "../../src/base/runtime/log.js";
 import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
-import type { IssuerStatus } from "../../src/ca/node/issuer/signing.js";
+import type { IssuerStatus } from "../../src/issuer/node/signing.js";
 import { quorumOf } from "../../src/base/statements/quorum.js";
 import { hexOf } from "../../src/ca/record/entries.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";

@@ -13,7 +13,7 @@ Errors are grouped by the part that reports them. A code can have several causes
 
 /** The headings, with the beginnings of their paths below `src`. A file belongs to the first one that matches. */
 const PARTS: Readonly<Record<string, readonly string[]>> = {
-  Certificates: ["ca/", "commands/certificates/"],
+  Certificates: ["ca/", "issuer/", "commands/certificates/"],
   Devices: ["device/", "commands/device/"],
   Fleets: ["fleet/", "registrar/", "commands/fleet/"],
   EST: ["est/"],

@@ -23,11 +23,11 @@ import {
 import { authorityEnd, neededAuthority } from "../../ca/node/issuing/authority.js";
 import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";
 import type { IssuerName } from "../../ca/core/issuer-name.js";
-import { TWIN_PATH } from "../../ca/core/issuer/twin-api.js";
-import { asX509Issuer } from "../../ca/core/issuer/twin-frame.js";
+import { TWIN_PATH } from "../../issuer/core/twin-api.js";
+import { asX509Issuer } from "../../issuer/core/twin-frame.js";
 import { certificatesAbove } from "../../ca/core/company/company-chain.js";
 import { CA_PATH } from "../../ca/core/paths.js";
-import { type TwinOffer, type TwinSource, patientTwinOf } from "../../ca/node/issuer/twins/twin-source.js";
+import { type TwinOffer, type TwinSource, patientTwinOf } from "../../issuer/node/twins/twin-source.js";
 import { Accounts } from "./accounts.js";
 import { Bindings } from "./bindings.js";
 import { OrderingServer } from "./place.js";

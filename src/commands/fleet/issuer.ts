@@ -8,7 +8,7 @@ import { choose, parseIssuer } from "../shared/options.js";
 import { withRegistrar, withValidators } from "../shared/sessions.js";
 import { withLedger } from "../../committee/client/ledger.js";
 import { fleetIssuerOf, giveFleetIssuer } from "../../fleet/fleet-issuer.js";
-import { type FleetIssuer, NO_CHOICE } from "../../ca/core/issuer/fleet-issuer.js";
+import { type FleetIssuer, NO_CHOICE } from "../../issuer/core/fleet-issuer.js";
 
 interface IssuerOptions {
   readonly default?: string;

@@ -19,7 +19,7 @@ import { sendChannelKeys } from "../../registrar/registration.js";
 import { type DeliveryOptions, devicePassphraseOption, passphrasesOf } from "./channel-keys.js";
 import { factoryKeyLines } from "./factory-keys.js";
 import { warn } from "./named-devices.js";
-import { ISSUER_LIFETIME } from "../../ca/core/issuer/issuer-certificate.js";
+import { ISSUER_LIFETIME } from "../../issuer/core/issuer-certificate.js";
 
 const U32 = 0xffff_ffff;
 const DAY = 86_400;

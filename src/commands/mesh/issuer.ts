@@ -28,10 +28,10 @@ import {
 import { type OperatedMesh, operatedMesh, readOperatedMesh } from "../../operator/issuer/operated-mesh.js";
 import { ROOT_CRL_LIFETIMES, renewFirstRootCrl } from "../../operator/issuer/root-lists.js";
 import { type RootOwner, secondRootFolder } from "../../operator/issuer/second-root.js";
-import { usableIssuers } from "../../ca/core/issuer/chain.js";
-import { type RootDocuments, rootDeadlines } from "../../ca/core/issuer/root-deadlines.js";
+import { usableIssuers } from "../../issuer/core/chain.js";
+import { type RootDocuments, rootDeadlines } from "../../issuer/core/root-deadlines.js";
 import { asDeadlines } from "../../ca/core/roots/document-deadlines.js";
-import { ISSUER_LIFETIMES } from "../../ca/core/issuer/issuer-certificate.js";
+import { ISSUER_LIFETIMES } from "../../issuer/core/issuer-certificate.js";
 import { ROOT_LIFETIME, rootLifetimeOf } from "./root.js";
 
 const LIFETIME = "lifetime of the CRL, 1d to 365d (default: the previous CRL's lifetime, or else 365d)";

@@ -15,13 +15,13 @@ import {
   expectContinues,
   haveSameRootKey,
   usableIssuers,
-} from "../../ca/core/issuer/chain.js";
+} from "../../issuer/core/chain.js";
 import { CHAIN_PATH, hasNoDocument, underRootInForce } from "../../ca/core/roots/document-paths.js";
 import type { IssuanceContext } from "./issuance.js";
 import { tooFewAnswers } from "../mesh/refusals.js";
 import { damagedFile } from "../store.js";
 import { type DocumentKind, chainTrustOf, orderOf } from "../../ca/core/roots/document-kinds.js";
-import { chainKind } from "../../ca/core/issuer/chain-kind.js";
+import { chainKind } from "../../issuer/core/chain-kind.js";
 import { nativeSha256 } from "../../base/runtime/sha256.js";
 import { SINCE, contentTag } from "../../ca/core/x509/list-changes.js";
 import { askMembers } from "../mesh/public-data.js";

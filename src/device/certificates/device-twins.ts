@@ -30,11 +30,11 @@ import {
   leafIssuer,
   rootCrlsAt,
   usableIssuers,
-} from "../../ca/core/issuer/chain.js";
-import { MAXIMUM_CRL_TWIN_LENGTH, decodeCrlTwin, verifyCrlTwin } from "../../ca/core/issuer/crl-twin.js";
-import { verifyTwin } from "../../ca/core/issuer/twin.js";
+} from "../../issuer/core/chain.js";
+import { MAXIMUM_CRL_TWIN_LENGTH, decodeCrlTwin, verifyCrlTwin } from "../../issuer/core/crl-twin.js";
+import { verifyTwin } from "../../issuer/core/twin.js";
 import { originalOf } from "../../ca/core/x509/twin-original.js";
-import { TWIN_PATH, crlTwinPath, decodeTwinAnswer, encodeTwinRequest } from "../../ca/core/issuer/twin-api.js";
+import { TWIN_PATH, crlTwinPath, decodeTwinAnswer, encodeTwinRequest } from "../../issuer/core/twin-api.js";
 import { meshAuthority } from "../../ca/core/x509/x509-authority.js";
 import type { IssuanceContext } from "./issuance.js";
 import { CRL_LIMITS } from "../revocation/revocation-data.js";

@@ -2,7 +2,7 @@
 import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
 import { certificateSerial } from "../../ca/core/certificate.js";
-import type { TwinSource } from "../../ca/node/issuer/twins/twin-source.js";
+import type { TwinSource } from "../../issuer/node/twins/twin-source.js";
 import { authorityEnd } from "../../ca/node/issuing/authority.js";
 import type { CertificateSlot } from "../../ca/node/issuing/certificate-slot.js";
 import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";

@@ -26,7 +26,7 @@ import { type FrostTopic, listedOn } from "../../committee/node/published.js";
 import { parseListen } from "../../base/net/endpoint.js";
 import type { X509Files } from "../../ca/node/revocation/x509-files.js";
 import type { IssuerName } from "../../ca/core/issuer-name.js";
-import type { TwinOffer, TwinSource } from "../../ca/node/issuer/twins/twin-source.js";
+import type { TwinOffer, TwinSource } from "../../issuer/node/twins/twin-source.js";
 import { RECORD_PATHS } from "../../ca/node/replication/carrying.js";
 import { CodeStore } from "./code-store.js";
 import { CodeUses } from "./code-uses.js";

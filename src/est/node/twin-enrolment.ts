@@ -6,7 +6,7 @@ import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import type { EstProof } from "../core/est-request.js";
 import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
-import { type TwinOffer, type TwinSource, isTransient, patientTwinOf } from "../../ca/node/issuer/twins/twin-source.js";
+import { type TwinOffer, type TwinSource, isTransient, patientTwinOf } from "../../issuer/node/twins/twin-source.js";
 
 /** Maximum number of certificates cached for a retry after their twin failed. */
 const UNDELIVERED = 1_024;

@@ -1,7 +1,7 @@
 /** Finds when a certificate stops working: at the earliest end in its chain. */
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
-import type { IssuerChain } from "../../ca/core/issuer/chain.js";
-import { ISSUER_LIFETIME } from "../../ca/core/issuer/issuer-certificate.js";
+import type { IssuerChain } from "../../issuer/core/chain.js";
+import { ISSUER_LIFETIME } from "../../issuer/core/issuer-certificate.js";
 import type { IssuedCertificate } from "../record-merging.js";
 
 type Issuers = Pick<IssuerChain, "issuers" | "rootCrl">;

@@ -21,7 +21,7 @@ import {
   readCompanyCertificate,
   verifyCompanyPath,
 } from "../../ca/core/company/company-path.js";
-import { issuerName } from "../../ca/core/issuer/chain.js";
+import { issuerName } from "../../issuer/core/chain.js";
 import { authorityName } from "../../ca/core/x509/x509-authority.js";
 
 /** Limits of the input: bytes of a file, and certificates in all files. */

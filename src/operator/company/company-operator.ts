@@ -24,7 +24,7 @@ import {
   isLinked,
 } from "../../ca/core/company/company-chain.js";
 import type { CompanyCertificate } from "../../ca/core/company/company-path.js";
-import { chainKind } from "../../ca/core/issuer/chain-kind.js";
+import { chainKind } from "../../issuer/core/chain-kind.js";
 import { createRootCrl } from "../../ca/core/roots/root-crl.js";
 import { ifRunning } from "../../ca/core/roots/overlap.js";
 import { type Published, fetchDocument } from "../issuer/document-holders.js";

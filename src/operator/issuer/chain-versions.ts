@@ -1,9 +1,9 @@
 /** Finds the newest version of the issuer chain for the founder, and signs and publishes the next one. */
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { type IssuerChain, createIssuerChain, haveSameRootKey } from "../../ca/core/issuer/chain.js";
-import { encodeWithOverlap } from "../../ca/core/issuer/chain-overlap.js";
-import { approvalCode, chainKind } from "../../ca/core/issuer/chain-kind.js";
+import { type IssuerChain, createIssuerChain, haveSameRootKey } from "../../issuer/core/chain.js";
+import { encodeWithOverlap } from "../../issuer/core/chain-overlap.js";
+import { approvalCode, chainKind } from "../../issuer/core/chain-kind.js";
 import { isListed } from "../../ca/core/roots/root-crl.js";
 import { ifRunning } from "../../ca/core/roots/overlap.js";
 import { isRenewal } from "../../ca/core/roots/root-steps.js";

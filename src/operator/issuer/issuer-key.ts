@@ -6,7 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { blstBls } from "../../base/runtime/blst.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { ISSUER_KEY_PATH } from "../../ca/core/issuer/key-messages.js";
+import { ISSUER_KEY_PATH } from "../../issuer/core/key-messages.js";
 import {
   type IssuerRecord,
   type RecordTrust,
@@ -15,7 +15,7 @@ import {
   encodeIssuerRecord,
   publicKeyOfRecord,
   verifyIssuerRecord,
-} from "../../ca/core/issuer/record.js";
+} from "../../issuer/core/record.js";
 import type { DocumentHolder } from "./document-holders.js";
 import type { OperatedMesh } from "./operated-mesh.js";
 

@@ -17,7 +17,7 @@ import {
   MAXIMUM_ISSUERS,
   haveSameRootKey,
   usableIssuers,
-} from "../../ca/core/issuer/chain.js";
+} from "../../issuer/core/chain.js";
 import {
   ISSUER_LIFETIME,
   ISSUER_LIFETIMES,
@@ -25,10 +25,10 @@ import {
   createIssuerCertificate,
   hasConstraints,
   hasCrlUrl,
-} from "../../ca/core/issuer/issuer-certificate.js";
-import { serialsOf } from "../../ca/core/issuer/issuer-serials.js";
+} from "../../issuer/core/issuer-certificate.js";
+import { serialsOf } from "../../issuer/core/issuer-serials.js";
 import { type IssuerRevocationReason, isListed } from "../../ca/core/roots/root-crl.js";
-import { RENEWAL_SECONDS, newestIssuer } from "../../ca/core/issuer/root-deadlines.js";
+import { RENEWAL_SECONDS, newestIssuer } from "../../issuer/core/root-deadlines.js";
 import { replacedFrom } from "../../ca/core/roots/document-deadlines.js";
 import { isRenewal } from "../../ca/core/roots/root-steps.js";
 import { type ChainChange, ChainVersions, type ChainVersionsOptions } from "./chain-versions.js";

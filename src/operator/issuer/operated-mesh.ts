@@ -11,7 +11,7 @@ import { when } from "../../base/statements/time.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import { trustFrom } from "../../ca/core/bundle.js";
 import { type ChainTrust, chainTrustOf } from "../../ca/core/roots/document-kinds.js";
-import type { RecordTrust } from "../../ca/core/issuer/record.js";
+import type { RecordTrust } from "../../issuer/core/record.js";
 import { permittedHosts } from "../../ca/core/x509/x509-authority.js";
 import { type DocumentHolder, documentHolders } from "./document-holders.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";

@@ -1,9 +1,9 @@
 /** Computes the entries of the P-256 root's next CRL from the known versions of the issuer chain. */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { derInteger } from "../../base/encoding/der.js";
-import { type CertifiedIssuer, type IssuerChain, haveSameRootKey } from "../../ca/core/issuer/chain.js";
-import { ISSUER_LIFETIME, ISSUER_LIFETIMES } from "../../ca/core/issuer/issuer-certificate.js";
-import { isLastingSerial, isRevisionOf, serialsOf } from "../../ca/core/issuer/issuer-serials.js";
+import { type CertifiedIssuer, type IssuerChain, haveSameRootKey } from "../../issuer/core/chain.js";
+import { ISSUER_LIFETIME, ISSUER_LIFETIMES } from "../../issuer/core/issuer-certificate.js";
+import { isLastingSerial, isRevisionOf, serialsOf } from "../../issuer/core/issuer-serials.js";
 import type { IssuerRevocationReason, RevokedIssuer } from "../../ca/core/roots/root-crl.js";
 
 /** Returns the time by which a revoked certificate has certainly expired. */

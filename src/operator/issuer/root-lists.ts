@@ -12,7 +12,7 @@ import {
   createRootCrl,
   isListed,
 } from "../../ca/core/roots/root-crl.js";
-import { RENEWAL_SECONDS } from "../../ca/core/issuer/root-deadlines.js";
+import { RENEWAL_SECONDS } from "../../issuer/core/root-deadlines.js";
 import { replacedFrom } from "../../ca/core/roots/document-deadlines.js";
 import { DocumentPublisher } from "./document-publisher.js";
 import type { Published } from "./document-holders.js";

@@ -3,15 +3,15 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import type { X509Certificate } from "../../base/encoding/x509/x509.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { when } from "../../base/statements/time.js";
-import { type CertifiedIssuer, type IssuerChain, usableIssuers } from "../../ca/core/issuer/chain.js";
-import type { ChainOverlap } from "../../ca/core/issuer/chain-overlap.js";
+import { type CertifiedIssuer, type IssuerChain, usableIssuers } from "../../issuer/core/chain.js";
+import type { ChainOverlap } from "../../issuer/core/chain-overlap.js";
 import { signerOf } from "../../ca/core/roots/document-kinds.js";
 import {
   type IssuerCertificateRequest,
   certifyUnder,
   createIssuerCertificate,
-} from "../../ca/core/issuer/issuer-certificate.js";
-import { serialsOf } from "../../ca/core/issuer/issuer-serials.js";
+} from "../../issuer/core/issuer-certificate.js";
+import { serialsOf } from "../../issuer/core/issuer-serials.js";
 import { createRootCrl, isListed } from "../../ca/core/roots/root-crl.js";
 import { ifRunning } from "../../ca/core/roots/overlap.js";
 import { hasSameKey } from "../../ca/core/roots/root-steps.js";

@@ -25,7 +25,7 @@ import {
   successorLifetime,
 } from "../mesh/root-ca.js";
 import { hasSameKey, isRenewal } from "../../ca/core/roots/root-steps.js";
-import type { IssuerChain } from "../../ca/core/issuer/chain.js";
+import type { IssuerChain } from "../../issuer/core/chain.js";
 import { keepingSignatures } from "../mesh/kept-signatures.js";
 
 /** The subset of the founder's folder that is needed to sign with its roots. */

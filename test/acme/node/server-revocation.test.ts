@@ -22,7 +22,7 @@ import {
   signX509,
   trust,
 } from "../../ca/core/fixtures.js";
-import { forgedLeaves, madeTwins, twinOf } from "../../ca/core/issuer/made-twins.js";
+import { forgedLeaves, madeTwins, twinOf } from "../../issuer/core/made-twins.js";
 import { AcmeClient, signerOf } from "./acme-client.js";
 
 const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");

@@ -62,9 +62,9 @@ import { scopeDomain } from "../../../src/base/encoding/x509/x509-names.js";
 import { decodeServerCertificate, serverCertificateToSign } from "../../../src/ca/core/x509/server-certificate.js";
 import { COSE_ALG, COSE_TYP, JOIN_METHOD } from "../../../src/base/statements/cose.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
-import { decodeEnvelope, decodeSignedChain } from "../../../src/ca/core/issuer/chain.js";
-import { madeChain, withOverlap } from "./issuer/made-chain.js";
-import { twinTargets } from "./issuer/twin-targets.js";
+import { decodeEnvelope, decodeSignedChain } from "../../../src/issuer/core/chain.js";
+import { madeChain, withOverlap } from "../../issuer/core/made-chain.js";
+import { twinTargets } from "../../issuer/core/twin-targets.js";
 import { makeCsr } from "./x509/csr-fixture.js";
 import {
   NOW,

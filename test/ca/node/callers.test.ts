@@ -17,7 +17,7 @@ import { callerOf, validatorAt } from "../../../src/ca/node/callers.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
 import { NOW, certificateFields, memberFields, meshId, p256Holder, seed, signX509, trust } from "../core/fixtures.js";
 import { context } from "../../est/node/est-world.js";
-import { forgedLeaves, madeTwins, twinOf } from "../core/issuer/made-twins.js";
+import { forgedLeaves, madeTwins, twinOf } from "../../issuer/core/made-twins.js";
 import { codeOfCall } from "../../errors.js";
 import { ledgerEvent } from "../../ledger/support/events.js";
 

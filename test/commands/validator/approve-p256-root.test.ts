@@ -3,10 +3,10 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { approvalCode } from "../../../src/ca/core/issuer/chain-kind.js";
+import { approvalCode } from "../../../src/issuer/core/chain-kind.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { NOW, meshId } from "../../ca/core/fixtures.js";
-import { madeChain } from "../../ca/core/issuer/made-chain.js";
+import { madeChain } from "../../issuer/core/made-chain.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 
 const CODE = approvalCode((await madeChain({ meshId, now: NOW })).chain);

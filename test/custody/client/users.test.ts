@@ -37,7 +37,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { context } from "../../est/node/est-world.js";
 import { deleteApproved } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
-import { madeTwins, twinOf } from "../../ca/core/issuer/made-twins.js";
+import { madeTwins, twinOf } from "../../issuer/core/made-twins.js";
 import { withoutDiskSynchronisation } from "../../savings.js";
 
 const MESSAGE = new TextEncoder().encode("a message");

@@ -32,8 +32,8 @@ import { type EstRequest, encodeEstRequest } from "../../../src/est/core/est-req
 import { meshLabel } from "../../../src/base/encoding/x509/x509-names.js";
 import { decodeCertsOnly } from "../../../src/ca/core/x509/cms.js";
 import { makeCertificateRequest, renewalAttribute } from "../../../src/ca/core/x509/csr-proofs.js";
-import type { TwinSource } from "../../../src/ca/node/issuer/twins/twin-source.js";
-import { verifyTwin } from "../../../src/ca/core/issuer/twin.js";
+import type { TwinSource } from "../../../src/issuer/node/twins/twin-source.js";
+import { verifyTwin } from "../../../src/issuer/core/twin.js";
 import { decodeCertificateRequest, verifyCertificateRequest } from "../../../src/ca/core/x509/pkcs10.js";
 import { requestIdentity } from "../../../src/ca/core/x509/request-identity.js";
 import { meshAuthority, signedBySwarm } from "../../../src/ca/core/x509/x509-authority.js";
@@ -49,7 +49,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { errorOf, codeOf } from "../../errors.js";
 import { run, withTool } from "../../tools.js";
 import { NOW, certificateFields, expectRefusal, meshId, p256Holder } from "../../ca/core/fixtures.js";
-import { madeTwins, twinOf } from "../../ca/core/issuer/made-twins.js";
+import { madeTwins, twinOf } from "../../issuer/core/made-twins.js";
 import { certified } from "../../ca/node/four-members.js";
 import { BASE, type EstWorld, SCOPE, codesMessage, context, estWorld, factoryMessage, registrar } from "./est-world.js";
 

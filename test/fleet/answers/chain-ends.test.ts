@@ -6,7 +6,7 @@ import { ValidatorsRecord } from "../../../src/fleet/answers/validators-record.j
 import { certificateEntry, twinEndMark } from "../../../src/ca/record/entries.js";
 import { type IssuedCertificate, certificatesIn } from "../../../src/fleet/record-merging.js";
 import { NOW, meshId } from "../../ca/core/fixtures.js";
-import { madeChain } from "../../ca/core/issuer/made-chain.js";
+import { madeChain } from "../../issuer/core/made-chain.js";
 
 const DAY = 86_400;
 const pagesOf = <Item>(...items: Item[]) =>

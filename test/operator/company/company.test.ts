@@ -53,7 +53,7 @@ import { IS_LONG_RUN } from "../../long-run.js";
 import { withTool } from "../../tools.js";
 import { DAY, MESH_ID, type OperatorWorld, operatorWorld } from "../issuer/operator-world.js";
 import { AS_CA, OpensslCa, type Terms, verdictOf } from "./openssl-ca.js";
-import { crlTwinOf, twinOf } from "../../ca/core/issuer/made-twins.js";
+import { crlTwinOf, twinOf } from "../../issuer/core/made-twins.js";
 
 const DOMAIN = "07070707.swarm.internal";
 const group = ed25519Holder("group");

@@ -6,9 +6,9 @@ import { expect } from "chai";
 
 import { decodeCbor, encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
-import { underFirstKey } from "../../../src/ca/core/compat/first-key-chain.js";
-import { verifyIssuerChain } from "../../../src/ca/core/issuer/chain.js";
-import { chainKind } from "../../../src/ca/core/issuer/chain-kind.js";
+import { underFirstKey } from "../../../src/issuer/core/compat/first-key-chain.js";
+import { verifyIssuerChain } from "../../../src/issuer/core/chain.js";
+import { chainKind } from "../../../src/issuer/core/chain-kind.js";
 import { addLaterRoot, createRoot, laterKeyFolder, openRootOf } from "../../../src/operator/mesh/root-ca.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { codeOf, codeOfCall } from "../../errors.js";

@@ -21,16 +21,16 @@ import {
   writePublicFiles,
 } from "../../../src/operator/issuer/issuer-report.js";
 import { renewFirstRootCrl } from "../../../src/operator/issuer/root-lists.js";
-import { createIssuerChain, expectContinues, leafIssuer, usableIssuers } from "../../../src/ca/core/issuer/chain.js";
-import { approvalCode, chainKind } from "../../../src/ca/core/issuer/chain-kind.js";
+import { createIssuerChain, expectContinues, leafIssuer, usableIssuers } from "../../../src/issuer/core/chain.js";
+import { approvalCode, chainKind } from "../../../src/issuer/core/chain-kind.js";
 import { isListed } from "../../../src/ca/core/roots/root-crl.js";
-import { decodeIssuerRecord, encodeIssuerRecords } from "../../../src/ca/core/issuer/record.js";
-import { rootWarnings } from "../../../src/ca/core/issuer/root-deadlines.js";
+import { decodeIssuerRecord, encodeIssuerRecords } from "../../../src/issuer/core/record.js";
+import { rootWarnings } from "../../../src/issuer/core/root-deadlines.js";
 import { addLaterRoot, adoptRoot, createRoot, openRoot, openRootOf } from "../../../src/operator/mesh/root-ca.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { codeOf, errorOf } from "../../errors.js";
 import { BUILT_SOURCES, run, withTool } from "../../tools.js";
-import { madeChain, plainKey } from "../../ca/core/issuer/made-chain.js";
+import { madeChain, plainKey } from "../../issuer/core/made-chain.js";
 import {
   CRL_LIFETIME,
   DAY,

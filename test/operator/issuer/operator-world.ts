@@ -16,15 +16,15 @@ import type { DocumentHolder } from "../../../src/operator/issuer/document-holde
 import { IssuerOperator } from "../../../src/operator/issuer/issuer-operator.js";
 import type { OperatedMesh } from "../../../src/operator/issuer/operated-mesh.js";
 import { COMPANY_PATH, companyChainKind } from "../../../src/ca/core/company/company-chain.js";
-import type { IssuerChain } from "../../../src/ca/core/issuer/chain.js";
+import type { IssuerChain } from "../../../src/issuer/core/chain.js";
 import { type ChainTrust, firstRootCrlKind } from "../../../src/ca/core/roots/document-kinds.js";
 import { CHAIN_PATH } from "../../../src/ca/core/roots/document-paths.js";
-import { chainKind } from "../../../src/ca/core/issuer/chain-kind.js";
-import { ISSUER_KEY_PATH } from "../../../src/ca/core/issuer/key-messages.js";
-import { encodeIssuerRecords, recordToSign } from "../../../src/ca/core/issuer/record.js";
+import { chainKind } from "../../../src/issuer/core/chain-kind.js";
+import { ISSUER_KEY_PATH } from "../../../src/issuer/core/key-messages.js";
+import { encodeIssuerRecords, recordToSign } from "../../../src/issuer/core/record.js";
 import { RootDocument } from "../../../src/ca/node/roots/root-document.js";
 import { type RootAuthority, createRoot } from "../../../src/operator/mesh/root-ca.js";
-import { plainKey } from "../../ca/core/issuer/made-chain.js";
+import { plainKey } from "../../issuer/core/made-chain.js";
 
 export const DAY = 86_400;
 export const MESH_ID = new Uint8Array(32).fill(7);

@@ -15,7 +15,7 @@ import { isPermittedBy } from "../../../../src/base/encoding/x509/x509-root-use.
 import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
 import { generateDeviceKey, softwareIdentity } from "../../../../src/ca/client/provisioning/identity.js";
 import { serverCertificateToSign } from "../../../../src/ca/core/x509/server-certificate.js";
-import { createIssuerCertificate } from "../../../../src/ca/core/issuer/issuer-certificate.js";
+import { createIssuerCertificate } from "../../../../src/issuer/core/issuer-certificate.js";
 import { originalOf } from "../../../../src/ca/core/x509/twin-original.js";
 import { meshAuthority, permittedHosts } from "../../../../src/ca/core/x509/x509-authority.js";
 import { decodeDeviceCertificate, deviceCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
@@ -23,8 +23,8 @@ import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scrat
 import { codeOf } from "../../../errors.js";
 import { run, withTool } from "../../../tools.js";
 import { certificateFields, facts, meshId, seed, signX509 } from "../fixtures.js";
-import { madeRoot } from "../issuer/made-chain.js";
-import { issuerKey, twinOf } from "../issuer/made-twins.js";
+import { madeRoot } from "../../../issuer/core/made-chain.js";
+import { issuerKey, twinOf } from "../../../issuer/core/made-twins.js";
 
 const NAMES = ["example.test", "127.0.0.0/30", "fd00:1::/32", "v1.other.test", "10.0.0.9/32"];
 const HOSTS = { dns: ["v1.other.test"], ip: [Uint8Array.of(10, 0, 0, 9)] };

@@ -14,7 +14,7 @@ import { encodeHandoverRequest } from "../../../../src/ca/record/pages.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
 import { facts } from "../../core/fixtures.js";
-import { madeRoot } from "../../core/issuer/made-chain.js";
+import { madeRoot } from "../../../issuer/core/made-chain.js";
 import { NOW, PERIOD, RecordMesh, down } from "../record/record-mesh.js";
 
 const SERIAL = { index: 7, period: PERIOD, k: 0 };

@@ -13,7 +13,7 @@ import {
   hashOfKey,
 } from "../../../../src/ca/core/enrolment-codes.js";
 import { firstBootKeyHash } from "../../../../src/ca/core/first-boot.js";
-import { encodeFleetIssuer, fleetIssuerDigest } from "../../../../src/ca/core/issuer/fleet-issuer.js";
+import { encodeFleetIssuer, fleetIssuerDigest } from "../../../../src/issuer/core/fleet-issuer.js";
 import { FLEET_ISSUER_PATH, CA_PATH } from "../../../../src/ca/core/paths.js";
 import {
   COMMON_NAMES,

@@ -8,7 +8,7 @@ import { statementDigest } from "../../../../src/base/statements/eip712.js";
 import { encodeEstRequest } from "../../../../src/est/core/est-request.js";
 import { retry } from "../../../../src/base/runtime/retry.js";
 import { CHAIN_PATH } from "../../../../src/ca/core/roots/document-paths.js";
-import { encodeFleetIssuer, fleetIssuerDigest } from "../../../../src/ca/core/issuer/fleet-issuer.js";
+import { encodeFleetIssuer, fleetIssuerDigest } from "../../../../src/issuer/core/fleet-issuer.js";
 import { FLEET_ISSUER_PATH, CA_PATH } from "../../../../src/ca/core/paths.js";
 import { COMPANY_PATH, companyChainKind } from "../../../../src/ca/core/company/company-chain.js";
 import { createRootCrl, verifyRootCrl } from "../../../../src/ca/core/roots/root-crl.js";
@@ -17,7 +17,7 @@ import { encodeRevokedCertificates, revocationToSign } from "../../../../src/ca/
 import { codeOf } from "../../../errors.js";
 import { NOW, meshId } from "../../core/fixtures.js";
 import { madeCompanyChain } from "../../core/company/made-company.js";
-import { madeChain } from "../../core/issuer/made-chain.js";
+import { madeChain } from "../../../issuer/core/made-chain.js";
 import {
   BASE,
   FLEET,

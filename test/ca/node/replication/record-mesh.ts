@@ -19,8 +19,8 @@ import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { estRegistrarRoutes } from "../../../../src/est/node/registrar-routes.js";
 import { EstService } from "../../../../src/est/node/service.js";
-import { FleetIssuers } from "../../../../src/ca/node/issuer/fleet-issuers.js";
-import type { IssuerChain } from "../../../../src/ca/core/issuer/chain.js";
+import { FleetIssuers } from "../../../../src/issuer/node/fleet-issuers.js";
+import type { IssuerChain } from "../../../../src/issuer/core/chain.js";
 import { CHAIN_PATH } from "../../../../src/ca/core/roots/document-paths.js";
 import type { RootDocument } from "../../../../src/ca/node/roots/root-document.js";
 import { openRootDocuments } from "../../../../src/ca/node/roots/root-documents.js";
@@ -36,10 +36,10 @@ import type { CalledRoute, Peers } from "../../../../src/committee/node/publishe
 import { ledgerEvent } from "../../../ledger/support/events.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { NOW, meshId, p256Holder } from "../../core/fixtures.js";
-import { madeChain } from "../../core/issuer/made-chain.js";
+import { madeChain } from "../../../issuer/core/made-chain.js";
 import { type EstWorld, context, estWorld } from "../../../est/node/est-world.js";
 import { type TestMember, callRoute, fourMembers } from "../four-members.js";
-import { openChainStore } from "../../../../src/ca/node/issuer/chain-store.js";
+import { openChainStore } from "../../../../src/issuer/node/chain-store.js";
 
 export const holder = p256Holder();
 export const { trust, first: root } = await madeChain({ meshId, now: NOW });

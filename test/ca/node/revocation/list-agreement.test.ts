@@ -5,14 +5,14 @@ import { expect } from "chai";
 
 import { systemClock } from "../../../../src/base/runtime/clock.js";
 import type { DataFolder } from "../../../../src/base/runtime/data-folder.js";
-import { encodeListTwinRequest, encodeListResult } from "../../../../src/ca/core/issuer/twin-api.js";
+import { encodeListTwinRequest, encodeListResult } from "../../../../src/issuer/core/twin-api.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { type RevokedCertificate, revocationToSign } from "../../../../src/ca/core/revoked-certificates.js";
 import { meshAuthority } from "../../../../src/ca/core/x509/x509-authority.js";
 import { crlToSign, decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
-import type { IssuerTopic } from "../../../../src/ca/node/issuer/signing.js";
-import { ListFiles } from "../../../../src/ca/node/issuer/twins/list-files.js";
-import { ListTwins } from "../../../../src/ca/node/issuer/twins/list-twins.js";
+import type { IssuerTopic } from "../../../../src/issuer/node/signing.js";
+import { ListFiles } from "../../../../src/issuer/node/twins/list-files.js";
+import { ListTwins } from "../../../../src/issuer/node/twins/list-twins.js";
 import { FrostObjects, type FrostObjectsOptions } from "../../../../src/ca/node/revocation/frost-objects.js";
 import { RevocationFiles } from "../../../../src/ca/node/revocation/revocation-files.js";
 import { RevokedStore } from "../../../../src/ca/node/revocation/revoked-store.js";
@@ -23,7 +23,7 @@ import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scrat
 import { eventually } from "../../../e2e/waiting.js";
 import { codeOf } from "../../../errors.js";
 import { NOW, meshId, p256Holder, signX509, trust } from "../../core/fixtures.js";
-import { issuerKey, madeTwins } from "../../core/issuer/made-twins.js";
+import { issuerKey, madeTwins } from "../../../issuer/core/made-twins.js";
 import { BASE, type EstWorld, context, estWorld } from "../../../est/node/est-world.js";
 import { type TestMember, certified, fourMembers } from "../four-members.js";
 

@@ -14,8 +14,8 @@ import { signedBySwarm } from "../../../../src/ca/core/x509/x509-authority.js";
 import { crlToSign } from "../../../../src/ca/core/x509/x509-crl.js";
 import { type ListHistory, changesSince, historyOf } from "../../../../src/ca/node/revocation/list-history.js";
 import { NOW, meshId } from "../../core/fixtures.js";
-import { madeChain } from "../../core/issuer/made-chain.js";
-import { authority, crlTwinOf, issuerKey } from "../../core/issuer/made-twins.js";
+import { madeChain } from "../../../issuer/core/made-chain.js";
+import { authority, crlTwinOf, issuerKey } from "../../../issuer/core/made-twins.js";
 
 const range = (length: number, from = 0): number[] => Array.from({ length }, (_, i) => from + i);
 const rebuilt = (known: ListHistory, newest: ListHistory) =>

@@ -16,7 +16,7 @@ import { createCrossCertificate } from "../../../../src/base/encoding/x509/x509-
 import { currentPeriod } from "../../../../src/ca/core/issuance-rules.js";
 import { isBegunLongPeriod } from "../../../../src/ca/node/issuing/fleet-periods.js";
 import { issuanceLedger } from "../../../../src/ca/node/issuing/issuing.js";
-import { madeRoot } from "../../core/issuer/made-chain.js";
+import { madeRoot } from "../../../issuer/core/made-chain.js";
 
 const PERIOD_SECONDS = 3_600;
 const U16 = 0xffffn;

@@ -11,7 +11,7 @@ import { type Entry, certificateEntry, digits, hexOf } from "../../../../src/ca/
 import { Projection } from "../../../../src/ledger/projection.js";
 import { applierTo, registerFleet } from "../../../ledger/support/events.js";
 import { NOW, facts, identify, makeCrossCertificate, makeRoot, meshId } from "../../core/fixtures.js";
-import { madeRoot } from "../../core/issuer/made-chain.js";
+import { madeRoot } from "../../../issuer/core/made-chain.js";
 
 export const DAY = 86_400;
 const YEAR = { maximumLifetime: 365 * DAY, quota: 4 };

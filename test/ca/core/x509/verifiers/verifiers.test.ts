@@ -11,13 +11,13 @@ import { createCrossCertificate } from "../../../../../src/base/encoding/x509/x5
 import { KEY_TYPE } from "../../../../../src/base/statements/cose.js";
 import { generateDeviceKey, softwareIdentity } from "../../../../../src/ca/client/provisioning/identity.js";
 import { serverCertificateToSign } from "../../../../../src/ca/core/x509/server-certificate.js";
-import { createIssuerCertificate } from "../../../../../src/ca/core/issuer/issuer-certificate.js";
+import { createIssuerCertificate } from "../../../../../src/issuer/core/issuer-certificate.js";
 import { authorityToSign } from "../../../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign, memberCertificateToSign } from "../../../../../src/ca/core/x509/x509-leaf.js";
 import { removeScratchFolders, scratchFolder } from "../../../../base/runtime/scratch.js";
 import { run, withTool } from "../../../../tools.js";
 import { certificateFields, facts, memberFields, meshId, seed, signX509 } from "../../fixtures.js";
-import { authority, crlTwinOf, issuerKey, madeTwins, twinOf } from "../../issuer/made-twins.js";
+import { authority, crlTwinOf, issuerKey, madeTwins, twinOf } from "../../../../issuer/core/made-twins.js";
 
 /** A Python with pkilint, cryptography and rtls, a binding of rustls. `.ci/run` installs it. */
 const PYTHON = "swarmkeep-test-python";
@@ -194,7 +194,7 @@ describe("the X.509 profile", function () {
     "wolfSSL",
     "cc",
     /forbidden|address|validator|ed25519.*device/,
-    compiled("../../issuer/verify-chain.c", ["-DWOLF", "-lwolfssl"], PEMS),
+    compiled("../../../../issuer/core/verify-chain.c", ["-DWOLF", "-lwolfssl"], PEMS),
   );
 
   // The others do not verify Ed25519 in certificates, and the last two ignore name constraints.
@@ -207,7 +207,12 @@ describe("the X.509 profile", function () {
     /ed25519|forbidden/,
     each((at) => verdictOf("vfychain", "-pp", "-u", "1", `${at}/leaf.der`, `${at}/issuer.der`, "-t", `${at}/root.der`)),
   );
-  judgedBy("mbed TLS", "cc", /ed25519/, compiled("../../issuer/verify-chain.c", ["-lmbedx509", "-lmbedcrypto"], PEMS));
+  judgedBy(
+    "mbed TLS",
+    "cc",
+    /ed25519/,
+    compiled("../../../../issuer/core/verify-chain.c", ["-lmbedx509", "-lmbedcrypto"], PEMS),
+  );
   judgedBy(
     "BearSSL",
     "cc",
