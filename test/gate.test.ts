@@ -20,7 +20,7 @@ async function gateWith(more: Record<string, string> = {}) {
   const files = {
     ...Object.fromEntries(slow.map((name) => [`test/${name}.test.ts`, noting(name)])),
     "test/e.test.ts": noting("e") + noting("promise (of 4)"),
-    "docs/design/promise-tests.md": "- `test/e.test.ts`\n  - promise (of ${n})\n",
+    "test/promise-tests.md": "- `test/e.test.ts`\n  - promise (of ${n})\n",
     "test/turns.json": JSON.stringify({ landing: 0, always: {}, turns: slow.map((name) => [`test/${name}.test.ts`]) }),
     ...more,
   };

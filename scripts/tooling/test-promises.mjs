@@ -1,7 +1,7 @@
 // Selects the tests of the promises within their files. The name `FILE#promises` stands for that part of a file.
 import { readFileSync } from "node:fs";
 
-const PAGE = "docs/design/promise-tests.md";
+const PAGE = "test/promise-tests.md";
 const SUFFIX = "#promises";
 
 export const promisesOf = (path) => path + SUFFIX;
