@@ -106,12 +106,12 @@ export const MESH = {
   confirmedAnchors: [
     TEXTS,
     NONE,
-    "up to 16 later anchors that are trusted like `anchor`, for [nodes without the blocks of a move](../operate/upgrade.md#earlier-moves-and-pruned-nodes)",
+    "up to 16 later anchors that are trusted like `anchor`, for [nodes without the blocks of a move](../upgrades/move-problems.md#earlier-moves-and-pruned-nodes)",
   ],
   unmovedAnchor: [
     "address",
     NONE,
-    "anchor from which the mesh has not moved to contracts of release 2 or 3, against [a false successor](../operate/upgrade.md#a-false-successor)",
+    "anchor from which the mesh has not moved to contracts of release 2 or 3, against [a false successor](../upgrades/move-problems.md#a-false-successor)",
   ],
 } satisfies Rows<MeshFile & { format: 1 }>;
 
