@@ -37,7 +37,7 @@ export default defineConfig({
     hardhatNetworkHelpers,
     hardhatTypechain,
     hardhatVerify,
-    // Described in CONTRIBUTING.md, "Contracts".
+    // Described in docs/internals/contracts.md.
     committedContracts,
     compiler,
     mochaTests,

@@ -1,6 +1,7 @@
 /**
  * Published test vectors: the folder in the environment variable SWARMKEEP_VECTORS. If it is not set, tests that need
- * them are skipped with a message; if it is set and a file is missing, they fail. CONTRIBUTING.md lists the sources.
+ * them are skipped with a message; if it is set and a file is missing, they fail.
+ * docs/internals/tests.md lists the sources.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

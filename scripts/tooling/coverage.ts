@@ -1,4 +1,7 @@
-/** `npm run coverage`: writes reports on TypeScript and contracts to coverage/. CONTRIBUTING.md has its forms. */
+/**
+ * `npm run coverage`: writes reports on TypeScript and contracts to coverage/.
+ * docs/internals/writing-tests.md has its forms.
+ */
 import { spawnSync } from "node:child_process";
 import { existsSync, renameSync, rmSync } from "node:fs";
 

@@ -67,7 +67,7 @@ async function campaign(faults, seed) {
   const { planOf } = await import("../../test/e2e/campaign/plan.ts");
   const { reportOf } = await import("../../test/e2e/campaign/report.ts");
   const obstacle = await campaignObstacle();
-  if (obstacle !== undefined) refuse(`the campaign cannot run: ${obstacle} (see CONTRIBUTING.md)`);
+  if (obstacle !== undefined) refuse(`the campaign cannot run: ${obstacle} (see docs/internals/tests.md)`);
   const folder = resolve("cache", "campaign", `seed-${seed}-${Date.now()}`);
   console.log(`The history and the logs are written to ${folder}.`);
   const report = reportOf(await runCampaign(planOf(seed, faults), folder));
@@ -85,7 +85,7 @@ async function consortiumLife(version) {
   const { campaignObstacle, runIsolated } = await import("../../test/e2e/campaign/launch.ts");
   const { releasedProgram, releasedVersion } = await import("../../test/e2e/released-program.ts");
   const obstacle = await campaignObstacle();
-  if (obstacle !== undefined) refuse(`the scenario cannot run: ${obstacle} (see CONTRIBUTING.md)`);
+  if (obstacle !== undefined) refuse(`the scenario cannot run: ${obstacle} (see docs/internals/tests.md)`);
   const released = version === "current" ? [] : [await releasedProgram(releasedVersion(version))];
   const folder = resolve("cache", "consortium", `${version}-${Date.now()}`);
   mkdirSync(folder, { recursive: true });

@@ -1,5 +1,5 @@
-// The turns of slow files in the gate, which is the run of `.ci/run` before a change lands (CONTRIBUTING.md). The choice
-// depends only on committed files, and never on the clock or on the speed of the machine.
+// The turns of slow files in the gate, which is the run of `.ci/run` before a change lands (docs/internals/gate.md).
+// The choice depends only on committed files, and never on the clock or on the speed of the machine.
 import { replaceFile } from "./checkout-files.mjs";
 import { pathOf, promisesOf } from "./test-promises.mjs";
 import { readJson } from "./test-record.mjs";

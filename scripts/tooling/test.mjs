@@ -1,4 +1,4 @@
-// Chooses and runs tests; CONTRIBUTING.md has the forms of the command.
+// Chooses and runs tests; CONTRIBUTING.md, docs/internals/tests.md and gate.md beside it have the forms of the command.
 import { spawn } from "node:child_process";
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { relative, resolve, sep } from "node:path";

@@ -1,4 +1,4 @@
-/** The table of choices, and the pairs that do not work. CONTRIBUTING.md explains the matrix. */
+/** The table of choices, and the pairs that do not work. docs/internals/models.md explains the matrix. */
 const BY_AGENT = ["listed key", "pre-shared key", "first boot"] as const;
 const BY_STOCK_CLIENT = ["EST code", "factory certificate", "ACME"] as const;
 

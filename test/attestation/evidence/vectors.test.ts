@@ -1,4 +1,4 @@
-/** Evidence of real machines, and the same with one changed bit (CONTRIBUTING.md names the sources). */
+/** Evidence of real machines, and the same with one changed bit (docs/internals/tests.md names the sources). */
 import { expect } from "chai";
 
 import { EVIDENCE_KINDS } from "../../../src/attestation/evidence/kinds.js";

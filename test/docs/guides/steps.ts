@@ -1,4 +1,7 @@
-/** Reads the commands of the tutorial and the guides, with the results that the pages promise. CONTRIBUTING.md has the notation. */
+/**
+ * Reads the commands of the tutorial and the guides, with the results that the pages promise.
+ * docs/internals/writing-tests.md has the notation.
+ */
 import { readFileSync } from "node:fs";
 
 export interface Step {

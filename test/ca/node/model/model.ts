@@ -1,4 +1,4 @@
-/** Draws the steps of one run from a seed, and checks the invariants after each (CONTRIBUTING.md). */
+/** Draws the steps of one run from a seed, and checks the invariants after each (docs/internals/models.md). */
 import type { Clock } from "../../../../src/base/runtime/clock.js";
 import { isOfCommonNames } from "../../../../src/ca/core/names/name-grants.js";
 import { DEVICE_STEPS, ask } from "./devices.js";
