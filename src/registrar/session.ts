@@ -45,7 +45,7 @@ export class RegistrarSession {
   /** @internal */
   readonly registrar: RegistrarFolder;
   readonly #parts: SessionParts;
-  /** Defined if this object stands for a turn. */
+  /** Set in the session that `inTurn` passes to its work. A turn is one period of holding the folder's write lock. */
   readonly #turn: { isOver: boolean } | undefined;
   #closed: Promise<void> | undefined;
 
@@ -89,13 +89,16 @@ export class RegistrarSession {
     return this.#parts.passphrase;
   }
 
-  /** @internal Runs work that takes several turns or connections. `close` waits for it, and refuses none of its steps. */
+  /**
+   * @internal Runs an operation of several steps, each of which may lock the folder or use a connection. If `close` is
+   *   called meanwhile, it waits for the whole operation, and the session passed to `work` stays usable until then.
+   */
   inSteps<T>(work: (session: RegistrarSession) => Promise<T>): Promise<T> {
     if (this.#turn?.isOver === false) return work(this);
     return this.#tracked(() => work((this.#parts.forSteps ??= new RegistrarSession(this.#parts))));
   }
 
-  /** @internal Runs `work` with the session's connections. It needs no turn. */
+  /** @internal Runs `work` with the session's connections. It does not lock the folder. */
   connected<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
     return this.#tracked(() => this.#parts.connections.use(work));
   }

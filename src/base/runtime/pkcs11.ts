@@ -325,7 +325,11 @@ async function loadBinding({ module }: TokenKeyLocation): Promise<Binding> {
   }
 }
 
-/** Loads the token's library. A service also tries its PIN here, where it can wait for other services. */
+/**
+ * Loads the token's library. In a system service, it also tests the PIN by logging in under a file lock, so that
+ * services that start together do not each spend one of the token's attempts on a wrong PIN. The test is made here
+ * because waiting for the lock is asynchronous, and later logins are synchronous.
+ */
 async function bindingFor(place: TokenKeyLocation, pin: string): Promise<Binding> {
   const binding = await loadBinding(place);
   await tryPinAlone(

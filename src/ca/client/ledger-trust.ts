@@ -16,9 +16,12 @@ export async function keysInOffice({ contracts }: MeshLedger): Promise<Generatio
 }
 
 /**
- * Returns the bundle's trust if its newest keys are those in office. Only these keys and their committee list are
- * confirmed by that. The time is not checked: an expired root must block neither its own replacement nor the use of keys
- * in custody.
+ * Verifies a bundle, and checks that its newest group keys equal `office`, the current keys on the ledger. This
+ * confirms only those keys and the committee list that they have signed, not the rest of the result, such as earlier
+ * keys.
+ *
+ * Validity times are not checked: after the root certificate expires, clients still have to reach the committee to
+ * replace the root, and to use keys in custody.
  * @throws Refusal `generation-old`, `wrong-mesh`, and the errors of `verifyBundle`
  */
 export function trustUnderLedger(

@@ -1,17 +1,22 @@
 /**
- * Shares the room of a CRL among registrars (docs/protocol/certificates.md, section 4.1). If there are too many
- * entries, only the registrars with the most lose some, so that none can end the list or displace a smaller one.
+ * Divides a CRL's limited number of entries, its room, among registrars (docs/protocol/certificates.md, section 4.1).
+ * If there are too many entries, only the registrars with the most lose some. So no registrar can make the CRL too
+ * large to publish, or push out the entries of a registrar that has fewer.
+ *
+ * An entry is given as a place: one number that encodes a device's index and one of its possible serials (`placeOf` in
+ * crl-reports.ts). Its rank is its priority among its registrar's entries, where 0 is the most important (`rankOf` in
+ * ../node/revocation/listed-devices.ts).
  */
 
 /** Maximum length of an entry. */
 export const CRL_ENTRY_BYTES = 52;
-/** Maximum number of devices' entries. They and all single revocations fit into 64 MiB. */
+/** Maximum number of entries for devices. With those of individually revoked certificates, they fit into 64 MiB. */
 export const CRL_ROOM = 1_000_000;
 
 export interface FittedEntries {
   /** The entries that fit, ascending. */
   readonly places: Float64Array;
-  /** The registrars that have lost entries. */
+  /** The registrars whose entries did not all fit. */
   readonly crowded: readonly string[];
 }
 
@@ -29,14 +34,16 @@ export class CrlRoom {
     return (this.#shares.get(registrar)?.[rank]?.length ?? 0) > this.#room;
   }
 
-  /** @param rank a registrar loses its entries of the highest rank first, and of those the last added */
+  /** Adds an entry. If a registrar has too many, those with the largest `rank` are dropped, the last added first. */
   add(registrar: string, rank: number, place: number): void {
     let ranks = this.#shares.get(registrar);
     if (ranks === undefined) this.#shares.set(registrar, (ranks = []));
     const places = (ranks[rank] ??= []);
+    // Keep one entry more than can fit, so that `fit` notices the overflow.
     if (places.length <= this.#room) places.push(place);
   }
 
+  /** Selects the entries that fit. From the smallest registrar up, each gets at most an equal part of what is left. */
   fit(): FittedEntries {
     const shares = [...this.#shares].map(([registrar, ranks]) => ({ registrar, own: ranks.flat() }));
     shares.sort((a, b) => a.own.length - b.own.length);

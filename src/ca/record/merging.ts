@@ -173,9 +173,11 @@ function exactCounts(reports: readonly Entries[]): Map<Entry, number> {
 }
 
 /**
- * Returns the number of members that report each certificate or mark. An agent's request and an EST request can yield
- * the same certificate, so a dishonest collector can make its signers record different ways. Both entries count as the
- * more frequent one.
+ * Returns the number of members that report each entry: a certificate, or a mark that annotates one (entries.ts).
+ *
+ * An entry includes the enrolment protocol, its `way`. An agent's request and an EST request can yield the same
+ * certificate, so a dishonest collector could split its count by sending each request to some of the signers. Two
+ * entries that differ only in these protocols are therefore counted together, under the more frequent one.
  */
 export function countsOf(reports: readonly Entries[]): Map<Entry, number> {
   const counts = exactCounts(reports);

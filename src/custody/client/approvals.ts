@@ -120,7 +120,10 @@ function senderKeys(file: Uint8Array): Uint8Array[] {
 
 /** What an approver has specified besides a file. */
 interface Selection {
-  /** Digests from the list of requests. Only these can select a deletion. */
+  /**
+   * Digests that the approver has copied from the list of pending requests (`--sha256`). A request to delete matches
+   * only these, never a file's digest, so that approving a file cannot approve a deletion.
+   */
   readonly given?: readonly Uint8Array[];
   readonly user?: Uint8Array | undefined;
   readonly action?: string | undefined;

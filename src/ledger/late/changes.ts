@@ -1,6 +1,9 @@
 /**
- * Collects the records that may differ between a mesh's former contracts and the next ones. The former contracts have
- * no change counter, so their events identify these records. Each stays marked until both contract sets agree on it.
+ * Tracks the records that may need to be copied again when a mesh moves to new contracts (../late-records.ts).
+ *
+ * The old contracts (`former`) stay in use while the new ones (`next`) copy them, so a record can change after it was
+ * copied. The old contracts have no change counter, so this file finds such records by their events, and marks them by
+ * adding them to a set. The other files of this folder compare the marked records, and unmark those that agree.
  */
 import { ZeroAddress } from "ethers";
 
@@ -9,10 +12,10 @@ import { MeshRecords } from "../mesh-records.js";
 import type { Projection } from "../projection.js";
 import { type Comparison, type ShardRecords, WORD_BITS, obeysFormerKeys } from "./comparison.js";
 
-/** Revocation words read in one call, at about 5,000 gas each. */
+/** Words of the revocation list (256 devices each) that one call reads, at about 5,000 gas a word. */
 const WORDS_IN_CALL = 1_024;
 
-/** A revocation that the committee has signed, as the former list has reported it. */
+/** A revocation signed by the committee, from a `Revoked` event of the old contracts. */
 export interface SeenStatement {
   readonly transactionHash: string;
   readonly blockNumber: number;
@@ -20,20 +23,22 @@ export interface SeenStatement {
 }
 
 export class Changes {
+  /** Validators whose state may differ, for example because they were jailed or removed. */
   readonly accounts = new Set<string>();
-  /** Candidates that were removed at the former contracts up to the block of the move. */
+  /** Candidates that were removed at the old contracts up to the block of the move. */
   readonly removed = new Set<string>();
+  /** Numbers of the revocation list's words whose revocations or holds may differ. */
   readonly words = new Set<number>();
-  /** Subjects by fleet. */
+  /** Shard maps that may differ, by fleet. A map's subject is 0 for the whole fleet, or a device's index plus 1. */
   readonly maps = new Map<bigint, Set<bigint>>();
-  /** Limited scopes and device indexes by fleet. */
+  /** Scopes and device indexes for which a registrar has ended a version of shards early, by fleet. */
   readonly limits = new Map<bigint, Set<string | bigint>>();
-  /** By digest. */
+  /** Signed revocations that may have to be submitted to the new contracts too, by the statement's digest. */
   readonly statements = new Map<string, SeenStatement>();
   /** Devices whose holds registrars have released on the new contracts, as a bit mask per word. */
   readonly released = new Map<number, bigint>();
 
-  /** Marks every record that could differ, as a substitute for reading old events. */
+  /** Marks every record that could differ. Used when the events are so old that the node may have pruned them. */
   async markAll({ former }: Comparison, projection: Projection, shards: ShardRecords): Promise<void> {
     for (const [fleetId, subjects] of projection.stateOf(MeshRecords).subjects) {
       for (const subject of subjects) mark(this.maps, fleetId, subject);
@@ -56,16 +61,18 @@ export class Changes {
   async read(comparison: Comparison, from: number, to: number): Promise<void> {
     const { former, rules, isMoved } = comparison;
     const { revocations } = former;
-    const isClosed = isMoved && rules.ignoresPredecessor;
-    // A thief of retired keys can fill the former list with more events than a node returns.
-    if (isClosed && !(await obeysFormerKeys(comparison))) return this.#readRemovals(comparison, from, to);
+    // Such contracts copy nothing after the move, so only signed revocations and missed removals still matter.
+    const hasStoppedCopying = isMoved && rules.ignoresPredecessor;
+    // Skip revocations if the old contracts obey group keys that have since been replaced or disabled. A thief of those
+    // keys could emit more events there than a node returns.
+    if (hasStoppedCopying && !(await obeysFormerKeys(comparison))) return this.#readRemovals(comparison, from, to);
     // Read the argument by position, because its name `entries` collides with the array method.
     const revoked = await revocations.queryFilter(revocations.filters.Revoked, from, to);
     for (const { args, transactionHash, blockNumber } of rules.ignoresPredecessor ? revoked : []) {
-      // Copies from even earlier contracts have no digest.
+      // A zero digest means that the old contracts copied this revocation in an earlier move, without a statement.
       if (BigInt(args[0]) !== 0n) this.statements.set(args[0], { transactionHash, blockNumber, entries: args[2] });
     }
-    if (isClosed) return this.#readRemovals(comparison, from, to);
+    if (hasStoppedCopying) return this.#readRemovals(comparison, from, to);
     for (const { args } of [...revoked, ...(await revocations.queryFilter(revocations.filters.Held, from, to))]) {
       for (const { word } of entriesOf(args[2])) this.words.add(word);
     }
@@ -83,7 +90,7 @@ export class Changes {
   }
 
   async #readRemovals({ former: { registry }, next, isMoved }: Comparison, from: number, to: number): Promise<void> {
-    // Later removals may be the work of retired keys.
+    // Ignore removals after the move: a thief of replaced group keys could have signed them.
     const last = isMoved ? Math.min(to, Number((await next.groupKeys.move()).blockNumber)) : to;
     if (from > last) return;
     for (const { args } of await registry.queryFilter(registry.filters.ValidatorRemoved, from, last)) {
@@ -111,7 +118,10 @@ export class Changes {
     }
   }
 
-  /** Reads what next contracts that copy no late records have released or left behind. */
+  /**
+   * Reads the events of new contracts whose release lacks `copiesLateRecords`. Notes the holds that were released
+   * there, so that they are not reported as lost, and reports the devices that were registered too late to be copied.
+   */
   async #readNext({ next: { revocations, fleets }, lost }: Comparison, from: number, to: number): Promise<void> {
     for (const { args } of await revocations.queryFilter(revocations.filters.Released, from, to)) {
       for (const { word, mask } of entriesOf(args[2])) this.released.set(word, (this.released.get(word) ?? 0n) | mask);

@@ -1,6 +1,11 @@
 /**
- * Puts the line's batches on the ledger. A batch that may have been sent is never renumbered or removed until the
- * ledger has finally decided about it, so no device is registered twice or without its folder.
+ * Registers on the ledger the batches that the operation `add` creates for a factory line (round.ts). Once a batch's
+ * transaction may have been sent, the batch is neither renumbered nor deleted until a final block decides its outcome.
+ * Otherwise a device could be registered twice, or without its folder.
+ *
+ * A batch's `facts` are the metadata in its folder. Among them, `base` is the index of its first device, and
+ * `registered` has its fleet's id and its number in that fleet. Every `session` here must hold the lock of the
+ * registrar's folder (`RegistrarSession.inTurn`).
  */
 import { toHex0x } from "../../base/encoding/hex.js";
 import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
@@ -25,13 +30,13 @@ const REFUSALS = ["base-moved", "reverted", "grant-used-up", "grant-cancelled"];
 const isRefusal = (error: unknown): boolean => REFUSALS.some((code) => hasCode(error, code));
 
 export interface Appended {
-  /** Registered. */
+  /** The batch, with `facts.registered` set. */
   readonly batch: BatchFolder;
   /** The transaction is in this block or a later one. */
   readonly block: number;
 }
 
-/** Whether the ledger has a batch at the place that its facts name. */
+/** Returns whether the ledger has exactly this batch under the fleet id and batch number in `facts.registered`. */
 export async function isOnLedger(ledger: MeshLedger, facts: BatchFacts, block?: number): Promise<boolean> {
   if (facts.registered === undefined) return false;
   const [fleetId, batch] = [BigInt(facts.registered.fleetId), BigInt(facts.registered.batch)];
@@ -41,13 +46,14 @@ export async function isOnLedger(ledger: MeshLedger, facts: BatchFacts, block?: 
 }
 
 /**
- * Appends a batch that was never sent. Unlike `appendBatch`, it reads the ledger's history only after a surprise.
- * @param registered the place that the batch is expected to get
- * @throws SwarmkeepError `base-moved`, `grant-used-up`, `reverted`, after which the batch is removed; after other
- *   errors, `settleBatch` decides
+ * Appends a batch that was never sent. Unlike `appendBatch`, it reads the ledger's history only if the transaction
+ * succeeds and the batch is then not found under the expected number.
+ * @param registered the fleet's id, and the number that the batch is expected to get
+ * @throws SwarmkeepError `base-moved`, `grant-used-up`, `reverted`, after which the batch's folder is deleted. After
+ *   other errors the folder stays, and the next round passes it to `settleBatch`
  */
 export async function appendNew(
-  turn: RegistrarSession,
+  session: RegistrarSession,
   connection: Connection,
   batch: BatchFolder,
   registered: NonNullable<BatchFacts["registered"]>,
@@ -63,7 +69,7 @@ export async function appendNew(
     count,
   ]);
   const call = { to: ledger.addresses.fleets, data, action: "append the batch" };
-  const { blockNumber } = await turn
+  const { blockNumber } = await session
     .sending(connection, (sender) => sender.send(call))
     .catch(async (error: unknown) => {
       if (!hasCode(error, "reverted")) throw error;
@@ -83,15 +89,19 @@ export async function appendNew(
 }
 
 /**
- * Registers a batch that an interrupted round has left, or removes it if the ledger will never take it. Its first
- * transaction may still be pending; the ledger then refuses the second, since the indexes are taken.
+ * Registers a batch that an interrupted `add` has left behind, or deletes it if the ledger will never accept it.
+ * Sending it again is safe even if its first transaction is pending: the ledger assigns the same indexes only once.
  */
-export async function settleBatch(turn: RegistrarSession, connection: Connection, batch: BatchFolder): Promise<void> {
+export async function settleBatch(
+  session: RegistrarSession,
+  connection: Connection,
+  batch: BatchFolder,
+): Promise<void> {
   const { ledger } = connection;
   try {
-    await turn.sending(connection, (sender) => appendBatch(ledger, sender, batch, batch.facts.lineFleet as number));
+    await session.sending(connection, (sender) => appendBatch(ledger, sender, batch, batch.facts.lineFleet as number));
   } catch (error) {
-    // An earlier refusal says nothing about a transaction that may have been sent now.
+    // This attempt may have sent a transaction, so the block of an earlier refusal must not justify a deletion.
     if (!isRefusal(error) || (hasCode(error, "reverted") && "receipt" in error.details)) {
       const { refusedAt, ...facts } = batch.facts;
       if (refusedAt !== undefined) batch = await batch.save(facts);
@@ -103,8 +113,10 @@ export async function settleBatch(turn: RegistrarSession, connection: Connection
 }
 
 /**
- * @param isTaken whether a node has reported a batch at these indexes. Another node behind the same address may not have
- *   that block yet, so the batch is removed only if the history shows another one in its place
+ * Looks for the batch in the ledger's history, and saves its number if it is there. Otherwise deletes its folder,
+ * provided that the refusal is final, and returns undefined.
+ * @param isTaken whether a node has reported a batch at these indexes. Another node behind the same address may not
+ *   have that block yet, so the batch is deleted only if the history shows a different batch at these indexes
  * @throws SwarmkeepError `batch-unseen`, `batch-not-final`
  */
 async function keepIfRegistered(
@@ -124,7 +136,10 @@ async function keepIfRegistered(
   return undefined;
 }
 
-/** Returns a block that has the reason for the batch's refusal, such as a cancelled grant. Later calls return the same. */
+/**
+ * Returns the number of the newest block when the batch was first refused, and saves it for later calls. The cause,
+ * such as a cancelled grant, is in that block or an earlier one.
+ */
 async function firstRefusal({ endpoint }: MeshLedger, batch: BatchFolder): Promise<number> {
   if (batch.facts.refusedAt !== undefined) return batch.facts.refusedAt;
   const refusedAt = await endpoint.newestBlock();
@@ -150,25 +165,26 @@ async function expectFinal(connection: Connection, block: number, base: number):
 }
 
 /**
- * Checks that the folder has the fleet's newest batch. A restored one may not, and would register its devices again.
- * @param batch its number. A fleet's first batch is not from a line, and may be in another folder
+ * Checks that the registrar's folder has the fleet's newest batch. A folder restored from a backup may lack it, and
+ * would register its devices again.
+ * @param batch the newest batch's number. Batch 0 is exempt: `add` does not create it, so it may be in another folder
  * @returns the inventory with that batch
  * @throws SwarmkeepError `batch-missing`
  */
 export async function withNewestBatch(
-  turn: RegistrarSession,
+  session: RegistrarSession,
   ledger: MeshLedger,
   inventory: Inventory,
   { fleetId, batch }: NonNullable<BatchFacts["registered"]>,
 ): Promise<Inventory> {
-  const places = inventory.batches.map(({ facts }) => facts.registered);
-  if (batch === 0 || places.some((one) => one?.fleetId === fleetId && one.batch === batch)) return inventory;
+  const known = inventory.batches.map(({ facts }) => facts.registered);
+  if (batch === 0 || known.some((one) => one?.fleetId === fleetId && one.batch === batch)) return inventory;
   // A registration may have been interrupted after its transaction.
   for (const { name, facts } of inventory.batches.filter((one) => one.facts.registered === undefined)) {
-    const placed = { ...facts, registered: { fleetId, batch } };
-    if (!(await isOnLedger(ledger, placed))) continue;
-    await (await openBatchFolder(batchPath(turn.registrar, name))).save(placed);
-    return openInventory(turn.folder);
+    const assumed = { ...facts, registered: { fleetId, batch } };
+    if (!(await isOnLedger(ledger, assumed))) continue;
+    await (await openBatchFolder(batchPath(session.registrar, name))).save(assumed);
+    return openInventory(session.folder);
   }
   throw new SwarmkeepError(`this folder lacks batch ${batch} of fleet ${fleetId}, which may have these devices`, {
     kind: "environment",

@@ -171,9 +171,10 @@ export class SerialAgreement {
   }
 
   /**
-   * Fetches reports until further ones could not shorten the list much.
-   * @param isShort whether the list of all possible serials is short, so that nothing is worth waiting for
-   * @returns undefined for that list
+   * Fetches the members' reports of issued serials, until further reports could not shorten the CRL much.
+   * @param isShort whether the CRL would be short even with every serial that its devices could have. It is then not
+   *   worth waiting for a member that cannot report yet
+   * @returns at least t reports, or undefined if the CRL has to list every possible serial instead
    */
   async #survey(isShort: boolean): Promise<Report[] | undefined> {
     const { peers, signer, committee } = this.#options;

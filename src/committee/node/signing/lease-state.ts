@@ -2,13 +2,13 @@
 import { type Clock, steadySeconds } from "../../../base/runtime/clock.js";
 
 /**
- * The end of a lease by two clocks, of which the first to reach it counts. The wall clock can be set back, and the
- * monotonic clock stands still while the machine is suspended.
+ * The end of a lease on two clocks. The lease ends as soon as either clock reaches its value, because neither is safe
+ * alone: the wall clock can be set back, and the monotonic clock stands still while the machine is suspended.
  */
 interface LeaseEnd {
-  /** Milliseconds since 1970. */
+  /** The end on the wall clock, in milliseconds since 1970. */
   readonly until: number;
-  /** Seconds, as of `steadySeconds`. */
+  /** The end on the monotonic clock (`steadySeconds`), in seconds from an arbitrary start. */
   readonly steadyUntil: number;
 }
 
