@@ -224,7 +224,7 @@ export const POLICY = {
   "evidence.KIND.eventLog": [
     "object",
     NONE,
-    "[rules](../options/attestation.md#rules-over-the-event-log) over a TPM's log",
+    "[rules](../options/attestation-evidence.md#rules-over-the-event-log) over a TPM's log",
   ],
   "evidence.KIND.eventLog.secureBoot": ["boolean", false, "requires Secure Boot"],
   "evidence.KIND.eventLog.authorities": [DIGESTS, "any", "certificates that may authorise programs"],
