@@ -12,7 +12,11 @@ export const ON_FOUNDED_MESH = [
   "docs/operate/govern-a-mesh.md",
   "docs/operate/run-a-validator.md",
   "docs/operate/upgrade.md",
+  "docs/operate/backups.md",
+  "docs/operate/group-keys.md",
   "docs/operate/recover.md",
+  // Last, since it cancels the registrar's grants.
+  "docs/operate/thefts.md",
 ] as const;
 
 /** Followed with the real Vault and mosquitto by test/e2e/common-names.test.ts. */
