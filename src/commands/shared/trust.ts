@@ -16,7 +16,7 @@ import { hasDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { decodeText } from "../../base/statements/text.js";
 import { type CommandContext, parseHex, readInput, warnAfterSuccess } from "../../terminal/command.js";
-import { takeBundle } from "./last-bundle.js";
+import { takeBundle } from "../../device/verifier/last-bundle.js";
 import { commandMemory, memoryPath } from "./verifier-memory.js";
 
 export interface TrustOptions {

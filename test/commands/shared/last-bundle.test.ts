@@ -11,7 +11,7 @@ import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
 import { decodeBundle, encodeBundle } from "../../../src/ca/core/bundle.js";
 import { writeGatewayKeys } from "../../../src/coap/folder.js";
-import { takeBundle } from "../../../src/commands/shared/last-bundle.js";
+import { takeBundle } from "../../../src/device/verifier/last-bundle.js";
 import { openHeadMemory } from "../../../src/device/revocation/head-file.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { NOW, hex, meshId, seed } from "../../ca/core/fixtures.js";

@@ -12,7 +12,7 @@ import { meshDomain } from "../../../../src/base/encoding/x509/x509-names.js";
 import { decodeText } from "../../../../src/base/statements/text.js";
 import { rootsPem } from "../../../../src/ca/client/roots/device-roots.js";
 import { GatewayRoots } from "../../../../src/coap/gateway-roots.js";
-import { takeBundle } from "../../../../src/commands/shared/last-bundle.js";
+import { takeBundle } from "../../../../src/device/verifier/last-bundle.js";
 import { decodeBundle, encodeBundle, verifyBundle } from "../../../../src/ca/core/bundle.js";
 import { CHAIN_FILE_PATH, CHAIN_PATH } from "../../../../src/ca/core/roots/document-paths.js";
 import { createRootCrl } from "../../../../src/ca/core/roots/root-crl.js";

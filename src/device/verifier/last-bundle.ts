@@ -15,8 +15,8 @@ import { type MeshTrust, rootsIn } from "../../ca/core/bundle.js";
 import { type TrustPins, type TrustedBundle, nextBundle, reopenBundle } from "../../ca/core/next-bundle.js";
 import { isRecoveryStep } from "../../ca/core/recovery-step.js";
 import { hasSameKey } from "../../ca/core/roots/root-steps.js";
-import { forgetHeads, openHeadMemory } from "../../device/revocation/head-file.js";
-import { readVerifierMarks } from "./compat/verifier-marks.js";
+import { forgetHeads, openHeadMemory } from "../revocation/head-file.js";
+import { readVerifierMarks } from "../compat/verifier-marks.js";
 
 export interface BundleOffer {
   readonly offered: Uint8Array;

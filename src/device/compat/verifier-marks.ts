@@ -4,13 +4,13 @@
  */
 import { basename, dirname, join } from "node:path";
 
-import { decodeCbor } from "../../../base/encoding/cbor.js";
-import { bytes, tuple, uint } from "../../../base/encoding/reader.js";
-import { readIfPresent } from "../../../base/runtime/atomic-file.js";
-import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import { HighMark } from "../../../base/runtime/high-mark.js";
-import { rootFileDamaged } from "../../../ca/client/bundle-file.js";
-import type { RootMark } from "../../../ca/core/roots/root-history.js";
+import { decodeCbor } from "../../base/encoding/cbor.js";
+import { bytes, tuple, uint } from "../../base/encoding/reader.js";
+import { readIfPresent } from "../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { HighMark } from "../../base/runtime/high-mark.js";
+import { rootFileDamaged } from "../../ca/client/bundle-file.js";
+import type { RootMark } from "../../ca/core/roots/root-history.js";
 
 const readMark = tuple<RootMark>({ key: bytes(33), notAfter: uint() });
 
