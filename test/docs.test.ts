@@ -162,7 +162,10 @@ describe("README.md", () => {
       const ran = await run(process.execPath, ["--input-type=module"], inScratch);
       expect([ran.code, ran.stdout], `${start}: ${ran.stderr}`).to.deep.equal([0, "device 260 of geo:u33d\n"]);
     }
-    expect(JSON.parse(readFileSync(join(folder, "last-head.json"), "utf8"))).to.include({ number: 60 });
+    const stored = join(folder, "verifier-data");
+    const [heads = ""] = readdirSync(stored).filter((name) => /^heads-\w+\.json$/.test(name));
+    expect(JSON.parse(readFileSync(join(stored, heads), "utf8"))).to.include({ number: 60 });
+    expect(code.trim().split("\n")).to.have.length.at.most(10);
   });
 });
 

@@ -15,6 +15,7 @@
  * `createAgent` takes a keystore (a TPM, a PKCS#11 token) and a transport of the caller's own.
  *
  * In the examples, `agent`, `keystore` and `store` belong to an open device, and `provisioning` and `secret` to a delivery.
+ * `bundle` is the trust bundle of their mesh at the time `now`.
  */
 export {
   type Agent,
@@ -32,6 +33,7 @@ export {
 export type { AnonymousCredentials, CredentialEvent, ObtainOptions } from "../device/attestation/anonymous.js";
 export { backoffMilliseconds, handoverMilliseconds, renewalTime } from "../device/mesh/backoff.js";
 export { openHeadMemory } from "../device/revocation/head-file.js";
+export { type StoredVerifier, type VerifierOptions, openVerifier } from "../device/verifier/verifier.js";
 export {
   type DeviceIdentity,
   deviceKeyOf,

@@ -188,6 +188,7 @@ describe("messages of a device's agent", () => {
       openDevice: async () => ({ agent }),
       passphrase: PASSPHRASE,
       bundle: mesh.bundle,
+      folder: await scratchFolder(),
       lastBundle: undefined,
       lastMark: undefined,
       saveMark: (mark: unknown) => marks.push(mark),

@@ -178,6 +178,8 @@ export async function deviceValues(): Promise<Record<string, unknown>> {
     secret,
     passphrase: PASSPHRASE,
     provisioning: store.provisioning,
+    bundle: mesh.bundle,
+    now: NOW,
     deviceFolder: other.path,
     socket: { authorized: true, getPeerCertificate: () => ({ raw: new X509Certificate(x509).raw }) },
     openSealer: (path: string, passphrase: string) => openSealer(path, passphrase, LIGHT_KDF),

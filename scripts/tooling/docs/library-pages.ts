@@ -15,6 +15,7 @@ export const TASKS: Readonly<Record<string, Readonly<Record<string, string>>>> =
     "create a device's folder from its delivery": "initDevice",
     "open a device": "openDevice",
     "enrol, renew, prove and sign": "Agent",
+    "keep a verifier's bundle and heads in a folder": "openVerifier",
     "use mutual TLS in Node": "DeviceTls",
     "identify the peer of a connection": "peerDevice",
     "keep certificate files fresh for other programs": "keepTlsFolder",

@@ -1,4 +1,4 @@
-/** Applies `nextBundle` for commands, which store their last bundle beside their memory of heads. */
+/** Applies `nextBundle` for commands and `openVerifier`, which store their last bundle beside their memory of heads. */
 import { readdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
@@ -46,7 +46,7 @@ export async function takeBundle(offer: BundleOffer, checks: SignatureChecks): P
   await makeFolder(lockFolder);
   const lock = await waitForLock(lockFolder, LOCK_MILLISECONDS);
   try {
-    // Another command may have stored a later bundle meanwhile.
+    // Another process may have stored a later bundle meanwhile.
     const { bundle, trust, isNew, isRecovery } = await decide(path, offer, checks);
     // A thief's heads can have any date. They go first: after a crash, the repeated recovery would otherwise keep them.
     if (isRecovery) forgetHeads(offer.memory);
@@ -139,15 +139,22 @@ async function expectOnlyMesh(folder: string, { offered, pins }: BundleOffer, ch
   const pinned = rootsIn(offered).find(({ encoded }) => equalBytes(sha256(encoded), pins.rootFingerprint));
   // `nextBundle` reports a bundle that lacks the pinned root.
   if (pinned === undefined) return;
+  for await (const { path, bundle } of storedBundles(folder, checks)) {
+    if (!rootsIn(bundle).some((root) => hasSameKey(root, pinned))) continue;
+    throw new Refusal("wrong-mesh", `the bundle belongs to another mesh than ${path}, under the same root`, {
+      advice: "If this root does certify several meshes, give each a folder of its own with --data.",
+    });
+  }
+}
+
+/** Reads the last bundle of each mesh in a verifier's folder. */
+export async function* storedBundles(
+  folder: string,
+  checks: SignatureChecks,
+): AsyncGenerator<{ readonly path: string; readonly bundle: Uint8Array }> {
   for (const name of (await readdir(folder)).filter((one) => FILE_NAME.test(one))) {
-    const other = await readBundleFile(join(folder, name), checks);
-    if (other === undefined || !rootsIn(other.bundle).some((root) => hasSameKey(root, pinned))) continue;
-    throw new Refusal(
-      "wrong-mesh",
-      `the bundle belongs to another mesh than ${join(folder, name)}, under the same root`,
-      {
-        advice: "If this root does certify several meshes, give each a folder of its own with --data.",
-      },
-    );
+    const path = join(folder, name);
+    const stored = await readBundleFile(path, checks);
+    if (stored !== undefined) yield { path, bundle: stored.bundle };
   }
 }

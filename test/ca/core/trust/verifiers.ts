@@ -4,6 +4,7 @@ import { join } from "node:path";
 
 import { sha256 } from "@noble/hashes/sha2.js";
 
+import { openVerifier } from "../../../../src/api/device.js";
 import * as library from "../../../../src/api/verify.js";
 import { Refusal } from "../../../../src/base/encoding/refusal.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
@@ -137,6 +138,13 @@ function libraryOf(mesh: ServedMesh, start: Start): Promise<Verifier> {
     const next = library.nextBundle(stored, bundle, { ...pins, recovered, now: NOW }, checks);
     stored = next.bundle;
     return next.trust;
+  });
+}
+
+async function folderOf(mesh: ServedMesh): Promise<Verifier> {
+  const [folder, { rootFingerprint }] = [await scratchFolder(), mesh.world];
+  return verifierOf(mesh, "bundle", async (bundle, recovered) => {
+    return (await openVerifier(folder, { rootFingerprint, bundle, recovered, now: NOW })).trust;
   });
 }
 
@@ -276,6 +284,7 @@ export const PROGRAMS: readonly (readonly VerifierKind[])[] = [
   [
     { name: "the library", open: (mesh) => libraryOf(mesh, "bundle") },
     { name: "the library with a provisioning file", open: (mesh) => libraryOf(mesh, "delivery") },
+    { name: "the library with a folder", open: folderOf },
   ],
   [
     ...(Object.keys(COMMANDS) as (keyof typeof COMMANDS)[]).map((command) => ({

@@ -1,0 +1,99 @@
+/** Keeps the trust bundle and the revocation heads of a program that verifies devices, in the same files as the commands. */
+import { join } from "node:path";
+
+import { readHex } from "../../base/encoding/hex.js";
+import type { SignatureChecks } from "../../base/encoding/signatures.js";
+import { makeFolder } from "../../base/runtime/atomic-file.js";
+import { hasDataFolder } from "../../base/runtime/data-folder.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { type MeshTrust, hasRoot, newestFactsIn } from "../../ca/core/bundle.js";
+import type { HeadMemory } from "../../ca/core/head-memory.js";
+import { loadChecks } from "../open.js";
+import { openHeadMemory, verifierHeadFile } from "../revocation/head-file.js";
+import { storedBundles, takeBundle } from "./last-bundle.js";
+
+export interface VerifierOptions {
+  /** SHA-256 of the mesh's root certificate, as bytes or hexadecimal digits. Keep it after a replacement of the root. */
+  readonly rootFingerprint: Uint8Array | string;
+  /**
+   * A trust bundle. Take the first from a source that you trust. Later ones may come from anywhere, since each has to
+   * follow from the stored one. Default: the stored one.
+   */
+  readonly bundle?: Uint8Array | undefined;
+  /** Accepts a recovery: the fingerprint that `mesh certify` printed. Pass it once, with the new `bundle`. */
+  readonly recovered?: Uint8Array | string | undefined;
+  /** Seconds since 1970. Default: the system's clock. */
+  readonly now?: number | undefined;
+}
+
+/** The arguments of `verifyPresentation` and `verifyMessage` that describe the verifier. */
+export interface StoredVerifier {
+  readonly trust: MeshTrust;
+  readonly memory: HeadMemory;
+  readonly checks: SignatureChecks;
+}
+
+/**
+ * Opens or creates a verifier's folder, which keeps its last trust bundle and the revocation heads that it has seen.
+ * Processes and commands can share the folder. Call it again with each new bundle, and then use only the new result.
+ * @throws SwarmkeepError `bad-verifier-option`, `no-bundle`, `root-file-damaged`, `head-file-damaged`, and those of
+ * files; Refusal as `nextBundle`, in which case the stored bundle stays
+ * @example
+ * ```ts
+ * const { rootFingerprint } = provisioning;
+ * await openVerifier(folder, { rootFingerprint, bundle, now });
+ * // After a restart:
+ * (await openVerifier(folder, { rootFingerprint, now })).trust.generation; // => 1
+ * ```
+ */
+export async function openVerifier(folder: string, options: VerifierOptions): Promise<StoredVerifier> {
+  const { bundle, now = Math.floor(Date.now() / 1000) } = options;
+  const rootFingerprint = fingerprintOf("rootFingerprint", options.rootFingerprint);
+  const recovered = options.recovered === undefined ? undefined : fingerprintOf("recovered", options.recovered);
+  if (!Number.isFinite(now)) throw badOption("now", now, "Give seconds since 1970, or leave the option out.");
+  if (bundle !== undefined && !(bundle instanceof Uint8Array)) {
+    throw badOption("bundle", bundle, "Give the bundle's bytes as a Uint8Array or Buffer.");
+  }
+  // Commands in a device's folder would trust the stored bundle, although it was not checked against the device's keys.
+  if (await hasDataFolder(folder)) {
+    throw badOption(
+      "folder",
+      folder,
+      "That is the data folder of another role. Give the verifier a folder of its own.",
+    );
+  }
+
+  await makeFolder(folder);
+  const checks = await loadChecks();
+  const offered = bundle ?? (await storedUnder(rootFingerprint, folder, checks));
+  const memory = join(folder, verifierHeadFile(newestFactsIn(offered).meshId));
+  const pins = { rootFingerprint, recovered, now };
+  const trust = await takeBundle({ offered, pins, ofDevice: undefined, memory, isNamedByOffer: true }, checks);
+  return { trust, memory: await openHeadMemory(memory), checks };
+}
+
+async function storedUnder(root: Uint8Array, folder: string, checks: SignatureChecks): Promise<Uint8Array> {
+  for await (const { bundle } of storedBundles(folder, checks)) if (hasRoot(bundle, root)) return bundle;
+  throw new SwarmkeepError(`${folder} has no trust bundle under this root`, {
+    kind: "usage",
+    code: "no-bundle",
+    advice: "Pass `bundle`, from a source that you trust.",
+  });
+}
+
+/** Takes bytes, plain digits, or `ab:cd:...` as openssl prints it. */
+function fingerprintOf(option: string, given: Uint8Array | string): Uint8Array {
+  const bytes = typeof given === "string" ? readHex(given.trim().replaceAll(":", "")) : given;
+  if (bytes instanceof Uint8Array && bytes.length === 32) return bytes;
+  throw badOption(option, given, "Give a SHA-256 fingerprint as 32 bytes or 64 hexadecimal digits.");
+}
+
+function badOption(option: string, value: unknown, advice: string): SwarmkeepError {
+  const shown = value instanceof Uint8Array ? `${value.length} bytes` : JSON.stringify(String(value).slice(0, 200));
+  return new SwarmkeepError(`a verifier cannot use ${shown} as its ${option}`, {
+    kind: "usage",
+    code: "bad-verifier-option",
+    advice,
+    details: { option },
+  });
+}
