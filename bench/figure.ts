@@ -41,8 +41,6 @@ export interface GasRow {
   readonly source: string | null;
   /** The first version of Swarmkeep that includes the measured code. */
   readonly version: string;
-  /** The commit that was checked out during the measurement. */
-  readonly commit: string;
 }
 
 /** A row of bench/results/offchain.json. */

@@ -20,7 +20,8 @@ export interface MonthGas {
   readonly revocation: number;
 }
 
-export const MONTH_ASSUMPTIONS = `The month has ${DAYS} days and the default settings. ${100 * VERIFIER_SHARE}% of the devices verify peers, and the others run with \`--no-crl\`.
+export const MONTH_ASSUMPTIONS = `The table is calculated for ${DAYS} days at the default settings, except for the memory.
+${100 * VERIFIER_SHARE}% of the devices verify peers, and the others run with \`--no-crl\`.
 One fleet is registered, and ${100 * REVOKED_SHARE}% of the devices are revoked, one by one.`;
 
 /** Returns the lines of a table with one column for each size of fleet; the first line is its head. */
@@ -44,7 +45,7 @@ export function monthTable(
       "cores of the busiest validator",
       ({ devices }) => rounded(idleCores + ((row("fleetCoresAt1M") - idleCores) * devices) / MILLION),
     ],
-    ["memory of a validator, MB", ({ memory }) => rounded(row(memory))],
+    ["memory of a validator in a benchmark (see below), MB", ({ memory }) => rounded(row(memory))],
     ["traffic between all devices and the validators, GB", ({ devices }) => rounded((devices * deviceMegabytes) / 1e3)],
     ["on Ethereum: read by each validator, GB", () => rounded((DAYS * row("ledgerMegabytesPerDay")) / 1e3)],
     ["on Ethereum: million gas", ({ devices }) => rounded(gas(devices) / MILLION)],

@@ -1,5 +1,4 @@
 /** The committed results in bench/results/*.json, one row for each figure in the order of gas.ts and offchain.ts. */
-import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 
 import { packageVersion } from "../src/base/runtime/version.js";
@@ -21,7 +20,6 @@ const common = ({ goal, atLeast = false, best, source }: Figure) => ({
   best: best ?? null,
   source: source ?? null,
   version: packageVersion(),
-  commit: execFileSync("git", ["rev-parse", "--short=8", "HEAD"], { encoding: "utf8" }).trim(),
 });
 
 export function storeGas(figure: Figure, gas: number): void {

@@ -1,4 +1,4 @@
-/** What a verifying device writes to its data folder in a day (docs/design/capacity.md). */
+/** What a verifying device writes to its data folder in a day (docs/design/figures.md). */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 

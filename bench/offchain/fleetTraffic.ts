@@ -1,5 +1,5 @@
 /**
- * The traffic of a fleet's day (docs/design/capacity.md). Real agents perform each activity of `device run` against four
+ * The traffic of a fleet's day (docs/design/figures.md). Real agents perform each activity of `device run` against four
  * validators. Its bytes, requests and processor time are then multiplied by its frequency at the default settings.
  * The frequencies of a client's requests are counted while the agent's real loops run through simulated days.
  */

@@ -53,7 +53,7 @@ const common = { goal: undefined, best: undefined, source: undefined };
 export const shardGenerationOverBareCalls: OffchainFigure = {
   ...common,
   operation: "shardGenerationOverBareCalls",
-  unit: "x the bare HMAC, AES-GCM and SHA-256 calls of a device",
+  unit: "x the bare HMAC, AES-GCM and SHA-256 calls of a device, without one-time keys",
   measure: () => timeRatio({ measured: (count) => generate(count), unit: bareCalls, count: 100 }),
 };
 
@@ -62,7 +62,7 @@ export const shardDevicesPerSecond: OffchainFigure = {
   operation: "shardDevicesPerSecond",
   goal: 6_000,
   atLeast: true,
-  unit: "devices for each second of processor time, three of five shards each",
+  unit: "devices for each second of processor time, three of five shards each, without one-time keys",
   async measure() {
     await generate(2_000);
     const before = process.cpuUsage();
@@ -75,7 +75,7 @@ export const shardDevicesPerSecond: OffchainFigure = {
 export const shardGeneratorPeakMegabytes: OffchainFigure = {
   ...common,
   operation: "shardGeneratorPeakMegabytes",
-  unit: "MB resident at most, with the tree over a million devices",
+  unit: "MB resident at most, with the tree over a million devices, without one-time keys",
   async measure() {
     const leaves = new Uint8Array(32 * DEVICES);
     await generate(40 * CHUNK, (entry, i) => leaves.set(entryLeaf(entry), 32 * i));

@@ -5,17 +5,20 @@ import { expect } from "chai";
 import { COSTS, costsDocument } from "../../bench/costs.js";
 import { type GasRow, type OffchainRow, meetsGoal } from "../../bench/figure.js";
 import { GAS } from "../../bench/gas.js";
+import { METHODS, methodOf } from "../../bench/methods.js";
 import { MISSES, reasonForMiss } from "../../bench/misses.js";
 import { OFFCHAIN } from "../../bench/offchain.js";
 import { FIGURES, figuresPage } from "../../bench/figures-page.js";
 import { GAS_FILE, OFFCHAIN_FILE, readRows } from "../../bench/results.js";
+
+const COMMIT = /\b(?!ed25519\b)[0-9a-f]{7,40}\b/;
 
 const gas = readRows<GasRow>(GAS_FILE);
 const offchain = readRows<OffchainRow>(OFFCHAIN_FILE);
 const missed = offchain.filter((row) => !meetsGoal(row, row.value)).map(({ operation }) => operation);
 
 describe("committed results", () => {
-  it("cover every figure, with its goal, the goal's direction, and the version and commit of the measurement", () => {
+  it("cover every figure, with its goal and the goal's direction", () => {
     for (const [figures, rows] of [
       [GAS, gas],
       [OFFCHAIN, offchain],
@@ -23,11 +26,26 @@ describe("committed results", () => {
       expect(rows.map(({ operation, goal, atLeast }) => ({ operation, goal, atLeast }))).to.deep.equal(
         figures.map(({ operation, goal, atLeast = false }) => ({ operation, goal: goal ?? null, atLeast })),
       );
-      for (const { operation, version, commit } of rows) {
-        expect(version, operation).to.match(/^\d+\.\d+\.\d+$/);
-        expect(commit, operation).to.match(/^[0-9a-f]{8,}$/);
-      }
     }
+  });
+
+  it("name a version of the changelog, and no commit, which a rebase could lose", () => {
+    const versions = readFileSync("CHANGELOG.md", "utf8").match(/(?<=^## )\d+\.\d+\.\d+/gm) ?? [];
+    for (const row of [...gas, ...offchain]) {
+      expect(versions, row.operation).to.include(row.version);
+      const texts = Object.values(row).filter((value) => typeof value === "string");
+      expect(texts.join(" "), row.operation).not.to.match(COMMIT);
+    }
+    for (const page of [FIGURES, new URL("measurements.md", FIGURES)]) {
+      // Links may name the commits of other projects.
+      expect(readFileSync(page, "utf8").replaceAll(/https:\S+/g, "")).not.to.match(COMMIT);
+    }
+  });
+
+  it("have exactly one method each, and leave no method unused", () => {
+    const used = new Set([...GAS, ...OFFCHAIN].map(({ operation }) => methodOf(operation)));
+    expect(METHODS.filter((method) => !used.has(method))).to.deep.equal([]);
+    expect(() => methodOf("unknownFigure")).to.throw(RangeError, "exactly one method");
   });
 
   it("meet every goal of gas", () => {
@@ -40,7 +58,8 @@ describe("committed results", () => {
   });
 
   it("show each miss with its reason", () => {
-    const lines = figuresPage(gas, offchain).split("\n");
+    const page = figuresPage(gas, offchain);
+    const lines = page.slice(0, page.indexOf("## Methods")).split("\n");
     const marked = lines.flatMap((line) => /^\| `(\w+)` .* \*\*missed\*\*: \w/.exec(line)?.[1] ?? []);
     expect(marked).to.have.members(missed);
     expect(lines.filter((line) => line.startsWith("| `"))).to.have.length(gas.length + offchain.length);

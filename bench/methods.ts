@@ -1,0 +1,334 @@
+/**
+ * How each figure is measured, with every setting that is not the default. A test fails unless each figure has exactly
+ * one method. If a benchmark's settings change, measure its rows again or say here which rows have the previous ones.
+ */
+import { CHAIN_PARAMETERS, DEFAULT_CHAIN } from "../src/committee/client/chains.js";
+import type { MeshParameters } from "../src/committee/client/parameters.js";
+
+interface Method {
+  /** Its heading in docs/design/figures.md. */
+  readonly title: string;
+  readonly operations: RegExp;
+  readonly text: string;
+}
+
+/** Returns a table row for each parameter in which the preset `local` differs from the default. */
+function localParameters(): string {
+  const [local, usual] = [CHAIN_PARAMETERS.local, CHAIN_PARAMETERS[DEFAULT_CHAIN]];
+  return (Object.keys(local) as (keyof MeshParameters)[])
+    .filter((name) => local[name] !== usual[name])
+    .map((name) => `| \`${name}\` | ${local[name].toLocaleString("en-US")} | ${usual[name].toLocaleString("en-US")} |`)
+    .join("\n");
+}
+
+export const COMMON_SETTINGS = `Every benchmark runs on one Linux machine with two shared x86-64 cores and Node 22, over loopback. The processor
+is an Intel Xeon at 2 GHz or an AMD EPYC, and the results do not record which. In 0.5.0, a fleet's day, the
+handover under load and the ratios to Vault ran on the Xeon. Since times depend on the machine, most are
+given as a ratio to a baseline that takes turns with them in the same run.
+
+Cryptography is native: blst, and from 0.2.0 on the optional package \`sodium-native\`. Installations without them
+are slower.
+
+Gas comes from the receipts of complete transactions on Hardhat's network with the hardfork Osaka, and tests
+compare it with the goals. Those meshes have the parameters of the contracts' tests (\`test/contracts/mesh.ts\`
+and \`test/contracts/ceremony-fixture.ts\`), with mostly shorter times than the defaults, and four seats unless a
+row has more.
+
+A **local mesh** has a process for each validator, and shares the machine with its chain and its clients. Unless
+a method says otherwise, it differs from a mesh with the [default settings](../reference/settings.md) as
+follows.
+
+| setting | local mesh | default |
+| --- | --- | --- |
+| chain | one own anvil, with a block each second and for each transaction | Ethereum |
+${localParameters()}
+| heads posted to the ledger | all | as needed |
+| lifetime of certificates | 12 hours | 24 hours |
+| quota | 16 | 4 |
+| join methods of the fleet | all | its batch's, and PKCS#10 |
+| EST and P-256 ports, announcements by multicast | on | off |
+| scrypt's cost for passphrases | 2^10 | 2^17, or five passes of 2^14 on a device |
+| \`MALLOC_ARENA_MAX\`, from 0.3.0 on | 1 | 1 with the files in \`deploy\`, otherwise unset |
+
+A **rotating local mesh** also has epochs of 20 s and a probation of one head. The mesh of \`up\` has that
+command's defaults, which are the local parameters with heads that last an hour and two hours of unbonding.
+Where many devices ask, each has its own address, so the limits for one address do not slow them.`;
+
+export const METHODS: readonly Method[] = [
+  {
+    title: "Gas of fleets and revocations",
+    operations: /^(registerFleet1M|revoke\d|postHead|postCheckpoint)/,
+    text: `The registered fleet has two scopes, a quota of 3, all join methods and a grace of one hour. A revocation
+includes the check of the swarm's signature, and writes each word of the list for the first time. The 256
+devices are in one word (dense) or in 256 words (scattered). A head or checkpoint follows an earlier one.`,
+  },
+  {
+    title: "Gas of the committee",
+    operations:
+      /^(verifySwarm|dispute|dealing|reshare|draw|updateWeight|postBeacon|registerValidator|genesis|deployment|keyGeneration|rotation\d)/,
+    text: `\`verifySwarmSignature\` is the library's call with hash-to-curve, without the base cost of a transaction. A
+dispute has 25 seats and 17 commitments, and includes the slashing. A dealing is of both keys to 32 seats. The
+draw and the change of a weight run in a test contract with 10,000 candidates; the draw is the most expensive of
+eight, and omits the check of the beacon.
+
+Key generations and rotations add up the transactions of all 7 or 16 members. A rotation or beacon is the mesh's
+second, with twice as many candidates as seats; the first costs more, because it writes new storage.
+\`deployment\` adds up the transactions that create contracts and libraries.
+It omits the optional contracts for attestation, anonymous credentials and custody.`,
+  },
+  {
+    title: "Gas of a measurement round",
+    operations: /^((commit|reveal)Report|settleRound|credit16|allot|refreshWeights|measurement)/,
+    text: `The round is the mesh's second, with twice as many candidates as seats. A commitment or report is the most
+expensive one among 16 members, except for the commitment that opens the round. \`measurement7\` and
+\`measurement16\` add up the whole round.`,
+  },
+  {
+    title: "Gas of the optional parts",
+    operations:
+      /^(rotateFleetShards|shardMap|updateKeyDirectory|anchorLogs|custodyAccount|attest[A-Z]|presentationOnChain|setCredentialKey)/,
+    text: `A shard map lists seven holders, for a fleet of 1, 1,000 or a million devices, or for a single device. An update
+of a key directory changes one key of five custodians, among 1 or 100,000 keys; an anchor covers the logs of 1
+or 8 keys. \`attestEnforceOf1M\` holds one device of a million, and a presentation admits a new account. The
+account's transfer, the batch of attestations and the credential key each follow an earlier one, which has paid
+for new storage.`,
+  },
+  {
+    title: "Compact formats",
+    operations: /^(certificateBytes|drlProofBytes|verifyCertificate)/,
+    text: `Certificates and proofs have the BLS signature. The size is that of a certificate with a P-256 key, the index
+2^40 - 1 and a scope of 26 characters. A proof includes its signed head. Verification includes decoding, and is
+the median of 15 turns of 100.`,
+  },
+  {
+    title: "Issuing path",
+    operations: /PerSecondOverBareSign$/,
+    text: `One member of seven answers 64 requests at a time, and writes its records to disk. The fleet has 65,536 devices,
+a lifetime of one hour, a quota of 2 and no revocations. The value is the median of 15 turns of 384 requests.`,
+  },
+  {
+    title: "Enrolment and revocation",
+    operations: /^(enrol(Work)?OverHandshake|revocationSeconds)/,
+    text: `Both run on a rotating local mesh of seven. An enrolment lasts from no connection to the verified certificate on
+disk (median of 8). A revocation lasts from the registrar's request to the first head with which a verifier
+refuses the device (median of 5). On a public chain, that chain's time to finality and the longer tick come on
+top.`,
+  },
+  {
+    title: "Round trips",
+    operations: /^((enrol|renew)OverRoundTrip|enrolWithDead)/,
+    text: `A real agent reaches seven test validators, which share its process and have no chain, through proxies that
+delay TCP. To count round trips, each takes 1 s and the time is rounded down. The value is the median of 5. Load
+shedding is off.`,
+  },
+  {
+    title: "Threshold signatures",
+    operations: /^(x509Issued|frostSign|p256Sign|p256ConstantTime)/,
+    text: `All signers run on one thread, without network, disk or policy checks. A signature covers 400 bytes or the
+certificate of a P-256 key. Only ECDSA also encodes its messages. Ratios and ECDSA's times are medians of 15
+turns; the others are means of 20 signatures or 50 certificates. The comparison with cfssl uses open HTTP
+connections without TLS.`,
+  },
+  {
+    title: "Beside Vault",
+    operations: /OverVault/,
+    text: `A local mesh with the P-256 issuer and a Vault cluster take turns serving 10 clients. Both authenticate the
+client, store a record on several servers, and get a new TLS connection for each certificate of a P-256 key. The
+clients' time and the servers' idle time are not counted. The value is the median of three rounds after a
+warm-up. Rounds differ by up to 50%, and by more with 16 validators. [Further
+measurements](measurements.md#processor-time-of-a-certificate) has the times in milliseconds.`,
+  },
+  {
+    title: "Twins",
+    operations: /^p256Twin/,
+    text: `Four clients enrol P-256 keys at a local mesh of four with the P-256 issuer, in three rounds of 30 at each port.
+Idle time is subtracted.`,
+  },
+  {
+    title: "Crowds",
+    operations: /^(burstLost|overloadOver|acmeOrder)/,
+    text: `Devices with P-256 keys ask a local mesh of four at once. A device of the burst is lost if it has no certificate
+after an hour; that benchmark takes about ten minutes. The rate under overload counts until 90% are served. ACME
+clients have their accounts beforehand, use a local name server, and never order twice.`,
+  },
+  {
+    title: "Mutual TLS",
+    operations: /^mutualTls/,
+    text: `Both ends run on one thread, with TLS 1.3, P-256 keys, a CRL of 1,000 entries and no resumption. The plain
+client has no certificate, and builds its TLS context for each connection. The value is the median of 9 turns of
+50.`,
+  },
+  {
+    title: "Building a CRL",
+    operations: /^crl(Bytes|Milliseconds|Seconds100k)/,
+    text: `One process builds the list once, without network or signing. The rows for 10,000 devices list every possible
+serial of two periods. The rows for 100,000 list the recorded certificates.`,
+  },
+  {
+    title: "Provisioning",
+    operations: /^(provisioned|inventory|registrarDevices)/,
+    text: `\`provisionedPerSecond\` omits the calls to the ledger. The inventory has a serial number, MAC address, name, site
+and P-256 key in each row; its command runs against a local mesh of four, with the default cost of the
+passphrase. \`registrarDevicesPerSecond\` adds 1,000 devices to a fleet of \`--first-boot agent\` through the API of
+\`fleet run\`. That rate depends on the time to finality, so it does not hold on a public chain.`,
+  },
+  {
+    title: "Records of a million devices",
+    operations:
+      /^(validatorMegabytesAt1M|handoverPause|estWait|loopPause|(proofSeconds|crl(Twin)?Seconds|bundleBytes|explorer\w+)1M1pct)/,
+    text: `In a local mesh of four with the P-256 issuer, three validators get a day's records, and the fourth has to copy
+them. Each device has three certificates of 12 hours. Then 1% are revoked and the committee rotates, while 10
+devices a second get certificates, about half of such a fleet's default rate. The quota is 8, or 4 in the rows
+of 0.4.0. Epochs, phases and the interval of heads are 60 s, heads last 600 s, probation is one head within 600
+s, and the period is a day.
+
+**The stored records lack the rows for each certificate's proof, scope and names**, which at least double the
+record of certificates. No verifying devices are connected. [Further
+measurements](measurements.md#handover-at-a-million-devices) has the memory with those rows. The margins are
+small: the longest pause can exceed its goal, and so can the memory on a machine that other work overloads.`,
+  },
+  {
+    title: "Handover under load",
+    operations: /^handover(OverSteady|Seconds)/,
+    text: `In a local mesh of four, three validators get a day's records: three certificates of 12 hours for each device,
+each with one further row. The quota is 8, which leaves each device a serial that needs no fresh proof. After
+600 enrolments, devices with P-256 keys arrive at a fixed rate, however long earlier ones take, and follow
+Retry-After. The share that is served from the request for a handover until the last member has copied
+everything is divided by the share in the two minutes before.
+
+Epoch, period and unbonding have their defaults. Phases last 600 s, and probation is one head within 7,200 s.
+Heads last 600 s and are signed every minute, ten times as often as by default. The values are of one run, which
+meets the goal narrowly and has [much worse minutes](measurements.md#handover-at-a-million-devices).`,
+  },
+  {
+    title: "Generating shards",
+    operations: /^shard(Generat|Devices)/,
+    text: `One thread generates shards in memory, without storing or delivering them. **Rows without one-time keys use
+\`--one-time-keys 0\`. The default is 1,024 for each device, and is hundreds of times slower.** The memory, in
+units of 2^20 bytes, is that of generating 10,240 devices and building a tree of a million leaves.`,
+  },
+  {
+    title: "Rebuilding a key",
+    operations: /^rebuildOver/,
+    text: `The device has open connections to five stand-ins for holders in its own process, which answer from memory
+without rate limits or load shedding. It has no one-time keys. The value is the median of 15 turns of 20.`,
+  },
+  {
+    title: "Sealing in memory",
+    operations: /^(seal|gcmSiv)/,
+    text: `The message, the keys and the count of their uses are in memory. The value is the median of 15 turns, or of 151
+for \`sealOverTwoPasses1MiB\`.`,
+  },
+  {
+    title: "Custody operations",
+    operations: /^(custody\w+(OverFloor|PerSecond)|custodyRepair|chosenOver)/,
+    text: `All custodians share one thread and one disk, without a ledger, load shedding or an effective limit of requests
+for an address. Keys have no daily limit. Connections are open, distances are simulated, and the client verifies
+each result. Ratios are medians of 7 to 15 turns, and rates are means of 40 operations.
+
+A repair lasts from a wrong partial signature to a version of the key without that custodian (median of 3). The
+key has standby custodians, and the benchmark starts the repair as soon as the client has reported the fault.`,
+  },
+  {
+    title: "Attestation in one process",
+    operations: /^(attestation|verdicts|anonymous|credential)/,
+    text: `A verdict judges evidence by a policy that it satisfies (mean of 300). Catching up verifies the batches' events
+from one trusted head, served by a stand-in for an own node; it reads no records. The times of anonymous
+credentials are medians of 15 runs, or of 3 for the key.`,
+  },
+  {
+    title: "Rotation",
+    operations: /^rotation(Over|Seconds)/,
+    text: `On a rotating local mesh, a rotation lasts from the freeze until the next committee is in office. The first is
+not counted. The ratios divide the mean duration of two rotations by the processor time of a resharing without
+disk, network or chain; a small committee mostly waits for blocks. \`rotationSeconds7\` is the mean of three.`,
+  },
+  {
+    title: "Indexing",
+    operations: /^explorer\w+(GetLogs|PerSecond)$/,
+    text: `The explorer indexes about 4,000 blocks with 2,000 transactions from anvil on the same machine. The value is the
+median of 5 turns.`,
+  },
+  {
+    title: "Installation and start",
+    operations: /^firstStart|Installed|OverUnbundled$|^agentResident/,
+    text: `Sizes are those of \`node_modules\` after installing the packed package with \`--ignore-scripts\`, and for the agent
+with \`--omit=optional\`. The first start is one run of \`npm start -- --once\` after \`npm ci\`. Commands run without
+environment variables other than \`PATH\` and \`HOME\`. The agent's memory is that of a program one second after
+\`openDevice\`, with a certificate and no CRL; it is not that of \`device run\`.`,
+  },
+  {
+    title: "Five years of history",
+    operations: /5Years/,
+    text: `The history has blocks of 2 s, seven seats, a million devices, every head posted, and each day a rotation, a
+shard map and ten revocations. One own node keeps the last 10,064 blocks. The measured process has a validator's
+code and state of the ledger, but no share and no servers.`,
+  },
+  {
+    title: "A fleet's day",
+    operations: /^(agent(Verifier)?MegabytesPerMonth|fleetCores)/,
+    text: `The day is calculated: the measured cost of each activity is multiplied by its frequency at the default
+settings, and the validators' idle time is added. It has one rotation, in which the members keep their seats,
+and one new revocation every ten minutes. Lists are taken to be valid for 30 minutes. Bytes count in both
+directions. The handover, the P-256 issuer, mirrors and the requests of revoked devices are not included.
+
+For the costs, 2,000 agents with P-256 keys enrol at a local mesh of four, with 10,000 of a million devices
+revoked. Lifetime, quota and period have their defaults. Blocks take 12 s, phases 60 s and unbonding a day;
+heads come every 3,000 s and last an hour. Groups of 500 renew, ask for the time, fetch the bundle or check
+their own standing, on new connections. One group checks again, and also fetches the bundle on that connection.
+Twenty agents follow the list.
+
+The frequencies are counted while the agent's own loops run for 30 simulated days without a restart. For a
+verifying device, \`device run\` also waits through a simulated day, and loses its connections once. Holding a
+request is not counted as processor time.
+
+**\`fleetCoresAt1M\` is imprecise:** three runs of similar code differed by up to 23%. Each activity is timed
+once, for less than a minute and without a warm-up of its own, so a single full garbage collection changes the
+result.`,
+  },
+  {
+    title: "Flash writes",
+    operations: /^agentFlash/,
+    text: `The loop of \`device run\` follows the list routes of four validators through a simulated day. The list has every
+possible serial of 10,000 devices, gains one device every ten minutes, and is valid for 30 minutes. The
+enrolment and the first list are counted; \`crl.pem\` and the file system's own data are not.`,
+  },
+  {
+    title: "Idle validator",
+    operations: /^(validator(Resident|Private)|idle|flooded)/,
+    text: `The value is that of the median member in a local mesh of seven without devices. Processor time is counted in
+the second minute after the start, and memory at its end. The rows that end in \`Public\` have blocks of 12 s and
+the default parameters, except for phases of 600 s and heads that last 1,800 s. Their blocks are empty, and
+their minute need not include a head. The bare process omits FROST.
+
+The flood is the worst of three kinds, each sent for 15 s over loopback to a local mesh of four.`,
+  },
+  {
+    title: "Ledger traffic",
+    operations: /^ledger/,
+    text: `The validator's own code follows the chain, finds ticks and checks its health on a simulated clock, for five of
+Ethereum's epochs after it has learnt the pace. Its transactions and the proofs for certificates and heads are
+not included. The endpoints are stand-ins that compress as geth does. Bytes count in both directions, with TLS
+handshakes. Each row has the greater value of a run with WebSockets and one without.
+
+Headers, receipts and proofs are at least as large, before and after gzip, as those of block 21,925,176 of
+February 2025 ([recorded by
+Helios](https://github.com/a16z/helios/tree/1fbb9099ff57917061630069744ec1ff9098c3a6/tests/testdata/rpc)). That
+block has 202 transactions, 16 million gas and 511 kB of receipts. Traffic grows with the blocks.`,
+  },
+  {
+    title: "Idle meshes",
+    operations: /^(upIdle|consortiumIdle)/,
+    text: `For \`up\`, each file's growth is extrapolated to the month, or to the point at which it drops old data. The
+consortium has four sites with the preset \`consortium\` in network namespaces, and no devices. The bytes that
+each interface sends are counted for ten minutes.`,
+  },
+];
+
+/** @throws RangeError unless exactly one method covers the figure */
+export function methodOf(operation: string): Method {
+  const [method, ...others] = METHODS.filter(({ operations }) => operations.test(operation));
+  if (method === undefined || others.length > 0)
+    throw new RangeError(`bench/methods.ts must have exactly one method for ${operation}`);
+  return method;
+}
