@@ -1,4 +1,4 @@
-/** Task pages describe the current software. Caveats about older versions and contracts belong in the upgrade guide. */
+/** Task pages describe the current software. Caveats about older versions and contracts belong in docs/upgrades. */
 import { readFileSync, readdirSync } from "node:fs";
 
 import { expect } from "chai";
@@ -18,8 +18,7 @@ const CAVEATS = [
 ];
 
 function caveatsIn(text: string): string[] {
-  // The glossary explains these two terms by examples.
-  const prose = text.replace(/^\| \*\*version\*\*, \*\*release\*\* .*/m, "").replace(/\s+/g, " ");
+  const prose = text.replace(/\s+/g, " ");
   return CAVEATS.flatMap((pattern) => prose.match(pattern) ?? []);
 }
 
@@ -29,7 +28,7 @@ describe("the check for caveats about older versions", () => {
     const found = ["README.md", "docs/design/capacity.md", ...guides]
       .filter((page) => page !== UPGRADE)
       .flatMap((page) => caveatsIn(readFileSync(page, "utf8")).map((words) => `${page}: ${words}`));
-    expect(found, `move these caveats to ${UPGRADE}`).to.deep.equal([]);
+    expect(found, "move these caveats to docs/upgrades").to.deep.equal([]);
   });
 
   it("recognises a caveat with or without a number, also across lines", () => {

@@ -3,7 +3,7 @@
  *
  * Secrets and timing: secret scalars are passed to `commit` and `multiply`, whose sequence of point operations does not
  * depend on the scalar (@noble/curves; for `commit` blst and libsodium, if loaded). JavaScript's big integers are still
- * not constant-time, and copies of them remain in memory until garbage collection: see docs/design/threat-model.md. Byte
+ * not constant-time, and copies of them remain in memory until garbage collection: see docs/security/machines.md. Byte
  * arrays are erased.
  */
 import { mulAddUnsafe } from "@noble/curves/abstract/curve.js";

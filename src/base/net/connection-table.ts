@@ -1,5 +1,5 @@
 /**
- * Limits a server's connections (docs/devices/networks.md). Idle connections do not count against the per-address limit.
+ * Limits a server's connections (docs/protocol/http.md). Idle connections do not count against the per-address limit.
  * Instead they are closed when other clients need room. Timeouts therefore need not free connections quickly, and can
  * be long enough for slow links.
  */

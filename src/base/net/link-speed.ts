@@ -1,5 +1,5 @@
 /**
- * Distinguishes a slow link from a silent server (docs/devices/networks.md). One request cannot tell them apart, so the process
+ * Distinguishes a slow link from a silent server (docs/protocol/http.md). One request cannot tell them apart, so the process
  * compares its servers: time limits grow only while most of them are slow or silent.
  */
 import { BoundedMap } from "../collections/bounded-map.js";

@@ -1,6 +1,6 @@
 /**
  * Native code for threshold ECDSA: OpenSSL for multiples of points, hashes and ciphers, and HACL* for scalars.
- * docs/design/threat-model.md states what their constant time covers.
+ * docs/security/machines.md states what their constant time covers.
  */
 import {
   createCipheriv,

@@ -1,5 +1,5 @@
 /**
- * Protects data from being deleted early because of a wrong system clock (docs/operate/deadlines-and-clocks.md). Deletion by age uses the
+ * Protects data from being deleted early because of a wrong system clock (docs/protocol/times.md). Deletion by age uses the
  * "witnessed time", which advances with the process's monotonic clock. It adopts a jump in the system clock, or the
  * downtime between two runs, only after that difference has persisted.
  */

@@ -17,7 +17,7 @@ export interface Quorum {
 export const MINIMUM_COMMITTEE = 4;
 /**
  * The smallest committee for open admission: the probability that an attacker with a fifth of the weight gets t seats
- * in a year of daily epochs is below 1e-5 (`npm run simulate -- sybil`; docs/design/threat-model.md).
+ * in a year of daily epochs is below 1e-5 (`npm run simulate -- sybil`; docs/security/committee.md).
  */
 export const MINIMUM_OPEN_COMMITTEE = 31;
 /** Value of the parameter `admission` if any account that stakes is a candidate. */

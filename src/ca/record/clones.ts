@@ -1,5 +1,5 @@
 /**
- * The rule by which two keys of one device count as renewing side by side (docs/devices/audit-and-clones.md).
+ * The rule by which two keys of one device count as renewing side by side (docs/protocol/registrar.md).
  *
  * A fresh renewal shows that somebody held the renewed certificate's key from that certificate's start until the
  * renewal. One device holds its certificates one after another. A lost answer leaves a certificate that is never

@@ -19,7 +19,7 @@ export function contractsFinding(release: Release): Finding {
   const has = `the mesh has contracts of release ${release}`;
   if (release === NEWEST_RELEASE) return ok("upgrade", `${has}, the newest`);
   const lack = RELEASES[release].changesRoot ? "" : " and cannot renew or replace the root";
-  const faults = `which have known weaknesses (see SECURITY.md)${lack}`;
+  const faults = `which have known weaknesses (see docs/security/advisories.md)${lack}`;
   return warning("upgrade", `${has}, ${faults}; the newest is release ${NEWEST_RELEASE}`, remedy("mesh migrate"));
 }
 

@@ -1,6 +1,6 @@
 /**
  * The seats that an attacker with a fraction of the total weight wins in a draw: exact probabilities of f + 1 seats,
- * which can halt the mesh, and of t seats, which control it (docs/design/threat-model.md).
+ * which can halt the mesh, and of t seats, which control it (docs/security/committee.md).
  *
  * - `open`: any account may stake under several identities, so many candidates share the weight and a seat is one draw
  *   with probability p: binomial. This is the limit of the hypergeometric distribution for a large swarm.

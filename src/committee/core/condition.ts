@@ -1,5 +1,5 @@
 /**
- * A validator's health state and its cause (docs/operate/monitoring.md). Each validator determines its own condition, and tools
+ * A validator's health state and its cause (docs/reference/health.md). Each validator determines its own condition, and tools
  * display it unchanged. A tool makes its own judgement only if the validator does not respond.
  */
 import { announcing } from "../../base/compat/peer.js";

@@ -1,5 +1,5 @@
 /**
- * The margin of a mesh: how many more machines may fail before it stops (docs/operate/monitoring.md). On a consortium's
+ * The margin of a mesh: how many more machines may fail before it stops (docs/reference/health.md). On a consortium's
  * own ledger, that depends on the ledger's nodes as well as on the validators.
  */
 import type { CborValue } from "../../base/encoding/cbor.js";

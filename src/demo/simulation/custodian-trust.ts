@@ -1,5 +1,5 @@
 /**
- * Trust in custodians under attack (docs/design/threat-model.md), with the functions that clients use:
+ * Trust in custodians under attack (docs/security/custody.md), with the functions that clients use:
  *
  * - **Collusion**: unreliable custodians praise one another and slander the others. Result: the fraction of new
  *   clients' key shares that they get.

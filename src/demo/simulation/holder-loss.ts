@@ -1,5 +1,5 @@
 /**
- * Simulates the loss of shards (docs/design/threat-model.md). In each round, the time between two checks by the registrar,
+ * Simulates the loss of shards (docs/security/shards.md). In each round, the time between two checks by the registrar,
  * each holder fails with probability q and loses its shards. Surviving copies are then copied to its replacement.
  * Shards are assigned to holders as in the product, and the result is compared with theory: all r copies of a shard are
  * lost in one round with probability q^r.

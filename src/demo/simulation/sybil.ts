@@ -1,5 +1,5 @@
 /**
- * Seats of an attacker with a given fraction of the draw's total weight in drawn committees (docs/design/threat-model.md):
+ * Seats of an attacker with a given fraction of the draw's total weight in drawn committees (docs/security/committee.md):
  * exact probabilities, and the results of simulated draws with the function that validators use.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

@@ -1,4 +1,4 @@
-/** Handles validators' rate limits when many devices share one IP address (docs/devices/networks.md). */
+/** Handles validators' rate limits when many devices share one IP address (docs/protocol/http.md). */
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { ClientAnswer } from "../../base/net/client.js";
 import { RemoteError } from "../../base/net/error-body.js";

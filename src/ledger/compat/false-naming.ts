@@ -29,7 +29,7 @@ export async function falseNaming({ current, next }: Places, provider: Provider)
     kind: "refused",
     code: "false-successor",
     advice:
-      'Ask the founder. If the successor is genuine, add it to `confirmedAnchors` in the mesh file. Otherwise, replacing the group keys is not enough: withdraw the successor with `swarmkeep mesh migrate --abandon`, and set `unmovedAnchor` until then. First read "A false successor" in docs/operate/upgrade.md.',
+      'Ask the founder. If the successor is genuine, add it to `confirmedAnchors` in the mesh file. Otherwise, replacing the group keys is not enough: withdraw the successor with `swarmkeep mesh migrate --abandon`, and set `unmovedAnchor` until then. First read "A false successor" in docs/upgrades/move-problems.md.',
     details: { anchor: next.anchor, former },
   });
 }

@@ -1,5 +1,5 @@
 /**
- * Enforces a daemon's spending limits (docs/operate/spending.md). Each transaction is charged before it is sent, at the highest
+ * Enforces a daemon's spending limits (docs/protocol/ledger.md). Each transaction is charged before it is sent, at the highest
  * cost that its signature permits, because estimates, prices and receipts come from a node that may lie.
  */
 import { type Transaction, formatEther } from "ethers";

@@ -296,7 +296,7 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
     ...(status.ignoredSuccessor === undefined
       ? []
       : [
-          `successor    ${status.ignoredSuccessor.anchor} is named, but ${status.ignoredSuccessor.reason} (docs/operate/upgrade.md)`,
+          `successor    ${status.ignoredSuccessor.anchor} is named, but ${status.ignoredSuccessor.reason} (docs/upgrades/move-problems.md)`,
         ]),
     `keys         ${keys}`,
     ...describeStanding(status),

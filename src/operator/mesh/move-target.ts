@@ -118,7 +118,7 @@ export async function expectReplaceable(ledger: MeshLedger): Promise<void> {
   throw new SwarmkeepError(`the contracts of release ${release} accept no successor other than ${anchor}${although}`, {
     kind: "refused",
     code: "successor-final",
-    advice: "See docs/operate/upgrade.md for moves that are not completed, and for false successors.",
+    advice: "See docs/upgrades/move-problems.md for moves that are not completed, and for false successors.",
     details: { anchor, release },
   });
 }

@@ -1,5 +1,5 @@
 /**
- * The cross-certificates that the founder's folder has signed (docs/operate/root.md). A thief of the root key can publish
+ * The cross-certificates that the founder's folder has signed (docs/protocol/root.md). A thief of the root key can publish
  * valid certificates with other names, which only this record tells apart from the founder's own.
  */
 import { join } from "node:path";

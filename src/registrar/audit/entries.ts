@@ -1,4 +1,4 @@
-/** The entries and gaps of the audit record (docs/devices/audit-and-clones.md). Times are seconds since 1970. */
+/** The entries and gaps of the audit record (docs/protocol/registrar.md). Times are seconds since 1970. */
 
 export type AuditEntry = {
   /** A `certificate-revocation` ends one certificate of an ACME client; the next three concern the whole device. */

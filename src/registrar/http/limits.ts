@@ -1,4 +1,4 @@
-/** Limits of the registrar's API. docs/devices/backend.md lists them. */
+/** Limits of the registrar's API. docs/protocol/registrar.md lists them. */
 export const LIMITS = {
   bodyBytes: 1 << 20,
   /** Devices in one request, except for `add`, which has a lower limit. */

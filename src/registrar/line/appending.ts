@@ -190,7 +190,7 @@ export async function withNewestBatch(
     kind: "environment",
     code: "batch-missing",
     advice:
-      "Restore the fleet's newer batches. If they are lost, register a batch with `swarmkeep fleet register --fleet` to go on without them.",
+      "Restore the fleet's newer batches. If they are lost, register a batch with `swarmkeep fleet append` to go on without them.",
     details: { fleetId, batch },
   });
 }

@@ -1,5 +1,5 @@
 /**
- * The time by which a device erases the keys of sealed data (docs/operate/deadlines-and-clocks.md). The agent's clock
+ * The time by which a device erases the keys of sealed data (docs/protocol/times.md). The agent's clock
  * follows the validators', so it is no second opinion when theirs has jumped ahead. Daemons measure their running time
  * instead (`witnessed-time.ts`), which a device that only runs commands cannot do.
  */

@@ -48,7 +48,7 @@ describe("the upgrades that swarmkeep doctor advises", () => {
     for (const release of [1, 2, 3, 4] as const) {
       expect(told([contractsFinding(release)], "upgrade")).to.match(
         new RegExp(
-          `^warning: .* release ${release}, which have known weaknesses .see SECURITY.md.*swarmkeep mesh migrate`,
+          `^warning: .* release ${release}, which have known weaknesses .see docs/security/advisories.md.*swarmkeep mesh migrate`,
         ),
       );
       expect(contractsFinding(release).message.includes("cannot renew or replace the root")).to.equal(release < 4);

@@ -65,7 +65,7 @@ describe("odds of a committee", () => {
     }
   });
 
-  it("match the figures in docs/design/threat-model.md", () => {
+  it("match the figures in docs/security/committee.md", () => {
     const captured = (n: number): number => cumulative(committeeOdds(n, 0.2, OPEN).capture, YEAR);
     expect(Math.abs(captured(7) - 0.82)).to.be.below(0.005);
     expect(Math.abs(captured(16) - 0.012)).to.be.below(0.0005);

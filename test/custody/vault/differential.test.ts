@@ -197,8 +197,7 @@ describe("the transit API beside HashiCorp Vault", () => {
     });
 
     it("takes over ciphertexts from Vault by the program in the guide", async () => {
-      const [, program = ""] =
-        /```python\n(.*?)```/s.exec(await readFile("docs/options/transit.md", "utf8")) ?? [];
+      const [, program = ""] = /```python\n(.*?)```/s.exec(await readFile("docs/options/transit.md", "utf8")) ?? [];
       const file = join(agent.path, "move.py");
       await writeFile(file, program);
       const rows = ["a", "b", "c"].map((one) => ({

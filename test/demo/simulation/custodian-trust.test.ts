@@ -1,4 +1,4 @@
-/** What the documentation says about trust under attack: docs/options/custody.md and docs/design/threat-model.md. */
+/** What the documentation says about trust under attack: docs/protocol/custody.md and docs/security/custody.md. */
 import { expect } from "chai";
 
 import { TRUST_FLOOR } from "../../../src/custody/core/trust.js";

@@ -1,4 +1,4 @@
-/** Judges the history of a campaign by the four checks of docs/options/consortium.md. It reads nothing else, not even a clock. */
+/** Judges the history of a campaign by the four checks of docs/internals/consortium-tests.md. It reads nothing else, not even a clock. */
 import { type Event, type History, eventsOf } from "./history.js";
 import { SITES } from "./plan.js";
 

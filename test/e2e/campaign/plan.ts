@@ -18,7 +18,7 @@ export const VARIANTS = {
   "lying endpoint": ["no logs", "no revocations", "false state"],
 } as const;
 
-/** An operator's work by docs/options/consortium.md, and the events that call for it. `operationsOf` orders them. */
+/** An operator's work by docs/options/consortium-nodes.md, and the events that call for it. `operationsOf` orders them. */
 interface Operations {
   pruning: "node";
   restart: "node";
@@ -89,7 +89,7 @@ export function planOf(seed: number, count: number): Round[] {
   }
 
   function overlapping(width: number): Round {
-    // Two lost folders need an operator's decision (docs/options/consortium.md), so service would not return unattended.
+    // Two lost folders need an operator's decision (docs/options/consortium-nodes.md), so service would not return unattended.
     const kinds = KINDS.filter((kind) => kind !== "lost folder");
     const sites = [...SITES];
     const next = () => faultOf(draw("overlapping kind", kinds), take(sites), "overlapping");

@@ -180,7 +180,7 @@ export async function approveHandover(world: World, { values }: Step<"approve-ha
   world.approved = rotation;
 }
 
-/** A new client needs a newer record than that of the recovery files in the cases that docs/options/custody.md names. */
+/** A new client needs a newer record than that of the recovery files in the cases that docs/options/custody-recovery.md names. */
 async function isFileSufficient(world: World): Promise<boolean> {
   const { plan: first } = (await readRecoveryFile(recoveryFile(world, 1))).record as KeyRecord;
   const { plan } = world.record;

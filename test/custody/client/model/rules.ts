@@ -79,7 +79,7 @@ function begin({ operations }: Custodian, record: KeyRecord, seat: number, user:
 
 /**
  * Counts the shares of each version that would take part for each outsider. Dishonest custodians give all of theirs. Those that
- * were replaced or have lost changes may keep older shares (docs/design/threat-model.md), and are as good as dishonest: they are not counted.
+ * were replaced or have lost changes may keep older shares (docs/security/custody.md), and are as good as dishonest: they are not counted.
  */
 export async function expectNobodyElseUses(world: World, state: State): Promise<void> {
   const outsiders = [
