@@ -3,9 +3,11 @@ import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { mock } from "node:test";
 
+import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
 import { openVerifier } from "../../src/api/device.js";
+import { decodeBundle } from "../../src/ca/core/bundle.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { NOW, hex, seed } from "../ca/core/fixtures.js";
 import { group } from "../ca/core/roots/root-world.js";
@@ -32,7 +34,7 @@ describe("a verifier's folder", () => {
     expect(await codeOf(open({ bundle: first }))).to.equal("generation-old");
     expect(await codeOf(open({ bundle: first.subarray(0, 99) }))).to.equal("malformed");
     expect((await open()).trust.generation).to.equal(2);
-    expect(await codeOf(open({ rootFingerprint: seed("another root") }))).to.equal("no-bundle");
+    expect(await codeOf(open({ rootFingerprint: seed("another root") }))).to.equal("wrong-mesh");
     expect(await codeOf(open({ now: 2 * NOW }))).to.equal("expired");
   });
 
@@ -51,6 +53,24 @@ describe("a verifier's folder", () => {
     await mesh.rekey();
     await open({ bundle: await mesh.bundle() });
     expect(await codeOf(commands.offer(first, group(1)))).to.equal("generation-old");
+  });
+
+  it("keeps its heads if a recovery is confirmed again with a past time", async () => {
+    const bundle = await mesh.bundle();
+    (await open({ bundle })).memory.remember({ number: 7, issued: NOW + 3_600 }, seed("statement"));
+    const recovered = sha256(decodeBundle(bundle).crossCertificates[0]!);
+    mock.timers.setTime(1_000 * (NOW + 3_600));
+    expect((await open({ bundle, recovered, now: NOW })).memory.mark?.number).to.equal(7);
+    mock.timers.setTime(1_000 * NOW);
+    expect((await open({ bundle, recovered })).memory.mark, "a head that is dated ahead").to.equal(undefined);
+  });
+
+  it("serves concurrent first calls, but only one mesh", async () => {
+    const bundle = await mesh.bundle();
+    const opened = await Promise.all([1, 2, 3].map(() => open({ bundle })));
+    expect(opened.map(({ trust }) => trust.generation)).to.deep.equal([1, 1, 1]);
+    await writeFile(join(folder, "bundle-heads-0000000000000000.cbor"), bundle);
+    expect(await codeOf(open({ bundle }))).to.equal("bad-verifier-option");
   });
 
   it("takes a fingerprint as openssl prints it, and refuses wrong options", async () => {

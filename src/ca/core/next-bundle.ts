@@ -198,7 +198,7 @@ function expectSuccession(found: MeshTrust, trusted: GenerationTrust): void {
   throw new Refusal("wrong-mesh", `the bundle has ${what}, without a signature by the old keys`, {
     field: "bundle.crossCertificates",
     advice:
-      "Fetch the bundle from another source. If the founder confirms a recovery, accept it with `device recover`, `cert recover` or `coap recover`.",
+      "Fetch the bundle from another source. If the founder confirms a recovery, accept it with `device recover`, `cert recover` or `coap recover`, or with the library's option `recovered`.",
   });
 }
 

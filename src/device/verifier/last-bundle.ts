@@ -20,6 +20,8 @@ import { readVerifierMarks } from "../compat/verifier-marks.js";
 
 export interface BundleOffer {
   readonly offered: Uint8Array;
+  /** Whether `offered` was read from the folder, where another process may have replaced it since. */
+  readonly isStored?: boolean;
   readonly pins: TrustPins;
   /** The bundle of the device whose folder is used. Only its agent replaces it. */
   readonly ofDevice: Uint8Array | undefined;
@@ -66,10 +68,10 @@ async function decide(
   const { offered, pins, ofDevice, memory } = offer;
   const stored = await readBundleFile(path, checks, pins.rootFingerprint);
   const marks = stored === undefined ? await readVerifierMarks(memory) : undefined;
-  if (offer.isNamedByOffer && marks?.minimumGeneration === 0) await expectOnlyMesh(dirname(path), offer, checks);
+  if (offer.isNamedByOffer && marks?.minimumGeneration === 0) await expectOnlyMesh(path, offer, checks);
   const later = stored && laterOf(stored, offer, checks);
-  // Without another offer, the device's bundle is only the default, and not an attempt at a rollback.
-  const isDefault = offered === ofDevice && pins.recovered === undefined;
+  // Without another offer, the device's or the stored bundle is only the default, and not an attempt at a rollback.
+  const isDefault = (offered === ofDevice || offer.isStored === true) && pins.recovered === undefined;
   // A recovery may lead to a lower generation than the thief of the old keys has reached.
   const limits = { ...pins, ...marks, ...(pins.recovered !== undefined && { minimumGeneration: 0 }) };
   const { bundle, trust } = nextBundle(
@@ -90,7 +92,8 @@ async function decide(
  */
 async function hasHeadOfThief({ pins: { recovered, now }, memory }: BundleOffer): Promise<boolean> {
   if (recovered === undefined || now === undefined) return false;
-  return ((await openHeadMemory(memory)).mark?.issued ?? 0) > now + CLOCK_SKEW_SECONDS;
+  // A program may verify at a past time, after which honest heads are dated too.
+  return ((await openHeadMemory(memory)).mark?.issued ?? 0) > Math.max(now, Date.now() / 1000) + CLOCK_SKEW_SECONDS;
 }
 
 /** A recovery would not last while the device trusts the stolen keys, since commands also follow the device's bundle. */
@@ -135,12 +138,13 @@ function laterOf(
  * A thief of the root key could otherwise get a fresh memory by certifying another mesh id. Roots are compared by key,
  * since the pinned certificate may be a renewal that no stored bundle has.
  */
-async function expectOnlyMesh(folder: string, { offered, pins }: BundleOffer, checks: SignatureChecks): Promise<void> {
+async function expectOnlyMesh(own: string, { offered, pins }: BundleOffer, checks: SignatureChecks): Promise<void> {
   const pinned = rootsIn(offered).find(({ encoded }) => equalBytes(sha256(encoded), pins.rootFingerprint));
   // `nextBundle` reports a bundle that lacks the pinned root.
   if (pinned === undefined) return;
-  for await (const { path, bundle } of storedBundles(folder, checks)) {
-    if (!rootsIn(bundle).some((root) => hasSameKey(root, pinned))) continue;
+  for (const { path, bundle } of await storedBundles(dirname(own), checks)) {
+    // Another process may just have stored the first bundle of the same mesh.
+    if (path === own || !rootsIn(bundle).some((root) => hasSameKey(root, pinned))) continue;
     throw new Refusal("wrong-mesh", `the bundle belongs to another mesh than ${path}, under the same root`, {
       advice: "If this root does certify several meshes, give each a folder of its own with --data.",
     });
@@ -148,13 +152,15 @@ async function expectOnlyMesh(folder: string, { offered, pins }: BundleOffer, ch
 }
 
 /** Reads the last bundle of each mesh in a verifier's folder. */
-export async function* storedBundles(
+export async function storedBundles(
   folder: string,
   checks: SignatureChecks,
-): AsyncGenerator<{ readonly path: string; readonly bundle: Uint8Array }> {
+): Promise<{ readonly path: string; readonly bundle: Uint8Array }[]> {
+  const found = [];
   for (const name of (await readdir(folder)).filter((one) => FILE_NAME.test(one))) {
     const path = join(folder, name);
     const stored = await readBundleFile(path, checks);
-    if (stored !== undefined) yield { path, bundle: stored.bundle };
+    if (stored !== undefined) found.push({ path, bundle: stored.bundle });
   }
+  return found;
 }

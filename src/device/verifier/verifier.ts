@@ -6,7 +6,7 @@ import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { makeFolder } from "../../base/runtime/atomic-file.js";
 import { hasDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { type MeshTrust, hasRoot, newestFactsIn } from "../../ca/core/bundle.js";
+import { type MeshTrust, newestFactsIn } from "../../ca/core/bundle.js";
 import type { HeadMemory } from "../../ca/core/head-memory.js";
 import { loadChecks } from "../open.js";
 import { openHeadMemory, verifierHeadFile } from "../revocation/head-file.js";
@@ -20,7 +20,10 @@ export interface VerifierOptions {
    * follow from the stored one. Default: the stored one.
    */
   readonly bundle?: Uint8Array | undefined;
-  /** Accepts a recovery: the fingerprint that `mesh certify` printed. Pass it once, with the new `bundle`. */
+  /**
+   * Accepts a recovery: the fingerprint that `mesh certify` printed. Pass it once, with the new `bundle`, while nothing
+   * else uses the folder: an open memory would store the heads of the old keys again.
+   */
   readonly recovered?: Uint8Array | string | undefined;
   /** Seconds since 1970. Default: the system's clock. */
   readonly now?: number | undefined;
@@ -34,7 +37,7 @@ export interface StoredVerifier {
 }
 
 /**
- * Opens or creates a verifier's folder, which keeps its last trust bundle and the revocation heads that it has seen.
+ * Opens or creates a verifier's folder, which keeps one mesh's last trust bundle and the revocation heads seen so far.
  * Processes and commands can share the folder. Call it again with each new bundle, and then use only the new result.
  * @throws SwarmkeepError `bad-verifier-option`, `no-bundle`, `root-file-damaged`, `head-file-damaged`, and those of
  * files; Refusal as `nextBundle`, in which case the stored bundle stays
@@ -50,50 +53,51 @@ export async function openVerifier(folder: string, options: VerifierOptions): Pr
   const { bundle, now = Math.floor(Date.now() / 1000) } = options;
   const rootFingerprint = fingerprintOf("rootFingerprint", options.rootFingerprint);
   const recovered = options.recovered === undefined ? undefined : fingerprintOf("recovered", options.recovered);
-  if (!Number.isFinite(now)) throw badOption("now", now, "Give seconds since 1970, or leave the option out.");
+  if (!Number.isFinite(now)) throw badOption("now", now, "a time in seconds since 1970");
   if (bundle !== undefined && !(bundle instanceof Uint8Array)) {
-    throw badOption("bundle", bundle, "Give the bundle's bytes as a Uint8Array or Buffer.");
+    throw badOption("bundle", bundle, "the bundle's bytes as a Uint8Array or Buffer");
   }
   // Commands in a device's folder would trust the stored bundle, although it was not checked against the device's keys.
-  if (await hasDataFolder(folder)) {
-    throw badOption(
-      "folder",
-      folder,
-      "That is the data folder of another role. Give the verifier a folder of its own.",
-    );
-  }
+  if (await hasDataFolder(folder)) throw badOption("folder", folder, "a folder that no other role uses for its data");
 
   await makeFolder(folder);
   const checks = await loadChecks();
-  const offered = bundle ?? (await storedUnder(rootFingerprint, folder, checks));
-  const memory = join(folder, verifierHeadFile(newestFactsIn(offered).meshId));
-  const pins = { rootFingerprint, recovered, now };
-  const trust = await takeBundle({ offered, pins, ofDevice: undefined, memory, isNamedByOffer: true }, checks);
+  const [stored, ...others] = await storedBundles(folder, checks);
+  if (others.length > 0) throw badOption("folder", folder, "a folder for each mesh, since this one has several");
+  const offered = bundle ?? stored?.bundle;
+  if (offered === undefined) {
+    throw new SwarmkeepError(`${folder} has no trust bundle yet`, {
+      kind: "usage",
+      code: "no-bundle",
+      advice: "Pass `bundle`, from a source that you trust.",
+    });
+  }
+  // The stored bundle decides the mesh, so that no offer can begin a fresh memory.
+  const memory = join(folder, verifierHeadFile(newestFactsIn(stored?.bundle ?? offered).meshId));
+  const offer = {
+    offered,
+    isStored: bundle === undefined,
+    ofDevice: undefined,
+    memory,
+    isNamedByOffer: stored === undefined,
+  };
+  const trust = await takeBundle({ ...offer, pins: { rootFingerprint, recovered, now } }, checks);
   return { trust, memory: await openHeadMemory(memory), checks };
-}
-
-async function storedUnder(root: Uint8Array, folder: string, checks: SignatureChecks): Promise<Uint8Array> {
-  for await (const { bundle } of storedBundles(folder, checks)) if (hasRoot(bundle, root)) return bundle;
-  throw new SwarmkeepError(`${folder} has no trust bundle under this root`, {
-    kind: "usage",
-    code: "no-bundle",
-    advice: "Pass `bundle`, from a source that you trust.",
-  });
 }
 
 /** Takes bytes, plain digits, or `ab:cd:...` as openssl prints it. */
 function fingerprintOf(option: string, given: Uint8Array | string): Uint8Array {
   const bytes = typeof given === "string" ? readHex(given.trim().replaceAll(":", "")) : given;
   if (bytes instanceof Uint8Array && bytes.length === 32) return bytes;
-  throw badOption(option, given, "Give a SHA-256 fingerprint as 32 bytes or 64 hexadecimal digits.");
+  throw badOption(option, given, "a SHA-256 fingerprint as 32 bytes or 64 hexadecimal digits");
 }
 
-function badOption(option: string, value: unknown, advice: string): SwarmkeepError {
+function badOption(option: string, value: unknown, wanted: string): SwarmkeepError {
   const shown = value instanceof Uint8Array ? `${value.length} bytes` : JSON.stringify(String(value).slice(0, 200));
   return new SwarmkeepError(`a verifier cannot use ${shown} as its ${option}`, {
     kind: "usage",
     code: "bad-verifier-option",
-    advice,
+    advice: `Give openVerifier ${wanted}.`,
     details: { option },
   });
 }
