@@ -91,7 +91,7 @@ expensive one among 16 members, except for the commitment that opens the round. 
 of a key directory changes one key of five custodians, among 1 or 100,000 keys; an anchor covers the logs of 1
 or 8 keys. \`attestEnforceOf1M\` holds one device of a million, and a presentation admits a new account. The
 account's transfer, the batch of attestations and the credential key each follow an earlier one, which has paid
-for new storage.`,
+for new storage. Each shard map is the first of its fleet or device.`,
   },
   {
     title: "Compact formats",
@@ -136,7 +136,10 @@ connections without TLS.`,
 client, store a record on several servers, and get a new TLS connection for each certificate of a P-256 key. The
 clients' time and the servers' idle time are not counted. The value is the median of three rounds after a
 warm-up. Rounds differ by up to 50%, and by more with 16 validators. [Further
-measurements](measurements.md#processor-time-of-a-certificate) has the times in milliseconds.`,
+measurements](measurements.md#processor-time-of-a-certificate) has the times in milliseconds.
+
+A round has 150, 100 or 50 EST certificates with 4, 7 or 16 validators, and a third as many renewals and twins.
+Validators warm up for nine rounds, and Vault and twins for one. Vault signs with P-256.`,
   },
   {
     title: "Twins",
@@ -224,7 +227,8 @@ for \`sealOverTwoPasses1MiB\`.`,
     operations: /^(custody\w+(OverFloor|PerSecond)|custodyRepair|chosenOver)/,
     text: `All custodians share one thread and one disk, without a ledger, load shedding or an effective limit of requests
 for an address. Keys have no daily limit. Connections are open, distances are simulated, and the client verifies
-each result. Ratios are medians of 7 to 15 turns, and rates are means of 40 operations.
+each result. Ratios are medians of 7 to 15 turns, and rates are means of 40 operations. The rows that end in
+\`OverFloor\` and a size run the client in another process.
 
 A repair lasts from a wrong partial signature to a version of the key without that custodian (median of 3). The
 key has standby custodians, and the benchmark starts the repair as soon as the client has reported the fault.`,

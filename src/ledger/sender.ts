@@ -1,7 +1,7 @@
 /**
  * Sends transactions of one account: with consecutive nonces, limited gas and fees, and replacement with a higher fee
  * if they are not mined. Any answer may be lost or repeated, so a call keeps its nonce until a block shows which
- * transaction has used it (docs/operate/chains.md, "Payments"). After a crash, callers decide whether a call is still
+ * transaction has used it (docs/protocol/ledger.md, section 3.1). After a crash, callers decide whether a call is still
  * needed; a payment continues from its journal.
  */
 import { Transaction, getAddress, toQuantity, type TransactionRequest } from "ethers";

@@ -31,7 +31,10 @@ describe("the bytecode of the contracts", () => {
             .update(creationCode(Number(release), name))
             .digest("hex") !== digests[name],
       );
-      expect(changed, 'a change needs a new release: see "Contracts" in CONTRIBUTING.md').to.deep.equal([]);
+      expect(
+        changed,
+        'a change needs a new release: see "Published releases" in docs/internals/contracts.md',
+      ).to.deep.equal([]);
     });
   }
 });

@@ -1,5 +1,5 @@
 /**
- * Random runs of a mesh's contracts against an adversary with one stolen or retired key. CONTRIBUTING.md describes the
+ * Random runs of a mesh's contracts against an adversary with one stolen or retired key. docs/internals/models.md describes the
  * model, and how to run other seeds.
  */
 import { expect } from "chai";

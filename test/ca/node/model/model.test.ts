@@ -1,5 +1,5 @@
 /**
- * Random lives of fleets on real validators in one process (CONTRIBUTING.md, "The model of issuance").
+ * Random lives of fleets on real validators in one process (docs/internals/models.md, "The model of issuance").
  * `npm run soak -- --issuance 200 --seed 1` runs more.
  */
 import { expect } from "chai";
