@@ -33,7 +33,7 @@ async function gateWith(more: Record<string, string> = {}) {
     execFileSync("git", `-c user.name=a -c user.email=a@example.com -c commit.gpgsign=false ${words}`.split(" "), {
       cwd: run.cwd,
     });
-  const commit = (): void => ["add test", "commit -qm change --allow-empty"].forEach(git);
+  const commit = (): void => ["add test scripts", "commit -qm change --allow-empty"].forEach(git);
   /** Lands the present files, and begins the next change. */
   const land = (): void => {
     commit();
@@ -59,10 +59,20 @@ describe("a run of the gate", () => {
       const { titles, lines } = ran("--gate");
       expect(titles).to.have.members([name, "quick", "promise (of 4)"].map((title) => `${title} ${i + 1}`));
       expect(lines.slice(-7)).to.include(`  until landing ${i + 2}: ${"bcdeab"[i]}`);
-      expect(lines.at(-1)).to.equal("5 passed, 0 failed");
+      // The first turn also has the test in Solidity.
+      expect(lines.at(-1)).to.equal(`${name === "a" ? 5 : 4} passed, 0 failed`);
       land();
       ran("--next-landing");
     }
+  });
+
+  it("runs the tests in Solidity outside their turn once a contract changes", async () => {
+    const { ran, land, at } = await gateWith();
+    land();
+    ran("--next-landing");
+    expect(ran("--gate").stdout).to.contain("the tests in Solidity wait for turn 1");
+    writeFileSync(at("test/New.sol"), "");
+    expect(ran("--gate").stdout).to.match(/passed in \d+ s: tests in Solidity/);
   });
 
   it("refuses a change that would repeat the turn of the last landing", async () => {

@@ -11,10 +11,13 @@ function git(...words) {
 
 export const commitOf = (name) => git("rev-parse", "--verify", "--end-of-options", `${name}^{commit}`);
 
-/** Returns the paths in `test` that differ from a commit, committed or not; undefined if the history lacks the commit. */
-export function changedSince(commit) {
-  const changed = git("diff", "--name-only", "-z", "--end-of-options", commit, "--", "test");
-  return changed?.concat(git("ls-files", "--others", "--exclude-standard", "-z", "test")).split("\0");
+/** Returns the matching paths that differ from a commit, committed or not; undefined if the history lacks the commit. */
+export function changedSince(commit, patterns) {
+  const changed = git("diff", "--name-only", "-z", "--end-of-options", commit, "--", ...patterns);
+  return changed
+    ?.concat(git("ls-files", "--others", "--exclude-standard", "-z", "--", ...patterns))
+    .split("\0")
+    .filter(Boolean);
 }
 
 /** Returns the last commit that has landed: that of `origin/main`, or without a remote the one at which `main` was created. */

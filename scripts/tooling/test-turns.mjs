@@ -12,6 +12,18 @@ export const SCHEDULE = "test/turns.json";
 /** Cost above which a file takes turns. */
 const SLOW_SECONDS = 4;
 
+/** Patterns for Git of the compiler's inputs and committed outputs. Unless one changes, the tests in Solidity take a turn. */
+export const SOLIDITY_FILES = [
+  "*.sol",
+  "hardhat.config.ts",
+  "package-lock.json",
+  "scripts/tooling/compiler-*",
+  "deploy/compiled",
+  "test/contracts/fixtures",
+  "*/code-prints.*",
+  "*/error-notices.*",
+];
+
 export const readSchedule = () => readJson(SCHEDULE);
 export const writeSchedule = (schedule) => replaceFile(SCHEDULE, `${JSON.stringify(schedule, undefined, 2)}\n`);
 

@@ -13,7 +13,7 @@ import { lastResults, readDurations, recordDurations, saveResults } from "./test
 import { testFiles } from "./test-sources.mjs";
 import { SUITE, machineNeeds, suiteFiles } from "./test-suite.mjs";
 import { briefly, leftOutLines, totalLines } from "./test-summary.mjs";
-import { SCHEDULE, gateOf, readSchedule, turnOf, withSlowFiles, writeSchedule } from "./test-turns.mjs";
+import { SCHEDULE, SOLIDITY_FILES, gateOf, readSchedule, turnOf, withSlowFiles, writeSchedule } from "./test-turns.mjs";
 
 const MAXIMUM_SHARDS = 64;
 const FAILURES = "cache/test-failures.log";
@@ -130,13 +130,16 @@ function gate() {
     refuse(`landing ${schedule.landing} has had its turn: run \`npm test -- --next-landing\`, and commit ${SCHEDULE}`);
   }
   const paths =
-    changedSince(schedule.base) ??
+    changedSince(schedule.base, ["test"]) ??
     refuse(`the history lacks ${schedule.base}, the base in ${SCHEDULE}: run \`git fetch --unshallow\``);
   const changed = FILES.filter((path) => paths.includes(path));
   const setting = { ...SETTING, seed: String(schedule.landing) };
   if (options.changed) return { groups: [{ names: changed, setting }] };
   const { names, leftOut } = gateOf(FILES, schedule, [...schedule.turns[turnOf(schedule)], ...changed], citedTitles());
-  return { groups: [{ names: [...names, SOLIDITY], setting }], notes: leftOutLines(leftOut, schedule) };
+  const notes = leftOutLines(leftOut, schedule);
+  if (turnOf(schedule) === 0 || changedSince(schedule.base, SOLIDITY_FILES).length > 0) names.push(SOLIDITY);
+  else notes.unshift(`No contract has changed, so the ${SOLIDITY} wait for turn 1.`);
+  return { groups: [{ names, setting }], notes };
 }
 
 function shard(wanted) {
