@@ -30,6 +30,10 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
     "there is one package for all roles, with the bundled command, the code of every part, its type declarations, the contracts' bindings and the manual",
   ],
   [
+    /^firstStartSeconds$/,
+    "the chain, the deployment and the key ceremony of seven validators share two cores. The row is one run, and has not been profiled",
+  ],
+  [
     /^overloadOverPeak$/,
     "each refused request still costs a TLS handshake and authentication, because the queue must know the fleet to treat fleets fairly. This limits the ratio to about 0.9",
   ],

@@ -49,6 +49,7 @@ import { gcmSivOverBareGcm, sealOverBareGcm } from "./offchain/sealOverBareGcm.j
 import { sealOverTwoPasses1MiB } from "./offchain/sealOverTwoPasses1MiB.js";
 import {
   shardDevicesPerSecond,
+  shardDevicesPerSecondAtDefaults,
   shardGenerationOverBareCalls,
   shardGeneratorPeakMegabytes,
 } from "./offchain/shardGeneration.js";
@@ -100,6 +101,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   inventoryMegabytes1M,
   shardGenerationOverBareCalls,
   shardDevicesPerSecond,
+  shardDevicesPerSecondAtDefaults,
   shardGeneratorPeakMegabytes,
   rebuildOverRoundTrip,
   ...custodyOperations,

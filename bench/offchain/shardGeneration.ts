@@ -1,15 +1,15 @@
 /**
  * Generating the shards of devices, three of five by Shamir without one-time keys: relative to the bare calls of HMAC,
- * AEAD and hash for a device, and the memory for a million devices.
+ * AEAD and hash for a device, and the memory for a million devices. One rate has the default one-time keys.
  */
 import { createCipheriv, createHash, createHmac, randomBytes } from "node:crypto";
 
 import { hmac } from "../../src/base/runtime/kdf.js";
+import { FIRST_SETTINGS } from "../../src/shards/client/registrar/shard-settings.js";
 import { type KeySource, nextChain } from "../../src/shards/keys/derivation.js";
 import { EntryTree, entryLeaf } from "../../src/shards/keys/entry.js";
 import { generateDevice } from "../../src/shards/keys/generate.js";
 import { SCHEME } from "../../src/shards/keys/splitting.js";
-import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import type { OffchainFigure } from "../figure.js";
 import { timeRatio } from "../ratio.js";
 
@@ -18,7 +18,6 @@ const CHUNK = 256;
 const meshId = new Uint8Array(32).fill(7);
 const source: KeySource = { mac: (message) => hmac(new Uint8Array(32).fill(1), message), close: () => undefined };
 const sharing = { scheme: SCHEME.shamir, threshold: 3, shards: 5 } as const;
-const oneTime = { count: 0, type: KEY_TYPE.ed25519 };
 /**
  * Root, two keys of the device, the stream's key; two for each HKDF, of the stream and of five sealing keys; six ids.
  */
@@ -26,8 +25,10 @@ const MACS = 4 + 2 * 6 + 6;
 
 async function generate(
   count: number,
+  oneTimeKeys = 0,
   onEntry: (entry: Uint8Array, i: number) => void = () => undefined,
 ): Promise<void> {
+  const oneTime = { count: oneTimeKeys, type: FIRST_SETTINGS.oneTimeType };
   const chain = await nextChain(source, meshId, 1);
   for (let device = 0; device < count; device++) {
     const { entry } = await generateDevice({ meshId, device, version: 1 }, { source, chain, sharing, oneTime });
@@ -48,6 +49,15 @@ function bareCalls(count: number): void {
   }
 }
 
+/** Returns the rate in processor time, after a warm-up with a fifth as many devices. */
+async function devicesPerSecond(count: number, oneTimeKeys: number): Promise<number> {
+  await generate(count / 5, oneTimeKeys);
+  const before = process.cpuUsage();
+  await generate(count, oneTimeKeys);
+  const { user, system } = process.cpuUsage(before);
+  return count / ((user + system) / 1e6);
+}
+
 const common = { goal: undefined, best: undefined, source: undefined };
 
 export const shardGenerationOverBareCalls: OffchainFigure = {
@@ -63,13 +73,14 @@ export const shardDevicesPerSecond: OffchainFigure = {
   goal: 6_000,
   atLeast: true,
   unit: "devices for each second of processor time, three of five shards each, without one-time keys",
-  async measure() {
-    await generate(2_000);
-    const before = process.cpuUsage();
-    await generate(10_000);
-    const { user, system } = process.cpuUsage(before);
-    return 10_000 / ((user + system) / 1e6);
-  },
+  measure: () => devicesPerSecond(10_000, 0),
+};
+
+export const shardDevicesPerSecondAtDefaults: OffchainFigure = {
+  ...common,
+  operation: "shardDevicesPerSecondAtDefaults",
+  unit: `devices for each second of processor time, with the default of ${FIRST_SETTINGS.oneTimeKeys.toLocaleString("en-US")} one-time keys each`,
+  measure: () => devicesPerSecond(50, FIRST_SETTINGS.oneTimeKeys),
 };
 
 export const shardGeneratorPeakMegabytes: OffchainFigure = {
@@ -78,7 +89,7 @@ export const shardGeneratorPeakMegabytes: OffchainFigure = {
   unit: "MB resident at most, with the tree over a million devices, without one-time keys",
   async measure() {
     const leaves = new Uint8Array(32 * DEVICES);
-    await generate(40 * CHUNK, (entry, i) => leaves.set(entryLeaf(entry), 32 * i));
+    await generate(40 * CHUNK, 0, (entry, i) => leaves.set(entryLeaf(entry), 32 * i));
     new EntryTree(leaves).root();
     return process.resourceUsage().maxRSS / 1024;
   },
