@@ -9,12 +9,12 @@ import { ALLOWED_SKIPS, PROMISE_TESTS, SECRETS, THREAT_MODEL, promiseProblems } 
 /** The suite refuses a file whose text has such a call, even in a string. */
 const SKIP = "skip";
 const CA = "docs/security/ca.md";
-const PART = "docs/security/part.md";
+const PART = "docs/security/est.md";
 const TEST = "test/key.test.ts";
 const SOURCE = "src/part/key.ts";
 const testsOf = (label: string): string => `## Promise ${label}\n\n- \`${TEST}\`\n  - refuses a thief\n`;
 const SOUND: Readonly<Record<string, string>> = {
-  [THREAT_MODEL]: "| head |\n| 1 | [CA](../security/ca.md) |\n| 2 | [Part](../security/part.md) |\n",
+  [THREAT_MODEL]: "| head |\n| 1 | [CA](../security/ca.md) |\n| 2 | [Part](../security/est.md) |\n",
   [CA]: "### Promise 1\n\n**1a. A thief cannot sign.**\n\n- See promise 2.\n\n**1b. A thief cannot\nrevoke.**\n",
   [PART]: "### Promise 2\n\n**2. A holder cannot read.**\n\n- See [promise 1a](ca.md#promise-1).\n",
   [SECRETS]: "| head |\n| a backup of `signer` | nothing | 1 | `part/key.ts` |\n",
@@ -38,7 +38,7 @@ const FAULTS: Readonly<Record<string, readonly [file: string, from: string, to: 
   "a claim of two sentences": [CA, "sign.", "sign.\nNor can it read.", "is not one sentence"],
   "text after a claim": [CA, "sign.**", "sign.** Mostly.", "is not one sentence"],
   "a claim that denies nothing": [CA, "cannot", "may", "does not say what"],
-  "a promise that is listed with another page": [THREAT_MODEL, "part.md", "ca.md", "does not list promise 2"],
+  "a promise that is listed with another page": [THREAT_MODEL, "est.md", "ca.md", "does not list promise 2"],
   "a claim without a test": [PROMISE_TESTS, testsOf("1b"), "", "promise 1b has no test"],
   "tests without a claim": [PROMISE_TESTS, "", testsOf("1c"), "has no claim of its own"],
   "two sections of tests for one claim": [PROMISE_TESTS, "", testsOf("2"), "has no claim of its own"],
@@ -53,7 +53,7 @@ const FAULTS: Readonly<Record<string, readonly [file: string, from: string, to: 
   "a test file that is allowed to skip": [ALLOWED_SKIPS, "[]", `[{ "file": "${TEST}" }]`, "skips tests"],
   "a citation of an unknown promise": ["README.md", "and 2", "and 3", "promise 3, which does not exist"],
   "a citation of an unknown claim": ["README.md", "1b", "1c", "promise 1c, which does not exist"],
-  "a link to another page": ["README.md", "ca.md", "part.md", "without a link to docs/security/ca.md#promise-1"],
+  "a link to another page": ["README.md", "ca.md", "est.md", "without a link to docs/security/ca.md#promise-1"],
   "a link to another promise": [PART, "#promise-1", "#promise-2", "without a link to ca.md#promise-1"],
   "a citation without a link": ["README.md", "See", "See promise 1, or", "without a link"],
   "a secret without a promise": [SECRETS, "| 1 |", "| |", "no valid promise covers"],
