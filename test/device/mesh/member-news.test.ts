@@ -76,7 +76,7 @@ describe("the news of members", () => {
         await runFor(time);
         const asked = calls();
         expect([asked.length, new Set(asked).size]).to.deep.equal([f + 1, f + 1]);
-        expect(asked.join()).to.match(/^(\d proof,?)+$/);
+        expect(asked.join()).to.match(/^(\d+ proof,?)+$/);
       }
     });
   }
