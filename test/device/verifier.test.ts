@@ -82,6 +82,7 @@ describe("a verifier's folder", () => {
       { rootFingerprint: undefined },
       { recovered: new Uint8Array(31) },
       { now: NaN },
+      { bundel: await mesh.bundle() },
       { bundle: "bundle.cbor" },
     ]) {
       expect(await codeOf(open(wrong)), JSON.stringify(wrong)).to.equal("bad-verifier-option");

@@ -29,6 +29,8 @@ export interface VerifierOptions {
   readonly now?: number | undefined;
 }
 
+const OPTIONS = ["rootFingerprint", "bundle", "recovered", "now"];
+
 /** The arguments of `verifyPresentation` and `verifyMessage` that describe the verifier. */
 export interface StoredVerifier {
   readonly trust: MeshTrust;
@@ -50,6 +52,9 @@ export interface StoredVerifier {
  * ```
  */
 export async function openVerifier(folder: string, options: VerifierOptions): Promise<StoredVerifier> {
+  // With a misspelt `bundle`, the verifier would silently keep its stored one, and so miss a re-key.
+  const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
+  if (unknown !== undefined) throw badOption("option", unknown, `only these options: ${OPTIONS.join(", ")}`);
   const { bundle, now = Math.floor(Date.now() / 1000) } = options;
   const rootFingerprint = fingerprintOf("rootFingerprint", options.rootFingerprint);
   const recovered = options.recovered === undefined ? undefined : fingerprintOf("recovered", options.recovered);
