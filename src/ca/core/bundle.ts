@@ -190,7 +190,10 @@ export function verifyBundle(encoded: Uint8Array, pins: BundlePins, checks: Sign
     equalBytes(sha256(one), pins.rootFingerprint),
   );
   if (pinned < 0) {
-    throw new Refusal("wrong-mesh", "the bundle's root certificate is not the pinned one", { field: "bundle.root" });
+    throw new Refusal("wrong-mesh", "the bundle's root certificate is not the pinned one", {
+      field: "bundle.root",
+      advice: "Check the root's fingerprint, and that the bundle comes from the mesh with that root.",
+    });
   }
   const roots = [verifyRootCertificate(bundle.root, checks.device)];
   // The root history is verified further below, since its signing domain comes from the cross-certificates.
