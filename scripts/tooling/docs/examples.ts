@@ -99,6 +99,8 @@ import {
   spkiOf,
   t,
 } from "./example-mesh.js";
+import { shardExamples } from "./example-shards.js";
+
 /** Content of an example's file. Byte strings are hexadecimal digits. */
 export type Example =
   string | number | bigint | boolean | Uint8Array | readonly Example[] | { readonly [field: string]: Example };
@@ -287,6 +289,7 @@ export async function examples(): Promise<Record<string, Example>> {
     revocation: await revocationExample(),
     "pre-shared-key": preSharedKeyExample(),
     probe: await probeExample(),
+    ...(await shardExamples(BATCH.fleetId, index)),
   };
 }
 
