@@ -8,6 +8,7 @@ import io
 import select
 import socket
 import time
+from calendar import timegm
 from hashlib import sha256
 
 from cryptography import x509
@@ -17,7 +18,6 @@ from nacl.signing import VerifyKey
 from OpenSSL import SSL
 
 from encoding import Refused, decode, reading
-from trust import utc
 
 SECONDS = 10
 LARGEST_RESPONSE = 100_000
@@ -95,7 +95,7 @@ def check_member(certificate, trust, member):
             raise Refused("wrong-member", f"{member.endpoint} has the certificate of another validator")
     except (CryptoError, ValueError, x509.ExtensionNotFound):
         raise Refused("not-certified", f"the swarm has not certified the TLS key of {member.endpoint}") from None
-    if not utc(certificate.not_valid_before) <= now <= utc(certificate.not_valid_after):
+    if not timegm(certificate.not_valid_before.timetuple()) <= now <= timegm(certificate.not_valid_after.timetuple()):
         raise Refused("expired", f"the certificate of {member.endpoint} is not valid now")
 
 

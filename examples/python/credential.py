@@ -100,15 +100,18 @@ def is_revoked(proof, index):
     return int.from_bytes(proof.word, "big") >> (index % 256) & 1 == 1
 
 
-def check_proof(proof, index, trust, now, memory, grace=0):
-    """Checks a device's proof, and remembers its head, also one that revokes it. `now` is None without a clock."""
+def check_proof(proof, index, trust, now, memory, grace=0, received=None):
+    """Checks a device's proof, and remembers its head, also one that revokes it. `now` is None without a clock.
+
+    The proof of a message has to be valid at the time at which that was `received`.
+    """
     head, revoked = proof.head, is_revoked(proof, index)
-    if (memory.time if now is None else now) >= head.expires + grace:
+    if (received or (memory.time if now is None else now)) >= head.expires + grace:
         raise Refused("head-stale", f"the revocation proof expired at {head.expires}")
     if now is not None and head.issued > now + CLOCK_SKEW:
         raise Refused("head-future", f"the revocation head is from {head.issued}; check this device's clock")
     if not revoked:
-        memory.check(head)
+        memory.check(head, received, now)
     if proof.algorithm != EDDSA:
         raise Refused("wrong-algorithm", "the revocation head is not signed under the Ed25519 group key")
     message = to_sign(encode({1: EDDSA, 16: HEAD}), trust.domain, encode(list(head)))

@@ -98,6 +98,9 @@ class Device:
             return self.fetch("/v1/bundle", [member for member in offered.members if member.endpoint], check, offered)
 
         _, (data, trust) = self.fetch("/v1/bundle", endpoints, ask_members)
+        if known and known.group_key != trust.group_key:
+            # A thief of the previous keys can have given its heads any date.
+            (self.folder / "head").unlink(missing_ok=True)
         self.write("bundle.cbor", data)
         return trust
 

@@ -17,12 +17,16 @@ class HeadMemory:
         """
         return self.newest[1] if self.newest else 0
 
-    def check(self, head):
-        """Permits an older head only if it has the newest list, and was still valid when that was issued."""
+    def check(self, head, received=None, now=None):
+        """Permits an older head only if it has the newest list, and was still valid when that was issued.
+
+        In a message that was `received` before the newest head, the same list suffices.
+        """
         if self.newest is None:
             return
         number, issued, root = self.newest
-        if (head.issued, head.number) < (issued, number) and not (issued < head.expires and head.root.hex() == root):
+        in_time = issued < head.expires or (received is not None and received < min(issued, now))
+        if (head.issued, head.number) < (issued, number) and not (in_time and head.root.hex() == root):
             raise Refused("head-rollback", f"the revocation head {head.number} is older than head {number}")
 
     def remember(self, head):

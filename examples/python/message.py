@@ -9,6 +9,14 @@ from encoding import EDDSA, ES256, SIGNED, Refused, decode, shaped, to_sign, ver
 MESSAGE, CERTIFICATE, PROOF = 65070, -65537, -65538
 
 
+def levels(value):
+    """Counts how deeply arrays and maps are nested."""
+    count, layer = 0, [value]
+    while layer := [one for one in layer if type(one) in (list, dict)]:
+        count, layer = count + 1, [item for one in layer for item in (one.values() if type(one) is dict else one)]
+    return count
+
+
 def verify_message(data, trust, audience, scope, received, memory, maximum_age=86_400, *, now=None, own_proof=None,
                    grace=0, exact_scope=False):
     """Returns the signer's certificate, the message's id and its content. The caller refuses ids that it has seen.
@@ -21,6 +29,8 @@ def verify_message(data, trust, audience, scope, received, memory, maximum_age=8
         raise Refused("malformed", "the message is not a COSE_Sign1")
     protected, others, content, signature = shaped(tagged.value, [bytes, dict, bytes, bytes], "message")
     header = shaped(decode(protected, 1024, "message"), dict, "message")
+    if levels(header) > 8 or levels(others) > 1:
+        raise Refused("malformed", "a header of the message is nested too deeply")
     if type(header.get(16)) is int and header[16] != MESSAGE:
         raise Refused("wrong-kind", "this is not a message")
     shaped(header, {1: SIGNED, 4: 16, 15: {3: str, 6: int, 7: 16}, 16: int}, "message")
@@ -49,5 +59,5 @@ def verify_message(data, trust, audience, scope, received, memory, maximum_age=8
     proof = read_proof(others[PROOF] if own_proof is None else own_proof)
     if received >= proof.head.expires + grace:
         raise Refused("head-stale", f"the revocation proof expired at {proof.head.expires}")
-    check_proof(proof, certificate.index, trust, max(received, min(proof.head.issued, now or received)), memory, grace)
+    check_proof(proof, certificate.index, trust, max(received, now or received), memory, grace, received)
     return certificate, message_id, content

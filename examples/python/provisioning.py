@@ -14,7 +14,7 @@ class Pins:
     mesh_id: bytes
     chain_id: int
     anchor: bytes
-    group_key: tuple = None  # generation and Ed25519 key at the delivery
+    group_key: tuple = None  # generation, Ed25519 key and BLS key at the delivery
     later_root: bytes = None
     contracts: tuple = None  # ValidatorRegistry and RevocationList
 
@@ -44,7 +44,8 @@ def read_provisioning(data):
                   for name in ("rootFingerprint", "meshId", "anchor", "manifestRoot", "salt", "publicKey")}
         keys, later_root = file.get("groupKeys"), file.get("laterRoot")
         pins = Pins(octets["rootFingerprint"], octets["meshId"], int(file["chainId"]), octets["anchor"],
-                    keys and (keys["generation"], bytes.fromhex(keys["ed25519"].removeprefix("0x"))),
+                    keys and (keys["generation"],
+                              *(bytes.fromhex(keys[name].removeprefix("0x")) for name in ("ed25519", "bls"))),
                     later_root and bytes.fromhex(later_root.removeprefix("0x")),
                     tuple(bytes.fromhex(file[name].removeprefix("0x")) for name in CONTRACTS if name in file))
         manifest = [file["fleetId"], file["batch"], octets["manifestRoot"], file["base"], file["count"], octets["salt"],

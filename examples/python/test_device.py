@@ -19,7 +19,7 @@ from frost import combine
 from heads import HeadMemory
 from presentation import answer, judge
 from provisioning import Pins, read_provisioning
-from trust import read_mesh_extension, read_trust
+from trust import MESH_EXTENSION, read_mesh_extension, read_trust
 
 EXAMPLES = Path(__file__).parents[2] / "docs" / "examples"
 
@@ -134,8 +134,7 @@ class Examples(unittest.TestCase):
             self.refused("malformed", self.judge, answer(forged, proof, thief, self.trust.domain, CHALLENGE, AUDIENCE))
 
     def test_refuses_an_empty_mesh_extension(self):
-        certificate = mock.Mock()
-        certificate.extensions.get_extension_for_oid().value.value = b""
+        certificate = SimpleNamespace(extensions={MESH_EXTENSION: b""})
         self.refused("malformed", read_mesh_extension, certificate)
 
     def test_refuses_every_changed_byte_of_the_certified_keys(self):

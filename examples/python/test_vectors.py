@@ -27,7 +27,7 @@ def to_bytes(text):
 
 def decoded(fields):
     return SimpleNamespace(**{name: to_bytes(value) if type(value) is str and name not in TEXTS else value
-                              for name, value in {"needs": [], **fields}.items()})
+                              for name, value in {"needs": [], **fields, **fields.get("withoutBls", {})}.items()})
 
 
 def cases(section):
@@ -55,7 +55,8 @@ def run_bundle(case):
 
 
 def run_update(step, device):
-    keys = step.groupKeys and (step.groupKeys["generation"], to_bytes(step.groupKeys["ed25519"]))
+    keys = step.groupKeys and (step.groupKeys["generation"],
+                               *(to_bytes(step.groupKeys[name]) for name in ("ed25519", "bls")))
     pins = replace(pins_of(step), group_key=keys, later_root=step.laterRoot,
                    contracts=step.registry and (step.registry, step.revocationList))
     device.trust = next_trust(device.trust, step.bundle, pins, step.now, step.recovered)
@@ -111,6 +112,8 @@ class Vectors(unittest.TestCase):
         for steps in sequences("memories"):
             memory = HeadMemory()
             for step in steps:
+                if hasattr(step, "recovered"):
+                    memory = HeadMemory()
                 if self.check(step, run_message if hasattr(step, "message") else run_presentation, memory):
                     break
 
@@ -141,8 +144,11 @@ class Vectors(unittest.TestCase):
             self.check(recovery[0], offer)
             for step in hold:
                 self.check(step, show)
+            self.check(recovery[0], offer)
+            self.assertIsNotNone(Device(folder).heads.newest)
             for step in recovery[1:]:
                 self.check(step, offer)
+            self.assertIsNone(Device(folder).heads.newest)
 
 
 if __name__ == "__main__":

@@ -5,20 +5,20 @@ See docs/protocol/verification.md, section 3; docs/protocol/certificates.md, sec
 
 import re
 from dataclasses import dataclass, replace
-from datetime import timezone
+from datetime import datetime, timezone
 from hashlib import sha256
 
 from Cryptodome.Hash import keccak
-from cryptography import x509
-from cryptography.exceptions import InvalidSignature
-from cryptography.hazmat.primitives.asymmetric import ec, ed25519
-from cryptography.hazmat.primitives.hashes import SHA256
-from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
+from authority import OCTETS, Der, check_issued, read_authority
 from credential import CLOCK_SKEW, check_generation, is_scope
-from encoding import COMMITTEE, Refused, Sign1, decode, reading, shaped
+from encoding import COMMITTEE, EDDSA, ES256, Refused, Sign1, decode, reading, shaped
 
-MESH_EXTENSION = "1.2.840.113556.1.8000.2554.64817.37933.4410.58733.834.3333292.542243"
+# 1.2.840.113556.1.8000.2554.64817.37933.4410.58733.834.3333292.542243
+MESH_EXTENSION = bytes.fromhex("2a864886f71401be40937a83fa3182a82da23a83ca6d864281cbb92ca18c23")
+# The DER before the text of a name that has only a CN, as a UTF8String of 23 bytes.
+COMMON_NAME = bytes.fromhex("3120301e06035504030c17")
+CRL_ADDRESS = re.compile(r"https?://[!-~]{1,240}")
 ENDPOINT = re.compile(r"(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+):[0-9]{1,5}|")
 
 
@@ -35,6 +35,7 @@ class Member:
 class Trust:
     generation: int
     group_key: bytes
+    bls_key: bytes
     fingerprint: bytes
     domain: bytes
     mesh_id: bytes
@@ -56,19 +57,21 @@ def signing_domain(mesh_id, chain_id, anchor):
 def next_trust(last, bundle, pins, now, confirmed=None):
     """Verifies a bundle from any source, given the Trust of the `last` one, or None on a new device.
 
-    A succession is signed with BLS12-381, so the group key has to stay the same until the owner has `confirmed` the
-    SHA-256 of the root CA's certificate for another one.
+    A succession is signed with BLS12-381, so the group keys have to stay the same until the owner has `confirmed` the
+    SHA-256 of the root CA's certificate for others. The committee list is not verified, so its tick must not count.
     """
     trust = read_trust(bundle, pins, now)
-    known = (last.generation, last.group_key) if last else pins.group_key
+    known = (last.generation, last.group_key, last.bls_key) if last else pins.group_key
     if known is None and pins.later_root is not None:
         raise Refused("root-old", "the first root is replaced, and the provisioning file has no group keys")
+    if last and last.domain != trust.domain:
+        raise Refused("wrong-mesh", "the bundle belongs to another mesh, chain or contract than the last one")
     contracts = last.contracts if last else pins.contracts
     if contracts and trust.contracts != contracts:
         raise Refused("wrong-mesh", "the bundle names other contracts than the known ones")
     if confirmed not in (None, trust.fingerprint):
         raise Refused("wrong-mesh", "the bundle has other group keys than the confirmed ones")
-    if known not in (None, (trust.generation, trust.group_key)) and trust.fingerprint != confirmed:
+    if known not in (None, (trust.generation, trust.group_key, trust.bls_key)) and trust.fingerprint != confirmed:
         raise Refused("generation-old" if trust.generation < known[0] else "wrong-mesh",
                       f"the bundle has other group keys, of generation {trust.generation}: if the mesh's founder "
                       "confirms them, run `device.py confirm` with the fingerprint of `swarmkeep mesh certify`")
@@ -88,10 +91,13 @@ def read_trust(bundle, pins, now):
     if not all(1 <= len(content[key]) <= 64 for key in (2, 4) if key in content):
         raise Refused("malformed", "the trust bundle needs 1 to 64 certificates of group keys, and of successions")
     shaped(content[2], [bytes] * len(content[2]), "trust bundle")
+    sizes = [(der, 4096) for der in (content[1], *content[2])] + ([(content[3], 24_576)] if 3 in content else [])
+    if not all(1 <= len(part) <= limit for part, limit in sizes):
+        raise Refused("malformed", "a part of the trust bundle is empty or too long")
     if sha256(content[1]).digest() != pins.root_fingerprint:
         raise Refused("wrong-mesh", "the bundle belongs to another root CA")
-    root = read_certificate(content[1], "root certificate")
-    if not isinstance(getattr(root.public_key(), "curve", None), ec.SECP256R1) or path_length(root) in (-1, 0):
+    root = read_authority(content[1])
+    if root.key_algorithm != ES256 or root.path_length < 1:
         raise Refused("wrong-kind", "the root certificate is not that of a CA with a P-256 key")
     check_issued(root, root, "root certificate")
 
@@ -114,8 +120,9 @@ def read_trust(bundle, pins, now):
 
     trust = Trust(
         generation=generation,
-        group_key=certificate.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw),
-        fingerprint=certificate.fingerprint(SHA256()),
+        group_key=certificate.key[-2],
+        bls_key=mesh[1],
+        fingerprint=sha256(content[2][-1]).digest(),
         domain=signing_domain(pins.mesh_id, pins.chain_id, pins.anchor),
         mesh_id=pins.mesh_id,
         contracts=(mesh[5], mesh[6]),
@@ -143,74 +150,31 @@ def read_members(data, trust):
 
 def read_cross_certificate(der, root):
     name = "certificate of the group keys"
-    certificate = read_certificate(der, name)
-    if not isinstance(certificate.public_key(), ed25519.Ed25519PublicKey) or path_length(certificate) != 0:
+    certificate = read_authority(der)
+    if certificate.key_algorithm != EDDSA or certificate.path_length != 0:
         raise Refused("wrong-kind", f"the {name} is not that of a CA with an Ed25519 key and path length 0")
     mesh = read_mesh_extension(certificate)
-    if certificate.subject.rfc4514_string() != f"CN=Swarmkeep mesh {mesh[2].hex()[:8]}":
+    if certificate.subject != COMMON_NAME + f"Swarmkeep mesh {mesh[2].hex()[:8]}".encode():
         raise Refused("malformed", f"the {name} has another subject than its mesh's name")
     check_issued(certificate, root, name)
     return certificate, mesh
 
 
-def read_certificate(der, name):
-    try:
-        if len(der) > 4096:
-            raise ValueError("it has more than 4096 bytes")
-        certificate = x509.load_der_x509_certificate(der)
-        extensions = list(certificate.extensions)
-    except (ValueError, TypeError, x509.DuplicateExtension) as error:
-        raise Refused("malformed", f"the {name} is not a certificate: {error}") from None
-    if any(entry.critical and isinstance(entry.value, x509.UnrecognizedExtension) for entry in extensions):
-        raise Refused("wrong-kind", f"the {name} has an unknown critical extension")
-    return certificate
-
-
-def path_length(certificate):
-    """Returns -1 unless the certificate is of a CA, and None for an unlimited length."""
-    try:
-        constraints = certificate.extensions.get_extension_for_class(x509.BasicConstraints).value
-        usage = certificate.extensions.get_extension_for_class(x509.KeyUsage).value
-    except x509.ExtensionNotFound:
-        return -1
-    return constraints.path_length if constraints.ca and usage.key_cert_sign else -1
-
-
-def check_issued(certificate, root, name):
-    try:
-        algorithm = certificate.signature_algorithm_oid
-        if certificate.issuer != root.subject or algorithm != x509.SignatureAlgorithmOID.ECDSA_WITH_SHA256:
-            raise InvalidSignature
-        root.public_key().verify(certificate.signature, certificate.tbs_certificate_bytes, ec.ECDSA(SHA256()))
-    except InvalidSignature:
-        raise Refused("bad-signature", f"the {name} is not signed by the root CA") from None
-
-
 def check_period(certificate, now, name):
-    begins, ends = certificate.not_valid_before, certificate.not_valid_after
-    if not utc(begins) - CLOCK_SKEW <= now <= utc(ends):
-        raise Refused("expired" if now > utc(ends) else "not-yet-valid",
+    if not certificate.begins - CLOCK_SKEW <= now <= certificate.ends:
+        begins, ends = (datetime.fromtimestamp(time, timezone.utc) for time in (certificate.begins, certificate.ends))
+        raise Refused("expired" if now > certificate.ends else "not-yet-valid",
                       f"the {name} is valid from {begins} to {ends}; check this device's clock")
 
 
-def utc(time_without_zone):
-    return time_without_zone.replace(tzinfo=timezone.utc).timestamp()
-
-
-@reading("mesh extension")
 def read_mesh_extension(certificate):
-    try:
-        oid = x509.ObjectIdentifier(MESH_EXTENSION)
-        value = certificate.extensions.get_extension_for_oid(oid).value.value
-    except x509.ExtensionNotFound:
-        raise Refused("malformed", "the certificate of the group keys has no mesh extension") from None
-    # An OCTET STRING in DER: tag 4, then its length in one byte, or in as many as the first one says.
-    header = 2 if value[1:2] < b"\x80" else 2 + (value[1] & 0x7F)
-    length = value[1] if header == 2 else int.from_bytes(value[2:header], "big")
-    if value[:1] != b"\x04" or header + length != len(value):
-        raise Refused("malformed", "the mesh extension is not an octet string")
-    content = decode(value[header:], 4096, "mesh extension")
-    form = {1: 48, 2: 32, 3: int, 4: 20, 5: 20, 6: 20, 7: int}
+    if MESH_EXTENSION not in certificate.extensions:
+        raise Refused("malformed", "the certificate of the group keys has no mesh extension")
+    with Der(certificate.extensions[MESH_EXTENSION]) as value:
+        content = decode(value.take(OCTETS), 4096, "mesh extension")
+    form = {1: 48, 2: 32, 3: range(2**64), 4: 20, 5: 20, 6: 20, 7: int}
     if type(content) is dict and 8 in content:
         form[8] = str
-    return shaped(content, form, "mesh extension")
+    if 8 in shaped(content, form, "mesh extension") and not CRL_ADDRESS.fullmatch(content[8]):
+        raise Refused("malformed", "the mesh extension has an invalid CRL address")
+    return content
