@@ -16,7 +16,12 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { TIMES, type TimeStep, UPDATES, expectSequences, pinsOf } from "./file.js";
 
 const checks = { bls: blstBls, device: nativeSignatures };
-const FROM_FIRST_ROOT = UPDATES.filter(([first]) => !first?.needs?.includes("later-pin"));
+/** An agent has a clock and pins the first root. If its pins change, it reports a damaged folder when it starts. */
+const FOR_AGENTS = UPDATES.filter((steps) =>
+  steps.every(
+    ({ now, needs, chainId }) => now !== null && !needs?.includes("later-pin") && chainId === steps[0]?.chainId,
+  ),
+);
 
 describe("the vectors, in the agent", () => {
   afterEach(() => mock.restoreAll());
@@ -24,7 +29,7 @@ describe("the vectors, in the agent", () => {
   after(removeScratchFolders);
 
   it("updates, with a restart before each step", () =>
-    expectSequences(FROM_FIRST_ROOT, async () => {
+    expectSequences(FOR_AGENTS, async () => {
       const folder = await scratchFolder();
       let stored: Uint8Array | undefined;
       return async (step) => {

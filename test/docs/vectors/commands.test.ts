@@ -5,6 +5,7 @@ import { mock } from "node:test";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { MAXIMUM_BUNDLE_LENGTH } from "../../../src/ca/core/bundle.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import {
@@ -24,7 +25,8 @@ import {
 const hasClock = ({ now }: BundleCase): boolean => now !== null;
 
 async function fileWith(folder: string, name: string, bytes: Uint8Array): Promise<string> {
-  await writeFile(join(folder, name), bytesToHex(bytes));
+  // In hexadecimal digits, the longest bundles exceed the limit for a file.
+  await writeFile(join(folder, name), bytes.length > 50_000 ? bytes : bytesToHex(bytes));
   return join(folder, name);
 }
 
@@ -81,8 +83,10 @@ describe("the vectors, in the commands", () => {
   after(removeScratchFolders);
 
   it("bundles", () => {
-    // Without a device's folder, the commands pin only the root.
-    const cases = BUNDLES.filter((one) => hasClock(one) && one.name !== "another pinned mesh");
+    // Without a device's folder, the commands pin only the root. They refuse an oversized file unread.
+    const cases = BUNDLES.filter(
+      (one) => hasClock(one) && one.bundle.length <= MAXIMUM_BUNDLE_LENGTH && one.name !== "another pinned mesh",
+    );
     return expectResults(cases, async (one) => verifyBundle(await scratchFolder(), one));
   });
 

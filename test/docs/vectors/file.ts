@@ -77,8 +77,11 @@ const file = JSON.parse(TEXT) as Record<string, { defaults: Fields; cases: Field
 const parts = file["parts"] as unknown as Readonly<Record<string, string>>;
 const TEXT_FIELDS = new Set(["name", "expect", "audience", "scope", "scopeRule"]);
 
+const expanded: Record<string, Uint8Array> = {};
+
 function bytesOf(text: string): Uint8Array {
-  const bytes = (word: string) => (word.startsWith("$") ? bytesOf(parts[word.slice(1)] as string) : hexToBytes(word));
+  const bytes = (word: string) =>
+    word.startsWith("$") ? (expanded[word] ??= bytesOf(parts[word.slice(1)] as string)) : hexToBytes(word);
   return concatBytes(...text.split(" ").map(bytes));
 }
 

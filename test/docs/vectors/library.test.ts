@@ -89,8 +89,12 @@ for (const [backend, checks] of Object.entries(BACKENDS)) {
           stored === undefined ? undefined : (JSON.parse(stored) as HeadMark),
           (mark) => (stored = JSON.stringify(mark)),
         );
-      const running = open();
+      let running = open();
       return (one) => {
+        if (one.recovered !== undefined) {
+          stored = undefined;
+          running = open();
+        }
         const state = { trust: trustOf(one), memory: restarts ? open() : running, checks };
         if ("message" in one) return resultOf(verifyMessage({ ...one, ...state, drlProof: one.proof ?? undefined }));
         return resultOf(verifyPresentation({ ...one, ...state, now: one.now ?? undefined }));

@@ -1,6 +1,4 @@
 /** noble's verification with a cache: many vectors share signatures, and curves in JavaScript are slow. */
-import { bytesToHex } from "@noble/hashes/utils.js";
-
 import { nobleBls } from "../../../src/base/crypto/bls.js";
 import { type SignatureChecks, nobleSignatures } from "../../../src/base/encoding/signatures.js";
 
@@ -9,7 +7,7 @@ type Verify = SignatureChecks["bls"]["verify"];
 function once(verify: Verify): Verify {
   const results = new Map<string, boolean>();
   return (...input) => {
-    const name = input.map(bytesToHex).join();
+    const name = input.map((bytes) => Buffer.from(bytes).toString("hex")).join();
     if (!results.has(name)) results.set(name, verify(...input));
     return results.get(name) as boolean;
   };

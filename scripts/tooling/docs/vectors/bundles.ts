@@ -1,12 +1,20 @@
 /** Vectors of one trust bundle under a device's pins: certificates, committee list, successions and root history. */
+import { bls12_381 } from "@noble/curves/bls12-381.js";
+import { numberToBytesBE } from "@noble/curves/utils.js";
 import { sha256 } from "@noble/hashes/sha2.js";
+import { keccak_256 } from "@noble/hashes/sha3.js";
 
 import { type CborValue, encodeCbor } from "../../../../src/base/encoding/cbor.js";
-import { derOid, derSequence } from "../../../../src/base/encoding/der.js";
+import { DER, der, derOid, derSequence } from "../../../../src/base/encoding/der.js";
 import { extension } from "../../../../src/base/encoding/x509/x509.js";
-import { type Fields, type Section, expecting, needing, part } from "./format.js";
+import { EXTENDED_KEY_USAGE, nameConstraints } from "../../../../src/base/encoding/x509/x509-extensions.js";
+import { EXTENSION } from "../../../../src/base/encoding/x509/x509-frame.js";
+import { statementDigest } from "../../../../src/base/statements/eip712.js";
+import { COMPRESSED_KEY, LONGEST_ROOT, authorities } from "./authorities.js";
+import { type Fields, type Section, expecting, filler, needing, part } from "./format.js";
 import {
   DAY,
+  DOMAIN,
   FIRST,
   NOW,
   OTHER_CHAIN,
@@ -19,6 +27,8 @@ import {
   seed,
   sign1,
   stranger,
+  withByteAfter,
+  withEachKeyChanged,
 } from "./keys.js";
 import { withHighS } from "./signatures.js";
 import {
@@ -52,6 +62,7 @@ import {
   root,
   succession,
 } from "./trust-objects.js";
+import { type Edits, edited, elementsOf, setting } from "./x509-objects.js";
 
 const of = (parts: BundleParts): Fields => ({ bundle: bundle(parts) });
 const pinning = ({ certificate }: Root): Fields => ({ rootFingerprint: sha256(certificate) });
@@ -90,7 +101,7 @@ const certificates = [
   expecting("bad-signature", "a root that another key has signed", underRoot(root(ROOT.key, { signer: STRANGER }))),
 
   expecting("accepted", "a cross-certificate whose signature has a high s", {
-    ...withCross({ signer: altered(ROOT.key, withHighS) }),
+    ...of({ crosses: [edited(CROSS_1, altered(ROOT.key, withHighS), {})] }),
     generation: 1,
   }),
   expecting("wrong-kind", "a cross-certificate with path length 1", withCross({ pathLength: 1 })),
@@ -125,9 +136,18 @@ const certificates = [
     ...of({ crosses: [cross(ROOT, FIRST, { notAfter: NOW - 1 }), CROSS_2], list: LIST_2 }),
     generation: 2,
   }),
+  expecting("not-yet-valid", "61 s before the root begins", underRoot(root(ROOT.key, { notBefore: NOW + 61 }))),
 ];
 
 const lists = [
+  expecting("malformed", "a byte after the list's payload", of({ list: committee(FIRST, { rewrite: withByteAfter }) })),
+  expecting("malformed", "seat 33", of({ list: committee(FIRST, { members: [member(1).with(0, 33)] }) })),
+  expecting("malformed", "a seat twice", of({ list: committee(FIRST, { members: [1, 1].map(member) }) })),
+  expecting(
+    "malformed",
+    "a member with an invalid scope",
+    of({ list: committee(FIRST, { members: [member(1).with(4, "geo:a")] }) }),
+  ),
   expecting("wrong-kind", "a committee list under the Ed25519 key", {
     ...of({ list: committee(FIRST, { signer: FIRST.ed25519 }) }),
   }),
@@ -151,6 +171,23 @@ const lists = [
 ];
 
 const rekeyed = (...successions: CborValue[]): Fields => of({ list: LIST_2, successions });
+
+const { Fp } = bls12_381.fields;
+
+/**
+ * A signed succession to the point (x, y), or to infinity for (0, 0). It has no committee list, whose signature would
+ * fail under such a key and hide the result of the succession.
+ */
+function toPoint(x: bigint, y: bigint): Fields {
+  const flags = y === 0n ? 0b110n : 2n * y > Fp.ORDER ? 0b101n : 0b100n;
+  const blsKeyHash = keccak_256(numberToBytesBE((x << 512n) | y, 128));
+  const values = { generation: 2, ceremony: 2, blsKeyHash, edKey: SECOND.ed25519.publicKey, since: SINCE };
+  const signature = FIRST.bls.sign(statementDigest(DOMAIN, "KeySuccession", values));
+  return of({
+    list: null,
+    successions: [TO_SECOND.with(2, numberToBytesBE((flags << 381n) | x, 48)).with(5, signature)],
+  });
+}
 
 const successions = needing("bls", [
   expecting("accepted", "a succession", { bundle: BUNDLE_2, generation: 2 }),
@@ -181,6 +218,20 @@ const successions = needing("bls", [
     "a succession to other keys than the root has certified",
     of({ crosses: [CROSS_1, CROSS_2], list: LIST_2, successions: [succession(FIRST, stranger(2))] }),
   ),
+  ...withEachKeyChanged(SECOND, (keys, which) =>
+    expecting(
+      "wrong-mesh",
+      `a succession to a generation that is certified with ${which}`,
+      of({ crosses: [CROSS_1, cross(ROOT, keys)], list: LIST_2, successions: [TO_SECOND] }),
+    ),
+  ),
+  expecting("bad-signature", "a succession to a key outside the subgroup", toPoint(4n, Fp.sqrt(4n ** 3n + 4n))),
+  expecting("malformed", "a succession to the point at infinity, without a committee list", toPoint(0n, 0n)),
+  expecting("malformed", "a succession without its signature", rekeyed(TO_SECOND.slice(0, -1))),
+  expecting("accepted", "a succession, and then keys that only the root has certified", {
+    ...of({ crosses: [CROSS_1, cross(ROOT, THIRD)], list: LIST_3, successions: [TO_SECOND] }),
+    generation: 3,
+  }),
 ]);
 
 export const RENEWED_ROOT = namedRoot("renewed-root", ROOT.key, { notAfter: ROOT_ENDS + YEAR });
@@ -278,7 +329,143 @@ const histories = needing("root-history", [
   ]),
 ]);
 
+const renewing = (edits: Edits, key = ROOT.key): CborValue[] =>
+  renewal({ ...ROOT, certificate: edited(RENEWED_ROOT.certificate, key, edits) });
+const renewedWith = (edits: Edits): Fields => ({ bundle: changed(CROSS_1, renewing(edits)) });
+const permitting = (domains: readonly [string, string], isCritical = true): Edits =>
+  setting(EXTENSION.nameConstraints, nameConstraints(domains, [], []), isCritical);
+const DOMAINS = ["a.example", "b.example"] as const;
+const CONSTRAINED = {
+  ...ROOT,
+  certificate: part("constrained-root", edited(ROOT.certificate, ROOT.key, permitting(DOMAINS))),
+};
+const fromConstrained = (edits: Edits): Fields => ({
+  ...of({ root: CONSTRAINED, history: history(FIRST, [renewing(edits)], { first: CONSTRAINED }) }),
+  ...pinning(CONSTRAINED),
+});
+
+const renewals = needing("root-history", [
+  expecting("root-forged", "a renewal that differs only in its key", {
+    bundle: changed(
+      cross({ ...ROOT, key: NEW_ROOT.key }, FIRST),
+      renewing({ key: elementsOf(NEW_ROOT.certificate).key }, NEW_ROOT.key),
+    ),
+  }),
+  expecting("accepted", "a renewal that compresses the key", { ...renewedWith(COMPRESSED_KEY), generation: 1 }),
+  expecting(
+    "root-forged",
+    "a renewal with another key identifier",
+    renewedWith(setting(EXTENSION.subjectKeyIdentifier, der(DER.octetString, seed("id")))),
+  ),
+  expecting(
+    "root-forged",
+    "a renewal that adds an extKeyUsage",
+    renewedWith(setting(EXTENDED_KEY_USAGE, derSequence(derOid("2.999.1")))),
+  ),
+  expecting(
+    "root-forged",
+    "a renewal that adds an empty extKeyUsage",
+    renewedWith(setting(EXTENDED_KEY_USAGE, new Uint8Array())),
+  ),
+  expecting("root-forged", "a renewal that drops the name constraints", fromConstrained({})),
+  expecting(
+    "root-forged",
+    "a renewal that reorders the name constraints",
+    fromConstrained(permitting([DOMAINS[1], DOMAINS[0]])),
+  ),
+  expecting("accepted", "a renewal whose name constraints are no longer critical", {
+    ...fromConstrained(permitting(DOMAINS, false)),
+    generation: 1,
+  }),
+  expecting("accepted", "a renewal with the flag for the spare key", {
+    bundle: changed(CROSS_1, renewal(RENEWED_ROOT).with(1, true)),
+    generation: 1,
+  }),
+]);
+
+type HistoryChanges = Parameters<typeof history>[2];
+const RENEWAL = renewal(RENEWED_ROOT);
+const withHistory = (changes: HistoryChanges, parts: BundleParts = {}): Fields =>
+  of({ history: history(FIRST, [RENEWAL], changes), ...parts });
+
+const bodies = needing("root-history", [
+  expecting("malformed", "a byte after the history", of({ history: withByteAfter(history(FIRST, [RENEWAL])) })),
+  expecting("malformed", "a byte after the history's body", withHistory({ rewrite: withByteAfter })),
+  expecting("accepted", "a step whose signature has a high s", {
+    ...replacedBy(replacement(1, { ...ROOT, key: altered(ROOT.key, withHighS) }, NEW_ROOT)),
+    generation: 1,
+  }),
+  expecting("malformed", "a step that is not DER, and another pinned root", {
+    ...replacedBy(TO_NEW_ROOT.with(0, filler(32))),
+    ...pinning(THIRD_ROOT),
+  }),
+  expecting("malformed", "0 as the flag for the spare key", replacedBy((TO_NEW_ROOT as CborValue[]).with(1, 0))),
+  expecting("accepted", "a previous cross-certificate that is not DER", {
+    ...withHistory({ formerCross: filler(32) }),
+    generation: 1,
+  }),
+  ...needing("bls", [
+    expecting(
+      "bad-signature",
+      "a succession from earlier keys of the first certified generation",
+      withHistory({ earlier: [stranger(1)] }, { list: LIST_2, successions: [succession(stranger(1), SECOND)] }),
+    ),
+    expecting(
+      "malformed",
+      "a succession from earlier keys above the first certified generation",
+      withHistory({ earlier: [SECOND] }, { list: LIST_3, successions: [TO_THIRD] }),
+    ),
+    expecting("accepted", "earlier generations out of order, one of them twice", {
+      ...of({
+        crosses: [CROSS_2],
+        list: LIST_2,
+        successions: [TO_SECOND],
+        history: history(SECOND, [RENEWAL], { earlier: [stranger(1), stranger(0), FIRST] }),
+      }),
+      generation: 2,
+    }),
+  ]),
+]);
+
+/**
+ * Cases at and above a limit of check 1. Valid content of this size would be large and slow to verify, so both have
+ * another pinned root, which check 2 reports.
+ */
+function atLimit(limit: number, what: string, make: (size: number) => Fields): Fields[] {
+  return (["wrong-mesh", "malformed"] as const).map((code, above) => {
+    const name = `${(limit + above).toLocaleString("en")} ${what}, and another pinned root`;
+    return expecting(code, name, { ...make(limit + above), ...pinning(THIRD_ROOT) });
+  });
+}
+const repeated = <T>(item: T, length: number): T[] => Array.from({ length }, () => item);
+/** Fills an object to a length, with 256 to 65,535 bytes so that the header of its padding keeps its size. */
+const filledTo = (length: number, make: (padding: Uint8Array) => Uint8Array): Uint8Array =>
+  make(filler(length + 256 - make(filler(256)).length));
+
+const limits = [
+  ...atLimit(100_000, "bytes", (length) => ({
+    bundle: filledTo(length, (list) => bundle({ crosses: [...repeated(LONGEST_ROOT, 20), CROSS_1], list })),
+  })),
+  ...atLimit(24_576, "bytes of committee list", (length) => of({ list: filler(length) })),
+  ...atLimit(64, "cross-certificates", (count) => of({ crosses: repeated(CROSS_1, count) })),
+  ...needing(
+    "bls",
+    atLimit(64, "successions", (count) => rekeyed(...repeated(TO_SECOND, count))),
+  ),
+  ...needing("root-history", [
+    ...atLimit(40, "steps", (count) => of({ history: history(FIRST, repeated(RENEWAL, count)) })),
+    ...atLimit(64, "earlier generations", (count) => withHistory({ earlier: repeated(FIRST, count) })),
+    ...atLimit(65_536, "bytes of history", (length) =>
+      of({
+        history: filledTo(length, (formerCross) =>
+          history(FIRST, repeated(RENEWAL.with(0, LONGEST_ROOT), 15), { formerCross }),
+        ),
+      }),
+    ),
+  ]),
+];
+
 export const bundles: Section = {
   defaults: { ...PINS, now: NOW },
-  cases: [...certificates, ...lists, ...successions, ...histories],
+  cases: [certificates, authorities, lists, successions, histories, renewals, bodies, limits].flat(),
 };

@@ -39,6 +39,10 @@ export function part(name: string, bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
+/** Bytes for cases at a size limit. They take little room in the file, since each part repeats the previous one. */
+export const filler = (length: number): Uint8Array => new Uint8Array(length).fill(0x5a);
+for (const length of [32, 256, 2_048, 16_384, 131_072]) part(`filler-${length}`, filler(length));
+
 /** Replaces the digits of parts by their names. `candidates` are sorted, the longest first. */
 function words(digits: string, candidates: readonly (readonly [string, string])[]): string[] {
   for (const [name, content] of candidates) {

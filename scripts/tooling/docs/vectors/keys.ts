@@ -62,6 +62,12 @@ export const [FIRST, SECOND, THIRD] = [group(1), group(2), group(3)];
 /** Keys that never belonged to the mesh. */
 export const stranger = (generation: number): Group => group(generation, "stranger");
 
+/** Makes a case for each of the two group keys, in which only that key is a stranger's. */
+export function withEachKeyChanged<T>(keys: Group, make: (changed: Group, which: string) => T): T[] {
+  const { bls, ed25519: ed } = stranger(keys.generation);
+  return [make({ ...keys, bls }, "another BLS key"), make({ ...keys, ed25519: ed }, "another Ed25519 key")];
+}
+
 export const MESH = {
   meshId: part("mesh-id", seed("mesh id")),
   chainId: 31_337,
@@ -98,6 +104,8 @@ export function sign1(typ: number, payload: Uint8Array, signer: Signer, changes:
 export function altered(signer: Signer, change: (signature: Uint8Array) => Uint8Array): Signer {
   return { ...signer, sign: (message) => change(signer.sign(message)) };
 }
+
+export const withByteAfter = (bytes: Uint8Array): Uint8Array => concatBytes(bytes, Uint8Array.of(0));
 
 /** Replaces the first occurrence of some bytes; both are given in hexadecimal digits. */
 export function replaced(bytes: Uint8Array, from: string, to: string): Uint8Array {

@@ -54,6 +54,7 @@ const REVOKED = { issued: LATER, revoked: [INDEX] };
 part("later-revoking-proof", proof(REVOKED));
 const newer = expecting("accepted", "a newer head", showing({ proof: NEWER }));
 const HEAD_ENDS = ISSUED + HEAD_LIFETIME;
+const OLDER_OF_SECOND = showing({ certificate: SECOND_CERTIFICATE, proof: proof({ signer: SECOND.ed25519 }) });
 
 const presentations = [
   sequence("honest neighbours", [
@@ -83,6 +84,27 @@ const presentations = [
     expecting("revoked", "a forged revocation", proving({ ...REVOKED, signer: stranger(1).ed25519 })),
     expecting("head-future", "a head from the future", far({ ...REVOKED, issued: NOW + 61 })),
     expecting("accepted", "an older head with another list", USUAL),
+  ]),
+  sequence("a revocation under an expired head", [
+    expecting("revoked", "the revoked device", proving({ ...REVOKED, expires: NOW })),
+    expecting("accepted", "its older proof", USUAL),
+  ]),
+  sequence("a revocation under a head from the future", [
+    expecting("revoked", "the revoked device", proving({ ...REVOKED, issued: NOW + 61 })),
+    expecting("accepted", "its older proof", USUAL),
+  ]),
+  sequence("two lists with the same time and number", [
+    expecting("accepted", "a list that revokes the device", far(REVOKED)),
+    expecting("accepted", "a list that does not", far()),
+    expecting("head-rollback", "an older head with the second list", USUAL),
+  ]),
+  sequence("a recovery empties the memory", [
+    expecting("revoked", "a thief's revocation", proving(REVOKED)),
+    expecting("accepted", "an older head of the new keys", {
+      ...OLDER_OF_SECOND,
+      bundle: RECOVERED,
+      recovered: sha256(CROSS_2),
+    }),
   ]),
   sequence("the time orders heads, and then the number", [
     expecting("accepted", "a list that revokes the device", far(REVOKED)),
@@ -143,6 +165,10 @@ const presentations = [
       expecting("accepted", "a newer BLS head that revokes the device", far({ ...REVOKED, signer: FIRST.bls })),
       expecting("head-rollback", "the older Ed25519 head", USUAL),
     ]),
+    sequence("a re-key keeps the memory", [
+      expecting("revoked", "the revoked device", proving(REVOKED)),
+      expecting("head-rollback", "an older head of the new keys", { ...OLDER_OF_SECOND, bundle: BUNDLE_2 }),
+    ]),
     sequence("a number that the previous keys have inflated", [
       expecting("accepted", "the highest number", proving({ number: Number.MAX_SAFE_INTEGER })),
       expecting("accepted", "an ordinary number after the re-key", {
@@ -176,12 +202,27 @@ const presentations = [
       expecting("accepted", "the neighbour, after a third device's revocation", neighbour({ revoked: [INDEX + 2] })),
       expecting("accepted", "the device with its older proof", USUAL),
     ]),
+    sequence("a proof under an earlier head, in an unchanged subtree", [
+      expecting("accepted", "the neighbour, after a third device's revocation", neighbour({ revoked: [INDEX + 2] })),
+      expecting(
+        "accepted",
+        "a later revocation in another word",
+        far({ issued: LATER + 10, revoked: [INDEX + 2, FAR + 1] }),
+      ),
+      expecting("accepted", "the device with its older proof", USUAL),
+    ]),
     sequence("the device's subtree is unchanged", [
       expecting("accepted", "a device of another word, in which one is revoked", far({ revoked: [FAR + 1] })),
       expecting("accepted", "the device with its older proof", USUAL),
     ]),
   ]),
 ];
+
+const FAR_SENDER = { audience: AUDIENCE, certificate: FAR_CERTIFICATE, serial: serialOf(FAR) };
+/** Device 0 is revoked, so that this proof shows no unchanged subtree with the usual device's word. */
+const farProof = (issued: number): Uint8Array => proof({ index: FAR, issued, revoked: [0] });
+const farMessage = (issued: number): Fields => ({ message: message({ ...FAR_SENDER, proof: farProof(issued) }) });
+const RELEASED = { issued: LATER + 10, revoked: [NEIGHBOUR] };
 
 const messages = [
   sequence("presentations and messages share the memory", [
@@ -200,6 +241,15 @@ const messages = [
     expecting("head-rollback", "its message with an older proof", sending()),
     expecting("head-rollback", "its presentation with an older proof", USUAL),
   ]),
+  sequence(
+    "no grace for a message without an outage",
+    [
+      expecting("accepted", "a head from the time at which the older one expired", far({ issued: HEAD_ENDS })),
+      expecting("accepted", "a message received 1 s before that head", { ...sending(), receivedAt: HEAD_ENDS - 1 }),
+      expecting("head-rollback", "a message received at that head's time", { ...sending(), receivedAt: HEAD_ENDS }),
+    ],
+    { now: HEAD_ENDS + 10, graceSeconds: 600 },
+  ),
   sequence("a clock that is behind the newest head", [
     expecting("revoked", "the revoked device", proving({ ...REVOKED, issued: NOW + 10 })),
     expecting("head-rollback", "its message, which seems to arrive before that head", sending()),
@@ -214,15 +264,22 @@ const messages = [
       ],
       { now: NOW + 20 },
     ),
-    sequence("messages in any order", [
+    sequence("the verifier's own proof counts as part of the message", [
       expecting("accepted", "a message of another word, under a newer list", {
-        message: message({
-          audience: AUDIENCE,
-          certificate: FAR_CERTIFICATE,
-          serial: serialOf(FAR),
-          proof: proof({ index: FAR, issued: LATER, revoked: [0] }),
-        }),
+        message: message({ ...FAR_SENDER, proof: null }),
+        proof: farProof(LATER),
       }),
+      expecting("accepted", "a message with an older head", sending()),
+    ]),
+    sequence("a hold and its release under older heads", [
+      expecting("accepted", "a message of another word, under the newest list", farMessage(LATER + 20)),
+      expecting("revoked", "a message from the hold", sending(REVOKED)),
+      expecting("accepted", "a message from after the release", sending(RELEASED)),
+      expecting("accepted", "that message again", sending(RELEASED)),
+      expecting("head-rollback", "a message from before the hold", sending()),
+    ]),
+    sequence("messages in any order", [
+      expecting("accepted", "a message of another word, under a newer list", farMessage(LATER)),
       expecting("accepted", "a message with an older head", sending()),
       expecting("head-rollback", "a presentation with that head", USUAL),
     ]),

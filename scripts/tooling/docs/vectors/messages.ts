@@ -2,7 +2,7 @@
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 import { getAddress, hexlify } from "ethers";
 
-import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
+import { type CborValue, encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { COSE_ALG, COSE_TYP } from "../../../../src/base/statements/cose.js";
 import {
   BLS_CERTIFICATE,
@@ -21,7 +21,7 @@ import {
   proof,
   serialOf,
 } from "./device-objects.js";
-import { type Fields, type Section, expecting, needing, part } from "./format.js";
+import { type Fields, type Section, expecting, filler, needing, part } from "./format.js";
 import {
   DAY,
   DOMAIN,
@@ -31,6 +31,7 @@ import {
   OTHER_CHAIN,
   type Signer,
   altered,
+  headerOf,
   mapOf,
   p256Signer,
   replaced,
@@ -38,7 +39,14 @@ import {
   sign1,
   stranger,
 } from "./keys.js";
-import { HANDOVER_ENDS, LATE_PROOF, LONG_CERTIFICATE, SECOND_CERTIFICATE, VERIFIER } from "./presentations.js";
+import {
+  HANDOVER_ENDS,
+  LATE_PROOF,
+  LONG_CERTIFICATE,
+  SECOND_CERTIFICATE,
+  VERIFIER,
+  certificateOfLength,
+} from "./presentations.js";
 import { withHighS } from "./signatures.js";
 import { BUNDLE_2, RECOVERED } from "./trust-objects.js";
 
@@ -53,15 +61,18 @@ interface MessageChanges {
   readonly audience?: string;
   readonly signedAt?: number;
   readonly domain?: Uint8Array;
+  readonly id?: Uint8Array;
+  readonly content?: Uint8Array;
 }
 
 export function message(changes: MessageChanges = {}): Uint8Array {
   const { device = DEVICE, certificate: own = CERTIFICATE, proof: stapled = PROOF, domain = DOMAIN } = changes;
   const { serial = serialOf(INDEX), audience = AUDIENCE, signedAt = NOW - 10 } = changes;
-  const claims = mapOf([3, audience], [6, signedAt], [7, seed("message id").slice(16)]);
+  const { id = seed("message id").slice(16), content = utf8ToBytes("23.5") } = changes;
+  const claims = mapOf([3, audience], [6, signedAt], [7, id]);
   const header = encodeCbor(mapOf([1, device.algorithm], [4, serial], [15, claims], [16, COSE_TYP.message]));
   const unprotected = mapOf([-65_537, own], ...(stapled === null ? [] : [[-65_538, stapled] as const]));
-  return sign1(COSE_TYP.message, utf8ToBytes("23.5"), device, { header, unprotected, domain });
+  return sign1(COSE_TYP.message, content, device, { header, unprotected, domain });
 }
 
 const of = (changes: MessageChanges): Fields => ({ message: message(changes) });
@@ -158,6 +169,47 @@ const forPrograms = [
   ]),
 ];
 
+const nested = (levels: number): CborValue => (levels === 0 ? 0 : [nested(levels - 1)]);
+/** An object of another type, which check 2 reports if its headers pass check 1. */
+function otherType(parameter: CborValue, unprotected: CborValue = 0): Fields {
+  const header = encodeCbor(mapOf([15, parameter], [16, COSE_TYP.certificate]));
+  return { message: sign1(COSE_TYP.certificate, filler(1), DEVICE, { header, unprotected: mapOf([15, unprotected]) }) };
+}
+/** The bytes that `otherType` adds to a long parameter. */
+const HEADER_BYTES = 9;
+
+const limits = [
+  expecting("wrong-kind", "another type, with a protected header of 8 levels", otherType(nested(7))),
+  expecting("malformed", "another type, with a protected header of 9 levels", otherType(nested(8))),
+  expecting(
+    "wrong-kind",
+    "another type, with a protected header of 1,024 bytes",
+    otherType(filler(1_024 - HEADER_BYTES)),
+  ),
+  expecting(
+    "malformed",
+    "another type, with a protected header of 1,025 bytes",
+    otherType(filler(1_025 - HEADER_BYTES)),
+  ),
+  expecting("malformed", "another type, with an array in the unprotected header", otherType(0, nested(1))),
+  expecting("malformed", "another type, above the size of a message", otherType(0, filler(2 ** 20 + 2_560))),
+  expecting("accepted", "content of 2^20 bytes", of({ content: filler(2 ** 20) })),
+  expecting("malformed", "content of 2^20 + 1 bytes", of({ content: filler(2 ** 20 + 1) })),
+  expecting("malformed", "a kid of 15 bytes", of({ serial: filler(15) })),
+  expecting("malformed", "an id of 15 bytes", of({ id: filler(15) })),
+  expecting("malformed", "a certificate of 301 bytes", of({ certificate: certificateOfLength(301) })),
+  expecting("malformed", "a proof of 1,281 bytes, although the verifier has its own", {
+    ...of({ proof: filler(1_281) }),
+    proof: PROOF,
+  }),
+  expecting("malformed", "a certificate that does not decode", of({ certificate: filler(32) })),
+  expecting(
+    "wrong-kind",
+    "a certificate of another type",
+    of({ certificate: certificate({ header: headerOf(COSE_ALG.eddsa, COSE_TYP.drlHead) }) }),
+  ),
+];
+
 const CONTRACT = `eip155:${MESH.chainId}:${getAddress(hexlify(seed("receiving contract").slice(12)))}`;
 const certified = (changes: CertificateChanges = {}): Uint8Array =>
   certificate({ signer: FIRST.bls, device: P256_DEVICE, ...changes });
@@ -196,5 +248,5 @@ const forContracts = needing("bls", [
 
 export const messages: Section = {
   defaults: { ...VERIFIER, audience: AUDIENCE, receivedAt: NOW, maximumAgeSeconds: DAY, proof: null, message: MESSAGE },
-  cases: [...forPrograms, ...forContracts],
+  cases: [...forPrograms, ...limits, ...forContracts],
 };

@@ -27,7 +27,7 @@ import {
   proof,
   proofItems,
 } from "./device-objects.js";
-import { type Fields, type Section, expecting, needing, part } from "./format.js";
+import { type Fields, type Section, expecting, filler, needing, part } from "./format.js";
 import {
   DAY,
   DOMAIN,
@@ -40,9 +40,11 @@ import {
   ed25519Signer,
   headerOf,
   mapOf,
+  p256Signer,
   replaced,
   seed,
   stranger,
+  withByteAfter,
 } from "./keys.js";
 import { IDENTITY_SIGNER, SMALL_KEY_SIGNER, withHighS } from "./signatures.js";
 import {
@@ -77,8 +79,17 @@ const REVOKING = part("revoking-proof", proof({ revoked: [INDEX] }));
 const ENDING = part("ending-certificate", certificate({ expires: NOW }));
 part("ending-answer", answer(ENDING));
 
+const OTHER_Y = ["a", "b", "c", "d"]
+  .map(p256Signer)
+  .find(({ publicKey }) => publicKey[0] !== P256_DEVICE.publicKey[0]) as typeof DEVICE;
+
 const algorithms = [
   expecting("accepted", "Ed25519 throughout"),
+  expecting(
+    "accepted",
+    "a P-256 key with the other sign of y",
+    showing({ certificate: certificate({ device: OTHER_Y }), answer: { device: OTHER_Y } }),
+  ),
   expecting(
     "accepted",
     "a device with a P-256 key",
@@ -169,6 +180,45 @@ const encodings = [
   ),
 ];
 
+const ofWords = (words: number, levels: number): Fields =>
+  showing({
+    proof: encodeCbor((proofItems() as CborValue[]).with(0, USUAL_HEAD.with(2, words)).with(4, filler(32 * levels))),
+  });
+/** Fills the signature of an object to a total length. Its header has the same size as with `sample` bytes. */
+function filledTo(length: number, sample: number, make: (signer: typeof DEVICE) => Uint8Array): Uint8Array {
+  const withSignature = (bytes: number): Uint8Array => make({ ...DEVICE, sign: () => filler(bytes) });
+  return withSignature(length + sample - withSignature(sample).length);
+}
+export const certificateOfLength = (length: number): Uint8Array =>
+  filledTo(length, 64, (signer) => certificate({ signer }));
+const answerOfLength = (length: number): Fields =>
+  showing({ answer: filledTo(length, 256, (signer) => answer(CERTIFICATE, { device: signer })) });
+
+const lengths = [
+  expecting("malformed", "a byte after the certificate", showing({ certificate: withByteAfter(CERTIFICATE) })),
+  expecting("malformed", "a byte after the protected header", certified({ header: withByteAfter(HEADER) })),
+  expecting("malformed", "a byte after the claims", certified({ rewrite: withByteAfter })),
+  expecting("malformed", "a byte after the proof", showing({ proof: withByteAfter(PROOF) })),
+  expecting("malformed", "a byte after the answer's payload", answering({ rewrite: withByteAfter })),
+  expecting("malformed", "an empty signature", answering({ device: altered(DEVICE, () => new Uint8Array()) })),
+  expecting("bad-signature", "a certificate of 300 bytes", showing({ certificate: certificateOfLength(300) })),
+  expecting("malformed", "a certificate of 301 bytes", showing({ certificate: certificateOfLength(301) })),
+  expecting("bad-signature", "an answer of 640 bytes", answerOfLength(640)),
+  expecting("malformed", "an answer of 641 bytes", answerOfLength(641)),
+  expecting(
+    "malformed",
+    "a certificate hash of 31 bytes",
+    answering({ rewrite: () => encodeCbor([CHALLENGE, filler(31), AUDIENCE]) }),
+  ),
+  expecting("accepted", "a geohash of 12 characters", certified({ scope: "geo:u33d00000000" })),
+  expecting("malformed", "a geohash of 13 characters", certified({ scope: "geo:u33d000000000" })),
+  expecting("malformed", "a head's root of 31 bytes", withItem(0, USUAL_HEAD.with(1, filler(31)))),
+  expecting("malformed", "a head's signature of 97 bytes", withItem(2, filler(97))),
+  expecting("malformed", "a head of no words, with an empty path", ofWords(0, 0)),
+  expecting("not-listed", "a head of 2^32 - 1 words", ofWords(2 ** 32 - 1, 32)),
+  expecting("malformed", "a head of 2^32 words", ofWords(2 ** 32, 32)),
+];
+
 function encodedHeader(digits: string): Uint8Array {
   return Uint8Array.from(Buffer.from(digits, "hex"));
 }
@@ -195,6 +245,11 @@ const times = [
   expecting("accepted", "a head issued 60 s ahead", { now: ISSUED - 60 }),
   expecting("head-future", "a head issued 61 s ahead", { now: ISSUED - 61 }),
   expecting("accepted", "no clock", { now: null }),
+  expecting("head-stale", "no clock, and a head that only the committee list shows to be expired", {
+    bundle: bundle({ list: committeeAt(FIRST, HEAD_ENDS) }),
+    now: null,
+    withoutBls: { expect: "accepted" },
+  }),
   expecting("accepted", "no clock, and nbf after the head", { ...certified({ notBefore: NOW + 600 }), now: null }),
   expecting("accepted", "no clock, and exp 1 s after the head", { ...certified({ expires: ISSUED + 1 }), now: null }),
   expecting("expired", "no clock, and exp at the head's time", { ...certified({ expires: ISSUED }), now: null }),
@@ -434,5 +489,5 @@ export const VERIFIER = {
 
 export const presentations: Section = {
   defaults: { ...VERIFIER, challenge: CHALLENGE, audience: AUDIENCE, presentation: PRESENTATION },
-  cases: [algorithms, encodings, addressees, times, scopes, revocations, forgeries, generations, order].flat(),
+  cases: [algorithms, encodings, lengths, addressees, times, scopes, revocations, forgeries, generations, order].flat(),
 };

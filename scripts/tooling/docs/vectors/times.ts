@@ -60,6 +60,19 @@ const cases = [
     ...setTo(NOW + 6),
   }),
   sequence("a round trip of 20 s adds 10 s", answers([NOW, NOW, NOW]), { roundTrip: 20_000, ...setTo(NOW + 10.5) }),
+  sequence(
+    "a round trip of an odd length",
+    [
+      ...answers([NOW, NOW]),
+      expecting("accepted", "seat 3, 20,000.5 ms later", { seat: 3, answer: answerOf(3, NOW + 20), roundTrip: 1_001 }),
+    ],
+    keptAt(BOOTED, false),
+  ),
+  sequence(
+    "one member answers twice",
+    [...answers([NOW, NOW]), expecting("accepted", "seat 2 again", { seat: 2, answer: answerOf(2, NOW + 5) })],
+    keptAt(BOOTED, false),
+  ),
   sequence("four of seven members", answers([NOW, NOW, NOW, NOW]), { bundle: SEVEN, ...keptAt(BOOTED, false) }),
   sequence("five of seven members", answers([NOW, NOW, NOW, NOW, NOW]), { bundle: SEVEN, ...setTo(NOW + 1) }),
 

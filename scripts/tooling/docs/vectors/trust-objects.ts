@@ -88,10 +88,16 @@ export function namedRoot(name: string, key: Signer, changes: X509Changes = {}):
   return made;
 }
 
-export function cross(by: Root, keys: Group, changes: X509Changes & Partial<typeof MESH> = {}): Uint8Array {
+/** The content of the mesh's extension. */
+export function factsOf(keys: Group, changes: Partial<typeof MESH> = {}): Map<number, CborValue> {
   const { meshId, chainId, anchor, registry, revocationList } = { ...MESH, ...changes };
   const values = [keys.bls.publicKey, meshId, chainId, anchor, registry, revocationList, keys.generation];
-  const facts = encodeCbor(new Map(values.map((value, i) => [i + 1, value])));
+  return new Map(values.map((value, i) => [i + 1, value]));
+}
+
+export function cross(by: Root, keys: Group, changes: X509Changes & Partial<typeof MESH> = {}): Uint8Array {
+  const { meshId = MESH.meshId } = changes;
+  const facts = encodeCbor(factsOf(keys, changes));
   const extensions = [
     extension(NAME_CONSTRAINTS, true, nameConstraints([meshDomain(meshLabel(meshId))], [], [])),
     extension(GROUP_KEYS, false, der(DER.octetString, facts)),
@@ -117,9 +123,12 @@ export function member(seat: number): CborValue[] {
 export const MEMBERS = [1, 2, 3, 4].map(member);
 for (const [i, row] of MEMBERS.entries()) part(`member-${i + 1}`, encodeCbor(row));
 
-export function committee(keys: Group, { tick = 1_000, members = MEMBERS, signer = keys.bls } = {}): Uint8Array {
+export function committee(
+  keys: Group,
+  { tick = 1_000, members = MEMBERS, signer = keys.bls, rewrite = (payload: Uint8Array) => payload } = {},
+): Uint8Array {
   const payload = mapOf([1, keys.generation], [2, keys.generation], [3, tick], [4, NOW - 2_000 + tick], [5, members]);
-  return sign1(COSE_TYP.committeeList, encodeCbor(payload), signer);
+  return sign1(COSE_TYP.committeeList, rewrite(encodeCbor(payload)), signer);
 }
 
 /** A committee list with the time `issued`. */
@@ -139,12 +148,20 @@ interface HistoryChanges {
   readonly sequence?: number;
   readonly earlier?: readonly Group[];
   readonly first?: Root;
+  readonly formerCross?: Uint8Array;
+  readonly rewrite?: (body: Uint8Array) => Uint8Array;
 }
 
 export function history(by: Group, steps: readonly CborValue[], changes: HistoryChanges = {}): Uint8Array {
-  const { sequence = steps.length + 1, earlier = [], first = ROOT } = changes;
+  const {
+    sequence = steps.length + 1,
+    earlier = [],
+    first = ROOT,
+    formerCross = null,
+    rewrite = (body) => body,
+  } = changes;
   const keys = earlier.map(({ generation, bls, ed25519 }) => [generation, bls.publicKey, ed25519.publicKey]);
-  const body = encodeCbor([by.generation, sequence, steps, keys, 0, null]);
+  const body = rewrite(encodeCbor([by.generation, sequence, steps, keys, 0, formerCross]));
   const signed = encodeCbor(["swarmkeep/root-history/v1", DOMAIN, sha256(first.certificate), sha256(body)]);
   return encodeCbor([body, by.ed25519.sign(signed)]);
 }
@@ -163,6 +180,11 @@ export function bundle(parts: BundleParts = {}): Uint8Array {
   const { root: first = ROOT, crosses = [CROSS_1], list = LIST_1 } = parts;
   const values = [first.certificate, crosses, list, parts.successions ?? null, parts.history ?? null];
   return encodeCbor(new Map(values.flatMap((value, i) => (value === null ? [] : [[i + 1, value] as const]))));
+}
+
+for (const { generation, bls, ed25519 } of [FIRST, SECOND]) {
+  part(`bls-key-${generation}`, bls.publicKey);
+  part(`ed25519-key-${generation}`, ed25519.publicKey);
 }
 
 export const ROOT = namedRoot("root", p256Signer("root"));

@@ -13,7 +13,19 @@ import {
   TO_NEW_ROOT,
 } from "./bundles.js";
 import { type Fields, type Section, expecting, needing, part, sequence } from "./format.js";
-import { DAY, FIRST, type Group, MESH, NOW, SECOND, THIRD, seed, stranger } from "./keys.js";
+import {
+  DAY,
+  FIRST,
+  type Group,
+  MESH,
+  NOW,
+  SECOND,
+  THIRD,
+  replaced,
+  seed,
+  stranger,
+  withEachKeyChanged,
+} from "./keys.js";
 import {
   BUNDLE_1,
   BUNDLE_2,
@@ -23,11 +35,13 @@ import {
   CROSS_2,
   CROSS_ENDS,
   FOUNDED,
+  LIST_1,
   LIST_2,
   LIST_3,
   PINS,
   RECOVERED,
   ROOT,
+  ROOT_ENDS,
   SINCE,
   TO_SECOND,
   TO_THIRD,
@@ -76,7 +90,8 @@ const LATER_LIST_2 = part("later-committee-2", committee(SECOND, { tick: 1_001 }
 const elsewhere = (changes: Partial<typeof MESH>): Fields => of({ crosses: [cross(ROOT, FIRST, changes)], list: null });
 const OTHER_ADDRESS = seed("other contract").slice(12);
 const OTHER_LIST = elsewhere({ revocationList: OTHER_ADDRESS });
-const EXPIRING = part("bundle-expiring", bundle({ crosses: [cross(ROOT, FIRST, { notAfter: NOW })] }));
+const EXPIRING_CROSS = part("expiring-cross-1", cross(ROOT, FIRST, { notAfter: NOW }));
+const EXPIRING = part("bundle-expiring", bundle({ crosses: [EXPIRING_CROSS] }));
 const NO_ADDRESSES = { registry: null, revocationList: null };
 const AFTER_REKEY = { ...keysOf(SECOND), former: { ...keysOf(FIRST), since: SINCE } };
 const confirmed = { recovered: sha256(CROSS_2) };
@@ -171,7 +186,7 @@ const successions = needing("bls", [
   sequence("an expired bundle, and one with an earlier committee list", [
     taking(
       "a re-key, under a certificate that expires",
-      bundle({ crosses: [cross(ROOT, FIRST, { notAfter: NOW })], list: LATER_LIST_2, successions: [TO_SECOND] }),
+      bundle({ crosses: [EXPIRING_CROSS], list: LATER_LIST_2, successions: [TO_SECOND] }),
       2,
       HANDOVER,
     ),
@@ -424,6 +439,145 @@ const histories = needing("root-history", [
   ]),
 ]);
 
+const KEYS_OF_SECOND = { groupKeys: AFTER_REKEY };
+
+/** A verifier that compares only one of the two group keys lets a thief of the root key replace the other. */
+const singleKeys = withEachKeyChanged(FIRST, (keys, which) => {
+  const certificate = part(`cross-1-with-${which.toLowerCase().replaceAll(" ", "-")}`, cross(ROOT, keys));
+  const certified = of({ crosses: [certificate], list: committee(keys, { tick: 1_001 }) });
+  const handover = { crosses: [certificate, CROSS_2], list: LATER_LIST_2, successions: [succession(keys, SECOND)] };
+  return [
+    sequence(`the trusted generation with ${which}`, [
+      expecting("wrong-mesh", "on the shelf", certified),
+      first,
+      expecting("wrong-mesh", "with a bundle", certified),
+    ]),
+    sequence(
+      `a recovery from ${which}`,
+      [
+        taking("the keys before", certified["bundle"] as Uint8Array, 1),
+        taking("the confirmed keys", BUNDLE_1, 1, { recovered: sha256(CROSS_1) }),
+      ],
+      { groupKeys: null },
+    ),
+    ...needing("root-history", [
+      sequence(
+        `a history by the previous generation with ${which}`,
+        [
+          expecting(
+            "root-forged",
+            "on the shelf",
+            of({ crosses: [cross(NEW_ROOT, keys), NEW_CROSS_2], list: LIST_2, history: history(keys, [TO_NEW_ROOT]) }),
+          ),
+        ],
+        { ...KEYS_OF_SECOND, laterRoot: sha256(NEW_ROOT.certificate) },
+      ),
+    ]),
+    ...needing("bls", [
+      sequence(
+        `a handover from ${which}, on the shelf`,
+        [
+          expecting("wrong-mesh", "the new keys are not certified", of({ ...handover, crosses: [certificate] })),
+          taking("they are certified, and the succession is dropped", bundle(handover), 2),
+        ],
+        KEYS_OF_SECOND,
+      ),
+      sequence(`a handover from ${which}, with a bundle`, [
+        rekey,
+        keeping("the known handover stays", bundle(handover), 2, HANDOVER),
+      ]),
+    ]),
+  ];
+}).flat();
+
+/** A bundle of another mesh that agrees with the pins, so that only the last bundle refuses it. */
+const repinned = (changes: Partial<typeof MESH>): Fields => ({ ...elsewhere(changes), ...changes });
+
+const certifiedUntil = (notAfter: number): Uint8Array =>
+  bundle({ crosses: [cross(NEW_ROOT, FIRST, { notAfter })], history: REPLACEMENT });
+
+const singleFacts = [
+  sequence("pins that have changed since the last bundle", [
+    first,
+    expecting("wrong-mesh", "another chain", repinned({ chainId: 1 })),
+    expecting("wrong-mesh", "another anchor", repinned({ anchor: OTHER_ADDRESS })),
+    expecting("wrong-mesh", "another mesh id", repinned({ meshId: seed("other mesh") })),
+    keeping("the last bundle, under another pinned registry", BUNDLE_1, 1, { registry: OTHER_ADDRESS }),
+  ]),
+  sequence("the last second of a bundle", [
+    taking("a bundle that expires", EXPIRING, 1),
+    keeping("a later end is not newer without a history", BUNDLE_1, 1),
+  ]),
+  sequence(
+    "no bundle expires without a clock",
+    [taking("a bundle that expires", EXPIRING, 1), keeping("a later end", BUNDLE_1, 1)],
+    { now: null },
+  ),
+  ...needing("root-history", [
+    sequence("a cross-certificate that outlasts its root", [
+      taking("until the root's end", certifiedUntil(ROOT_ENDS), 1),
+      keeping("1 s longer", certifiedUntil(ROOT_ENDS + 1), 1),
+    ]),
+    ...needing("later-pin", [
+      sequence(
+        "a later root that precedes the pinned one",
+        [expecting("root-old", "the replacement", { bundle: REPLACED })],
+        { rootFingerprint: sha256(NEW_ROOT.certificate), laterRoot: PINS.rootFingerprint },
+      ),
+    ]),
+  ]),
+  ...needing("bls", [
+    sequence(
+      "a late handover, without trusted keys",
+      [expecting("wrong-mesh", "more than a day after the list", { bundle: handoverAt(LATER_ISSUED + DAY + 1) })],
+      { groupKeys: null },
+    ),
+    sequence(
+      "another time of the handover than the delivery's",
+      [
+        expecting("wrong-mesh", "1 s later", { bundle: handoverAt(SINCE + 1) }),
+        expecting("wrong-mesh", "1 s earlier", { bundle: handoverAt(SINCE - 1) }),
+        taking(
+          "with certified keys, the succession is dropped",
+          bundle({ ...CERTIFIED_2, successions: [succession(FIRST, SECOND, SINCE + 1)] }),
+          2,
+        ),
+      ],
+      KEYS_OF_SECOND,
+    ),
+    sequence("a mirror that removes the committee list at a re-key", [
+      first,
+      keeping("no list", unlistedHandover(DAY), 1),
+    ]),
+    sequence("a handover without a clock", [rekey, keeping("no succession", bundle(CERTIFIED_2), 2, HANDOVER)], {
+      now: null,
+    }),
+  ]),
+];
+
+/** Raises the list's tick from 1,000 to 65,535, which needs no key. Only a verifier with BLS notices it. */
+function raisingTick(crossCertificate: Uint8Array, isNew: boolean): Fields {
+  const list = replaced(LIST_1, "031903e804", "0319ffff04");
+  const withoutBls = { expect: "accepted", generation: 1, isNew, hasHandover: false };
+  return expecting("bad-signature", "a raised tick", { ...of({ crosses: [crossCertificate], list }), withoutBls });
+}
+const certifiedAgain = taking("the same keys, certified again", BUNDLE_1, 1, { now: NOW + 1 });
+
+const forgedTicks = [
+  sequence("a mirror that raises the tick of the first bundle", [raisingTick(EXPIRING_CROSS, true), certifiedAgain]),
+  sequence("a mirror that raises the tick of the last bundle", [
+    taking("a bundle that expires", EXPIRING, 1),
+    raisingTick(EXPIRING_CROSS, false),
+    certifiedAgain,
+  ]),
+  ...needing("root-history", [
+    sequence("a mirror that raises the tick before a replacement", [
+      raisingTick(CROSS_1, true),
+      taking("the replacement", REPLACED, 1),
+    ]),
+  ]),
+];
+
 export const updates: Section = {
   defaults: {
     ...PINS,
@@ -434,5 +588,5 @@ export const updates: Section = {
     recovered: null,
     now: NOW,
   },
-  cases: [...underTheRoot, ...successions, ...histories],
+  cases: [underTheRoot, successions, histories, singleKeys, singleFacts, forgedTicks].flat(),
 };
