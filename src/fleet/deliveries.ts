@@ -79,9 +79,16 @@ export async function deliver(
 
 /** Calls `deliver`, and retries for some seconds while validators return transient errors. */
 export function deliverPatiently(...message: Parameters<typeof deliver>): Promise<readonly Delivery[]> {
-  const delayAfter = (error: unknown): number | undefined =>
-    refusalsIn(error).some((code) => TRANSIENT_ERRORS.has(code)) ? RETRIES.milliseconds : undefined;
-  return retry(() => deliver(...message), { attempts: RETRIES.attempts, delayAfter });
+  return whileTransient(() => deliver(...message));
+}
+
+/** Repeats an upload, or a request to one validator, for some seconds while it fails with a transient error. */
+export function whileTransient<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+  const delayAfter = (error: unknown): number | undefined => {
+    const codes = error instanceof SwarmkeepError ? [error.code, ...refusalsIn(error)] : [];
+    return codes.some((code) => TRANSIENT_ERRORS.has(code)) ? RETRIES.milliseconds : undefined;
+  };
+  return retry(work, { attempts: RETRIES.attempts, delayAfter, signal });
 }
 
 /** Returns the codes of the members' errors, if `error` is that of a failed upload. */

@@ -31,6 +31,7 @@ export const REPORTED = {
   "factory-keys": { since: "0.4.0", what: "an enrolment with a factory certificate" },
   "new-key": { since: "0.3.0", what: "a renewal by EST with a new key" },
   "single-revocation": { since: "0.3.0", what: "the revocation of one certificate" },
+  "tightened-fleets": { since: "0.6.0", what: "tightened fleets" },
   "second-appraisal-rules": { since: "0.3.0", what: "revision 2 of the appraisal rules", revision: 2 },
 } as const satisfies Record<string, ReportedRow>;
 
@@ -72,6 +73,7 @@ export const TRIED = {
   "record-signatures": { since: "0.5.0", what: "the return of a signed attestation record", refusals: [NO_ROUTE] },
   "crl-reports": { since: "0.5.0", what: "reports of the issued serials for a CRL", refusals: [NO_ROUTE] },
   "record-gaps": { since: "0.5.0", what: "the gaps in a record of certificates", refusals: ["malformed"] },
+  "tightening-state": { since: "0.6.0", what: "the question whether a fleet is tightened", refusals: [NO_ROUTE] },
   "committee-list": { since: "0.5.0", what: "the committee list without a bundle", refusals: [NO_ROUTE] },
   "custodian-addresses": { since: "0.5.0", what: "addresses of custodians that have moved", refusals: [NO_ROUTE] },
   "device-grants": { since: "0.5.0", what: "a device's grant for a custody client", refusals: ["malformed"] },

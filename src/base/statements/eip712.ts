@@ -67,6 +67,7 @@ export const STATEMENTS = {
   RootCancellation: "bytes32 request,uint64 expiry",
   // Only validators verify these statements. No contract defines their types.
   FleetIssuer: "uint64 fleetId,uint8 isP256,uint8 uriName,uint64 issued",
+  FleetTightening: "uint64 fleetId,bytes32 manifestRoot",
   RecordAccess: "uint64 fleetId,address member,uint64 expiry",
   StateSnapshot: "uint32 format,uint64 blockNumber,uint32 length,bytes32 contentHash",
   // For contracts of release 1, instead of RekeyAfter and CommitteeResize.

@@ -43,6 +43,9 @@ export const CA_PATH = {
   abilities: CAPABILITY_PATH.list,
   counters: "/v1/counters",
   signed: "/v1/signed",
+  /** A member's part of a fleet's tightening, and the signed records (`tightening.ts`). */
+  tighten: "/v1/tighten",
+  tightenedFleets: "/v1/tightened-fleets",
   /** Revocations of single certificates (`revoked-certificates.ts`). */
   revokedCertificates: "/v1/revoked-certificates",
   /** Members' reports of the serials for a CRL (`crl-reports.ts`). */

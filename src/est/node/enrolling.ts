@@ -61,6 +61,7 @@ import { renewalOrigin } from "../../ca/node/record/details.js";
 import { certificateOf, isMark } from "../../ca/record/entries.js";
 import { type Origin, codeReference } from "../../ca/record/notes.js";
 import type { IssuerEnds } from "./issuer-ends.js";
+import type { TightenedFleets } from "./tightened-fleets.js";
 
 export interface EnrollingOptions extends IssuingOptions, UseRecords {
   readonly codes: CodeStore;
@@ -75,6 +76,7 @@ export interface EnrollingOptions extends IssuingOptions, UseRecords {
   readonly serials: RuleStore<DevicePage>;
   readonly naming: Naming;
   readonly factory: FactoryKeyStore;
+  readonly tightened: TightenedFleets;
   readonly office: () => InOfficeParts;
 }
 

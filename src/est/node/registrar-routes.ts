@@ -1,4 +1,4 @@
-/** Routes on a validator's main port by which registrars upload one-time codes, factory keys and host names. */
+/** Routes on a validator's main port by which registrars upload codes, factory keys and their fleets' rules. */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import { decodeEnrolmentCodes } from "../../ca/core/enrolment-codes.js";
@@ -28,6 +28,7 @@ export function estRegistrarRoutes(est: EstService, options: UploadOptions): Cal
       },
     },
     est.factory.route(),
+    ...est.tightened.routes(options.limited),
     ...hostNameRoutes({
       book: est.hostNames,
       pages: est.naming.pages,

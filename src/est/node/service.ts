@@ -43,6 +43,7 @@ import { COMMON_NAMES, DNS_NAMES, IP_ADDRESSES, LATE_RENEWALS, SERIALS } from ".
 import { enrolWithTwin, type Enrol } from "./twin-enrolment.js";
 import { authoritiesUnderCompany } from "../../ca/core/company/company-chain.js";
 import { noCompanyChain } from "../../ca/node/roots/root-document.js";
+import { TightenedFleets } from "./tightened-fleets.js";
 import { IssuerEnds } from "./issuer-ends.js";
 
 /** Limit of a body in bytes: a request in base64 with line breaks, and a margin. */
@@ -63,6 +64,7 @@ export interface EstServiceOptions
       | "serials"
       | "naming"
       | "factory"
+      | "tightened"
     > {
   readonly folder: DataFolder;
   readonly files: X509Files;
@@ -95,6 +97,7 @@ export class EstService {
   readonly serials: EnrollingOptions["serials"];
   readonly naming: Naming;
   readonly factory: FactoryKeyStore;
+  readonly tightened: TightenedFleets;
   /** Signs on another member's request. */
   readonly topic: FrostTopic;
   readonly #options: EnrollingOptions & EstServiceOptions;
@@ -113,6 +116,7 @@ export class EstService {
     this.serials = options.serials;
     this.naming = options.naming;
     this.factory = options.factory;
+    this.tightened = options.tightened;
     this.topic = estTopic(options);
     this.#options = options;
     this.#enrolment = new EstEnrolment(options);
@@ -123,6 +127,8 @@ export class EstService {
     const ledger = { context, projection: options.signingStatus.projection, nowSeconds };
     const ofCodes = { ...ledger, folder: await folder.folder(RECORD_PATHS.codes) };
     const ofRules = { ...ledger, folder: await folder.folder(RECORD_PATHS.rules) };
+    const tightened = await TightenedFleets.open({ ...options, ...ofRules });
+    replication.add(tightened.store);
     const codes = await CodeStore.open({ ...ofCodes, witnessed: options.witnessed });
     const codeUses = await CodeUses.open({
       ...ofCodes,
@@ -153,6 +159,7 @@ export class EstService {
       serials,
       naming,
       factory,
+      tightened,
       issuerEnds: new IssuerEnds(options),
       recentSlots: new RecentSlots(),
     });

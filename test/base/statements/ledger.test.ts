@@ -23,7 +23,13 @@ const harness = await ethers.deployContract("StatementsHarness");
 /** Statements of release 1, which deployed contracts still accept. The current contracts replace them by others. */
 const OF_RELEASE_1: readonly StatementName[] = ["Rekey", "Resize"];
 /** Statements that no contract verifies or names. */
-const OFF_LEDGER: readonly StatementName[] = ["FleetIssuer", "PolicyTrial", "RecordAccess", "StateSnapshot"];
+const OFF_LEDGER: readonly StatementName[] = [
+  "FleetIssuer",
+  "FleetTightening",
+  "PolicyTrial",
+  "RecordAccess",
+  "StateSnapshot",
+];
 
 describe("the ledger and the programs have the same", () => {
   it("every statement's type, and its hash", () => {

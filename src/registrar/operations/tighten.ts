@@ -1,0 +1,54 @@
+/** Turns the stricter rules on for a fleet. */
+import { refused } from "../../base/statements/errors.js";
+import { fleetIn, grantsAndFleets } from "../../fleet/grants.js";
+import { tightenFleet, tighteningOf } from "../../fleet/tightening.js";
+import { type Confined, expectWhole, isWithin } from "../requests.js";
+import type { RegistrarSession } from "../session.js";
+
+export interface TightenRequest extends Confined {
+  readonly fleet: number;
+  /** Called after all checks, unless the fleet is tightened already. If it throws, nothing is changed. */
+  readonly confirm?: (() => Promise<void>) | undefined;
+}
+
+export type TightenResult = {
+  readonly fleet: number;
+  /** Whether the fleet was tightened before this call. */
+  readonly already: boolean;
+  /** The accounts of the members that lack the record. A quorum has it. */
+  readonly missed: readonly string[];
+};
+
+/**
+ * Tightens a fleet permanently: a TLS handshake no longer replaces an agent's key, and first-boot codes work only in
+ * first-boot batches. Agents of Swarmkeep 0.5.0 and earlier can then no longer enrol with a first-boot code.
+ * @throws SwarmkeepError `no-such-fleet`, `not-registrar`, `members-outdated`, `too-few-parts`, `too-few-validators`
+ * @example
+ * ```ts
+ * await tighten(session, { fleet });
+ * (await tighten(session, { fleet })).already; // => true
+ * ```
+ */
+export async function tighten(session: RegistrarSession, request: TightenRequest): Promise<TightenResult> {
+  const fleet = expectWhole(request.fleet, "fleet", undefined, 1);
+  return session.connected(async ({ ledger, validators }) => {
+    const { fleets } = await grantsAndFleets(ledger);
+    const registered = fleetIn({ fleets: isWithin(request, fleet) ? fleets : new Map() }, BigInt(fleet));
+    if (registered.registrar.toLowerCase() !== session.account.toLowerCase()) {
+      throw refused(
+        "not-registrar",
+        `${session.account} is not the registrar of fleet ${fleet}`,
+        "Check the fleet's number, and use the folder of its registrar.",
+      );
+    }
+    const { isTightened, missed } = await tighteningOf(await validators(), fleet);
+    if (isTightened === true) return { fleet, already: true, missed };
+    await request.confirm?.();
+    const given = await tightenFleet(ledger, await validators(), session.registrar.wallet, registered);
+    return {
+      fleet,
+      already: false,
+      missed: given.flatMap(({ account, error }) => (error === undefined ? [] : account)),
+    };
+  });
+}
