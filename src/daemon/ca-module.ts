@@ -63,7 +63,16 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
   const { stores, settings, own, inheritance, replication, signal } = parts;
   const { issued, files, roots } = stores;
   const office = (): InOfficeParts => term().expectOffice();
-  const est = await EstService.open({ ...issuing, witnessed, folder, files, rootCertificate, roots, office });
+  const est = await EstService.open({
+    ...issuing,
+    coverage: inheritance,
+    witnessed,
+    folder,
+    files,
+    rootCertificate,
+    roots,
+    office,
+  });
   atEnd(() => est.close());
   const records = await AcmeRecords.open({
     ...issuing,

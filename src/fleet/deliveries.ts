@@ -91,11 +91,15 @@ export function whileTransient<T>(work: () => Promise<T>, signal?: AbortSignal):
   return retry(work, { attempts: RETRIES.attempts, delayAfter, signal });
 }
 
-/** Returns the codes of the members' errors, if `error` is that of a failed upload. */
-export function refusalsIn(error: unknown): string[] {
+/** Returns the members' errors, if `error` is that of a failed upload. */
+export function memberErrorsIn(error: unknown): unknown[] {
   const { cause } = error as Error;
-  const errors: unknown[] = cause instanceof AggregateError ? cause.errors : [];
-  return errors.flatMap((one) => (one instanceof SwarmkeepError ? [one.code] : []));
+  return cause instanceof AggregateError ? cause.errors : [];
+}
+
+/** Returns the codes of `memberErrorsIn`. */
+export function refusalsIn(error: unknown): string[] {
+  return memberErrorsIn(error).flatMap((one) => (one instanceof SwarmkeepError ? [one.code] : []));
 }
 
 function expectQuorum(given: readonly Delivery[], t: number, what: string): readonly Delivery[] {

@@ -24,6 +24,7 @@ import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
 import { scopeContains } from "../base/statements/scope.js";
 import { type BatchFolder, decodeRecord } from "./batch-folder.js";
 import { type Delivery, deliverPatiently } from "./deliveries.js";
+import { sendFirstBootProof } from "./first-boot-proof.js";
 import { expectCsrPermitted, expectX509, policyOf } from "./fleet-policy.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { registrarSince } from "../committee/client/mesh-state.js";
@@ -178,6 +179,7 @@ export async function sendCodes(
   const { fleetId, scope, since } = order;
   const { base, deviceClass, firstBoot } = batch.facts;
   const client = order.key === undefined ? firstBoot : undefined;
+  if (client === "est") await sendFirstBootProof(ledger, validators, batch);
   const records = await batch.records();
   const now = Math.floor(Date.now() / 1000);
   // A new first-boot code cancels the device's earlier codes only while its signed message lasts. The message therefore

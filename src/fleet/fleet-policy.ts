@@ -72,7 +72,8 @@ export async function expectX509BeforeRegistration(ledger: MeshLedger, policy: F
 }
 
 /** Whether a fleet's devices can enrol with PKCS#10 requests, and authorise a new key by a TLS handshake alone. */
-export const permitsCsr = ({ joinMethods }: FleetPolicy): boolean => (joinMethods & JOIN_METHOD.csr) !== 0;
+export const permitsCsr = ({ joinMethods }: Pick<FleetPolicy, "joinMethods">): boolean =>
+  (joinMethods & JOIN_METHOD.csr) !== 0;
 
 /** @param what a plural noun for the message @throws SwarmkeepError `join-method` */
 export function expectCsrPermitted(policy: FleetPolicy, what: string): void {

@@ -1,7 +1,8 @@
 /** Tightens a fleet, and asks the members whether it is tightened (docs/protocol/est.md, "Tightened fleets"). */
 import { ifSupported } from "../base/compat/peer.js";
 import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
-import { type Validators, askPatiently, gatherSwarmSignature } from "../ca/client/swarm-signature.js";
+import { inParallel } from "../base/runtime/in-parallel.js";
+import { type Validators, askPatiently, gatherSwarmSignature, openValidators } from "../ca/client/swarm-signature.js";
 import { CA_PATH } from "../ca/core/paths.js";
 import {
   decodeIsTightened,
@@ -15,8 +16,11 @@ import { type Account, signAsAccount } from "../ledger/account.js";
 import type { Batch, Fleet } from "../ledger/projection.js";
 import { expectMembersAble } from "./compat/able-members.js";
 import { type Delivery, deliverPatiently, whileTransient } from "./deliveries.js";
+import { permitsCsr } from "./fleet-policy.js";
+import type { FleetPolicy } from "./registrar.js";
 
 const ANSWER_MILLISECONDS = 3_000;
+const FLEETS_AT_ONCE = 8;
 
 export interface TighteningState {
   /** Undefined if the members' answers do not decide it. */
@@ -40,7 +44,7 @@ export async function tighteningOf(validators: Validators, fleetId: number): Pro
   const request = { method: "GET", path: `${CA_PATH.tightenedFleets}/${fleetId}`, signal } as const;
   const answers = await Promise.all(
     members.map((member) =>
-      askPatiently(async () => ifSupported("tightening-state", validators.client(member).request(request)), signal)
+      askPatiently(async () => ifSupported("tightening-routes", validators.client(member).request(request)), signal)
         .then((answer) => answer !== undefined && decodeIsTightened(answer.body))
         .catch(() => undefined),
     ),
@@ -52,9 +56,30 @@ export async function tighteningOf(validators: Validators, fleetId: number): Pro
   };
 }
 
+/** Returns `isTightened` by fleet, for reports that must not fail while the committee is away. */
+export async function tighteningsOf(
+  ledger: MeshLedger,
+  fleets: readonly number[],
+): Promise<ReadonlyMap<number, boolean | undefined>> {
+  const states = new Map<number, boolean | undefined>();
+  const validators = fleets.length === 0 ? undefined : await openValidators(ledger).catch(() => undefined);
+  if (validators === undefined) return states;
+  await inParallel(fleets, FLEETS_AT_ONCE, async (fleet) => {
+    states.set(fleet, (await tighteningOf(validators, fleet)).isTightened);
+  }).finally(() => validators.close());
+  return states;
+}
+
+/** Describes the greatest risk that tightening removes from a fleet with this policy. */
+export function untightenedRisk(policy: Pick<FleetPolicy, "joinMethods">): string {
+  return permitsCsr(policy)
+    ? "one dishonest validator can take over a device whose TLS connection it answers"
+    : "the registrar's key alone can enrol another key for a device of any batch";
+}
+
 /**
  * Has the committee sign a fleet's record, and delivers it to the members.
- * @throws SwarmkeepError `members-outdated`, `not-registrar`, `too-few-parts`, `too-few-validators`
+ * @throws SwarmkeepError `not-registrar`, `too-few-parts`, `too-few-validators`
  */
 export async function tightenFleet(
   ledger: MeshLedger,
@@ -62,7 +87,6 @@ export async function tightenFleet(
   wallet: Account,
   { fleetId, batches }: Fleet,
 ): Promise<readonly Delivery[]> {
-  await expectCanTighten(validators);
   const fleet = { fleetId: Number(fleetId), manifestRoot: fromHex0x((batches[0] as Batch).manifestRoot) };
   const digest = tighteningDigest(ledger.separator("fleets"), fleet);
   const body = encodeTighteningRequest({ ...fleet, signature: await signAsAccount(wallet, digest) });

@@ -23,6 +23,7 @@ import {
   SERIALS,
 } from "../../src/ca/core/names/device-page.js";
 import { preSharedKeyIdentity } from "../../src/ca/core/pre-shared-key.js";
+import { encodeTighteningRequest, tighteningDigest } from "../../src/ca/core/tightening.js";
 import { encodeRecordQuery } from "../../src/ca/record/pages.js";
 import { encodeTrialRequest } from "../../src/attestation/core/policy-trial.js";
 import { ROUTE_TABLE } from "../../src/committee/node/network/route-table.js";
@@ -68,6 +69,7 @@ function requestsBy(wallet: Wallet, { context, parts }: AssembledValidator): Rec
     keyHashes: [KEY],
   };
   const choice = { fleetId, issued, issuer: "ed25519", uriName: false } as const;
+  const tightened = { fleetId, manifestRoot: new Uint8Array(32) };
   const map = { fleetId, subject: 0, version: 1 };
   const query = { view: "last", from: index, to: index + 1, since: 0, serial: null } as const;
   return {
@@ -91,6 +93,7 @@ function requestsBy(wallet: Wallet, { context, parts }: AssembledValidator): Rec
     "/v1/late-renewals": pageWith("17", LATE_RENEWALS),
     "/v1/factory-keys": encodeCbor([encodeFactoryPage({ ...factory, ...ofRule(encodeFactoryKeys(factory)) })]),
     "/v1/fleet-issuers": encodeFleetIssuer({ ...choice, signature: signed(fleetIssuerDigest(fleets, choice)) }),
+    "/v1/tighten": encodeTighteningRequest({ ...tightened, signature: signed(tighteningDigest(fleets, tightened)) }),
     "/v1/issued": encodeRecordQuery({
       ...query,
       fleetId,

@@ -66,6 +66,6 @@ export async function verifyRequester(
   if (claim.identity instanceof Uint8Array) return claim;
   const { index, enrolment, code } = claim.identity;
   expectRegistered(enrolment, expectDevice(known.ledger, index));
-  if (code !== undefined) await known.codes?.expectOpen(code.ticket, { index, key: enrolment.key });
+  if (code !== undefined) await known.codes?.expectOpen(code.ticket, { index, key: enrolment.key }, enrolment);
   return claim;
 }

@@ -73,7 +73,7 @@ export const TRIED = {
   "record-signatures": { since: "0.5.0", what: "the return of a signed attestation record", refusals: [NO_ROUTE] },
   "crl-reports": { since: "0.5.0", what: "reports of the issued serials for a CRL", refusals: [NO_ROUTE] },
   "record-gaps": { since: "0.5.0", what: "the gaps in a record of certificates", refusals: ["malformed"] },
-  "tightening-state": { since: "0.6.0", what: "the question whether a fleet is tightened", refusals: [NO_ROUTE] },
+  "tightening-routes": { since: "0.6.0", what: "the routes for tightened fleets", refusals: [NO_ROUTE] },
   "committee-list": { since: "0.5.0", what: "the committee list without a bundle", refusals: [NO_ROUTE] },
   "custodian-addresses": { since: "0.5.0", what: "addresses of custodians that have moved", refusals: [NO_ROUTE] },
   "device-grants": { since: "0.5.0", what: "a device's grant for a custody client", refusals: ["malformed"] },

@@ -24,6 +24,7 @@ import {
   checkRenewal,
   issuanceContext,
 } from "./issuance-rules.js";
+import type { FirstBootProof } from "./first-boot-batch.js";
 import { chosenName, expectChosenName } from "./names/common-name.js";
 
 /** The connection of a request. */
@@ -49,6 +50,8 @@ export interface ApprovedRequest {
   readonly x509: Uint8Array | undefined;
   /** Names the code that has to be marked as used before the certificate is signed. */
   readonly ticket?: string | undefined;
+  /** The proof that came with the code, not verified. */
+  readonly batch?: FirstBootProof;
   /** The certificate that a renewal presents. */
   readonly renewed?: CertificateFields;
   /** The request's attestation record, verified. */
@@ -118,7 +121,8 @@ export function judgeIssuance(
     serial: { index: request.index, period: request.period, k: request.k },
     algorithm: request.algorithm,
     fields: certificate,
-    ...(request.kind === REQUEST_KIND.enrol && request.ticket !== undefined && { ticket: request.ticket }),
+    ...(request.kind === REQUEST_KIND.enrol &&
+      request.ticket !== undefined && { ticket: request.ticket, batch: request.enrolment }),
     ...(renewed !== undefined && { renewed }),
     ...(attestation !== undefined && { attestation }),
     payload,

@@ -46,6 +46,7 @@ export const CA_PATH = {
   /** A member's part of a fleet's tightening, and the signed records (`tightening.ts`). */
   tighten: "/v1/tighten",
   tightenedFleets: "/v1/tightened-fleets",
+  firstBootBatches: "/v1/first-boot-batches",
   /** Revocations of single certificates (`revoked-certificates.ts`). */
   revokedCertificates: "/v1/revoked-certificates",
   /** Members' reports of the serials for a CRL (`crl-reports.ts`). */

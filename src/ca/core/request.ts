@@ -44,7 +44,7 @@ import { isCommonName } from "./x509/subject.js";
 
 const U32 = 0xffff_ffff;
 /** Maximum length of a path: 53 levels, one for each bit of an index. */
-const MAXIMUM_PATH_LENGTH = 53 * 32;
+export const MAXIMUM_PATH_LENGTH = 53 * 32;
 export const REQUEST_LIMITS: CborLimits = { maximumLength: 8_192, maximumDepth: 3 };
 
 export const REQUEST_KIND = { enrol: 1, renew: 2 } as const;

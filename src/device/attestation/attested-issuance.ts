@@ -150,7 +150,7 @@ async function proofOf(
   if (ticket === undefined) return { signer: manifestKey, identity: { index, enrolment } };
   const { key } = certified;
   const code = { ticket, key: signer.key, signature: await signer.sign(certifiedKeyProof(meshId, index, key)) };
-  return { signer: certified, identity: { index, enrolment: { ...enrolment, key, path: new Uint8Array() }, code } };
+  return { signer: certified, identity: { index, enrolment: { ...enrolment, key }, code } };
 }
 
 function codesUnknown(): SwarmkeepError {

@@ -392,10 +392,7 @@ async function requestOf(
     attestation,
   };
   const { ticket } = options;
-  const byCode = ticket !== undefined && {
-    ticket,
-    enrolment: { ...enrolment, key: signer.key, path: new Uint8Array() },
-  };
+  const byCode = ticket !== undefined && { ticket, enrolment: { ...enrolment, key: signer.key } };
   return options.current === undefined
     ? { kind: REQUEST_KIND.enrol, ...fields, enrolment, joinMethod, ...byCode }
     : { kind: REQUEST_KIND.renew, ...fields, certificate: options.current };

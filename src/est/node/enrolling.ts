@@ -28,7 +28,7 @@ import { type EstRules, presentedCertificate } from "../core/est-proofs.js";
 import { type EstProof, type EstRequest, decodeEstRequest, encodeEstRequest } from "../core/est-request.js";
 import { areAble, capabilitiesFor } from "../../ca/node/compat/abilities.js";
 import { neededAuthority } from "../../ca/node/issuing/authority.js";
-import { type FrostTopic, type InOfficeParts, committeeTrust } from "../../committee/node/published.js";
+import { type FrostTopic, committeeTrust } from "../../committee/node/published.js";
 import {
   collectCertificate,
   isRefusal,
@@ -61,9 +61,10 @@ import { renewalOrigin } from "../../ca/node/record/details.js";
 import { certificateOf, isMark } from "../../ca/record/entries.js";
 import { type Origin, codeReference } from "../../ca/record/notes.js";
 import type { IssuerEnds } from "./issuer-ends.js";
-import type { TightenedFleets } from "./tightened-fleets.js";
+import { type AgentKeyOptions, expectNoAgentKey } from "./agent-keys.js";
+import type { FirstBootBatches } from "./first-boot-batches.js";
 
-export interface EnrollingOptions extends IssuingOptions, UseRecords {
+export interface EnrollingOptions extends IssuingOptions, UseRecords, AgentKeyOptions {
   readonly codes: CodeStore;
   /**
    * Verifies signatures and caches successes, because a request is validated on arrival and again when it leaves the
@@ -76,8 +77,7 @@ export interface EnrollingOptions extends IssuingOptions, UseRecords {
   readonly serials: RuleStore<DevicePage>;
   readonly naming: Naming;
   readonly factory: FactoryKeyStore;
-  readonly tightened: TightenedFleets;
-  readonly office: () => InOfficeParts;
+  readonly firstBootBatches: FirstBootBatches;
 }
 
 /**
@@ -90,7 +90,10 @@ export function estTopic(options: EnrollingOptions): FrostTopic {
     const decoded = decodeEstRequest(request ?? new Uint8Array());
     await replication.expectReady();
     const { order, lateness, ledger } = judgeForwarded(options, decoded, tlsKey);
+    if (order.code !== undefined && isForAnyKey(order.code))
+      options.firstBootBatches.expectCodeAllowed(order.code.index);
     await inheritance.learn(order.serial);
+    await expectNoAgentKey(options, order, decoded);
     const authorisation = authorisationOf(options, order, decoded, tlsKey);
     const certificate: CertificateToSign = {
       serial: order.serial,

@@ -3,22 +3,27 @@ import { refused } from "../../base/statements/errors.js";
 import type { CertificateFields } from "../../ca/core/certificate.js";
 import { hashOfKey } from "../../ca/core/enrolment-codes.js";
 import type { CodeStore } from "./code-store.js";
+import type { FirstBootBatches } from "./first-boot-batches.js";
 import type { UseRecords } from "./single-use.js";
 import type { IssueOptions } from "../../ca/node/issuing/agent-requests.js";
 
 export function firstBootCodes({
   codes,
+  firstBootBatches,
   uses,
   codeUses,
   replication,
   nowSeconds,
-}: UseRecords & Pick<IssueOptions, "replication" | "nowSeconds"> & { readonly codes: CodeStore }): NonNullable<
-  IssueOptions["codes"]
-> {
+}: UseRecords &
+  Pick<IssueOptions, "replication" | "nowSeconds"> & {
+    readonly codes: CodeStore;
+    readonly firstBootBatches: FirstBootBatches;
+  }): NonNullable<IssueOptions["codes"]> {
   return {
     find: (index, ticket) => codes.find(index, ticket, nowSeconds()),
-    async expectOpen(ticket, { index, key }) {
+    async expectOpen(ticket, { index, key }, batch) {
       await replication.expectReady();
+      firstBootBatches.expectCodeAllowed(index, batch);
       const now = nowSeconds();
       const [code, identity] = [codes.find(index, ticket, now), hashOfKey(key)];
       if (code === undefined || uses.isUsed(code.codeHash, identity, now)) throw codeUsed(index);
@@ -26,8 +31,9 @@ export function firstBootCodes({
       const fields = { index, key, notBefore: now } as CertificateFields;
       if (!isKnown && codeUses.isSpent({ code, identity, fields })) throw codeUsed(index);
     },
-    async spend(ticket, fields) {
+    async spend(ticket, fields, batch) {
       await replication.expectReady();
+      firstBootBatches.expectCodeAllowed(fields.index, batch);
       const now = nowSeconds();
       const [code, identity] = [codes.find(fields.index, ticket, now), hashOfKey(fields.key)];
       const use = { code, identity, fields };

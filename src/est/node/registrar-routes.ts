@@ -28,6 +28,7 @@ export function estRegistrarRoutes(est: EstService, options: UploadOptions): Cal
       },
     },
     est.factory.route(),
+    est.firstBootBatches.route(),
     ...est.tightened.routes(options.limited),
     ...hostNameRoutes({
       book: est.hostNames,

@@ -3,6 +3,7 @@
  * port.
  */
 import { type DataFolder, restoredAt } from "../../base/runtime/data-folder.js";
+import { FirstBootBatches } from "./first-boot-batches.js";
 import { firstBootCodes } from "./first-boot-codes.js";
 import { isOfMesh } from "../core/est-proofs.js";
 import type { Logger } from "../../base/runtime/log.js";
@@ -64,6 +65,7 @@ export interface EstServiceOptions
       | "serials"
       | "naming"
       | "factory"
+      | "firstBootBatches"
       | "tightened"
     > {
   readonly folder: DataFolder;
@@ -97,6 +99,7 @@ export class EstService {
   readonly serials: EnrollingOptions["serials"];
   readonly naming: Naming;
   readonly factory: FactoryKeyStore;
+  readonly firstBootBatches: FirstBootBatches;
   readonly tightened: TightenedFleets;
   /** Signs on another member's request. */
   readonly topic: FrostTopic;
@@ -116,6 +119,7 @@ export class EstService {
     this.serials = options.serials;
     this.naming = options.naming;
     this.factory = options.factory;
+    this.firstBootBatches = options.firstBootBatches;
     this.tightened = options.tightened;
     this.topic = estTopic(options);
     this.#options = options;
@@ -128,7 +132,8 @@ export class EstService {
     const ofCodes = { ...ledger, folder: await folder.folder(RECORD_PATHS.codes) };
     const ofRules = { ...ledger, folder: await folder.folder(RECORD_PATHS.rules) };
     const tightened = await TightenedFleets.open({ ...options, ...ofRules });
-    replication.add(tightened.store);
+    const firstBootBatches = await FirstBootBatches.open({ ...ofRules, tightened });
+    replication.add(tightened.store, firstBootBatches.store);
     const codes = await CodeStore.open({ ...ofCodes, witnessed: options.witnessed });
     const codeUses = await CodeUses.open({
       ...ofCodes,
@@ -159,6 +164,7 @@ export class EstService {
       serials,
       naming,
       factory,
+      firstBootBatches,
       tightened,
       issuerEnds: new IssuerEnds(options),
       recentSlots: new RecentSlots(),

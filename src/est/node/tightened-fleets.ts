@@ -78,11 +78,10 @@ export class TightenedFleets {
     const { context, signingStatus, replication } = this.#options;
     return [
       post(CA_PATH.tighten, decodeTighteningRequest, (request) => {
-        const { signer, projection } = signingStatus.inOffice();
         const digest = tighteningDigest(context.separators.fleets, request);
+        expectOfRegistrar(signingStatus.projection, { ...request, digest, devices: [] }, "tightened rules");
         this.#expectOnLedger(request);
-        expectOfRegistrar(projection, { ...request, digest, devices: [] }, "tightened rules");
-        return encodePartialAnswer(signer.partial(digest));
+        return encodePartialAnswer(signingStatus.inOffice().signer.partial(digest));
       }),
       post(CA_PATH.tightenedFleets, decodeTightening, async (_, body) => {
         await this.store.put([body]);

@@ -1,7 +1,14 @@
 /** Turns the stricter rules on for a fleet. */
+import { toHex0x } from "../../base/encoding/hex.js";
 import { refused } from "../../base/statements/errors.js";
+import { batchNames } from "../../fleet/batch-folder.js";
+import { sendFirstBootProof } from "../../fleet/first-boot-proof.js";
 import { fleetIn, grantsAndFleets } from "../../fleet/grants.js";
-import { tightenFleet, tighteningOf } from "../../fleet/tightening.js";
+import { batchesFolder } from "../../fleet/registrar-folder.js";
+import { expectCanTighten, tightenFleet, tighteningOf } from "../../fleet/tightening.js";
+import type { Fleet } from "../../ledger/projection.js";
+import { openBatch } from "../batches.js";
+import type { Connection } from "../connections.js";
 import { type Confined, expectWhole, isWithin } from "../requests.js";
 import type { RegistrarSession } from "../session.js";
 
@@ -43,7 +50,9 @@ export async function tighten(session: RegistrarSession, request: TightenRequest
     }
     const { isTightened, missed } = await tighteningOf(await validators(), fleet);
     if (isTightened === true) return { fleet, already: true, missed };
+    await expectCanTighten(await validators());
     await request.confirm?.();
+    await proveEstBatches(session, { ledger, validators }, registered);
     const given = await tightenFleet(ledger, await validators(), session.registrar.wallet, registered);
     return {
       fleet,
@@ -51,4 +60,15 @@ export async function tighten(session: RegistrarSession, request: TightenRequest
       missed: given.flatMap(({ account, error }) => (error === undefined ? [] : account)),
     };
   });
+}
+
+/** Keeps the codes valid that an earlier version has issued without the proof of their batch. */
+async function proveEstBatches({ registrar }: RegistrarSession, connection: Connection, fleet: Fleet): Promise<void> {
+  const roots = new Set(fleet.batches.map(({ manifestRoot }) => manifestRoot));
+  for (const name of await batchNames(batchesFolder(registrar))) {
+    // A damaged batch, perhaps of another fleet, must not keep this one unprotected.
+    const batch = await openBatch(registrar, name, {}).catch(() => undefined);
+    if (batch?.facts.firstBoot === "est" && roots.has(toHex0x(batch.facts.manifestRoot)))
+      await sendFirstBootProof(connection.ledger, await connection.validators(), batch);
+  }
 }

@@ -14,7 +14,7 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { MAXIMUM_X509_LENGTH } from "../../base/encoding/x509/x509-frame.js";
 import { TAG } from "../../base/statements/tags.js";
-import { NO_KEY } from "../../ca/core/first-boot.js";
+import { checkFirstBootBatch } from "../../ca/core/first-boot-batch.js";
 import { checkManifest } from "../../ca/core/manifest.js";
 import { type Enrolment, enrolmentValue, readEnrolment } from "../../ca/core/request.js";
 import { type X509Trust, verifyDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
@@ -92,8 +92,7 @@ function signerOf(
     checkManifest({ ...enrolment, index: device }, proof);
     return enrolment.key;
   }
-  // A batch has the placeholder for all of its devices, or for none.
-  checkManifest({ ...enrolment, index: base, key: NO_KEY }, proof);
+  checkFirstBootBatch(enrolment, proof);
   if (committee === undefined)
     throw new Refusal("generation-unknown", `no group keys can verify the certificate of device ${device}`);
   const { index, key } = verifyDeviceCertificate(certificate, committee, now, signatures);

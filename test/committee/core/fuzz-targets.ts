@@ -29,6 +29,8 @@ import {
   decodeEnrolmentCodes,
   encodeEnrolmentCodes,
 } from "../../../src/ca/core/enrolment-codes.js";
+import * as firstBoot from "../../../src/ca/core/first-boot-batch.js";
+import * as tightening from "../../../src/ca/core/tightening.js";
 import * as revoked from "../../../src/ca/core/revoked-certificates.js";
 import { type EstRequest, decodeEstRequest, encodeEstRequest } from "../../../src/est/core/est-request.js";
 import { decodeHostNameRule, encodeHostNameRule } from "../../../src/ca/core/names/host-name-rule.js";
@@ -310,6 +312,25 @@ export const protocolTargets: readonly FuzzTarget[] = [
     ],
     encodeEnrolmentCodes,
     decodeEnrolmentCodes,
+  ),
+  target<tightening.TighteningRequest>(
+    "decodeTighteningRequest",
+    [{ fleetId: 1, manifestRoot: word, signature: new Uint8Array(65) }],
+    tightening.encodeTighteningRequest,
+    tightening.decodeTighteningRequest,
+  ),
+  target<tightening.Tightening>(
+    "decodeTightening",
+    [{ fleetId: 1, manifestRoot: word, generation: 2, signature: new Uint8Array(96) }],
+    tightening.encodeTightening,
+    tightening.decodeTightening,
+  ),
+  target<boolean>("decodeIsTightened", [true, false], encodeCbor, tightening.decodeIsTightened),
+  target<firstBoot.FirstBootProof>(
+    "decodeFirstBootProof",
+    [{ base: 256, salt: word, deviceClass: 2, path: word }],
+    firstBoot.encodeFirstBootProof,
+    firstBoot.decodeFirstBootProof,
   ),
   target<revoked.RevokedCertificate[]>(
     "decodeRevokedCertificates",

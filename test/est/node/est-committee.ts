@@ -65,6 +65,7 @@ async function openSeat(world: EstWorld, signing: TestMember) {
   const devices = new TokenBuckets({ perSecond: 1, burst: 16, now: () => 1_000 * world.now });
   const est = await EstService.open({
     ...world.issuing,
+    coverage: world.coverage,
     issued,
     devices,
     folder,

@@ -42,6 +42,7 @@ import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { abilitiesRoute } from "../../../src/ca/node/compat/abilities.js";
+import type { Gap } from "../../../src/ca/record/gaps.js";
 import { EstService } from "../../../src/est/node/service.js";
 import type { Inheritance } from "../../../src/ca/node/issuing/inheritance.js";
 import type { IssuingOptions } from "../../../src/ca/node/issuing/issuing.js";
@@ -154,6 +155,8 @@ export interface EstWorld {
   now: number;
   /** Whether the other members have a released version. */
   isOutdated: boolean;
+  /** How complete the record of certificates is. */
+  readonly coverage: { recordReaches: number; recordGaps: readonly Gap[] };
   /** That of its signer. */
   readonly identity: TlsIdentity;
   /**
@@ -227,6 +230,7 @@ export async function estWorld(holders: readonly Holder[], rootValidity = validi
     asked: 0,
     now: NOW,
     isOutdated: false,
+    coverage: { recordReaches: Infinity, recordGaps: [] },
     identity,
     orders,
     hostNames: undefined as Uint8Array | undefined,
@@ -270,6 +274,7 @@ export async function estWorld(holders: readonly Holder[], rootValidity = validi
   const roots = await RootStore.open(folder.file("root-history.cbor"), signingStatus.projection, mesh);
   const service: EstService = await EstService.open({
     ...issuing,
+    coverage: state.coverage,
     folder,
     files: await X509Files.open(folder),
     rootCertificate: root,

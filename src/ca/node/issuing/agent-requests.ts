@@ -3,6 +3,7 @@
  * combines their parts itself. Enrolments and agents without `relayed-renewal` use that route; renewals begin in
  * `renewing.ts`.
  */
+import type { FirstBootProof } from "../../core/first-boot-batch.js";
 import type { FindCode } from "../../core/first-boot.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
@@ -30,10 +31,14 @@ export interface IssueOptions extends IssuingOptions, Pick<IssuanceTrust, "namin
   /** The codes of devices that make their key at first boot; without them, none is valid. */
   readonly codes?: {
     readonly find: FindCode;
-    /** Checks that the code could be spent on this key, and stores nothing. @throws SwarmkeepError `code-used` */
-    expectOpen(ticket: string, fields: Pick<ApprovedRequest["fields"], "index" | "key">): Promise<void>;
-    /** Binds a code to the certified key, durably. @throws SwarmkeepError `code-used` */
-    spend(ticket: string, fields: ApprovedRequest["fields"]): Promise<void>;
+    /** Checks that the code could be spent on this key, and stores nothing. @throws the errors of `spend` */
+    expectOpen(
+      ticket: string,
+      fields: Pick<ApprovedRequest["fields"], "index" | "key">,
+      batch?: FirstBootProof,
+    ): Promise<void>;
+    /** Binds a code to the certified key, durably. @throws SwarmkeepError `code-used`, `not-first-boot` */
+    spend(ticket: string, fields: ApprovedRequest["fields"], batch?: FirstBootProof): Promise<void>;
   };
   /**
    * Returns the other members, which can confirm that they signed a request whose start time has since passed. If
@@ -72,7 +77,7 @@ export async function issue(
   expectToken(devices.take(String(index)), `for device ${index}`);
   const inTurn = queue.run({ index, signal }, async () => {
     const claim = await prepareClaim(options, judged);
-    if (order.ticket !== undefined) await options.codes?.spend(order.ticket, order.fields);
+    if (order.ticket !== undefined) await options.codes?.spend(order.ticket, order.fields, order.batch);
     await claim();
     // Sign nothing if this member left office while the request waited: it may already have reported its used serials
     // to the next committee, which would not learn of this one.
