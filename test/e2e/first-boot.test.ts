@@ -140,6 +140,7 @@ describe("devices that make their key at first boot", () => {
     await provision("gates", "agent", ["G-1", "G-2"]);
     const { stdout } = await done("registrar", "--json", "fleet", "register", "gates", "--maximum-lifetime=2h");
     await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
+    await done("registrar", "fleet", "tighten", `--fleet=${JSON.parse(stdout).fleet}`);
     async function enrol(serial: string): Promise<void> {
       const [code, provisioning] = [path(`${serial}.txt`), path("registrar", "batches", "gates", "first-boot.json")];
       await done("registrar", "fleet", "code", "gates", `--device=${serial}`, `--out=${code}`);
@@ -174,6 +175,8 @@ describe("devices that make their key at first boot", () => {
       const { stdout, stderr } = await done("registrar", "--json", "fleet", "code", "meters", "--device=M-1");
       expect(stderr).to.include("could enrol its own key");
       const user = `M-1:${(JSON.parse(stdout) as { code: string }).code}`;
+      const { fleet } = JSON.parse((await done("registrar", "--json", "fleet", "register", "meters")).stdout);
+      await done("registrar", "fleet", "tighten", `--fleet=${fleet}`);
       expect(await enrol(user, "a")).to.match(/ 200$/);
       expect(await enrol(user, "b")).to.include("code-used");
     });

@@ -20,6 +20,7 @@ import {
   release,
   revoke,
   show,
+  tighten,
 } from "../../src/api/registrar.js";
 import { observeDelays } from "../../src/base/runtime/activity.js";
 import { takeLock } from "../../src/base/runtime/lock.js";
@@ -83,6 +84,17 @@ describe("a registrar's operations", () => {
       [4, 768],
     ]);
     expect(await unpaid(() => register(session, { batch: "a" }))).to.include({ fleet: 3, base: 512, gasUsed: null });
+  });
+
+  it("tightens only a fleet of its own", async () => {
+    const requests = [{ fleet: 0 }, { fleet: 99 }, { fleet: a.fleet, withinFleets: [b.fleet] }, { fleet: a.fleet }];
+    const codes = await Promise.all(requests.map((request) => codeOf(tighten(session, request))));
+    expect(codes).to.deep.equal(["bad-number", "no-such-fleet", "no-such-fleet", "no-committee"]);
+  });
+
+  it("names the command that tightens a fleet, also while no validator answers", async () => {
+    for (const words of ["fleet register a", "doctor"])
+      expect((await command(words)).stdout, words).to.include(`fleet tighten --fleet ${a.fleet}`);
   });
 
   it("keeps one connection for many operations", async () => {

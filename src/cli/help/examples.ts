@@ -99,6 +99,7 @@ export const EXAMPLES: readonly string[] = [
   "fleet common-name 1 --from-column serial",
   "fleet allow-renewal 517 --lifetime 30d",
   "fleet serials 1 serials.csv",
+  "fleet tighten --fleet 1",
   "fleet issuer 1 --default p256",
 
   "revoke --device 7 --reason keyCompromise",

@@ -18,6 +18,7 @@ export type Check =
   | "registration"
   | "reachability"
   | "signing"
+  | "fleets"
   | "batches"
   | "channel-keys"
   | "root-key"

@@ -33,6 +33,7 @@ import type { Examined } from "./folder-checks.js";
 import { checkBudgets } from "./grant-budgets.js";
 import { checkAuthorship, checkLeftOut, checkRootKey } from "./root-checks.js";
 import { SYNCHRONISE, checkBundle, clockFinding, reportsOf } from "./swarm-checks.js";
+import { checkTightenedFleets } from "./tightened-fleets.js";
 import { checkUpgrades } from "./upgrade-checks.js";
 
 /** A node is considered behind if its newest block is older than this (ten Ethereum slots). */
@@ -212,7 +213,16 @@ async function checkMember({ path, role }: Examined, ledger: MeshLedger, status:
   const keys = role === "registrar" ? await attempt("channel-keys", () => checkChannelKeys(mesh, account, path)) : [];
   const batches = role === "registrar" ? await attempt("batches", () => checkBatches(ledger, account, path)) : [];
   const budgets = role === "registrar" ? await attempt("deadline", () => checkBudgets(ledger, account)) : [];
-  return [...history, ...balance, ...batches, ...budgets, ...keys, ...(role === "validator" ? standingOf(member) : [])];
+  const fleets = role === "registrar" ? await attempt("fleets", () => checkTightenedFleets(ledger, account, path)) : [];
+  return [
+    ...history,
+    ...balance,
+    ...fleets,
+    ...batches,
+    ...budgets,
+    ...keys,
+    ...(role === "validator" ? standingOf(member) : []),
+  ];
 }
 
 async function checkBatches(ledger: MeshLedger, account: string, path: string): Promise<Finding[]> {

@@ -36,6 +36,7 @@ import { registerHostNames } from "./host-names.js";
 import { registerFactoryKeys } from "./factory-keys.js";
 import { registerSerials } from "./serials.js";
 import { registerIssuer } from "./issuer.js";
+import { registerTighten } from "./tighten.js";
 import { registerInventory } from "./inventory.js";
 import { registerProvision } from "./provision.js";
 import { registerPay } from "./pay.js";
@@ -75,6 +76,7 @@ export function register(group: Command): void {
   registerInventory(group);
   registerRegistration(group);
   registerGrants(group);
+  registerTighten(group);
   registerQuestions(group);
   registerFollow(group);
   registerAudit(group);

@@ -17,7 +17,8 @@ import {
   STOPPED,
 } from "../../fleet/answers/answers.js";
 import type { RegistrarAnswers } from "../../fleet/answers/registrar-answers.js";
-import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
+import { tighteningsOf } from "../../fleet/tightening.js";
+import type { RegistrarSession } from "../../registrar/session.js";
 import { warnOfMissingKeys } from "./channel-keys.js";
 import { deviceScreen } from "./device-screen.js";
 import {
@@ -75,11 +76,11 @@ export function registerQuestions(group: Command): void {
 
 function answering(
   context: CommandContext,
-  work: (answers: RegistrarAnswers, registrar: RegistrarFolder) => Promise<void>,
+  work: (answers: RegistrarAnswers, session: RegistrarSession) => Promise<void>,
 ): Promise<void> {
   return withSession(context, (session) =>
     withAnswers(session, {}, async (answers) => {
-      await work(answers, session.registrar);
+      await work(answers, session);
       for (const warning of answers.warnings()) warn(context, warning);
     }),
   );
@@ -87,7 +88,7 @@ function answering(
 
 const timeCell = (time: number | null | undefined): string | undefined => (time ? when(time) : undefined);
 
-const FLEET_COLUMNS: readonly Column<FleetSummary>[] = [
+const FLEET_COLUMNS: readonly Column<FleetSummary & { readonly tightened: boolean | null }>[] = [
   { heading: "fleet", cell: ({ fleet }) => fleet },
   { heading: "scopes", cell: ({ scopes }) => scopes.join(" ") },
   {
@@ -100,6 +101,7 @@ const FLEET_COLUMNS: readonly Column<FleetSummary>[] = [
     heading: state,
     cell: ({ states }) => states[state],
   })),
+  { heading: "tightened", cell: ({ tightened }) => (tightened === null ? "unknown" : tightened ? "yes" : "no") },
 ];
 
 const DEVICE_COLUMNS: readonly Column<DeviceStatus>[] = [
@@ -160,9 +162,13 @@ function withInventory<Row extends DeviceStatus>(
 
 async function list(context: CommandContext, options: FormatOptions): Promise<void> {
   const format = formatOf(context, options);
-  await answering(context, async (answers, registrar) => {
-    await writeAll(listingText(format, { name: "fleets", columns: FLEET_COLUMNS, rows: await answers.fleets() }));
-    await warnOfMissingKeys(context, registrar);
+  await answering(context, async (answers, session) => {
+    const fleets = await answers.fleets();
+    const numbers = fleets.map(({ fleet }) => fleet);
+    const states = await session.connected(({ ledger }) => tighteningsOf(ledger, numbers));
+    const rows = fleets.map((one) => ({ ...one, tightened: states.get(one.fleet) ?? null }));
+    await writeAll(listingText(format, { name: "fleets", columns: FLEET_COLUMNS, rows }));
+    await warnOfMissingKeys(context, session.registrar);
   });
 }
 

@@ -19,6 +19,7 @@ import { sendChannelKeys } from "../../registrar/registration.js";
 import { type DeliveryOptions, devicePassphraseOption, passphrasesOf } from "./channel-keys.js";
 import { factoryKeyLines } from "./factory-keys.js";
 import { warn } from "./named-devices.js";
+import { protectionOf } from "./tighten.js";
 import { ISSUER_LIFETIME } from "../../issuer/core/issuer-certificate.js";
 
 const U32 = 0xffff_ffff;
@@ -110,6 +111,7 @@ function registerAndPrint(context: CommandContext, request: RegisterRequest): Pr
     const [counting, lifetimeLines] = await session.connected(
       async ({ ledger }) => [GRANT_COUNTING[await ledger.release()], await longLifetimeLines(ledger, fleet)] as const,
     );
+    const protection = await protectionOf(context, session, fleet, batchNumber === 0 && result.gasUsed !== null);
     context.print(
       {
         fleet,
@@ -119,6 +121,7 @@ function registerAndPrint(context: CommandContext, request: RegisterRequest): Pr
         grant,
         left,
         x509: x509Problem === null,
+        tightened: protection.tightened,
         uploads,
         factoryKeys: factoryKeys?.problem ? 0 : (factoryKeys?.keys ?? undefined),
       },
@@ -128,6 +131,7 @@ function registerAndPrint(context: CommandContext, request: RegisterRequest): Pr
         `gas          ${result.gasUsed ?? "none: it was already on the ledger"}`,
         `X.509        ${x509Problem === null ? "available to its devices" : `not available: ${x509Problem}`}`,
         ...lifetimeLines,
+        ...protection.lines,
         ...uploadLines(context, uploads),
         ...factoryKeyLines(context, request.batch, factoryKeys),
       ].join("\n"),

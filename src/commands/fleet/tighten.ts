@@ -1,0 +1,71 @@
+/** `swarmkeep fleet tighten`: turns the stricter rules on for existing fleets. */
+import type { Command } from "commander";
+
+import { tighteningsOf, untightenedRisk } from "../../fleet/tightening.js";
+import { policyOf } from "../../fleet/fleet-policy.js";
+import { parseCount } from "../../base/runtime/option-values.js";
+import { tighten } from "../../registrar/operations/tighten.js";
+import type { RegistrarSession } from "../../registrar/session.js";
+import { type CommandContext, action } from "../../terminal/command.js";
+import { YES, confirmPermanent } from "../shared/terminal.js";
+import { withSession } from "../shared/sessions.js";
+import { warn } from "./named-devices.js";
+
+const SHUT_OUT = [
+  "agents of Swarmkeep 0.5.0 and earlier can no longer enrol with a first-boot code; enrolled ones go on renewing",
+  "an EST client on a device that runs the agent can no longer get another key by a TLS handshake alone",
+  "codes for further batches with --first-boot est need a registrar of Swarmkeep 0.6.0 or later",
+];
+
+export function registerTighten(group: Command): void {
+  group
+    .command("tighten")
+    .description("permanently keep TLS handshakes from replacing agents' keys, and first-boot codes to their batches")
+    .requiredOption("--fleet <number>", "number of the fleet")
+    .option("--yes", YES)
+    .action(action(tightenAndPrint));
+}
+
+async function tightenAndPrint(
+  context: CommandContext,
+  options: { readonly fleet: string; readonly yes?: boolean },
+): Promise<void> {
+  const fleet = parseCount(options.fleet, "--fleet", undefined, 1);
+  const confirm = (): Promise<void> => {
+    for (const line of SHUT_OUT) warn(context, line);
+    return confirmPermanent(options.yes === true, () => [`Fleet ${fleet} stays tightened, also after a transfer.`]);
+  };
+  const result = await withSession(context, (session) => tighten(session, { fleet, confirm }));
+  const lines = [
+    result.already
+      ? `unchanged    fleet ${fleet} is already tightened`
+      : `tightened    fleet ${fleet}: no TLS handshake replaces an agent's key, and first-boot codes work only in first-boot batches`,
+    ...result.missed.map(
+      (account) =>
+        `not there    ${account} will fetch the record once it runs Swarmkeep 0.6.0 or later and is reachable`,
+    ),
+  ];
+  context.print(result, lines.join("\n"));
+}
+
+/**
+ * Returns a fleet's state for the output of a registration; `tightened` is null if the members do not report it.
+ * @param isNew whether the fleet was registered just now, so that no member has to be asked
+ */
+export function protectionOf(
+  context: CommandContext,
+  session: RegistrarSession,
+  fleet: number,
+  isNew: boolean,
+): Promise<{ readonly tightened: boolean | null; readonly lines: readonly string[] }> {
+  return session.connected(async ({ ledger }) => {
+    const tightened = isNew ? false : ((await tighteningsOf(ledger, [fleet])).get(fleet) ?? null);
+    if (tightened === true) return { tightened, lines: ["tightened    yes"] };
+    const risk = untightenedRisk(await policyOf(ledger, fleet));
+    const lines = [
+      `tightened    ${tightened === null ? "unknown: too few validators answer" : `no: ${risk}`}`,
+      `protect it   ${context.next(`fleet tighten --fleet ${fleet}`)}`,
+    ];
+    return { tightened, lines };
+  });
+}
