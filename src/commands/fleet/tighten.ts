@@ -1,9 +1,10 @@
 /** `swarmkeep fleet tighten`: turns the stricter rules on for existing fleets. */
 import type { Command } from "commander";
 
+import { firstVersionWith } from "../../base/compat/peer.js";
+import { parseCount } from "../../base/runtime/option-values.js";
 import { tighteningsOf, untightenedRisk } from "../../fleet/tightening.js";
 import { policyOf } from "../../fleet/fleet-policy.js";
-import { parseCount } from "../../base/runtime/option-values.js";
 import { tighten } from "../../registrar/operations/tighten.js";
 import type { RegistrarSession } from "../../registrar/session.js";
 import { type CommandContext, action } from "../../terminal/command.js";
@@ -11,10 +12,11 @@ import { YES, confirmPermanent } from "../shared/terminal.js";
 import { withSession } from "../shared/sessions.js";
 import { warn } from "./named-devices.js";
 
+const VERSION = firstVersionWith("tightened-fleets");
 const SHUT_OUT = [
-  "agents of Swarmkeep 0.5.0 and earlier can no longer enrol with a first-boot code; enrolled ones go on renewing",
+  `agents before Swarmkeep ${VERSION} can no longer enrol with a first-boot code; enrolled ones go on renewing`,
   "an EST client on a device that runs the agent can no longer get another key by a TLS handshake alone",
-  "codes for further batches with --first-boot est need a registrar of Swarmkeep 0.6.0 or later",
+  `codes for further batches with --first-boot est need a registrar of Swarmkeep ${VERSION} or later`,
 ];
 
 export function registerTighten(group: Command): void {
@@ -42,7 +44,7 @@ async function tightenAndPrint(
       : `tightened    fleet ${fleet}: no TLS handshake replaces an agent's key, and first-boot codes work only in first-boot batches`,
     ...result.missed.map(
       (account) =>
-        `not there    ${account} will fetch the record once it runs Swarmkeep 0.6.0 or later and is reachable`,
+        `not there    ${account} will fetch the record once it runs Swarmkeep ${VERSION} or later and is reachable`,
     ),
   ];
   context.print(result, lines.join("\n"));

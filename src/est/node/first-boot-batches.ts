@@ -2,6 +2,7 @@
  * Confines the first-boot codes of a tightened fleet to its first-boot batches. An agent sends the proof for its batch.
  * An EST client cannot, so its registrar uploads the proof, which validators replicate.
  */
+import { firstVersionWith } from "../../base/compat/peer.js";
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { refused } from "../../base/statements/errors.js";
 import {
@@ -65,7 +66,7 @@ export class FirstBootBatches {
     throw refused(
       "not-first-boot",
       `fleet ${fleetId} is tightened, and nothing proves that the batch of device ${index} makes its keys at first boot`,
-      "Update an agent to Swarmkeep 0.6.0 or later. For an EST client, have the registrar issue a new code with such a version.",
+      `Update an agent to Swarmkeep ${firstVersionWith("tightened-fleets")} or later. For an EST client, have the registrar issue a new code with such a version.`,
     );
   }
 

@@ -28,7 +28,7 @@ export type TightenResult = {
 
 /**
  * Tightens a fleet permanently: a TLS handshake no longer replaces an agent's key, and first-boot codes work only in
- * first-boot batches. Agents of Swarmkeep 0.5.0 and earlier can then no longer enrol with a first-boot code.
+ * first-boot batches. Older agents, which do not prove their batch, can then no longer enrol with such a code.
  * @throws SwarmkeepError `no-such-fleet`, `not-registrar`, `members-outdated`, `too-few-parts`, `too-few-validators`
  * @example
  * ```ts
