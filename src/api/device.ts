@@ -94,6 +94,8 @@ export {
   withStoredEvidence,
   openDevice,
 } from "../device/open.js";
+export { joinDevice } from "../device/joining/join.js";
+export type { JoinOptions, JoinResult } from "../device/joining/join-types.js";
 export {
   DEVICE_ROLE,
   JOIN_METHOD_BITS,

@@ -11,6 +11,7 @@ export { add } from "../registrar/operations/add.js";
 export { type CodeRequest, type CodeResult, code } from "../registrar/operations/code.js";
 export { type HoldResult, hold } from "../registrar/operations/hold.js";
 export { type ListRequest, type ListResult, list } from "../registrar/operations/list.js";
+export { onboard } from "../registrar/operations/onboard.js";
 export { provision } from "../registrar/operations/provision.js";
 export { register } from "../registrar/operations/register.js";
 export { type ReleaseResult, release } from "../registrar/operations/release.js";
@@ -55,6 +56,7 @@ export type {
   RefusedDevice,
 } from "../registrar/operations/add-types.js";
 export type { ChangeResult, DevicesRequest, PartRunner, SentTransaction } from "../registrar/operations/changes.js";
+export type { DeviceToken, OnboardRequest, OnboardResult } from "../registrar/operations/onboard-types.js";
 export type { ProvisionRequest, ProvisionResult } from "../registrar/operations/provision-types.js";
 export type { FleetTerms, KeyUpload, RegisterRequest, RegisterResult } from "../registrar/operations/register-types.js";
 export type { ReplaceRequest, ReplaceResult } from "../registrar/operations/replace-types.js";

@@ -36,6 +36,7 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
   "validator exit": [beside("former", "abandoned")],
   "validator withdraw": [beside("former", "abandoned")],
   "fleet init": [beside("copy-of", "scope indexes"), without("lifetime", "scope indexes")],
+  "fleet add": [without("column sheet encoding dry-run scope lifetime class lasting-name grant quota", "inventory")],
   "fleet provision": [
     harmless(without("sheet encoding", "inventory public-keys csr")),
     harmless(without("key-type", "identity-keys inventory")),

@@ -8,6 +8,7 @@ import type { GroupAlgorithm, KeyType, RevocationReason } from "../base/statemen
 import type { RevocationReasonName } from "../base/statements/revocation-reason.js";
 import type { SignedAdmission } from "./certificates/candidacy.js";
 import type { DeviceKeystore } from "../ca/client/provisioning/keystore.js";
+import type { JoinToken } from "../ca/client/provisioning/join-token.js";
 import type { Provisioning } from "../ca/client/provisioning/provisioning.js";
 import type { DeviceStore } from "./store.js";
 import type { SigningChecks } from "./mesh/swarm-signing.js";
@@ -112,6 +113,8 @@ export interface Agent {
   adoptBundle(bundle: Uint8Array, recovered?: Uint8Array): Promise<boolean>;
   /** Asks validators for a newer bundle, and returns whether there was one. @param recovered see `adoptBundle` */
   refreshBundle(validators?: readonly string[], signal?: AbortSignal, recovered?: Uint8Array): Promise<boolean>;
+  /** @internal See joining/token-trust.ts. It also corrects the agent's clock. */
+  followToken(pins: JoinToken["provisioning"], signal?: AbortSignal): Promise<Uint8Array | undefined>;
   /**
    * Requests a certificate with the manifest key, and stores it. If the device has had a certificate, the same key is
    * certified again by default.

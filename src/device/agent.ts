@@ -355,6 +355,13 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     adoptBundle: (bundle, recovered) => mesh.adopt(bundle, recovered),
     refreshBundle: (validators, signal, recovered) => mesh.refresh(validators, signal, recovered),
 
+    async followToken(pins, signal) {
+      const { followToken } = await import("./joining/token-trust.js");
+      const recovered = await followToken(context, pins, signal);
+      await clock.check(mesh.trust, signal);
+      return recovered;
+    },
+
     enrol: inTurn(async (given = {}) => {
       finalEnrolment(store.provisioning);
       const proof = await enrolmentProof(provisioning, keystore);

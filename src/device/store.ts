@@ -4,6 +4,7 @@
  *
  * ```
  * provisioning.json   data from the factory (provisioning.ts)
+ * join.json           digests of the join tokens that it has used (joining/used-tokens.ts)
  * bundle.cbor         the newest trust bundle, verified before it was stored
  * certificate.cbor    the current certificate
  * certificate.pem     the same for TLS software (X.509), if the fleet is eligible
@@ -253,7 +254,7 @@ function noDevice(path: string): SwarmkeepError {
   return new SwarmkeepError(`there is no device in ${path}`, {
     kind: "usage",
     code: "no-device",
-    advice: "Run `swarmkeep device init` first, or give its folder with --data.",
+    advice: "Run `swarmkeep device join` or `swarmkeep device init` first, or give its folder with --data.",
     details: { path },
   });
 }

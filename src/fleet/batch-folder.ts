@@ -7,6 +7,7 @@
  * inventory.bin         serial numbers, names and other columns, if the batch has them (inventory/inventory-file.ts)
  * psk/<account>.sealed  the channel keys of that validator: 4-byte position | 32-byte key, repeated
  * psk/released-by-<account>, psk/withheld   whether a daemon sends these keys (channel-keys/keyed-batch.ts)
+ * join-tokens/          the newest join token of each device, sealed (src/registrar/onboarding/token-store.ts)
  * devices/<position>/   files for the device: provisioning.json, and its generated secret, sealed
  * ```
  *
@@ -73,6 +74,8 @@ export interface BatchFacts {
   readonly hasFactoryKeys?: true;
   /** The fleet for which the operation `add` has made the batch. That operation registers or removes it by itself. */
   readonly lineFleet?: number;
+  /** The name of the fleet for which the operation `onboard` has made the batch. */
+  readonly fleetName?: string;
   /** The newest block when the ledger first refused such a batch. The batch is removed once that block is final. */
   readonly refusedAt?: number;
   /** Identifies the request with an idempotency key that has provisioned the batch. */
@@ -311,6 +314,7 @@ const FACTS = v.looseObject({
   deliveries: v.integer(MAXIMUM_BATCH),
   hasFactoryKeys: v.exactOptional(v.literal(true)),
   lineFleet: v.exactOptional(v.count),
+  fleetName: v.exactOptional(v.string()),
   refusedAt: v.exactOptional(v.count),
   mark: v.exactOptional(v.string()),
   replaces: v.exactOptional(v.integer(2 ** 40)),

@@ -20,10 +20,11 @@ import {
   hashOfKey,
 } from "../ca/core/enrolment-codes.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
+import { retry } from "../base/runtime/retry.js";
 import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
 import { scopeContains } from "../base/statements/scope.js";
 import { type BatchFolder, decodeRecord } from "./batch-folder.js";
-import { type Delivery, deliverPatiently } from "./deliveries.js";
+import { type Delivery, deliverPatiently, refusalsIn } from "./deliveries.js";
 import { sendFirstBootProof } from "./first-boot-proof.js";
 import { expectCsrPermitted, expectX509, policyOf } from "./fleet-policy.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
@@ -212,4 +213,12 @@ export async function sendCodes(
     given.push(...codes.map(({ index, code }) => ({ index, code, expiry: validUntil, validators: deliveries })));
   }
   return given;
+}
+
+/** Repeats an upload if needed: validators order a device's first-boot codes by their second, and refuse a tie. */
+export function inLaterSecond(send: () => Promise<GivenCode[]>): Promise<GivenCode[]> {
+  return retry(send, {
+    attempts: 2,
+    delayAfter: (error) => (refusalsIn(error).includes("record-outdated") ? 1_000 : undefined),
+  });
 }

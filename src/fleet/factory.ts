@@ -66,7 +66,9 @@ export type DeviceLot =
 type ListedKeys = Pick<readonly DeviceKey[], "length" | "at"> & Partial<Pick<PackedKeys, "hashAt">>;
 
 export interface BatchOptions
-  extends Pick<BatchFacts, "lastingNames" | "firstBoot" | "lineFleet" | "mark" | "replaces">, DeliveredTrust {
+  extends
+    Pick<BatchFacts, "lastingNames" | "firstBoot" | "lineFleet" | "fleetName" | "mark" | "replaces">,
+    DeliveredTrust {
   readonly mesh: MeshFile;
   /** Fingerprint of the current root certificate, if the mesh's original root key has been replaced. */
   readonly laterRoot?: Uint8Array | undefined;
@@ -133,6 +135,7 @@ export async function provisionBatch(path: string, order: BatchOptions): Promise
     ...(order.firstBoot === undefined && order.lots.every((lot) => "publicKeys" in lot) && { hasFactoryKeys: true }),
     ...(order.firstBoot && { firstBoot: order.firstBoot, deliveries: 0 }),
     ...(order.lineFleet !== undefined && { lineFleet: order.lineFleet }),
+    ...(order.fleetName !== undefined && { fleetName: order.fleetName }),
     ...(order.mark !== undefined && { mark: order.mark }),
     ...(order.replaces !== undefined && { replaces: order.replaces }),
     registered: undefined,
@@ -325,23 +328,27 @@ export async function writeProvisioning(
   );
 }
 
-/** Returns the content of a provisioning file by the device's position, without writing it. */
-export function provisioningTexts(
+/** Returns the provisioning of a device by its position, without writing a file. */
+export function provisionings(
   records: Uint8Array,
   facts: BatchFacts,
   context: ProvisioningContext,
-): (position: number) => string {
+): (position: number) => Provisioning {
   const listed = { records, facts, tree: manifestOf(records, facts.base, facts.deviceClass) };
-  return (position) => provisioningFile(listed, context, position).content;
+  return (position) => provisioningAt(listed, context, position);
 }
 
-function provisioningFile(
+function provisioningFile(listed: Listed, context: ProvisioningContext, position: number) {
+  return { name: "provisioning.json", content: encodeProvisioning(provisioningAt(listed, context, position)) };
+}
+
+function provisioningAt(
   { records, facts, tree }: Listed,
   context: ProvisioningContext,
   position: number,
-): { name: string; content: string } {
+): Provisioning {
   const { joinMethod, key, salt } = decodeRecord(records, position);
-  const provisioning: Provisioning = {
+  return {
     meshId: context.mesh.meshId,
     chainId: context.mesh.chainId,
     anchor: fromHex0x(context.mesh.anchor),
@@ -368,7 +375,6 @@ function provisioningFile(
       path: tree.path(position),
     },
   };
-  return { name: "provisioning.json", content: encodeProvisioning(provisioning) };
 }
 
 function joinMethodName(bit: number): JoinMethod {

@@ -14,7 +14,7 @@ import { readFormerAuthorities } from "../fleet/former-ca/authorities.js";
 import { earlierDevices, watchMovingIn } from "../fleet/former-ca/earlier-devices.js";
 import { type FormerCa, describeLeftOut } from "../fleet/former-ca/selection.js";
 import { grantedScopes } from "../fleet/grants.js";
-import { RowLocations } from "../fleet/inventory/device-list.js";
+import { type ListOptions, RowLocations } from "../fleet/inventory/device-list.js";
 import { importRows } from "../fleet/inventory/given-rows.js";
 import { type NewList, importInventory } from "../fleet/inventory/import.js";
 import type { ListSource } from "../fleet/inventory/list-source.js";
@@ -40,7 +40,15 @@ export interface BatchPlan {
   readonly order: Devices &
     Pick<
       BatchOptions,
-      "firstBoot" | "lastingNames" | "deviceClass" | "scope" | "lifetimeSeconds" | "replaces" | "mark"
+      | "firstBoot"
+      | "lastingNames"
+      | "deviceClass"
+      | "scope"
+      | "lifetimeSeconds"
+      | "replaces"
+      | "mark"
+      | "fleetName"
+      | "deliveries"
     >;
   /** How `inventory` was read. */
   readonly list: NewList | undefined;
@@ -51,9 +59,14 @@ export interface BatchPlan {
 
 /**
  * @param folder the registrar's, whose devices are left out of a former CA's list
+ * @param admits selects the rows of `inventory`
  * @throws SwarmkeepError for every error in the request
  */
-export async function planBatch(request: ProvisionRequest, folder?: string): Promise<BatchPlan> {
+export async function planBatch(
+  request: ProvisionRequest,
+  folder?: string,
+  admits?: ListOptions["admits"],
+): Promise<BatchPlan> {
   const { batch: name, firstBoot, lastingNames } = request;
   const terms = {
     deviceClass: expectWhole(request.deviceClass ?? 0, "deviceClass", 0xff),
@@ -67,7 +80,7 @@ export async function planBatch(request: ProvisionRequest, folder?: string): Pro
   const expectCurrent =
     request.formerCa === undefined || folder === undefined ? undefined : await watchMovingIn(folder, name);
   const { list, ...devices } = await during("reading the list", (report) =>
-    devicesOf(request, folder, keyType, (share) => report("", share)),
+    devicesOf(request, folder, keyType, { admits, onProgress: (share) => report("", share) }),
   );
   const count = expectBatchSize(devices.lots);
   const isTypeUnused = keyType !== KEY_TYPE.ed25519 && !devices.lots.some((lot) => "keyType" in lot);
@@ -170,7 +183,7 @@ async function devicesOf(
   request: ProvisionRequest,
   folder: string | undefined,
   keyType: KeyType,
-  onProgress: (share: number) => void,
+  reading: Pick<ListOptions, "admits" | "onProgress">,
 ): Promise<Devices & { readonly list?: NewList }> {
   const { devices, inventory, identityKeys, preSharedKeys, publicKeys, csr, join, firstBoot } = request;
   if (
@@ -183,7 +196,7 @@ async function devicesOf(
   if (join !== undefined && firstBoot !== undefined)
     throw conflict("join and firstBoot exclude each other", "Leave out one of them.");
   if (join !== undefined) expectChoice(join, "join", Object.keys(JOIN_METHOD_BITS) as JoinMethod[]);
-  const listOptions = { columns: request.columns, sheet: request.sheet, encoding: request.encoding, onProgress };
+  const listOptions = { columns: request.columns, sheet: request.sheet, encoding: request.encoding, ...reading };
   const listedLot = (keys: PackedKeys, count: number): DeviceLot =>
     firstBoot === undefined
       ? lotOf(keys, count, join ?? "identity-key", keyType)

@@ -91,7 +91,7 @@ describe("a backend that drives the registrar", () => {
   });
 
   it("gives the thief of one fleet's token that fleet's devices, and nothing of another by any name", async () => {
-    const thief = await callerWith("thief", `--fleet ${own.fleet} --allow ${OPERATIONS.slice(2).join(" ")}`);
+    const thief = await callerWith("thief", `--fleet ${own.fleet} --allow ${OPERATIONS.slice(3).join(" ")}`);
     const at = `/v1/fleets/${own.fleet}`;
     await provision("hidden-draft", [{ serialNumber: "HIDDEN-3" }]);
     const active = `GET /v1/fleets/${other.fleet}/devices?states=active`;

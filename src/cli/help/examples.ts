@@ -67,6 +67,8 @@ export const EXAMPLES: readonly string[] = [
 
   "fleet init --mesh mesh.json",
   "fleet init --scope grp:plant --indexes 10000",
+  "fleet add gateways --inventory gateways.csv --out tokens.csv",
+  "fleet add gateways --reissue SN-001 --out tokens.csv",
   "fleet provision lamps --identity-keys 100 --scope grp:plant",
   "fleet provision moved --inventory issued.pem --former-ca former-ca.pem --scope grp:plant",
   "fleet inventory lamps lamps.xlsx --column serial=S/N",
@@ -129,6 +131,7 @@ export const EXAMPLES: readonly string[] = [
   "chain pay 0x70997970C51812dc3A010C7d01b50e0d17dc79C8 10ETH --mesh mesh.json",
 
   "device new lamp",
+  "device join --token-file token",
   "device init batches/lamps/devices/0",
   "device discover eth0,wlan0",
   "device enroll",

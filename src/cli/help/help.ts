@@ -31,7 +31,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[
     "Stake and rewards:": ["history", "claim", "stake", "exit", "withdraw", "unjail"],
   },
   device: {
-    "Get a certificate:": ["new", "init", "enroll", "renew", "run", "csr", "coap", "discover"],
+    "Get a certificate:": ["join", "new", "init", "enroll", "renew", "run", "csr", "coap", "discover"],
     "Use and end it:": ["show", "prove", "recover", "revoke"],
     "Sign and seal with the key in shards:": ["reconstruct", "sign", "iv", "seal", "open", "reseal", "restore-keys"],
   },

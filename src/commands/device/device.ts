@@ -53,6 +53,7 @@ import { commandTrust, fingerprintOption, nowSeconds, parseFingerprint, readObje
 import { registerCoap } from "./coap.js";
 import { type FileOptions, fileSettings, withFileOptions } from "./file-options.js";
 import { readPrivateKey, registerInit } from "./init.js";
+import { registerJoin } from "./join.js";
 import {
   type AnnounceOptions,
   type DiscoverOptions,
@@ -125,6 +126,7 @@ function withCertificateOptions(command: Command): Command {
 }
 
 export function register(group: Command): void {
+  registerJoin(group, interruptible);
   registerInit(group);
   registerDiscover(group);
 

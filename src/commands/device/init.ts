@@ -41,7 +41,7 @@ import { decodeText, toUtf8 } from "../../base/statements/text.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { readObject } from "../shared/trust.js";
 
-const KEY_LABEL = "swarmkeep-device";
+export const KEY_LABEL = "swarmkeep-device";
 
 export function registerInit(group: Command): void {
   withTokenOptions(group.command("init"), KEY_LABEL)
@@ -165,7 +165,7 @@ async function withCode(
 }
 
 /** Generates the key, unless the token has one with this label. */
-async function tokenKeyAt(place: TokenKeyLocation): Promise<KeyInToken> {
+export async function tokenKeyAt(place: TokenKeyLocation): Promise<KeyInToken> {
   const { openTokenRoot } = await import("../../ca/client/roots/root-token.js");
   return openTokenRoot(place, "create");
 }

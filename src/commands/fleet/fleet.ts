@@ -27,6 +27,7 @@ import {
 } from "../shared/options.js";
 import { withRegistrar } from "../shared/sessions.js";
 import { registerAcme } from "./acme.js";
+import { registerAdd } from "./add.js";
 import { batchPath, provisioningContext } from "../../registrar/batches.js";
 import { registerCode } from "./code.js";
 import { registerCoap } from "./coap.js";
@@ -72,6 +73,7 @@ export function register(group: Command): void {
     .action(
       action<InitOptions>((context, options) => withCustody(context, (custody) => init(context, options, custody))),
     );
+  registerAdd(group);
   registerProvision(group);
   registerInventory(group);
   registerRegistration(group);

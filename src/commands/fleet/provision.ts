@@ -19,6 +19,15 @@ import { type ListFlags, describeList, listOptionsOf, listSourceOf, withListOpti
 
 const LARGE_BATCH = 100_000;
 
+export const classOption = (): Option =>
+  new Option("--class <number>", "class of the devices: 0 sensor, 1 actuator, 2 gateway, others as the fleet defines");
+
+export const lastingNameOption = (): Option =>
+  new Option(
+    "--lasting-name <host:port...>",
+    "stable DNS name at which devices can find a validator after all current validators have left",
+  );
+
 export function registerProvision(group: Command): void {
   const command = group
     .command("provision")
@@ -55,17 +64,10 @@ export function registerProvision(group: Command): void {
     )
     .option("--csr <file...>", "as --public-keys, for devices that join with a PKCS#10 request")
     .option("--key-type <type>", "type of the generated keys: ed25519 or p256", "ed25519")
-    .option(
-      "--class <number>",
-      "class of the devices: 0 sensor, 1 actuator, 2 gateway, others as the fleet defines",
-      "0",
-    )
+    .addOption(classOption().default("0"))
     .requiredOption("--scope <scope>", "scope of the devices' certificates")
     .option("--lifetime <time>", "lifetime of the devices' certificates", "24h")
-    .option(
-      "--lasting-name <host:port...>",
-      "stable DNS name at which devices can find a validator after all current validators have left",
-    )
+    .addOption(lastingNameOption())
     .option("--device-passphrase-file <file>", "passphrase that seals the deliveries");
   withListOptions(command, NEW_BATCH_ROLES).action(action(provision));
 }

@@ -268,6 +268,15 @@ export class Mesh {
     return this.#takeFetched(fetch, signal);
   }
 
+  /** Passes the bundles of the sources of `refresh` to `judge`, with the usual way to take one. @throws as `refresh` */
+  offerBundles(
+    judge: (offered: Uint8Array, take: Take) => Promise<boolean>,
+    endpoints: readonly string[],
+    signal?: AbortSignal,
+  ): Promise<boolean> {
+    return this.#takeFetched((take) => this.#fetchBundle((one) => judge(one, take), endpoints, signal, 0), signal);
+  }
+
   /** Adopts what `fetch` offers. Another certificate of the trusted keys needs the agreement of f + 1 members. */
   async #takeFetched(fetch: (take: Take) => Promise<boolean>, signal: AbortSignal | undefined): Promise<boolean> {
     let isDisputed = false;

@@ -60,7 +60,7 @@ export async function importInventory(source: ListSource, options: NewListOption
     const reading = await readDeviceList(
       source,
       NEW_BATCH_ROLES,
-      { ...options, admits: selection?.admits },
+      { ...options, admits: selection?.admits ?? options.admits },
       (device) => {
         const { found, row } = device;
         if (found !== undefined) {

@@ -1,11 +1,22 @@
 /** The routes that create and register batches. */
 import { JOIN_METHOD_BITS, type JoinMethod } from "../../ca/client/provisioning/provisioning.js";
-import { MAXIMUM_LASTING_NAMES } from "../../fleet/batch-folder.js";
 import { MAXIMUM_SCOPES } from "../../operator/proposals/kinds/grant.js";
 import { expectNoSuccessorName } from "../replacement/successor.js";
 import { INDEX, WARNINGS } from "./device-schemas.js";
 import { LIMITS } from "./limits.js";
-import { BATCH, DEVICE_TERMS, FLEET, ROW, SCOPE, SERIAL_NUMBER, lifetime } from "./request-schemas.js";
+import { ONBOARD } from "./onboard-route.js";
+import {
+  BATCH,
+  DEVICE_TERMS,
+  FLEET,
+  GRANT,
+  LASTING_NAMES,
+  QUOTA,
+  ROW,
+  SCOPE,
+  SERIAL_NUMBER,
+  lifetime,
+} from "./request-schemas.js";
 import { type Route, route, write } from "./route.js";
 import * as s from "./schema.js";
 
@@ -29,11 +40,7 @@ const PROVISION = route({
       identityKeys: s.integer("Number of devices whose identity key is generated", 0, LIMITS.devices),
       preSharedKeys: s.integer("Number of devices that join with a pre-shared key", 0, LIMITS.devices),
       keyType: s.oneOf("Type of generated keys; by default ed25519", ["ed25519", "p256"]),
-      lastingNames: s.list(
-        "Addresses at which devices find a validator after all current ones have left",
-        s.text("host:port", 255),
-        MAXIMUM_LASTING_NAMES,
-      ),
+      lastingNames: LASTING_NAMES,
     },
   ),
   answer: s.object({
@@ -53,10 +60,10 @@ const PROVISION = route({
 const TERMS = s.object(
   {},
   {
-    grant: s.integer("The grant to use, if there are several", 0, 0xffff_ffff),
+    grant: GRANT,
     scopes: s.list("By default the scope of the batch", SCOPE, MAXIMUM_SCOPES),
     maximumLifetimeSeconds: lifetime("Longest lifetime of certificates; by default that of the batch"),
-    quota: s.integer("Certificates for each device in each period; by default 4", 1, 0xffff),
+    quota: QUOTA,
     graceSeconds: { ...lifetime("How long after its expiry a certificate can be renewed"), minimum: 1 },
     compactOnly: s.boolean("Registers the fleet even if its lifetime and quota rule out X.509 certificates"),
     csr: s.boolean("False forbids enrolment by EST or PKCS#10"),
@@ -93,4 +100,4 @@ const REGISTER = route({
   },
 });
 
-export const BATCH_ROUTES: readonly Route[] = [PROVISION, REGISTER];
+export const BATCH_ROUTES: readonly Route[] = [PROVISION, REGISTER, ONBOARD];

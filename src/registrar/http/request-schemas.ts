@@ -3,6 +3,7 @@ import { LIFETIMES } from "../../base/runtime/option-values.js";
 import { REVOCATION_REASON_NAMES } from "../../base/statements/revocation-reason.js";
 import { MAXIMUM_SCOPE_LENGTH } from "../../base/statements/scope.js";
 import { FIRST_BOOT_CLIENTS } from "../../ca/core/first-boot.js";
+import { MAXIMUM_LASTING_NAMES } from "../../fleet/batch-folder.js";
 import { ADD_LIMITS } from "../line/limits.js";
 import * as s from "./schema.js";
 
@@ -16,6 +17,13 @@ export const DEVICE = s.text(
 );
 export const SCOPE = s.text("A scope, such as grp:plant", MAXIMUM_SCOPE_LENGTH, "^(geo|grp):[a-z0-9/-]+$");
 export const KEY = s.text("A public key, PKCS#10 request or certificate, in PEM, hexadecimal or base64", 8_192);
+export const GRANT = s.integer("The grant to use, if there are several", 0, 0xffff_ffff);
+export const QUOTA = s.integer("Certificates for each device in each period; by default 4", 1, 0xffff);
+export const LASTING_NAMES = s.list(
+  "Addresses at which devices find a validator after all current ones have left",
+  s.text("host:port", 255),
+  MAXIMUM_LASTING_NAMES,
+);
 export const REASON = s.oneOf("The reason in RFC 5280", REVOCATION_REASON_NAMES);
 
 export const lifetime = (description: string): s.Schema<number> =>

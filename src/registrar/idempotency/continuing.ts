@@ -18,6 +18,7 @@ import { expectDeviceCount, without } from "../listing-changes.js";
 import type { ChangeResult, DevicesRequest, PartRunner } from "../operations/changes.js";
 import { type CodeRequest, type CodeResult, code } from "../operations/code.js";
 import { hold } from "../operations/hold.js";
+import { onboard } from "../operations/onboard.js";
 import type { ProvisionRequest, ProvisionResult } from "../operations/provision-types.js";
 import { register } from "../operations/register.js";
 import { release } from "../operations/release.js";
@@ -44,6 +45,7 @@ export const CONTINUABLE: { readonly [Name in keyof WritingOperations]: Continua
   // The ledger shows whether a batch is registered, so the note only binds the key.
   register: (session, request, attempt) => noted(attempt, async () => true).then(() => register(session, request)),
   add: addOnLine,
+  onboard: (session, request, attempt) => noted(attempt, async () => true).then(() => onboard(session, request)),
   code: codeOnce,
   async hold(session, request, attempt, runHold) {
     const { devices, done, report } = await untouched(session, request, attempt, "Held");

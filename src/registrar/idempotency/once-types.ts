@@ -3,6 +3,7 @@ import type { AddRequest, AddResult } from "../operations/add-types.js";
 import type { DevicesRequest } from "../operations/changes.js";
 import type { CodeRequest, CodeResult } from "../operations/code.js";
 import type { HoldResult } from "../operations/hold.js";
+import type { OnboardRequest, OnboardResult } from "../operations/onboard-types.js";
 import type { ProvisionRequest, ProvisionResult } from "../operations/provision-types.js";
 import type { RegisterRequest, RegisterResult } from "../operations/register-types.js";
 import type { ReleaseResult } from "../operations/release.js";
@@ -22,6 +23,7 @@ export interface WritingOperations {
   readonly provision: { readonly request: ProvisionRequest; readonly result: ProvisionResult };
   readonly register: { readonly request: RegisterRequest; readonly result: RegisterResult };
   readonly add: { readonly request: AddRequest; readonly result: AddResult };
+  readonly onboard: { readonly request: OnboardRequest; readonly result: OnboardResult };
   readonly code: { readonly request: CodeRequest; readonly result: CodeResult };
   readonly hold: { readonly request: DevicesRequest; readonly result: HoldResult };
   readonly release: { readonly request: DevicesRequest; readonly result: ReleaseResult };

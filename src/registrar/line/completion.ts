@@ -6,9 +6,10 @@ import { groupedBy } from "../../base/collections/maps.js";
 import { pause } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
+import { encodeProvisioning } from "../../ca/client/provisioning/provisioning.js";
 import { updateDeviceSettings } from "../../fleet/device-settings.js";
 import { type CheckedCodeRequest, type GivenCode, sendCodes } from "../../fleet/enrolment-code.js";
-import { provisioningTexts, writeProvisioning } from "../../fleet/factory.js";
+import { provisionings, writeProvisioning } from "../../fleet/factory.js";
 import { hasDeviceSettings } from "../../fleet/settings-plan.js";
 import { finalNumber } from "../../ledger/nonce-use.js";
 import { noteCodes } from "../audit/orders.js";
@@ -35,7 +36,7 @@ const LOOK_MILLISECONDS = { least: 100, most: 5_000 } as const;
 export async function untilFinal(
   session: RegistrarSession,
   connection: Connection,
-  { batch, block, name }: Mined,
+  { batch, block, name }: Pick<Mined, "batch" | "block" | "name">,
   nextBlock: () => AbortSignal,
 ): Promise<void> {
   const { ledger } = connection;
@@ -59,7 +60,7 @@ function unfinished(code: string, message: string): SwarmkeepError {
   return new SwarmkeepError(message, {
     kind: "network",
     code,
-    advice: "Repeat the request with the same idempotency key.",
+    advice: "Repeat the request, with the same idempotency key if it has one.",
   });
 }
 
@@ -80,7 +81,8 @@ export async function answersOf(
     writeProvisioning(batch.file, records, batch.facts, context, []),
   ]);
   failpoint("line.after-codes");
-  const textAt = provisioningTexts(records, batch.facts, context);
+  const provisioningAt = provisionings(records, batch.facts, context);
+  const textAt = (position: number): string => encodeProvisioning(provisioningAt(position));
   const shared = firstBoot === "agent" ? textAt(0) : null;
   const answers = new Map<Order, AddResult>();
   for (const [order, { positions, refused }] of placements) {

@@ -4,9 +4,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { checkedScope } from "../../base/runtime/option-values.js";
 import type { FirstBootClient } from "../../ca/core/first-boot.js";
 import { noSuchDevice } from "../../fleet/answers/device-finder.js";
-import { retry } from "../../base/runtime/retry.js";
-import { refusalsIn } from "../../fleet/deliveries.js";
-import { type GivenCode, giveCodes } from "../../fleet/enrolment-code.js";
+import { type GivenCode, giveCodes, inLaterSecond } from "../../fleet/enrolment-code.js";
 import { readKeyToCertify } from "../../fleet/public-keys.js";
 import { authorOf, noteCodes } from "../audit/orders.js";
 import { openBatch } from "../batches.js";
@@ -83,11 +81,7 @@ export async function code(session: RegistrarSession, request: CodeRequest): Pro
           ...(found && { index: found.index }),
         }),
       );
-    // Validators order a device's first-boot codes by their second, and refuse another one of the same second.
-    const given = await retry(give, {
-      attempts: 2,
-      delayAfter: (error) => (refusalsIn(error).includes("record-outdated") ? 1_000 : undefined),
-    });
+    const given = await inLaterSecond(give);
     const failed = given.flatMap(({ validators }) => validators.filter(({ error }) => error !== undefined));
     return {
       batch: name,

@@ -28,7 +28,7 @@ export async function enrolmentProof(
     kind: "refused",
     code: "code-needed",
     advice:
-      "Run `swarmkeep device renew`. If that is refused, repeat `swarmkeep device init` with a new code from the registrar.",
+      "Run `swarmkeep device renew`. If that is refused, repeat `swarmkeep device join` with a token from `fleet add --reissue`, or `swarmkeep device init` with a new code.",
     details: { index },
   });
 }

@@ -1,0 +1,113 @@
+/** `swarmkeep fleet add`: registers the devices of a list, and writes their join tokens. */
+import type { Command } from "commander";
+
+import { seconds, systemClock } from "../../base/runtime/clock.js";
+import { LIFETIMES, parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { when } from "../../base/statements/time.js";
+import { MAXIMUM_CODE_LIFETIME } from "../../ca/core/enrolment-codes.js";
+import { NEW_BATCH_ROLES } from "../../fleet/inventory/import.js";
+import { namedFleet } from "../../registrar/onboarding/named-fleet.js";
+import { planOnboarding } from "../../registrar/onboarding/plan.js";
+import { onboardPlanned } from "../../registrar/onboarding/steps.js";
+import type { DeviceToken, OnboardRequest } from "../../registrar/operations/onboard-types.js";
+import { type CommandContext, action } from "../../terminal/command.js";
+import { withSession } from "../shared/sessions.js";
+import { type ListFlags, describeList, listOptionsOf, listSourceOf, withListOptions } from "./list-options.js";
+import { warn } from "./named-devices.js";
+import { classOption, lastingNameOption } from "./provision.js";
+import { readTokenTable, updateTokenTable } from "./token-table.js";
+
+interface AddOptions extends ListFlags {
+  readonly inventory?: string;
+  readonly out: string;
+  readonly reissue?: true | readonly string[];
+  readonly tokenLifetime: string;
+  readonly scope?: string;
+  readonly lifetime?: string;
+  readonly class?: string;
+  readonly lastingName?: readonly string[];
+  readonly grant?: string;
+  readonly quota?: string;
+}
+
+export function registerAdd(group: Command): void {
+  const command = group
+    .command("add")
+    .description("register the new devices of a list, and write a token for each one's `device join`")
+    .argument("<name>", "name of the fleet, which the first call creates")
+    .option("--inventory <file>", "the devices' serial numbers, with or without their public keys: CSV or xlsx")
+    .requiredOption("--out <file>", "CSV file for the tokens, readable by its owner only; its other rows stay")
+    .option(
+      "--reissue [device...]",
+      "cancel and replace the tokens of these devices; by default of those that can neither renew nor use their token",
+    )
+    .option("--token-lifetime <time>", "validity of new tokens, up to 30d", "24h")
+    .option("--scope <scope>", "scope of the new devices' certificates; by default the fleet's, at first the grant's")
+    .option("--lifetime <time>", "lifetime of the new devices' certificates; by default the fleet's, at first 24h")
+    .addOption(classOption())
+    .addOption(lastingNameOption())
+    .option("--grant <number>", "for a new fleet: the grant to use, if there are several")
+    .option("--quota <number>", "for a new fleet: certificates for each device in each period; by default 4");
+  withListOptions(command, NEW_BATCH_ROLES).action(action(add));
+}
+
+async function add(context: CommandContext, options: AddOptions, name = ""): Promise<void> {
+  const { out } = options;
+  const plan = await planOnboarding(await requestOf(options, name));
+  const shown = plan.list && describeList(plan.list);
+  if (options.dryRun === true) {
+    const lines = [...(shown?.lines ?? []), `devices      ${plan.listed.size}; nothing was stored (--dry-run)`];
+    return context.print({ name, count: plan.listed.size, inventory: shown?.value }, lines.join("\n"));
+  }
+  await withSession(context, async (session) => {
+    const { meshId } = session.registrar.mesh;
+    // Before the registration, so that a mistyped name does not create a second fleet.
+    await readTokenTable(out, { meshId, fleetId: (await namedFleet(session.folder, name)).fleetId });
+    const { fleet, added, tokens, missed, warnings, ...result } = await onboardPlanned(session, plan);
+    for (const warning of warnings) warn(context, warning);
+    const { isWritten, count } = await session.inTurn(() => updateTokenTable(out, { meshId, fleetId: fleet }, tokens));
+    const fresh = tokens.filter(({ isNew }) => isNew);
+    const expires = fresh.find((one) => one.expires !== null)?.expires ?? null;
+    const expired = tokens.filter(hasExpired).length;
+    const isChanged = result.isChanged || isWritten;
+    const key = expires === null && added > 0 ? " --key <file>" : "";
+    context.print(
+      { name, fleet, added, issued: fresh.length, expires, expired, file: out, tokens: count, isChanged, missed },
+      [
+        ...(added > 0 ? (shown?.lines ?? []) : []),
+        `fleet        ${fleet} (${name})`,
+        `devices      ${added} added`,
+        `tokens       ${fresh.length} new, ${count} in ${out}`,
+        ...(expires === null ? [] : [`valid until  ${when(expires)}, once each; keep them secret`]),
+        ...(expired > 0 && !options.reissue
+          ? [`expired      ${expired}; --reissue replaces those that devices still need`]
+          : []),
+        ...missed.map((account) => `not there    ${account} does not have the codes`),
+        ...(fresh.length > 0 ? [`on a device  swarmkeep device join --token-file <file>${key}`] : []),
+        ...(isChanged ? [] : ["nothing changed"]),
+      ].join("\n"),
+    );
+  });
+}
+
+const hasExpired = ({ expires }: DeviceToken): boolean => expires !== null && expires <= seconds(systemClock);
+
+async function requestOf(options: AddOptions, name: string): Promise<OnboardRequest> {
+  const { inventory, scope, reissue, lifetime, grant, quota } = options;
+  const limits = { minimum: 60, maximum: MAXIMUM_CODE_LIFETIME };
+  return {
+    name,
+    scope,
+    reissue,
+    lastingNames: options.lastingName,
+    tokenLifetimeSeconds: parseDuration(options.tokenLifetime, "--token-lifetime", limits),
+    ...(lifetime !== undefined && { lifetimeSeconds: parseDuration(lifetime, "--lifetime", LIFETIMES) }),
+    ...(options.class !== undefined && { deviceClass: parseCount(options.class, "--class", 0xff) }),
+    ...(grant !== undefined && { grant: parseCount(grant, "--grant") }),
+    ...(quota !== undefined && { quota: parseCount(quota, "--quota", 0xffff) }),
+    ...(inventory !== undefined && {
+      ...listOptionsOf(options, NEW_BATCH_ROLES),
+      inventory: await listSourceOf(inventory),
+    }),
+  };
+}

@@ -1,0 +1,34 @@
+/** Finds a fleet by its name. Its first batch has that name, and all batches of `onboard` have it as `fleetName`. */
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import type { BatchFacts } from "../../fleet/batch-folder.js";
+import { type Inventory, type InventoryDevice, openInventory } from "../../fleet/inventory/inventory.js";
+import { serialKey } from "./plan.js";
+
+export interface NamedFleet {
+  readonly inventory: Inventory;
+  /** The fleet's first batch. */
+  readonly first: BatchFacts | undefined;
+  /** Undefined until that batch is registered. */
+  readonly fleetId: number | undefined;
+}
+
+/** @throws SwarmkeepError `batch-exists` if a batch of another origin has the name */
+export async function namedFleet(folder: string, name: string): Promise<NamedFleet> {
+  const inventory = await openInventory(folder);
+  const first = inventory.batches.find((batch) => batch.name === name)?.facts;
+  if (first === undefined || first.fleetName === name) return { inventory, first, fleetId: first?.registered?.fleetId };
+  throw new SwarmkeepError(`${name} is the name of a batch, and not of a fleet that \`fleet add\` has created`, {
+    kind: "usage",
+    code: "batch-exists",
+    advice: "Choose another name.",
+  });
+}
+
+/** Returns the fleet's devices by `serialKey`. A replaced device gives way to its successor, which has a higher index. */
+export async function devicesBySerial({ inventory, fleetId }: NamedFleet): Promise<Map<string, InventoryDevice>> {
+  const devices = new Map<string, InventoryDevice>();
+  if (fleetId === undefined) return devices;
+  for await (const device of inventory.devices({ fleetId }))
+    if (device.serial !== undefined) devices.set(serialKey(device.serial), device);
+  return devices;
+}

@@ -1,0 +1,140 @@
+/** Registers the devices of a list that a named fleet lacks, as one batch. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { isSameKey } from "../../base/encoding/same-key.js";
+import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
+import { LIFETIMES } from "../../base/runtime/option-values.js";
+import { retry } from "../../base/runtime/retry.js";
+import { nameSpaceOfScope } from "../../ca/core/names/name-grants.js";
+import { quotedText } from "../../base/statements/text.js";
+import type { MeshLedger } from "../../committee/client/ledger.js";
+import { discardBatch } from "../../fleet/batch-folder.js";
+import { grantOf } from "../../fleet/grants.js";
+import type { InventoryDevice } from "../../fleet/inventory/inventory.js";
+import { placeOf } from "../../fleet/registrar.js";
+import { expectCanTighten } from "../../fleet/tightening.js";
+import { planBatch, provisionPlanned } from "../batch-plan.js";
+import { openBatch } from "../batches.js";
+import type { Connection } from "../connections.js";
+import { withNewestBatch } from "../line/appending.js";
+import type { OnboardRequest } from "../operations/onboard-types.js";
+import { register } from "../operations/register.js";
+import type { RegisterResult } from "../operations/register-types.js";
+import type { RegistrarSession } from "../session.js";
+import { type NamedFleet, devicesBySerial, namedFleet } from "./named-fleet.js";
+import { type OnboardPlan, serialKey } from "./plan.js";
+import { hasTokens } from "./token-store.js";
+
+/** How often a batch is renumbered because another registrar has taken its indexes. */
+const BASE_ATTEMPTS = 10;
+
+/** Completes the batches of interrupted calls first. @returns a result for each batch */
+export async function registerNew(
+  turn: RegistrarSession,
+  connection: Connection,
+  plan: OnboardPlan,
+): Promise<RegisterResult[]> {
+  const [{ request, listed }, { ledger }] = [plan, connection];
+  const results: RegisterResult[] = [];
+  const begun = await namedFleet(turn.folder, request.name);
+  for (const { name, facts } of begun.inventory.batches) {
+    // A registration also sends the devices' names, so only tokens show that it is complete.
+    if (facts.fleetName === request.name && !hasTokens(await openBatch(turn.registrar, name, {})))
+      results.push(await registerBatch(turn, ledger, name, request, begun.fleetId));
+  }
+  const fleet = await namedFleet(turn.folder, request.name);
+  const known = await devicesBySerial(fleet);
+  expectSameKeys(plan, known);
+  if ([...listed.keys()].every((serial) => known.has(serial))) return results;
+  const { fleetId, inventory } = fleet;
+  await expectCanTighten(await connection.validators());
+  if (fleetId !== undefined) {
+    const { batches } = await ledger.contracts.fleets.fleetOf(fleetId);
+    // A batch that turns out to be registered may have some of the devices.
+    if ((await withNewestBatch(turn, ledger, inventory, { fleetId, batch: Number(batches) - 1 })) !== inventory)
+      return registerNew(turn, connection, plan);
+  }
+  const batch = await provisionNew(turn, ledger, plan, fleet, (serial) => !known.has(serialKey(serial)));
+  return [...results, await registerBatch(turn, ledger, batch, request, fleetId)];
+}
+
+async function provisionNew(
+  turn: RegistrarSession,
+  ledger: MeshLedger,
+  { request, listed }: OnboardPlan,
+  { first, inventory: { batches } }: NamedFleet,
+  isNew: (serial: string | undefined) => boolean,
+): Promise<string> {
+  const { name, inventory, columns, sheet, encoding } = request;
+  const taken = new Set(batches.map((one) => one.name));
+  let batch = name;
+  for (let number = 2; taken.has(batch); number++) batch = `${name}.${number}`;
+  const planned = await planBatch(
+    {
+      batch,
+      ...(inventory && { inventory, columns, sheet, encoding }),
+      devices: request.devices?.filter(({ serialNumber }) => isNew(serialNumber)),
+      firstBoot: listed.values().next().value?.key === undefined ? "agent" : undefined,
+      scope: request.scope ?? first?.scope ?? (await scopeOfGrant(ledger, turn.account, request.grant)),
+      lifetimeSeconds: request.lifetimeSeconds ?? first?.lifetimeSeconds,
+      deviceClass: request.deviceClass ?? first?.deviceClass,
+      lastingNames: request.lastingNames ?? first?.lastingNames,
+    },
+    undefined,
+    ({ row }) => isNew(row[0]),
+  );
+  await provisionPlanned(turn, { ...planned, order: { ...planned.order, fleetName: name, deliveries: 0 } });
+  return batch;
+}
+
+async function scopeOfGrant(ledger: MeshLedger, account: string, grant: number | undefined): Promise<string> {
+  const granted = await grantOf(ledger, account, grant === undefined ? undefined : BigInt(grant));
+  const scopes = granted.scopes.filter((one) => !nameSpaceOfScope(one));
+  if (scopes.length === 1) return scopes[0] as string;
+  throw new SwarmkeepError(`grant ${granted.grantId} has the scopes ${granted.scopes.join(", ")}`, {
+    kind: "usage",
+    code: "option-missing",
+    advice: "Choose the devices' scope with --scope.",
+  });
+}
+
+/** A refused batch is removed, so that it does not block the corrected request. Nobody has seen its files. */
+async function registerBatch(
+  turn: RegistrarSession,
+  ledger: MeshLedger,
+  batch: string,
+  { name, grant, quota }: OnboardRequest,
+  fleet: number | undefined,
+): Promise<RegisterResult> {
+  // The longest grace also for listed keys, since later devices of the fleet may have none with which to enrol again.
+  const place = batch === name ? { terms: { csr: false, grant, quota, graceSeconds: LIFETIMES.maximum } } : { fleet };
+  // Renumber only once the indexes are taken. Until then, the transaction of a killed call may still be mined.
+  let rebase = false;
+  try {
+    return await retry(() => register(turn, { batch, ...place, rebase }), {
+      attempts: BASE_ATTEMPTS,
+      delayAfter: (error) => ((rebase = hasCode(error, "base-moved")) ? 0 : undefined),
+    });
+  } catch (error) {
+    if (!(error instanceof SwarmkeepError) || !["usage", "refused"].includes(error.kind)) throw error;
+    const folder = await openBatch(turn.registrar, batch, {});
+    if ((folder.facts.registered ?? (await placeOf(ledger, folder))) === undefined) await discardBatch(folder);
+    throw error;
+  }
+}
+
+/** @throws SwarmkeepError `bad-inventory` if the list gives a device another key, or a device's key to another one */
+function expectSameKeys({ listed }: OnboardPlan, known: ReadonlyMap<string, InventoryDevice>): void {
+  const holders = new Map([...known.values()].map(({ key, index }) => [bytesToHex(key.bytes), index]));
+  for (const [label, { serial, key }] of listed) {
+    if (key === undefined) return;
+    const [own, holder] = [known.get(label), holders.get(bytesToHex(key.bytes))];
+    if (own === undefined ? holder === undefined : isSameKey(own.key, key)) continue;
+    const problem = own === undefined ? `the key of device ${holder}` : "another key than at its registration";
+    throw new SwarmkeepError(`${quotedText(serial)} is listed with ${problem}`, {
+      kind: "usage",
+      code: "bad-inventory",
+      advice: "Correct the list. `swarmkeep fleet replace` gives a registered device a new key.",
+    });
+  }
+}

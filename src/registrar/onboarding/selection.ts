@@ -1,0 +1,106 @@
+/** Selects the devices whose tokens a request of `onboard` returns, and those among them that get new ones. */
+import { groupedBy } from "../../base/collections/maps.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { JOIN_METHOD } from "../../base/statements/cose.js";
+import { quotedText } from "../../base/statements/text.js";
+import { isTokenSerial } from "../../ca/client/provisioning/join-token.js";
+import type { BatchFolder } from "../../fleet/batch-folder.js";
+import type { InventoryDevice } from "../../fleet/inventory/inventory.js";
+import { revokedAlready } from "../../fleet/revocation.js";
+import { openBatch } from "../batches.js";
+import { findDevices } from "../devices.js";
+import { type DeviceName, conflict } from "../requests.js";
+import type { Issuing } from "./issuing.js";
+import { devicesBySerial, namedFleet } from "./named-fleet.js";
+import { ONBOARD_LIMITS, type OnboardPlan } from "./plan.js";
+import { isStranded, readStanding } from "./stranded.js";
+import { type StoredToken, readTokens } from "./token-store.js";
+
+export interface SelectedBatch {
+  readonly batch: BatchFolder;
+  /** Ascending, like `due`. */
+  readonly devices: readonly InventoryDevice[];
+  /** The devices that get a new token. */
+  readonly due: readonly InventoryDevice[];
+  readonly stored: ReadonlyMap<number, StoredToken>;
+}
+
+const canJoin = ({ serial = "", joinMethod }: InventoryDevice): boolean =>
+  isTokenSerial(serial) && joinMethod === JOIN_METHOD.identityKey;
+
+/** @throws SwarmkeepError `no-such-device`, `revoked`, `record-unavailable` */
+export async function selectDevices(
+  issuing: Issuing,
+  { request: { name, reissue }, listed }: OnboardPlan,
+): Promise<{ readonly batches: SelectedBatch[]; readonly warnings: string[] }> {
+  const { registrar, folder } = issuing.turn;
+  const named = await namedDevices(issuing, typeof reissue === "object" ? reissue : []);
+  const chosen = new Map(named);
+  for (const [serial, device] of await devicesBySerial(await namedFleet(folder, name)))
+    if (listed.size > 0 ? listed.has(serial) : reissue === true) chosen.set(device.index, device);
+  if (chosen.size > ONBOARD_LIMITS.devices)
+    throw conflict(
+      `${chosen.size} devices exceed the limit of ${ONBOARD_LIMITS.devices}`,
+      "Give a part of them with --inventory.",
+    );
+  const revoked = new Set(await revokedAlready(issuing.connection.ledger, [...chosen.keys()]));
+  for (const index of named.keys()) if (revoked.has(index)) throw revokedDevice(index);
+  const standing = reissue === true ? await readStanding(issuing) : undefined;
+  const all = [...chosen.values()].sort((one, other) => one.index - other.index);
+  const [batches, without]: [SelectedBatch[], InventoryDevice[]] = [[], []];
+  for (const [batchName, devices] of groupedBy(
+    all.filter(({ index }) => !revoked.has(index)),
+    ({ batch }) => batch,
+  )) {
+    const batch = await openBatch(registrar, batchName, {});
+    const stored = await readTokens(
+      registrar.sealer,
+      batch,
+      devices.map(({ index }) => index),
+    );
+    const isDue = (device: InventoryDevice): boolean => {
+      if (named.has(device.index)) return true;
+      if (standing !== undefined)
+        return canJoin(device) && isStranded(standing, device.index, stored.get(device.index));
+      // Devices from other commands have codes of their own, which a token would cancel.
+      return batch.facts.fleetName === name && !stored.has(device.index);
+    };
+    batches.push({ batch, devices, stored, due: devices.filter(isDue) });
+    if (standing === undefined) without.push(...devices.filter((one) => !stored.has(one.index) && !isDue(one)));
+  }
+  const warnings = [
+    ...about(listed.size > 0 ? all.filter(({ index }) => revoked.has(index)) : [], "revoked devices get no token"),
+    ...about(without, "devices that another command has added get a token only with --reissue"),
+  ];
+  return { batches, warnings };
+}
+
+async function namedDevices(
+  { turn, fleetId }: Issuing,
+  names: readonly DeviceName[],
+): Promise<Map<number, InventoryDevice>> {
+  const named = new Map<number, InventoryDevice>();
+  for (const { index, device } of (await findDevices(turn.registrar, names, { withinFleets: [fleetId] })).devices) {
+    if (device === undefined || !canJoin(device))
+      throw conflict(
+        `device ${index} has no serial number in this folder, or a pre-shared key`,
+        "Use its delivery instead of a token.",
+      );
+    named.set(index, device);
+  }
+  return named;
+}
+
+function about(devices: readonly InventoryDevice[], problem: string): string[] {
+  const shown = devices.slice(0, 3).map(({ serial = "" }) => quotedText(serial));
+  const more = devices.length > shown.length ? ` and ${devices.length - shown.length} more` : "";
+  return shown.length === 0 ? [] : [`${problem}: ${shown.join(", ")}${more}`];
+}
+
+function revokedDevice(index: number): SwarmkeepError {
+  return new SwarmkeepError(`device ${index} is revoked`, {
+    kind: "usage",
+    code: "revoked",
+    advice: `A revocation is permanent: register the device again with \`swarmkeep fleet replace index:${index}\`.`,
+  });
+}

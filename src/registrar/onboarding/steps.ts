@@ -1,0 +1,82 @@
+/** The steps of `onboard`. Each reads the state first, so a repetition continues where a call has ended. */
+import { during } from "../../base/runtime/activity.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { openBatch } from "../batches.js";
+import { untilFinal } from "../line/completion.js";
+import type { DeviceToken, OnboardResult } from "../operations/onboard-types.js";
+import { tighten } from "../operations/tighten.js";
+import type { RegistrarSession } from "../session.js";
+import { type Issuing, issueTokens, issuingFor } from "./issuing.js";
+import { namedFleet } from "./named-fleet.js";
+import { registerNew } from "./new-devices.js";
+import type { OnboardPlan } from "./plan.js";
+import { selectDevices } from "./selection.js";
+
+const TERMS = { scope: "--scope", lifetimeSeconds: "--lifetime", deviceClass: "--class" } as const;
+
+export async function onboardPlanned(session: RegistrarSession, plan: OnboardPlan): Promise<OnboardResult> {
+  const { name } = plan.request;
+  const registered = await session.inTurn((turn) =>
+    turn.connected((connection) => registerNew(turn, connection, plan)),
+  );
+  const { fleetId: fleet, inventory } = await namedFleet(session.folder, name);
+  if (fleet === undefined) {
+    throw new SwarmkeepError(`this registrar has no fleet named ${name}`, {
+      kind: "usage",
+      code: "unknown-fleet",
+      advice: "Correct the name, or create the fleet with --inventory.",
+    });
+  }
+  const newest = inventory.batches.find(({ facts }) => facts.base === registered.at(-1)?.base);
+  if (newest !== undefined) {
+    // Outside the turn, since finality takes minutes on some chains.
+    const mined = { name: newest.name, batch: await openBatch(session.registrar, newest.name, {}), block: 0 };
+    await during("waiting until the registration is final", () =>
+      session.connected((connection) => untilFinal(session, connection, mined, () => new AbortController().signal)),
+    );
+  }
+  const { tokens, missed, warnings } = await session.inTurn((turn) =>
+    turn.connected(async (connection) => handOut(await issuingFor(turn, connection, fleet), plan)),
+  );
+  const added = registered.reduce((sum, { count, gasUsed }) => sum + (gasUsed === null ? 0 : count), 0);
+  return {
+    fleet,
+    added,
+    isChanged: added > 0 || tokens.some(({ isNew }) => isNew),
+    tokens,
+    missed,
+    warnings: [...registered.flatMap((one) => one.warnings), ...warnings],
+  };
+}
+
+async function handOut(
+  issuing: Issuing,
+  plan: OnboardPlan,
+): Promise<Pick<OnboardResult, "tokens" | "missed" | "warnings">> {
+  const { batches, warnings } = await selectDevices(issuing, plan);
+  if (batches.some(({ due }) => due.length > 0)) await tighten(issuing.turn, { fleet: issuing.fleetId });
+  const [tokens, missed] = [[] as DeviceToken[], new Set<string>()];
+  for (const { batch, devices, due, stored } of batches) {
+    const issued = due.length === 0 ? undefined : await issueTokens(issuing, plan, batch, due);
+    const fresh = new Map(issued?.tokens.map((one) => [one.index, one]));
+    issued?.missed.forEach((account) => missed.add(account));
+    for (const { index, serial: serialNumber = "" } of devices) {
+      const own = fresh.get(index) ?? stored.get(index);
+      if (own) tokens.push({ serialNumber, index, token: own.token, expires: own.expires, isNew: fresh.has(index) });
+    }
+  }
+  const { scope, lifetimeSeconds, deviceClass, reissue } = plan.request;
+  for (const [field, value] of [
+    ["scope", scope],
+    ["lifetimeSeconds", lifetimeSeconds],
+    ["deviceClass", deviceClass],
+  ] as const) {
+    const other = batches.find(({ batch }) => value !== undefined && batch.facts[field] !== value)?.batch.facts[field];
+    if (other !== undefined) warnings.push(`devices that were added earlier keep ${TERMS[field]} ${other}`);
+  }
+  if (typeof reissue === "object")
+    warnings.push(
+      "a new token does not stop a device's earlier key from renewing; after a theft, use `swarmkeep fleet replace`",
+    );
+  return { tokens, missed: [...missed], warnings };
+}

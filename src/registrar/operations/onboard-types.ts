@@ -1,0 +1,57 @@
+/** The request and the result of `onboard`. */
+import type { Confined, DeviceName } from "../requests.js";
+import type { NewDevice } from "./add-types.js";
+import type { ProvisionRequest } from "./provision-types.js";
+import type { FleetTerms } from "./register-types.js";
+
+/**
+ * Needs `devices`, `inventory` or `reissue`. The terms apply only to new devices, and default to those of the fleet's
+ * first ones. `grant` and `quota` apply only to a new fleet.
+ */
+export interface OnboardRequest
+  extends
+    Pick<
+      ProvisionRequest,
+      "inventory" | "columns" | "sheet" | "encoding" | "lifetimeSeconds" | "deviceClass" | "lastingNames"
+    >,
+    Pick<FleetTerms, "grant" | "quota">,
+    Pick<Confined, "orderedBy"> {
+  /** The fleet's name in this folder: 1 to 56 letters, digits, dots, hyphens and underscores. */
+  readonly name: string;
+  /** Up to 50,000 devices, as in `inventory`. Either all have a key, or none has: they then make it when they join. */
+  readonly devices?: readonly NewDevice[] | undefined;
+  /** The scope of the devices' certificates; for a new fleet by default that of the grant. */
+  readonly scope?: string | undefined;
+  /** The validity of new tokens: from a minute to 30 days, and one day by default. */
+  readonly tokenLifetimeSeconds?: number | undefined;
+  /**
+   * The devices that get a new token, which cancels their earlier one. `true` selects those that can neither renew nor
+   * use their token: among the given devices, or else in the whole fleet.
+   */
+  readonly reissue?: boolean | readonly DeviceName[] | undefined;
+}
+
+/** The newest join token of a device, which may be used or expired. */
+export type DeviceToken = {
+  readonly serialNumber: string;
+  readonly index: number;
+  /** A secret, unless the device's public key is listed. */
+  readonly token: string;
+  /** Seconds since 1970; null if the device's public key is listed. */
+  readonly expires: number | null;
+  /** Whether this call has issued it. */
+  readonly isNew: boolean;
+};
+
+export type OnboardResult = {
+  readonly fleet: number;
+  /** The number of devices that this call has registered. */
+  readonly added: number;
+  /** False if no device was registered and no token issued. */
+  readonly isChanged: boolean;
+  /** For the devices that the request lists or selects, in the order of their indexes. Revoked devices have none. */
+  readonly tokens: readonly DeviceToken[];
+  /** The accounts of the validators that did not take the codes. A quorum has them. */
+  readonly missed: readonly string[];
+  readonly warnings: readonly string[];
+};
