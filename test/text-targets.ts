@@ -1,5 +1,6 @@
 /** Decoders of text files and settings that people and other programs write (see fuzz-target.ts). */
 import { decodeProvisioning, encodeProvisioning } from "../src/ca/client/provisioning/provisioning.js";
+import { decodeJoinToken, decodeTokenContent, encodeJoinToken } from "../src/ca/client/provisioning/join-token.js";
 import { SERVER_LIMIT_RANGES } from "../src/base/net/server-limits.js";
 import { parseLimits } from "../src/base/net/limit-settings.js";
 import { parseAddress } from "../src/ledger/address.js";
@@ -31,6 +32,7 @@ import { parseNetwork } from "../src/acme/node/addresses.js";
 import { parseJson, parseJws } from "../src/acme/node/jws.js";
 import { parseAcmeSettings } from "../src/acme/node/settings.js";
 import { keySecret } from "./device/device-fixture.js";
+import { tokenWithCode } from "./device/joining/tokens.js";
 import { TestMesh } from "./device/mesh-fixture.js";
 import { type FuzzTarget, fuzzTarget } from "./fuzz-target.js";
 import { AcmeClient } from "./acme/node/acme-client.js";
@@ -62,7 +64,9 @@ const resize = { ...until, rotation: account, seats: 7n };
 const cancellation = { meshId: hash, chainId: 31337n, recovery: account, number: 1n };
 
 export async function textTargets(): Promise<readonly FuzzTarget[]> {
-  const provisioning = encodeProvisioning((await TestMesh.create(4)).provision(keySecret()));
+  const mesh = await TestMesh.create(4);
+  const token = encodeJoinToken(tokenWithCode(mesh));
+  const provisioning = encodeProvisioning(mesh.provision(keySecret()));
   return [
     fuzzTarget("decodeText", [bytes("text")], decodeText),
     textTarget("parseJsonObject", '{"a": [1, "b\\n", null], /* c */ "d": {},}', (text) =>
@@ -111,6 +115,12 @@ export async function textTargets(): Promise<readonly FuzzTarget[]> {
     ),
     textTarget("parseParameters", formatParameters(LOCAL_PARAMETERS), (text) =>
       parseParameters(text, "parameters.json"),
+    ),
+    textTarget("decodeJoinToken", token, decodeJoinToken),
+    fuzzTarget(
+      "decodeTokenContent",
+      [Uint8Array.from(Buffer.from(token.slice(8, -8).replaceAll(".", "-"), "base64url"))],
+      decodeTokenContent,
     ),
     textTarget("decodeProvisioning", provisioning, (text) => decodeProvisioning(text, "a file")),
     fuzzTarget("decodeRecord", [Uint8Array.of(1, 1, ...new Uint8Array(65))], (content) => decodeRecord(content, 0)),

@@ -280,7 +280,7 @@ export class Validator {
     const index = pskIdentity === undefined ? undefined : indexOfIdentity(meshId, pskIdentity);
     const device = index === undefined ? undefined : { index, by: "pre-shared-key" as const };
     const now = Math.floor(mesh.clock.now() / 1000);
-    const trust = { ...mesh.trust, meshId, namingOf: mesh.namingOf };
+    const trust = { ...mesh.trust, meshId, namingOf: mesh.namingOf, findCode: mesh.findCode };
     const channel = { binding, device, takesCommonName: true };
     const judge = (ledger: IssuanceLedger) => judgeIssuance(body, trust, ledger, channel, now, checks);
     const { order, lateness } = judgeAlsoLate(judge, mesh.ledger(body));
@@ -461,6 +461,7 @@ export class TestMesh {
   #ownCertificate: { readonly bundle: Uint8Array; readonly certificate: Uint8Array } | undefined;
   offersX509 = true;
   namingOf: IssuanceTrust["namingOf"];
+  findCode: IssuanceTrust["findCode"];
   joinMethods: number = JOIN_METHOD.identityKey | JOIN_METHOD.preSharedKey | JOIN_METHOD.csr;
   /** The appraisal policy of all fleets, encoded. */
   appraisal: Uint8Array | undefined;
@@ -846,13 +847,7 @@ export class TestMesh {
     const own = manifestLeaf({ index, salt, key, deviceClass: 1 });
     const tree = new ManifestTree(Buffer.concat([others[0] as Uint8Array, own, others[1] as Uint8Array]));
     const manifestRoot = tree.root();
-    this.#batches.set(Buffer.from(manifestRoot).toString("hex"), {
-      fleetId: 1,
-      batch: 0,
-      manifestRoot,
-      base,
-      count: 3,
-    });
+    this.addBatch(manifestRoot, base);
     return {
       meshId,
       chainId,
@@ -877,6 +872,17 @@ export class TestMesh {
       },
       ...changes,
     };
+  }
+
+  /** Registers a batch of three devices. */
+  addBatch(manifestRoot: Uint8Array, base: number): void {
+    this.#batches.set(Buffer.from(manifestRoot).toString("hex"), {
+      fleetId: 1,
+      batch: 0,
+      manifestRoot,
+      base,
+      count: 3,
+    });
   }
 
   /** Gives the device's key to the validators, by its identity in TLS. */

@@ -61,7 +61,7 @@ export async function issueTokens(
     const code = codes[i] ? { characters: codes[i].code, expires: codes[i].expiry } : null;
     const provisioning = { ...at(code === null ? index - base : 0), index, groupKeys };
     const token = encodeJoinToken({ serialNumber: serial as string, issued, code, provisioning });
-    return { index, token, issued, expires: code?.expires ?? null, generation: groupKeys.generation, issuer };
+    return { index, token, expires: code?.expires ?? null, generation: groupKeys.generation, issuer };
   });
   await saveTokens(registrar.sealer, batch, tokens);
   const failed = codes.flatMap(({ validators }) => validators.filter(({ error }) => error !== undefined));

@@ -6,6 +6,8 @@ import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
 import { LIFETIMES } from "../../base/runtime/option-values.js";
 import { retry } from "../../base/runtime/retry.js";
 import { nameSpaceOfScope } from "../../ca/core/names/name-grants.js";
+import { refused } from "../../base/statements/errors.js";
+import { scopeContains } from "../../base/statements/scope.js";
 import { quotedText } from "../../base/statements/text.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { discardBatch } from "../../fleet/batch-folder.js";
@@ -75,7 +77,7 @@ async function provisionNew(
       ...(inventory && { inventory, columns, sheet, encoding }),
       devices: request.devices?.filter(({ serialNumber }) => isNew(serialNumber)),
       firstBoot: listed.values().next().value?.key === undefined ? "agent" : undefined,
-      scope: request.scope ?? first?.scope ?? (await scopeOfGrant(ledger, turn.account, request.grant)),
+      scope: first ? (request.scope ?? first.scope) : await firstScope(ledger, turn.account, request),
       lifetimeSeconds: request.lifetimeSeconds ?? first?.lifetimeSeconds,
       deviceClass: request.deviceClass ?? first?.deviceClass,
       lastingNames: request.lastingNames ?? first?.lastingNames,
@@ -87,9 +89,18 @@ async function provisionNew(
   return batch;
 }
 
-async function scopeOfGrant(ledger: MeshLedger, account: string, grant: number | undefined): Promise<string> {
+/** Returns the scope of a new fleet. @throws SwarmkeepError `no-grant`, `option-missing`, `scope-not-allowed` */
+async function firstScope(ledger: MeshLedger, account: string, { grant, scope }: OnboardRequest): Promise<string> {
   const granted = await grantOf(ledger, account, grant === undefined ? undefined : BigInt(grant));
   const scopes = granted.scopes.filter((one) => !nameSpaceOfScope(one));
+  if (scope !== undefined) {
+    if (scopes.some((one) => scopeContains(one, scope))) return scope;
+    throw refused(
+      "scope-not-allowed",
+      `grant ${granted.grantId} has no scope that contains ${scope}`,
+      `Use one within ${scopes.join(", ")}.`,
+    );
+  }
   if (scopes.length === 1) return scopes[0] as string;
   throw new SwarmkeepError(`grant ${granted.grantId} has the scopes ${granted.scopes.join(", ")}`, {
     kind: "usage",

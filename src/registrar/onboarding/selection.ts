@@ -1,5 +1,6 @@
 /** Selects the devices whose tokens a request of `onboard` returns, and those among them that get new ones. */
 import { groupedBy } from "../../base/collections/maps.js";
+import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { JOIN_METHOD } from "../../base/statements/cose.js";
 import { quotedText } from "../../base/statements/text.js";
@@ -68,7 +69,17 @@ export async function selectDevices(
     batches.push({ batch, devices, stored, due: devices.filter(isDue) });
     if (standing === undefined) without.push(...devices.filter((one) => !stored.has(one.index) && !isDue(one)));
   }
+  const now = seconds(systemClock);
+  const cancelled = batches.flatMap(({ devices, stored }) =>
+    devices.filter(
+      ({ index }) => (stored.get(index)?.expires ?? 0) > now && stored.get(index)?.issuer !== issuing.issuer,
+    ),
+  );
   const warnings = [
+    ...about(
+      reissue ? [] : cancelled,
+      "a transfer, a move or an interrupted --reissue may have cancelled tokens, which --reissue replaces",
+    ),
     ...about(listed.size > 0 ? all.filter(({ index }) => revoked.has(index)) : [], "revoked devices get no token"),
     ...about(without, "devices that another command has added get a token only with --reissue"),
   ];

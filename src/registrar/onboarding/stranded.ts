@@ -1,6 +1,8 @@
 /** Decides which devices need a new token. A working device gets none, since a token lets its finder enrol as it. */
+import { fromHex0x } from "../../base/encoding/hex.js";
+import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
-import { blockTime } from "../../committee/client/ledger.js";
+import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
 import { isHandover } from "../../committee/core/succession.js";
 import { policyOf } from "../../fleet/fleet-policy.js";
@@ -39,14 +41,7 @@ export async function readStanding({
 }: Issuing): Promise<Standing> {
   const [now, { generation, former }] = [seconds(systemClock), groupKeys];
   const oldest = BigInt(former !== undefined && isHandover(former, now) ? former.generation : generation);
-  const { projection } = await readMeshState(ledger);
-  const first = projection.takeovers.find(
-    ({ office, before }) => office.generation === oldest && before !== undefined && before.generation !== oldest,
-  );
-  // A snapshot has only the recent terms of office.
-  const keysSince = first
-    ? await blockTime(ledger.endpoint, first.blockNumber)
-    : Number(projection.successions.get(oldest)?.since ?? 0);
+  const keysSince = await inOfficeSince(ledger, oldest);
   const certificates = new Map<number, LastCertificate>();
   const record = new FleetRecord({ ledger, wallet: turn.registrar.wallet, fleetId });
   try {
@@ -57,4 +52,17 @@ export async function readStanding({
   }
   const { graceSeconds } = await policyOf(ledger, fleetId);
   return { now, graceSeconds, keysSince, certificates, generation, issuer };
+}
+
+/** Returns when a generation of group keys replaced the previous one, in seconds since 1970; 0 for the first. */
+async function inOfficeSince(ledger: MeshLedger, generation: bigint): Promise<number> {
+  if (generation === 1n) return 0;
+  const { takeovers, successions, certifications } = (await readMeshState(ledger)).projection;
+  const first = takeovers.find(
+    ({ office, before }) => office.generation === generation && before?.generation !== generation,
+  );
+  if (first !== undefined) return blockTime(ledger.endpoint, first.blockNumber);
+  // A snapshot has only the recent terms of office. Recovered keys have no succession, and begin with their certificate.
+  const [since, cross] = [successions.get(generation)?.since, certifications.get(generation)?.[0]];
+  return Number(since ?? (cross ? decodeX509Certificate(fromHex0x(cross), "crossCertificate").notBefore : 0));
 }

@@ -21,7 +21,6 @@ export interface StoredToken {
   readonly index: number;
   readonly token: string;
   /** Seconds since 1970. */
-  readonly issued: number;
   readonly expires: number | null;
   /** The generation of the group keys in the token. */
   readonly generation: number;
@@ -31,7 +30,7 @@ export interface StoredToken {
 
 const STORED = v.list(
   v.object({
-    ...v.each(["index", "issued", "generation"], v.count),
+    ...v.each(["index", "generation"], v.count),
     ...v.each(["token", "issuer"], v.string()),
     expires: v.nullable(v.count),
   }),

@@ -1,0 +1,255 @@
+/** `onboard` and `fleet add` on a ledger in this process. Stubs stand in for the validators. */
+import { generateKeyPairSync } from "node:crypto";
+import { readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { getBytes } from "ethers";
+import { network } from "hardhat";
+
+import {
+  type OnboardRequest,
+  type RegistrarSession,
+  add,
+  onboard,
+  openRegistrar,
+  provision,
+} from "../../../src/api/registrar.js";
+import { encodeCbor } from "../../../src/base/encoding/cbor.js";
+import { writeAccountKeystore } from "../../../src/base/runtime/account-keystore.js";
+import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
+import { JOIN_METHOD } from "../../../src/base/statements/cose.js";
+import { refused } from "../../../src/base/statements/errors.js";
+import { quorumOf } from "../../../src/base/statements/quorum.js";
+import { decodeJoinToken } from "../../../src/ca/client/provisioning/join-token.js";
+import type { Validators } from "../../../src/ca/client/swarm-signature.js";
+import { CA_PATH } from "../../../src/ca/core/paths.js";
+import { policyOf } from "../../../src/fleet/fleet-policy.js";
+import { createRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
+import { LedgerError } from "../../../src/ledger/errors.js";
+import { TransactionSender } from "../../../src/ledger/sender.js";
+import { Connections } from "../../../src/registrar/connections.js";
+import { ONBOARD } from "../../../src/registrar/http/onboard-route.js";
+import { isStranded } from "../../../src/registrar/onboarding/stranded.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
+import { PASSPHRASE } from "../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { REGISTRAR } from "../../committee/client/mesh-ledger.js";
+import { type Mesh, SCOPES, word } from "../../contracts/mesh.js";
+import { revoke } from "../../contracts/move-fixture.js";
+import { POLICY, withFleet } from "../../contracts/shard-map-fixture.js";
+import { codeOf } from "../../errors.js";
+import { type Served, serve } from "../../ledger/support/serve.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
+
+const publicKey = (): string =>
+  generateKeyPairSync("ed25519").publicKey.export({ format: "pem", type: "spki" }) as string;
+const requestOf = (name: string, ...serials: string[]): OnboardRequest => ({
+  name,
+  scope: "grp:city",
+  devices: serials.map((serialNumber) => ({ serialNumber })),
+});
+
+describe("adding devices with join tokens", () => {
+  withoutDiskSynchronisation();
+  const { use } = Connections.prototype;
+  let mesh: Mesh;
+  let served: Served;
+  let session: RegistrarSession;
+  let members: "working" | "outdated" | "refusing to tighten" | "refusing codes";
+  let uploads = 0;
+
+  const nonce = (): Promise<number> => mesh.registrar.getNonce();
+
+  async function answer({ path, method }: { path: string; method: string }) {
+    if (path.startsWith(CA_PATH.tightenedFleets)) return { body: encodeCbor(members !== "refusing to tighten") };
+    if (method === "GET" && members === "outdated") return { body: encodeCbor([]) };
+    if (path !== CA_PATH.enrolmentCodes || members === "refusing codes") throw refused("stub", "not now", "Wait.");
+    uploads++;
+    return { body: new Uint8Array() };
+  }
+
+  before(async () => {
+    mesh = await withFleet(await network.create(), 3n);
+    served = await serve({
+      async request(call) {
+        // Makes the transaction's block final.
+        const result = await mesh.on.provider.request(call);
+        if (call.method === "eth_sendRawTransaction") await mine();
+        return result;
+      },
+    });
+    const place = { chainId: mesh.chainId, meshId: getBytes(mesh.meshId), anchor: await mesh.anchor.getAddress() };
+    const file = { ...TEST_MESH, ...place, deployedBlock: 0, rpc: [served.url], ownNode: true };
+    const path = join(await scratchFolder(), "registrar");
+    await (await createRegistrarFolder(path, PASSPHRASE, file, LIGHT_KDF)).close();
+    await writeAccountKeystore(join(path, "account.json"), PASSPHRASE, REGISTRAR, LIGHT_KDF);
+    session = await openRegistrar(path, PASSPHRASE);
+    const seats = await session.connected(({ ledger }) => ledger.contracts.groupKeys.committee());
+    const validators = {
+      trust: { keys: {} },
+      quorum: quorumOf(seats.length),
+      members: [...seats].map((account, i) => ({ account: getBytes(account), seat: i + 1, endpoint: "stub" })),
+      client: () => ({ request: answer }),
+    } as unknown as Validators;
+    Connections.prototype.use = function (work) {
+      return use.call(this, ({ ledger }) => work({ ledger, validators: async () => validators })) as never;
+    };
+  });
+  beforeEach(() => void (members = "working"));
+  after(async () => {
+    Connections.prototype.use = use;
+    await session.close();
+    await served.close();
+    await removeScratchFolders();
+  });
+
+  async function mine(): Promise<void> {
+    for (let i = 0; i < 4; i++) await mesh.on.provider.request({ method: "evm_mine" });
+  }
+
+  it("creates a fleet without csr, changes nothing when repeated, and appends only new devices", async () => {
+    const first = await onboard(session, requestOf("lamps", "L-1", "L-2"));
+    const { joinMethods } = await session.connected(({ ledger }) => policyOf(ledger, first.fleet));
+    expect([first.added, joinMethods & JOIN_METHOD.csr]).to.deep.equal([2, 0]);
+    const before = [await nonce(), uploads];
+    const again = await onboard(session, requestOf("lamps", "l-2", "L-1"));
+    expect(again).to.deep.include({ isChanged: false, tokens: first.tokens.map((one) => ({ ...one, isNew: false })) });
+    expect([await nonce(), uploads]).to.deep.equal(before);
+    const longer = await onboard(session, { ...requestOf("lamps", "L-3", "L-1"), scope: undefined });
+    expect([longer.fleet, longer.added, ...longer.tokens.map(({ isNew }) => isNew)]).to.deep.equal([
+      first.fleet,
+      1,
+      false,
+      true,
+    ]);
+    await rename(join(session.folder, "batches", "lamps.2"), join(session.folder, "lost"));
+    expect(await codeOf(onboard(session, requestOf("lamps", "L-3")))).to.equal("batch-missing");
+  });
+
+  it("registers nothing with outdated members, and issues no token before the fleet is tightened", async () => {
+    const [request, before] = [requestOf("gates", "G-1"), [await nonce(), uploads]];
+    members = "outdated";
+    expect([await codeOf(onboard(session, request)), await nonce()]).to.deep.equal(["members-outdated", before[0]]);
+    members = "refusing to tighten";
+    expect([await codeOf(onboard(session, request)), uploads]).to.deep.equal(["too-few-parts", before[1]]);
+    members = "refusing codes";
+    expect(await codeOf(onboard(session, request))).to.equal("too-few-validators");
+    members = "working";
+    expect((await onboard(session, request)).tokens).to.have.length(1);
+    expect(await nonce()).to.equal(before[0]! + 1);
+  });
+
+  for (const isMined of [true, false]) {
+    it(`registers devices once after an interrupted transaction that was ${isMined ? "mined" : "overtaken"}`, async () => {
+      const [{ prototype }, request] = [TransactionSender, requestOf(`mined-${isMined}`, "I-1")];
+      const [{ send }, base] = [prototype, 256 * Math.ceil(Number(await mesh.fleets.nextIndex()) / 256)];
+      prototype.send = async ({ to, data }) => {
+        prototype.send = send;
+        if (isMined) await mesh.registrar.sendTransaction({ to: to ?? null, data });
+        else await mesh.fleets.connect(mesh.registrar).registerFleet(1, SCOPES, POLICY, word(9), base, 1);
+        await mine();
+        throw new LedgerError("outcome-unknown", "the outcome of the transaction is unknown");
+      };
+      expect(await codeOf(onboard(session, request))).to.equal("outcome-unknown");
+      expect((await onboard(session, request)).tokens[0]?.index).to.equal(isMined ? base : base + 256);
+    });
+  }
+
+  it("refuses wrong requests, and leaves nothing that blocks the corrected one", async () => {
+    await provision(session, { batch: "delivered", scope: "grp:city", devices: [{}], firstBoot: "agent" });
+    const wrong: [string, Partial<OnboardRequest>][] = [
+      ["option-missing", { scope: undefined }],
+      ["option-missing", { devices: undefined }],
+      ["scope-not-allowed", { scope: "grp:elsewhere" }],
+      ["x509-not-offered", { quota: 60_000 }],
+      ["batch-exists", { name: "delivered" }],
+      ["bad-name", { name: "../up" }],
+      ["bad-number", { tokenLifetimeSeconds: 31 * 86_400 }],
+      ["bad-inventory", { devices: [{ serialNumber: "" }] }],
+      ["unknown-fleet", { devices: undefined, reissue: true }],
+    ];
+    for (const [code, change] of wrong)
+      expect(await codeOf(onboard(session, { ...requestOf("pumps", "P-0"), ...change }))).to.equal(code);
+    expect((await onboard(session, requestOf("pumps", "P-1"))).added).to.equal(1);
+  });
+
+  it("gives listed keys a token without a code, and refuses a changed or repeated key", async () => {
+    const key = publicKey();
+    const withKey = (serialNumber: string, own: string) =>
+      onboard(session, { ...requestOf("keys"), devices: [{ serialNumber, key: own }] });
+    expect(decodeJoinToken((await withKey("K-1", key)).tokens[0]!.token).code).to.equal(null);
+    expect(await codeOf(withKey("K-1", publicKey()))).to.equal("bad-inventory");
+    expect(await codeOf(withKey("K-2", key))).to.equal("bad-inventory");
+  });
+
+  it("issues no unasked token for a device of another command, and none for a revoked device", async () => {
+    const { fleet, tokens } = await onboard(session, requestOf("mixed", "M-1"));
+    await add(session, { fleet, devices: [{ serialNumber: "M-2" }] });
+    await revoke(mesh, [tokens[0]!.index / 256], [1n]);
+    const result = await onboard(session, requestOf("mixed", "M-1", "M-2"));
+    expect([result.isChanged, result.tokens.length, result.warnings.length]).to.deep.equal([false, 0, 2]);
+    expect(await codeOf(onboard(session, { name: "mixed", reissue: ["M-1"] }))).to.equal("revoked");
+    const call = {
+      session,
+      body: { ...requestOf("mixed", "M-2"), reissue: "all" },
+      caller: "api",
+      idempotencyKey: "1",
+    };
+    const reissued = await ONBOARD.perform(call as never);
+    expect(reissued)
+      .to.include({ isChanged: true })
+      .and.to.deep.equal(await ONBOARD.perform(call as never));
+  });
+
+  it("restores a lost file of tokens, keeps its other rows, and overwrites no other file", async () => {
+    const folder = await scratchFolder();
+    const [list, out] = [join(folder, "list.csv"), join(folder, "tokens.csv")];
+    const run = async (name: string, ...more: string[]) => {
+      const words = [
+        "fleet",
+        "add",
+        name,
+        `--data=${session.folder}`,
+        `--inventory=${list}`,
+        "--scope=grp:city",
+        "--json",
+      ];
+      const { stdout, stderr } = await swarmkeepInProcess([...words, ...more]);
+      return JSON.parse(stdout || stderr);
+    };
+    await writeFile(list, "serial\nF-1\n=F-2\n");
+    expect((await run("files", `--out=${list}`)).error.code).to.equal("key-file-exists");
+    expect(await run("files", `--out=${out}`)).to.include({ added: 2, issued: 2 });
+    const first = await readFile(out, "utf8");
+    expect(first).to.match(/^"serial","token"\r\n"F-1","skjoin1_\S+"\r\n"'=F-2",/);
+    expect((await stat(out)).mode & 0o777).to.equal(0o600);
+    expect((await run("flies", `--out=${out}`)).error.code).to.equal("key-file-exists");
+    await rm(out);
+    expect(await run("files", `--out=${out}`)).to.include({ issued: 0, isChanged: true });
+    await writeFile(list, "serial\nF-1\n");
+    expect(await run("files", `--out=${out}`)).to.include({ isChanged: false });
+    expect(await readFile(out, "utf8")).to.equal(first);
+    await run("files", `--out=${out}`, "--reissue", "F-1");
+    const rows = (await readFile(out, "utf8")).trim().split("\r\n");
+    expect(rows.map((row) => first.includes(row))).to.deep.equal([true, false, true]);
+  });
+
+  it("counts a device as stranded only if it can neither renew nor use its token", () => {
+    const [working, offline, lapsed, ofOldKeys, unenrolled] = [0, 1, 2, 3, 4];
+    const certificates = new Map([
+      [working, { notBefore: 900, expires: 1_100 }],
+      [offline, { notBefore: 600, expires: 950 }],
+      [lapsed, { notBefore: 600, expires: 900 }],
+      [ofOldKeys, { notBefore: 400, expires: 1_100 }],
+    ]);
+    const standing = { now: 1_000, graceSeconds: 100, keysSince: 500, generation: 2, issuer: "a", certificates };
+    const open = { index: 0, token: "", expires: 2_000, generation: 2, issuer: "a" };
+    const strandedWith = (change: object) =>
+      [0, 1, 2, 3, 4].filter((index) => isStranded(standing, index, { ...open, ...change }));
+    for (const change of [{}, { expires: null }]) expect(strandedWith(change)).to.deep.equal([]);
+    for (const change of [{ expires: 1_000 }, { generation: 1 }, { issuer: "b" }])
+      expect(strandedWith(change)).to.deep.equal([lapsed, ofOldKeys, unenrolled]);
+  });
+});
