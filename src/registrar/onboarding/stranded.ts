@@ -7,6 +7,7 @@ import { readMeshState } from "../../committee/client/mesh-state.js";
 import { isHandover } from "../../committee/core/succession.js";
 import { policyOf } from "../../fleet/fleet-policy.js";
 import { FleetRecord, type IssuedCertificate } from "../../fleet/fleet-record.js";
+import { isHistoryMissing } from "../../ledger/pruning.js";
 import type { Issuing } from "./issuing.js";
 import type { StoredToken } from "./token-store.js";
 
@@ -41,7 +42,7 @@ export async function readStanding({
 }: Issuing): Promise<Standing> {
   const [now, { generation, former }] = [seconds(systemClock), groupKeys];
   const oldest = BigInt(former !== undefined && isHandover(former, now) ? former.generation : generation);
-  const keysSince = await inOfficeSince(ledger, oldest);
+  const keysSince = oldest === 1n ? 0 : await inOfficeSince(ledger, oldest);
   const certificates = new Map<number, LastCertificate>();
   const record = new FleetRecord({ ledger, wallet: turn.registrar.wallet, fleetId });
   try {
@@ -54,15 +55,13 @@ export async function readStanding({
   return { now, graceSeconds, keysSince, certificates, generation, issuer };
 }
 
-/** Returns when a generation of group keys replaced the previous one, in seconds since 1970; 0 for the first. */
-async function inOfficeSince(ledger: MeshLedger, generation: bigint): Promise<number> {
-  if (generation === 1n) return 0;
-  const { takeovers, successions, certifications } = (await readMeshState(ledger)).projection;
-  const first = takeovers.find(
-    ({ office, before }) => office.generation === generation && before?.generation !== generation,
-  );
-  if (first !== undefined) return blockTime(ledger.endpoint, first.blockNumber);
-  // A snapshot has only the recent terms of office. Recovered keys have no succession, and begin with their certificate.
-  const [since, cross] = [successions.get(generation)?.since, certifications.get(generation)?.[0]];
-  return Number(since ?? (cross ? decodeX509Certificate(fromHex0x(cross), "crossCertificate").notBefore : 0));
+/** Returns when a generation of group keys took office, in seconds since 1970. */
+export async function inOfficeSince(ledger: MeshLedger, generation: bigint): Promise<number> {
+  const { projection, records } = await readMeshState(ledger, { contracts: ["registry", "groupKeys"] });
+  return blockTime(ledger.endpoint, records.generationBlocks.get(generation)).catch((error: unknown) => {
+    const cross = projection.certifications.get(generation)?.[0];
+    if (!isHistoryMissing(error) || cross === undefined) throw error;
+    // The node has dropped that block, with whose time the keys' first certificate begins.
+    return decodeX509Certificate(fromHex0x(cross), "crossCertificate").notBefore;
+  });
 }

@@ -30,7 +30,7 @@ import { LedgerError } from "../../../src/ledger/errors.js";
 import { TransactionSender } from "../../../src/ledger/sender.js";
 import { Connections } from "../../../src/registrar/connections.js";
 import { ONBOARD } from "../../../src/registrar/http/onboard-route.js";
-import { isStranded } from "../../../src/registrar/onboarding/stranded.js";
+import { inOfficeSince, isStranded } from "../../../src/registrar/onboarding/stranded.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 import { PASSPHRASE } from "../../cli/command-line.js";
@@ -235,6 +235,13 @@ describe("adding devices with join tokens", () => {
     const rows = (await readFile(out, "utf8")).trim().split("\r\n");
     expect(rows.map((row) => first.includes(row))).to.deep.equal([true, false, true]);
   });
+
+  it("dates the group keys by the block in which they took office", () =>
+    session.connected(async ({ ledger }) => {
+      const { groupKeys } = ledger.contracts;
+      const [taken] = await groupKeys.queryFilter(groupKeys.filters.OfficeTaken());
+      expect(await inOfficeSince(ledger, 1n)).to.equal((await taken!.getBlock()).timestamp);
+    }));
 
   it("counts a device as stranded only if it can neither renew nor use its token", () => {
     const [working, offline, lapsed, ofOldKeys, unenrolled] = [0, 1, 2, 3, 4];
