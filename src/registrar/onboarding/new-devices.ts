@@ -76,7 +76,7 @@ async function provisionNew(
       batch,
       ...(inventory && { inventory, columns, sheet, encoding }),
       devices: request.devices?.filter(({ serialNumber }) => isNew(serialNumber)),
-      firstBoot: listed.values().next().value?.key === undefined ? "agent" : undefined,
+      firstBoot: [...listed.values()].every(({ key }) => key === undefined) ? "agent" : undefined,
       scope: first ? (request.scope ?? first.scope) : await firstScope(ledger, turn.account, request),
       lifetimeSeconds: request.lifetimeSeconds ?? first?.lifetimeSeconds,
       deviceClass: request.deviceClass ?? first?.deviceClass,
@@ -124,7 +124,10 @@ async function registerBatch(
   try {
     return await retry(() => register(turn, { batch, ...place, rebase }), {
       attempts: BASE_ATTEMPTS,
-      delayAfter: (error) => ((rebase = hasCode(error, "base-moved")) ? 0 : undefined),
+      delayAfter(error) {
+        rebase = hasCode(error, "base-moved");
+        return rebase ? 0 : undefined;
+      },
     });
   } catch (error) {
     if (!(error instanceof SwarmkeepError) || !["usage", "refused"].includes(error.kind)) throw error;
