@@ -113,7 +113,7 @@ export interface Agent {
   adoptBundle(bundle: Uint8Array, recovered?: Uint8Array): Promise<boolean>;
   /** Asks validators for a newer bundle, and returns whether there was one. @param recovered see `adoptBundle` */
   refreshBundle(validators?: readonly string[], signal?: AbortSignal, recovered?: Uint8Array): Promise<boolean>;
-  /** @internal See joining/token-trust.ts. It also corrects the agent's clock. */
+  /** @internal See joining/token-trust.ts. */
   followToken(pins: JoinToken["provisioning"], signal?: AbortSignal): Promise<Uint8Array | undefined>;
   /**
    * Requests a certificate with the manifest key, and stores it. If the device has had a certificate, the same key is

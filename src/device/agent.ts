@@ -357,9 +357,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
 
     async followToken(pins, signal) {
       const { followToken } = await import("./joining/token-trust.js");
-      const recovered = await followToken(context, pins, signal);
-      await clock.check(mesh.trust, signal);
-      return recovered;
+      return followToken(context, pins, signal);
     },
 
     enrol: inTurn(async (given = {}) => {

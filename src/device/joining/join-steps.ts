@@ -67,7 +67,10 @@ async function enrol(
   return certificate;
 }
 
-/** Only validators decide whether a code is valid. @param now their time, which explains their refusal */
+/**
+ * Explains why validators have refused a code.
+ * @param now the agent's time. Validators check a request's time before its code, so a wrong clock is corrected by now
+ */
 function refusalOf({ code, serialNumber }: JoinToken, error: unknown, now: number): SwarmkeepError | undefined {
   const serial = quotedText(serialNumber);
   const reissue = `\`swarmkeep fleet add <name> --reissue ${shellWord(serialNumber)} --out <file>\``;

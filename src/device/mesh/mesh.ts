@@ -268,7 +268,7 @@ export class Mesh {
     return this.#takeFetched(fetch, signal);
   }
 
-  /** Passes the bundles of the sources of `refresh` to `judge`, with the usual way to take one. @throws as `refresh` */
+  /** @internal Passes the bundles that `refresh` would fetch to `judge`, with the usual way to take one. */
   offerBundles(
     judge: (offered: Uint8Array, take: Take) => Promise<boolean>,
     endpoints: readonly string[],
