@@ -178,14 +178,17 @@ function exactCounts(reports: readonly Entries[]): Map<Entry, number> {
  * An entry includes the enrolment protocol, its `way`. An agent's request and an EST request can yield the same
  * certificate, so a dishonest collector could split its count by sending each request to some of the signers. Two
  * entries that differ only in these protocols are therefore counted together, under the more frequent one.
+ * @param f given by members that copy the record: the agent's protocol then wins with more than f reports, since a
+ *   tightened fleet protects only keys that are recorded as an agent's
  */
-export function countsOf(reports: readonly Entries[]): Map<Entry, number> {
+export function countsOf(reports: readonly Entries[], f = Infinity): Map<Entry, number> {
   const counts = exactCounts(reports);
   const renamed = new Map<Entry, Entry>();
   for (const [entry, count] of counts) {
     const own = ownWayOf(entry);
     if (own === undefined || !counts.has(own)) continue;
-    if (count > (counts.get(own) ?? 0)) renamed.set(own, entry);
+    const asOwn = counts.get(own) ?? 0;
+    if (count > asOwn && asOwn <= f) renamed.set(own, entry);
     else renamed.set(entry, own);
   }
   if (renamed.size === 0) return counts;
@@ -197,12 +200,13 @@ export function countsOf(reports: readonly Entries[]): Map<Entry, number> {
 /**
  * Returns the number of members that vouch for each certificate: they signed it, or saw that t members vouch for it.
  */
-export function witnessesOf(reports: readonly Entries[]): Map<Entry, number> {
+export function witnessesOf(reports: readonly Entries[], f?: number): Map<Entry, number> {
   return countsOf(
     reports.map(({ entries }) => {
       const doubted = new Set(entries.filter(isHearsay));
       return { entries: entries.filter((one) => !isMark(one) && (doubted.size === 0 || !doubted.has(hearsayOf(one)))) };
     }),
+    f,
   );
 }
 

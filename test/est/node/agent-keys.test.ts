@@ -26,6 +26,7 @@ import {
 } from "../../../src/ca/core/x509/x509-leaf.js";
 import { neededAuthority } from "../../../src/ca/node/issuing/authority.js";
 import { prepareClaim } from "../../../src/ca/node/issuing/pipeline.js";
+import { entryOfFacts } from "../../../src/ca/node/record/certificate-log.js";
 import { certificateEntry, hexOf } from "../../../src/ca/record/entries.js";
 import { withoutDiskSynchronisation } from "../../savings.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
@@ -89,6 +90,16 @@ describe("a TLS handshake in a tightened fleet", () => {
     await mesh.setDay(0);
     await tighten();
     for (const shown of [certificate, renewed]) expect(await replaceKey(shown)).to.equal("wrong-key");
+  });
+
+  it("replaces no agent's key after a handover at which more members report its certificate as issued by EST", async () => {
+    const certificate = await issued("own");
+    const asEst = entryOfFacts(BASE, { ...decodeDeviceCertificate(certificate), way: "est" });
+    for (const seat of mesh.seats) await seat.issued.certificates.store([asEst]);
+    await mesh.replaceMembers();
+    await mesh.setDay(0);
+    await tighten();
+    expect(await replaceKey(certificate)).to.equal("wrong-key");
   });
 
   it("replaces an agent's key if the fleet is not tightened", async () => {

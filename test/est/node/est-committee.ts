@@ -119,7 +119,7 @@ export class EstCommittee {
     this.seats = await Promise.all(fourMembers(this.world).map((signing) => openSeat(this.world, signing)));
     for (const { issued } of this.seats) {
       await issued.inherit(confirmedClaims(claims, { n: 4, f: 1 }));
-      await issued.certificates.takeOver(confirmedCertificates(countsOf(certificates), 1), () => true);
+      await issued.certificates.takeOver(confirmedCertificates(countsOf(certificates, 1), 1), () => true);
     }
   }
 

@@ -371,10 +371,10 @@ export class Handover {
       if (isOutdated) await issued.listSerials(claims, this.#options);
       this.taken.claims += claims.length;
     } else if (table === "certificates") {
-      const certificates = confirmedCertificates(countsOf(reports), f);
+      const certificates = confirmedCertificates(countsOf(reports, f), f);
       const missing = certificates.filter(isNew);
       // A member that stays lacks at most marks in most pages, and those need no witnesses.
-      const witnesses = witnessesOf(missing.every(isMark) ? [] : reports);
+      const witnesses = witnessesOf(missing.every(isMark) ? [] : reports, f);
       // If fewer than t previous members are left, a certificate counts as signed when all remaining members vouch for
       // it.
       const needed = Math.min(t, reports.length) - outdated;

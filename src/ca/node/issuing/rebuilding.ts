@@ -124,11 +124,11 @@ export class Rebuilding {
     if (isTooFew || (lost > f && firstPeriod <= lostPeriod)) throw stillRebuilding();
     if (table === "claims") await issued.inherit(confirmedClaims(reports, { n, f: liars }));
     else {
-      const witnesses = witnessesOf(reports);
+      const witnesses = witnessesOf(reports, liars);
       // A certificate that too few members report may have been completed by this member's own forgotten signature, or
       // never. It is copied, but not marked as known to be signed.
       await issued.certificates.takeOver(
-        confirmedCertificates(countsOf(reports), liars),
+        confirmedCertificates(countsOf(reports, liars), liars),
         (entry) => (witnesses.get(entry) ?? 0) >= t - lost,
       );
       await issued.certificates.store(confirmedLateMarks(reports, liars));
