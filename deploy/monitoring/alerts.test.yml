@@ -130,3 +130,17 @@ tests:
         exp_samples:
           - { labels: '{alertname="SwarmkeepDeadlineNear", subject="grant", id="1"}', value: 1 }
           - { labels: '{alertname="SwarmkeepRootEnding", subject="root"}', value: 1 }
+  - interval: 1m
+    input_series:
+      - { series: 'swarmkeep_recovery_deadline_timestamp_seconds{instance="a", request="1"}', values: "60x5 stale" }
+    alert_rule_test:
+      - alertname: SwarmkeepRecoveryRequested
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical, request: "1" }
+            exp_annotations:
+              summary: The root key has requested a new committee and new group keys (request 1)
+              description: >-
+                If the founder did not request it, the root key is stolen: run `swarmkeep mesh cancel-recovery` now.
+                The deadline is 1970-01-01 00:01:00 +0000 UTC. See docs/operate/thefts.md.
+      - { alertname: SwarmkeepRecoveryRequested, eval_time: 8m, exp_alerts: [] }

@@ -20,6 +20,16 @@ groups:
         annotations:
           summary: Validator {{ $labels.instance }} does not sign
           description: The field `reason` of /health has the cause, and `swarmkeep doctor` the remedy.
+      - alert: SwarmkeepRecoveryRequested
+        # The range bridges a restart of the validator.
+        expr: max by (request) (last_over_time(swarmkeep_recovery_deadline_timestamp_seconds[2m]))
+        labels: { severity: critical }
+        annotations:
+          summary: The root key has requested a new committee and new group keys (request {{ $labels.request }})
+          description: >-
+            If the founder did not request it, the root key is stolen:
+            {{ if $value }}run `swarmkeep mesh cancel-recovery` now. The deadline is {{ $value | humanizeTimestamp }}{{ else }}declare no compromise{{ end }}.
+            See docs/operate/thefts.md.
       - alert: SwarmkeepNoMargin
         expr: swarmkeep_margin_count < 1
         for: 5m

@@ -1,4 +1,4 @@
-/** Serves the root's documents in a validator, and reports the mesh's deadlines. */
+/** Serves the root's documents in a validator, and reports the mesh's deadlines and a request for a recovery. */
 import type { FileRoute } from "../base/net/plain-server.js";
 import type { Route } from "../base/net/server.js";
 import { crossCertificateOf } from "../ca/client/roots/ledger-certificates.js";
@@ -15,7 +15,11 @@ import { withRootHeaders } from "../ca/node/root-news.js";
 import type { RootDocumentsPart } from "../ca/node/roots/root-documents.js";
 import type { Stores } from "../ca/node/stores.js";
 import type { DaemonHost, DaemonModule } from "../committee/node/published.js";
+import { releaseOf } from "../ledger/compat/release.js";
+import { contractsAt } from "../ledger/contracts.js";
 import { MeshRecords } from "../ledger/mesh-records.js";
+import { readOpenRecovery } from "../ledger/open-recovery.js";
+import { RecoveryWatch } from "./recovery-watch.js";
 
 interface Member extends IssuingHost {
   readonly stores: Stores;
@@ -31,8 +35,8 @@ export interface RootModule extends DaemonModule {
 }
 
 export function rootModule(
-  { projection }: DaemonHost,
-  { issuing, metrics, nowSeconds, stores }: Member,
+  { projection, log }: DaemonHost,
+  { issuing, metrics, nowSeconds, stores, context, source }: Member,
   documents: RootDocumentsPart,
   issuer: Pick<IssuerModule, "chain" | "status">,
 ): RootModule {
@@ -55,12 +59,21 @@ export function rootModule(
     ],
     nowSeconds,
   );
+  function readRecovery() {
+    const [{ addresses }, { provider }] = [context, source.endpoint];
+    return readOpenRecovery({
+      contracts: contractsAt(addresses, provider),
+      release: () => releaseOf(addresses.anchor, provider),
+    });
+  }
+  const recovery = new RecoveryWatch({ read: readRecovery, nowSeconds, metrics, log });
   return {
-    health: () => ({ ...health.fields(), deadlines: deadlines.report() }),
+    health: () => ({ ...health.fields(), deadlines: deadlines.report(), recovery: recovery.report() }),
     routes: withRootHeaders(documents.routes, stores.roots),
     openRoutes: [bundleRoute(issuing, stores)],
     files: documents.files,
     onFinalised() {
+      void recovery.advance();
       health.measure();
       deadlines.measure();
     },

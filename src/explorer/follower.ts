@@ -7,10 +7,11 @@ import { isDeepStrictEqual } from "node:util";
 
 import * as v from "../base/encoding/schema.js";
 import { MESH_ADDRESSES } from "../ledger/address-schema.js";
-import type { MeshAddresses } from "../ledger/contracts.js";
+import { type MeshAddresses, contractsAt } from "../ledger/contracts.js";
 import type { Endpoint } from "../ledger/endpoint.js";
 import { LedgerError, isTransientLedgerError } from "../ledger/errors.js";
 import { HeadSignal } from "../ledger/heads.js";
+import { readOpenRecovery } from "../ledger/open-recovery.js";
 import { type Places, type MoveEvidence, placesOf } from "../ledger/places.js";
 import { type Release, releaseOf } from "../ledger/compat/release.js";
 import { pause } from "../base/runtime/clock.js";
@@ -24,6 +25,7 @@ import { ROOT_KEY, readRootKey } from "./root-key.js";
 import { CORE_TABLES, INDEX_FORMAT, NAMED_SUCCESSOR, readMeta, writeMeta, eventsFrom } from "./schema.js";
 import type { IndexStatus, Phase } from "./status.js";
 import { storedJson } from "./stored-json.js";
+import { storeRecovery } from "./stored-recovery.js";
 import type { IndexedEvent, ViewServer } from "./view.js";
 import { isHistoryMissing } from "../ledger/pruning.js";
 import { type DatedSnapshot, type SnapshotOptions, newestSnapshot } from "../committee/client/mesh-snapshot.js";
@@ -79,6 +81,8 @@ export class Follower {
   #indexer: Indexer | undefined;
   /** Whether the mesh is moving to other contracts. */
   #isMoving = false;
+  /** Whether a request for a recovery is open, or may have appeared since the contract was last read. */
+  #mayRecover = true;
   #status: IndexStatus;
 
   constructor(options: FollowerOptions) {
@@ -136,6 +140,7 @@ export class Follower {
   async #step(): Promise<boolean> {
     const indexer = await this.#ready();
     const { blocks, events, newest, wentBackTo, head } = await indexer.advance();
+    this.#mayRecover ||= wentBackTo !== undefined || events.some(({ name }) => name === "RecoveryRequested");
     if (wentBackTo !== undefined) {
       // Without a common block it is another chain, possibly with another mesh at the same address.
       if (wentBackTo < 0) this.#forgetMesh();
@@ -150,10 +155,24 @@ export class Follower {
     const block = newest?.number ?? this.#status.block;
     const blockTime = newest?.time ?? this.#status.blockTime;
     const phase: Phase = block >= head ? "live" : "indexing";
+    if (phase === "live" && (blocks > 0 || phase !== this.#status.phase)) await this.#followRecovery();
     // During a move, read the contract addresses again in the next step.
     if (this.#isMoving || events.some(({ name }) => MOVING.has(name))) this.#forgetMesh();
     if (blocks > 0 || phase !== this.#status.phase) this.#set({ phase, block, blockTime, head }, events);
     return blocks > 0;
+  }
+
+  async #followRecovery(): Promise<void> {
+    if (!this.#mayRecover || this.#mesh === undefined) return;
+    const [{ addresses, decoder }, { endpoint, database }] = [this.#mesh, this.#options];
+    const contracts = contractsAt(addresses, endpoint.provider);
+    try {
+      const open = await readOpenRecovery({ contracts, release: () => decoder.releaseAt(addresses.anchor) });
+      storeRecovery(database, open);
+      this.#mayRecover = open !== undefined;
+    } catch {
+      // A node that refuses calls must not stop the index. The last result stays until the next block.
+    }
   }
 
   /**
@@ -174,6 +193,7 @@ export class Follower {
     // Use the snapshot only if it is newer than what the index already has.
     if (snapshot.block.number <= (indexer.tip()?.number ?? (eventsFrom(database) ?? 0) - 1)) throw error;
     await indexer.startAt(startOf(snapshot, mesh.addresses));
+    this.#mayRecover = true;
     this.#set({ phase: "indexing", block: snapshot.block.number, blockTime: snapshot.time }, []);
     return true;
   }
@@ -196,6 +216,7 @@ export class Follower {
     writeMeta(database, NAMED_SUCCESSOR, JSON.stringify(places.next ?? {}));
     writeMeta(database, ROOT_KEY, rootKey);
     this.#mesh = meshOf(known, views);
+    this.#mayRecover = true;
     const { decoder } = this.#mesh;
     this.#indexer = new Indexer({
       chain: this.#chain,

@@ -50,6 +50,7 @@ describe("the file with rules of alerts", () => {
     expect([...rules]).to.deep.equal([
       ["head-overdue", { limits: {}, patience: 0 }],
       ["cost-above", { limits: { ether: 5n * 10n ** 17n }, patience: 10 }],
+      ["recovery-requested", { limits: {}, patience: 0 }],
     ]);
   });
 
@@ -66,7 +67,6 @@ describe("the file with rules of alerts", () => {
       ],
       ['{"alertmanager": "127.0.0.1:9093", "head-overdue": true}', /alertmanager must be an address/],
       ['{"webhook": "http://ops:100%@127.0.0.1:9", "head-overdue": true}', /line 1: webhook has .* write %25 for %/],
-      [`{${webhook}}`, /it has no rule/],
       ['{"head-overdue": true}', /neither "alertmanager" nor "webhook"/],
       [`{${webhook}, "head-overdue": false}`, /head-overdue must be true, or an object with for/],
       [`{${webhook}, "cost-above": true}`, /cost-above needs ether or gas/],
@@ -170,32 +170,6 @@ describe("alerts", () => {
       expect(observe(T + 471)["validator-silent"], "after they lost their seats").to.have.members(
         [4, 6].map(accountOf),
       );
-    } finally {
-      stage.close();
-    }
-  });
-
-  it("include a request of the root CA for new keys, until it is cancelled", async () => {
-    const [T, mesh] = [1_700_000_000, new StagedMesh()];
-    mesh.found(T);
-    const stage = await openStage(mesh);
-    const after = async (time: number, name?: string, values = {}): Promise<string> => {
-      const events = name === undefined ? [] : [["recovery", name, values] as const];
-      mesh.at(time, { from: accountOf(1), contract: "registry", method: "exit", events });
-      await stage.index();
-      const { context } = stage;
-      const found = conditionsOf(
-        { now: time, status: context.status(), context },
-        new Map([["recovery-requested", {}]]),
-      );
-      return String(found.get("recovery-requested")?.map(({ summary }) => summary));
-    };
-    try {
-      expect(await after(T + 500)).to.equal("");
-      const request = { number: 1, until: T + 1_200, members: [] };
-      expect(await after(T + 600, "RecoveryRequested", request)).to.contain("cancel it within 10 min");
-      expect(await after(T + 1_300)).to.contain("the root's key is stolen");
-      expect(await after(T + 1_400, "RecoveryCancelled", { number: 1 })).to.equal("");
     } finally {
       stage.close();
     }

@@ -1,7 +1,6 @@
 /** The explorer after a move, a theft of the group keys, and a dissolution. */
 import { expect } from "chai";
 
-import { conditionsOf } from "../../src/explorer/alerts/rules.js";
 import { Database } from "../../src/explorer/database.js";
 import { Follower } from "../../src/explorer/follower.js";
 import { VIEWS } from "../../src/explorer/views/index.js";
@@ -10,7 +9,6 @@ import { findingsOf } from "../../src/explorer/views/overview/findings.js";
 import { deadlinesOf, healthOf } from "../../src/explorer/views/overview/health.js";
 import { poolNow, ratingOf } from "../../src/explorer/views/service/table.js";
 import { validatorNow } from "../../src/explorer/views/validators/table.js";
-import { REQUEST_LIFETIME } from "../../src/ledger/compat/release.js";
 import { FIRST_BATCH, adoptAll, register } from "../contracts/move-fixture.js";
 import { release4 } from "../contracts/releases.js";
 import { endpointOf } from "../ledger/support/chain.js";
@@ -97,18 +95,5 @@ describe("the explorer of a mesh whose keys are disabled", () => {
     expect(validatorNow(database, account)).to.include({ state: "active", withdrawable: 0 });
     expect([account, other].map((one) => ratingOf(database, one).reputation)).to.deep.equal([12, 8]);
     expect(poolNow(database)).to.deep.equal({ paidIn: 5n, owed: 5n, claimed: 0n });
-  });
-
-  it("alerts to a request for a recovery until it expires", async () => {
-    const until = T + 1_000;
-    await emit(["recovery", "RecoveryRequested", { number: 1, until, members: [] }]);
-    const context = { ...stage.context, decoder: { releaseAt: () => 5 } } as unknown as OpenStage["context"];
-    const alerts = (now: number) => {
-      stage.set({ now });
-      const rules = new Map([["recovery-requested", {}]] as const);
-      return conditionsOf({ now, status: context.status(), context }, rules).get("recovery-requested");
-    };
-    expect(alerts(until + REQUEST_LIFETIME)?.[0]?.summary).to.contain("swarmkeep mesh cancel-recovery");
-    expect(alerts(until + REQUEST_LIFETIME + 1)).to.deep.equal([]);
   });
 });

@@ -266,9 +266,12 @@ const ALERTS = {
 } satisfies Record<RuleName, string>;
 
 function alertRow([name, meaning]: [string, string]): [string, Row] {
-  const { limits, patience } = RULES[name as RuleName];
+  const { limits, patience, isAlwaysOn } = RULES[name as RuleName];
   const fields = ["for", ...Object.keys(limits)].map((field) => `\`${field}\``).join(", ");
-  return [name, [`\`true\`, or an object with ${fields}`, `off; \`for\` ${patience}`, meaning]];
+  return [
+    name,
+    [`\`true\`, or an object with ${fields}`, `${isAlwaysOn === true ? "on" : "off"}; \`for\` ${patience}`, meaning],
+  ];
 }
 
 export const FILES: readonly SettingsFile[] = [

@@ -22,6 +22,7 @@ export type Check =
   | "batches"
   | "channel-keys"
   | "root-key"
+  | "recovery"
   | "deadline"
   | "certificate";
 

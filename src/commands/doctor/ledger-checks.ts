@@ -69,6 +69,8 @@ export async function checkLedger(mesh: MeshFile, folders: readonly Examined[]):
       if (naming !== undefined) ofMesh.push(failure("successor", naming));
       const status = await meshStatus(ledger);
       if (status.dissolved !== undefined) return void ofMesh.push(failure("signing", meshDissolved()));
+      if (status.recovery !== undefined)
+        ofMesh.push(warning("recovery", status.recovery.message, status.recovery.remedy));
       if (status.keysStolen === true) ofMesh.push(failure("signing", keysDisabled()));
       ofMesh.push(...(await checkSwarm(ledger, status)), ...nodeFindings(status));
       ofMesh.push(...(await attempt("certificate", () => checkLeftOut(ledger))));

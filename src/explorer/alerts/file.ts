@@ -52,7 +52,9 @@ export async function readAlerts(path: string): Promise<AlertSettings> {
       throw invalid(`${JSON.stringify(name.slice(0, 40))} is not known. Known names: ${known}`);
     }
   }
-  if (rules.size === 0) throw refuse("it has no rule");
+  for (const name of Object.keys(RULES) as RuleName[]) {
+    if (RULES[name].isAlwaysOn === true && !rules.has(name)) rules.set(name, ruleOf(name, true, refuse));
+  }
   if (Object.keys(addresses).length === 0) throw refuse('it has neither "alertmanager" nor "webhook"');
   return { rules, ...addresses };
 }

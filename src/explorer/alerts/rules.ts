@@ -2,9 +2,6 @@
  * Alert rules. Each rule reports its current conditions, based on the same data as the pages. The index is the
  * explorer's SQLite database of the mesh's blocks, transactions and events.
  */
-import * as v from "../../base/encoding/schema.js";
-import { RELEASES, REQUEST_LIFETIME } from "../../ledger/compat/release.js";
-import { storedJson } from "../stored-json.js";
 import { endingFindings } from "../views/overview/endings.js";
 import { ceremonyFinding } from "../views/overview/handover.js";
 import { type Facts, factsOf } from "../views/overview/facts.js";
@@ -12,6 +9,7 @@ import { SIGNATURES, findingsOf, overdueFrom } from "../views/overview/findings.
 import { issuerFindings } from "../views/overview/issuer.js";
 import { seatsOf } from "../views/overview/members.js";
 import { nodesFinding } from "../views/overview/nodes.js";
+import { recoveryFinding } from "../views/overview/recovery.js";
 import { minimumStake } from "../views/validators/table.js";
 import { costOf, inGwei } from "../fees.js";
 import type { IndexStatus } from "../status.js";
@@ -45,6 +43,8 @@ interface Rule {
   readonly limits: Readonly<Record<string, "ether" | "number">>;
   /** Whether at least one of the rule's limits must be configured. */
   readonly needsLimit?: boolean;
+  /** Whether the rule also applies if the file does not name it. */
+  readonly isAlwaysOn?: boolean;
   /** Seconds for which a condition has to last before the alert, unless the file sets another value. */
   readonly patience: number;
 }
@@ -160,24 +160,10 @@ const LEDGER_RULES = {
     // Alert at once: if an attacker requested a recovery with a stolen root key, it takes effect unless somebody
     // cancels it in time.
     patience: 0,
-    check({ now }, { database, decoder, addresses }) {
-      const last = database.get<{ name: string; args: string; time: number }>(
-        `SELECT name, args, time FROM events INDEXED BY eventsByName
-         WHERE name IN ('RecoveryRequested', 'RecoveryCancelled', 'RecoveryBegun', 'RootReplaced') ORDER BY id DESC LIMIT 1`,
-      );
-      if (last?.name !== "RecoveryRequested") return [];
-      const { until } = storedJson(v.object({ until: v.integer() }), last.args);
-      const { cancelsLate } = RELEASES[decoder.releaseAt(addresses.anchor)];
-      // An expiry has no event.
-      if (cancelsLate && now > Math.max(until, last.time) + REQUEST_LIFETIME) return [];
-      const left = until - now;
-      const late = cancelsLate && until !== 0 ? ": cancel the request with swarmkeep mesh cancel-recovery" : "";
-      const step =
-        left > 0
-          ? `cancel it within ${span(left)} with swarmkeep mesh cancel-recovery`
-          : `the root's key is stolen${late}`;
-      const summary = `The root CA has requested new group keys. If the founder did not, ${step}.`;
-      return [{ summary, path: "/events?name=RecoveryRequested" }];
+    isAlwaysOn: true,
+    check(facts) {
+      const finding = recoveryFinding(facts);
+      return finding === undefined ? [] : [{ summary: `${finding.detail} ${finding.remedy}`, path: finding.path }];
     },
   },
   "root-replacement-requested": {

@@ -4,6 +4,7 @@ import { ZeroAddress } from "ethers";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import { newestCeremony } from "../../ledger/newest-ceremony.js";
+import { describeRecovery, readOpenRecovery } from "../../ledger/open-recovery.js";
 import { paysRewards } from "../../ledger/reward-projection.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { formatEther } from "../../base/statements/ether.js";
@@ -77,11 +78,12 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
     gasPriceOf(endpoint),
     rootNumber(ledger).then(async (number) => (number === 0 ? mesh.rootFingerprint : pinOf(await readRoots(ledger)))),
     waitingRoot(ledger),
+    readOpenRecovery(ledger),
     ledger.release(),
     Promise.all(entries.map(async (entry, rank) => ({ ...entry, ...(await figuresOf(ledger, entry.account, rank)) }))),
   ]);
   const replies = await askUntilReady(expected, term, Promise.all([reading, otherWork]));
-  const [{ areStolen, beneficiary }, gasPrice, rootFingerprint, waiting, release, rated] = await reading;
+  const [{ areStolen, beneficiary }, gasPrice, rootFingerprint, waiting, recovery, release, rated] = await reading;
   const reported = [...replies.values()].flatMap((reply) => ("failure" in reply ? [] : (reply.operatorName ?? [])));
   // The ledger has the hash of each name, so a false name is never looked up.
   const known = new Map([...names, ...reported].map((name) => [operatorOf(name), name]));
@@ -95,6 +97,8 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
     chainId: mesh.chainId,
     rootFingerprint,
     waitingRoot: waiting,
+    /** The root key's request for a recovery, while it is open. */
+    recovery: recovery && { ...recovery, ...describeRecovery(recovery, time) },
     started: Number(start),
     time,
     contracts: { ...addresses },
@@ -277,7 +281,7 @@ function describeStanding({ keysStolen, dissolved }: MeshStatus): string[] {
 
 /** Formats the status as text. @param issuer extra lines about the P-256 issuer, whose state is not on the ledger */
 export function describeStatus(status: MeshStatus, issuer: readonly string[] = []): string {
-  const { office, members, head, signing } = status;
+  const { office, members, head, signing, recovery } = status;
   const { n, t, f } = quorumOf(office?.seats ?? status.quorum.seats);
   const keys =
     office === undefined
@@ -289,6 +293,7 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
     `mesh         ${status.meshId}`,
     `root         SHA-256 ${bytesToHex(status.rootFingerprint)}`,
     ...describeWaitingRoot(status.waitingRoot),
+    ...(recovery === undefined ? [] : [`recovery     WARNING: ${recovery.message}`, `             ${recovery.remedy}`]),
     `chain        ${status.chainId}, anchor ${status.contracts.anchor}, contracts of release ${status.release}`,
     ...(status.movingTo === undefined
       ? []

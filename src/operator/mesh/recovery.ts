@@ -8,6 +8,7 @@ import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { INTERFACES } from "../../ledger/contracts.js";
 import { LedgerError } from "../../ledger/errors.js";
 import { type LedgerEvent, eventDecoder } from "../../ledger/events.js";
+import { RECOVERY_STAGE } from "../../ledger/open-recovery.js";
 import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { retry } from "../../base/runtime/retry.js";
@@ -83,9 +84,6 @@ export async function requestRecovery(
   const receipt = await sender.send({ to: addresses.recovery, data, action: "request new group keys" });
   return { request, receipt };
 }
-
-/** Stages of a request, as numbered by the contract. */
-export const RECOVERY_STAGE = { none: 0n, requested: 1n, cancelled: 2n, begun: 3n, expired: 4n } as const;
 
 /** One step of a recovery. */
 export interface RecoveryStep {

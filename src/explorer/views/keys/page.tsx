@@ -48,8 +48,8 @@ function All(): JSX.Element {
     <>
       <Title>Keys in custody</Title>
       <p class="lead">
-        Custodians hold these keys in shares: no machine has a complete key. The ledger keeps a single hash for all keys
-        of a customer.{" "}
+        Custodians hold these keys in shares: no custodian has a complete key. The ledger keeps a single hash for all
+        keys of a customer.{" "}
         {totals.value === undefined
           ? ""
           : `The directory lists ${plural(totals.value.keys, "key")} of ${plural(totals.value.customers, "customer")}.`}

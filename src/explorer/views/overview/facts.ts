@@ -3,6 +3,7 @@
  * SQLite database of the mesh's blocks, transactions and events.
  */
 import * as v from "../../../base/encoding/schema.js";
+import type { OpenRecovery } from "../../../ledger/open-recovery.js";
 import type { NamedSuccessor } from "../../../ledger/places.js";
 import type { Deadline } from "../../../base/statements/deadlines.js";
 import { NAMED_SUCCESSOR, readMeta } from "../../schema.js";
@@ -30,6 +31,7 @@ import {
 import { NEWEST_SIGNED } from "../../schema.js";
 import type { IndexStatus } from "../../status.js";
 import { storedJson } from "../../stored-json.js";
+import { storedRecovery } from "../../stored-recovery.js";
 import type { ViewContext } from "../../view.js";
 import { certificateEnd } from "../certificates/ending.js";
 import { certificationOf } from "../certificates/server.js";
@@ -110,6 +112,7 @@ export interface Facts {
   /** Whether the contracts accept no decision of the keys in office. */
   readonly areKeysDisabled?: boolean;
   readonly isDissolved?: boolean;
+  readonly recovery?: OpenRecovery | undefined;
   readonly successorObstacle?: NamedSuccessor["obstacle"];
   /** Status of the fleets' shard maps; empty if there are none. */
   readonly shards: readonly Schedule[];
@@ -186,6 +189,7 @@ export function factsOf(context: ViewContext): Facts {
     successor: isWithdrawn ? undefined : textOf(successor.args, "anchor"),
     areKeysDisabled: disabled !== undefined && textOf(disabled.args, "generation") === String(office?.generation),
     isDissolved: newest(database, "Dissolved") !== undefined,
+    recovery: storedRecovery(database),
     successorObstacle: storedJson(SUCCESSOR, readMeta(database, NAMED_SUCCESSOR) ?? "{}").obstacle,
     shards: views.has("shards") ? schedulesOfFleets(database, now) : [],
     issuer: context.health?.issuer(),

@@ -20,6 +20,7 @@ import {
   whyUnable,
 } from "./members.js";
 import { nodesFinding } from "./nodes.js";
+import { recoveryFinding } from "./recovery.js";
 import type { Finding, Level, Seat } from "./view.js";
 import { LATE_SECONDS, capital, fleetNamed, isNobody, membersNamed, span } from "../../wording.js";
 
@@ -70,6 +71,7 @@ export function findingsOf(facts: Facts): Finding[] {
   const all = [
     chain(facts),
     facts.areKeysDisabled === true ? STOLEN : undefined,
+    recoveryFinding(facts),
     signed,
     nodesFinding(facts.nodes),
     committee(facts, signed?.level !== "bad"),

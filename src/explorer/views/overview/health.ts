@@ -8,6 +8,7 @@ import { LEDGER, SIGNATURES, findingsOf, isAtStandstill, overdueFrom } from "./f
 import { HANDOVER } from "./handover.js";
 import { seatsOf, spareOf } from "./members.js";
 import { NODES } from "./nodes.js";
+import { RECOVERY } from "./recovery.js";
 import type { Deadline, Finding, Health, Level } from "./view.js";
 import { LATE_SECONDS, capital, fleetNamed } from "../../wording.js";
 
@@ -69,20 +70,23 @@ function titleOf({ status, began, office, isDissolved }: Facts, level: Level): s
   return TITLES[level];
 }
 
-/** Selects the findings for the summary: signing, the most severe problem, unavailable members, and a late handover. */
+/**
+ * Selects the findings for the summary: a requested recovery, signing, the most severe problem, unavailable members, and
+ * a late handover.
+ */
 function toldOf(facts: Facts, findings: readonly Finding[]): readonly Finding[] {
   const { status, office } = facts;
   const named = (title: string): Finding | undefined => findings.find((finding) => finding.title === title);
   // Lead with a halted ledger, which explains missing signatures, or with the ceremony if there are no keys yet.
   const lead = isAtStandstill(facts) ? LEDGER : office === undefined ? "Ceremony" : SIGNATURES;
-  const hidden = status.problem === undefined ? [lead] : [lead, LEDGER];
+  const hidden = status.problem === undefined ? [RECOVERY, lead] : [RECOVERY, lead, LEDGER];
   const others = findings.filter((finding) => !hidden.includes(finding.title) && isProblem(finding));
   // Prefer causes (unavailable members) over consequences (expired heads).
   const isCause = ({ title }: Finding): boolean => MEMBERS.has(title);
   const causes = named(SIGNATURES)?.level === "bad" ? others.filter(isCause) : [];
   const problems =
     causes.length > 0 ? causes : others.filter((one, i) => i === 0 || isCause(one) || one.title === HANDOVER);
-  const told = [named(lead), ...problems].flatMap((finding) => finding ?? []);
+  const told = [named(RECOVERY), named(lead), ...problems].flatMap((finding) => finding ?? []);
   return told.length === 0 ? findings.slice(0, 1) : told;
 }
 
