@@ -14,6 +14,7 @@ import { type CalledRoute, expectMember } from "./network/caller.js";
 import { type FrostTopics, answerBatch, commitTo } from "./signing/frost-signing.js";
 import type { InstanceLease } from "./signing/instance-lease.js";
 import type { PeerLeases } from "./signing/peer-leases.js";
+import { contractsAt } from "../../ledger/contracts.js";
 import { coSignStatement } from "./signing/proposals.js";
 import { voteRoutes } from "./signing/vote-routes.js";
 import type { Voting } from "./signing/voting.js";
@@ -35,6 +36,8 @@ export function memberRoutes(member: MemberHost, options: MemberRouteOptions): C
   const { instanceLease, peerLeases, repairs, approvals, activating } = options;
   const office = (): InOfficeParts => term().expectOffice();
   const topics = (): FrostTopics => term().office?.signing.topics ?? {};
+  const newestRecovery = async (): Promise<bigint> =>
+    (await contractsAt(context.addresses, member.source.endpoint.provider).recovery.standing()).number;
   return [
     {
       method: "POST",
@@ -42,7 +45,9 @@ export function memberRoutes(member: MemberHost, options: MemberRouteOptions): C
       handle: async (exchange) => {
         limited(exchange);
         return {
-          body: encodePartialAnswer(await coSignStatement(context, signingStatus, approvals, exchange.body)),
+          body: encodePartialAnswer(
+            await coSignStatement(context, signingStatus, approvals, exchange.body, newestRecovery),
+          ),
         };
       },
     },

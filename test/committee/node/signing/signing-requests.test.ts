@@ -182,7 +182,7 @@ describe("requests to a validator", () => {
     const statement = { name: "Grant", values } as const;
     const more = { ...statement, values: { ...values, indexes: 6n } };
     const ask = (asked: typeof statement, mesh = context) =>
-      codeOf(() => coSignStatement(mesh, signingStatus, folder, encodeStatementRequest(asked)));
+      codeOf(() => coSignStatement(mesh, signingStatus, folder, encodeStatementRequest(asked), async () => 0n));
     expect(await ask(statement)).to.equal("not-approved");
     await approve(folder, governedDigest(context, statement), statement);
     expect(await ask(more)).to.equal("not-approved");
@@ -190,6 +190,15 @@ describe("requests to a validator", () => {
     expect(signed).to.deep.equal([]);
     expect(await ask(statement)).to.equal("done");
     expect(signed).to.deep.equal([governedDigest(context, statement)]);
+  });
+
+  it("signs an approved cancellation only once the root CA has requested that recovery", async () => {
+    const [{ signingStatus }, folder] = [world(), await scratchFolder()];
+    const statement = { name: "RecoveryCancellation", values: { number: 2n } } as const;
+    await approve(folder, governedDigest(context, statement), statement);
+    const ask = (newest: bigint) =>
+      codeOf(coSignStatement(context, signingStatus, folder, encodeStatementRequest(statement), async () => newest));
+    expect([await ask(1n), await ask(2n)]).to.deep.equal(["no-recovery", "done"]);
   });
 
   it("signs a fleet transfer only to a finalised grant of the approved account", async () => {
@@ -201,7 +210,7 @@ describe("requests to a validator", () => {
     await approve(folder, approvalName(open, governedDigest(context, open), address(9)), open);
     for (const id of [8, 9]) signingStatus.projection.grants.set(BigInt(id), { registrar: address(id) } as Grant);
     const ask = (asked: typeof open) =>
-      codeOf(() => coSignStatement(context, signingStatus, folder, encodeStatementRequest(asked)));
+      codeOf(() => coSignStatement(context, signingStatus, folder, encodeStatementRequest(asked), async () => 0n));
     for (const asked of [open, transfer(8n), transfer(10n), transfer(9n, 2n)])
       expect(await ask(asked)).to.equal("not-approved");
     expect(await ask(transfer(9n))).to.equal("done");
