@@ -207,7 +207,7 @@ export async function bringUp(
     acceptsLostBlocks,
   );
   await startAll(workspace, running, ledger, members, progress);
-  await together(afterStart(), generateKeys(running, ledger, progress));
+  await together(afterStart(), generateKeys(running, ledger, elsewhere, progress));
   let obstacle = workspace.continues
     ? ((await obstacleOfKeys(ledger)) ??
       obstacleAt(Math.floor(Date.now() / 1000), await blockTime(ledger.endpoint), await deadlinesOfRoots(operator)))
@@ -327,7 +327,12 @@ async function startAll(
   });
 }
 
-async function generateKeys(running: Running, { contracts }: MeshLedger, progress: Progress): Promise<void> {
+async function generateKeys(
+  running: Running,
+  { contracts }: MeshLedger,
+  elsewhere: readonly number[],
+  progress: Progress,
+): Promise<void> {
   await progress.step("group keys", async () => {
     const before = await contracts.groupKeys.generation();
     await until(
@@ -344,8 +349,9 @@ async function generateKeys(running: Running, { contracts }: MeshLedger, progres
     );
     const { generation, epoch } = await contracts.groupKeys.office();
     const place = before > 0n ? ` (generation ${generation}, epoch ${epoch})` : "";
-    const how = before > 0n ? "as before" : "generated jointly; no machine has a complete key";
-    return { detail: `BLS12-381 and Ed25519, ${how}${place}`, value: undefined };
+    const how = before > 0n ? "as before" : "generated jointly";
+    const shares = elsewhere.length === 0 ? "has all shares" : "once had all shares, and still has the root key";
+    return { detail: `BLS12-381 and Ed25519, ${how}${place}; this machine ${shares}`, value: undefined };
   });
 }
 

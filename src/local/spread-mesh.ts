@@ -40,6 +40,9 @@ export function reportSpread(context: CommandContext, { workspace, mesh, running
       `elsewhere    ${elsewhere.join(", ")}: their folders are not in ${workspace.folder.file("validators")}`,
       "",
       "The chain runs until Ctrl-C. Validators on other machines sign nothing without it.",
+      ...(workspace.rpc === undefined
+        ? []
+        : ["warning: each machine that reaches your development node can rewrite the contracts."]),
     ].join("\n"),
   );
 }

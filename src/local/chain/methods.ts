@@ -24,10 +24,19 @@ const MAXIMUM_LOG_BLOCKS = 10_000;
  */
 const TIP = 1_000;
 
+// Each machine of a spread mesh reaches this port, so no method may change a contract except by a signed transaction.
+/** The engine signs only for the public development accounts, which have no role in a mesh. */
 const SUBMITS = /^eth_send(Raw)?Transaction$/;
-const ALTERS = /^(anvil|hardhat)_set(Balance|Code|Nonce|StorageAt)$/;
-/** Allowed read methods. Methods that rewind the chain or send unsigned transactions would make replay impossible. */
-const READS = /^(eth_(?!send|subscribe|unsubscribe)|net_|web3_|ots_|debug_|trace_|txpool_|anvil_(dumpState|nodeInfo)$)/;
+const FUNDS = /^(anvil|hardhat)_setBalance$/;
+/** Methods that change no state. Whole name spaces would also admit a later engine's `debug_setHead` and the like. */
+const READS = [
+  /^(eth|debug|ots)_get[A-Z]/,
+  /^eth_(call|callMany|estimateGas|createAccessList|simulateV1|fillTransaction|gasPrice|blobBaseFee|feeHistory)$/,
+  /^eth_(chainId|networkId|config|syncing|protocolVersion|coinbase|hashrate|accounts|requestAccounts)$/,
+  /^eth_(sign|signTransaction|signTypedData(_v[34])?|(new|newBlock|newPendingTransaction|uninstall)Filter)$/,
+  /^(net_|web3_|trace_|debug_trace|ots_(has|search|trace))/,
+  /^(debug_(codeByHash|dbGet)|txpool_(content|inspect|status)|anvil_(dumpState|nodeInfo))$/,
+];
 
 export class RpcError extends Error {
   readonly code: number;
@@ -55,10 +64,23 @@ export async function answer(
   if (result !== undefined) return { result };
   if (method === "eth_maxPriorityFeePerGas") return { result: quantity(TIP) };
   if (SUBMITS.test(method)) return producer.submit(method, params);
-  if (ALTERS.test(method)) return producer.alter(method, params);
-  if (READS.test(method)) return producer.read(method, params);
+  if (FUNDS.test(method)) return fund(producer, params);
+  if (READS.some((names) => names.test(method))) return producer.read(method, params);
   if (method === "evm_mine" && params.length === 0) return producer.mine().then(() => ({ result: "0x0" }));
   throw new RpcError(RPC_ERROR.method, `a chain that is kept does not offer ${method.slice(0, 64)}`);
+}
+
+/** Raises a balance. A lower one would destroy the stakes in a contract, or keep a validator from its duties. */
+async function fund(producer: Producer, [account, amount]: readonly unknown[]): Promise<Outcome> {
+  if (!isHex(account, 20)) throw invalid("an address", account);
+  const text = typeof amount === "number" ? String(amount) : amount;
+  if (typeof text !== "string" || !/^(0x[0-9a-f]{1,64}|\d{1,77})$/i.test(text))
+    throw invalid("an amount of wei", amount);
+  const present = await producer.read("eth_getBalance", [account, "latest"]);
+  if ("error" in present) return present;
+  const [balance, wanted] = [BigInt(String(present.result)), BigInt(text)];
+  if (wanted < balance) throw invalid(`at least the present balance of ${balance} wei`, amount);
+  return producer.alter("anvil_setBalance", [account, `0x${wanted.toString(16)}`]);
 }
 
 /**

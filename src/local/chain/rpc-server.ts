@@ -26,8 +26,8 @@ const MAXIMUM = { requestBytes: 4 << 20, batch: 10_000, subscriptions: 256, unse
  */
 const KEEP_ALIVE_MILLISECONDS = 600_000;
 /**
- * The allowed web origins: pages on loopback, and browser extensions. Without this limit, any website could rewrite the
- * revocation list with `anvil_setStorageAt`.
+ * The allowed web origins: pages on loopback, and browser extensions. Without this limit, any website could read the
+ * chain, and fill it with transactions of the development accounts.
  */
 const OWN_ORIGIN = /^(https?:\/\/(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d{1,5})?|[a-z-]+-extension:\/\/[\w-]+)$/;
 /** The response headers. CORS is allowed so that explorers and wallets can connect from a browser. */

@@ -30,7 +30,11 @@ export async function openTunnels(
   await first.run("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", key]);
   const publicKey = await readFile(`${key}.pub`, "utf8");
   const target = `127.0.0.1:${port}`;
-  await writeFile(authorised, `restrict,port-forwarding,command="false" ${publicKey}`);
+  const listening = [...others.values()].map((own) => `permitlisten="${own}"`).join();
+  await writeFile(
+    authorised,
+    `restrict,port-forwarding,permitopen="${target}",${listening},command="false" ${publicKey}`,
+  );
   await writeFile(known, `${first.address} ${publicKey}`);
 
   const children: ChildProcess[] = [];
