@@ -21,6 +21,7 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Contact } from "../../../ledger/members.js";
 import type { Projection } from "../../../ledger/projection.js";
 import type { ClientCredentials } from "../../../base/net/client.js";
+import type { openConnection } from "../../../base/net/connection.js";
 import type { TlsIdentity } from "../../../base/net/tls-identity.js";
 import { FROST_KIND, decodeMemberRequest, encodeMemberRequest } from "../../../committee/core/member-messages.js";
 import { GatherError } from "../../../committee/core/gather.js";
@@ -40,6 +41,7 @@ import {
   signByCommittee,
 } from "../../../committee/node/published.js";
 import { type IssuedStore, MEMBER_SERIALS, claimCertificate } from "./issued-store.js";
+import { expectOwnHost } from "./host-proof.js";
 import type { Inheritance } from "./inheritance.js";
 import type { RootStore } from "./root-store.js";
 
@@ -83,10 +85,12 @@ export function memberTopic(options: {
   readonly issued: IssuedStore;
   readonly inheritance: Pick<Inheritance, "learn">;
   readonly nowSeconds: () => number;
+  /** Opens connections; by default `openConnection`. */
+  readonly open?: typeof openConnection;
 }): FrostTopic {
   return async ({ seat, tlsKey, request }: FrostTopicRequest) => {
     const { signingStatus, meshId, issued, inheritance } = options;
-    const { projection, committee, finalised } = signingStatus.inOffice();
+    const { projection, committee, finalised, signer } = signingStatus.inOffice();
     const terms = decodeMemberRequest(request ?? new Uint8Array());
     const { account, period, k, notBefore, expires } = terms;
     const seated = committee.accounts.get(seat);
@@ -103,7 +107,9 @@ export function memberTopic(options: {
     }
     const times = { blockTime: finalised.timestamp, certificatePeriodSeconds: periodSeconds(projection) };
     checkTerms(terms, MEMBER_CERTIFICATE, times, options.nowSeconds());
-    const { scope, hosts, position } = fields;
+    const { scope, hosts, position, contact } = fields;
+    // A member behind NAT may be unable to reach its own public address.
+    if (seat !== signer.seat) await expectOwnHost(contact, hosts, authority.hosts.shared, options.open);
     await inheritance.learn({ index: MEMBER_SERIALS + position, period });
     const { generation } = committee;
     const serial = memberSerial(meshId, account, period, k);

@@ -163,7 +163,12 @@ describe("the credentials of a validator", () => {
       [1, hexlify(account)],
       [2, `0x${"ee".repeat(20)}`],
     ]);
-    const office = { projection, committee: { generation: 1, accounts }, finalised: { timestamp: NOW } };
+    const office = {
+      projection,
+      committee: { generation: 1, accounts },
+      finalised: { timestamp: NOW },
+      signer: { seat: 2 },
+    };
     const issued = await IssuedStore.open(await scratchFolder());
     const topic = memberTopic({
       signingStatus: { inOffice: () => office } as unknown as SigningStatus,
