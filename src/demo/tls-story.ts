@@ -30,11 +30,11 @@ export interface LampServer {
 
 async function lampServer({ running }: LocalMesh, { agent, keystore }: Certified): Promise<LampServer> {
   const tls = await DeviceTls.open({ agent, keystore });
-  const server = createServer(tls.serverOptions(), (socket) => {
+  const server = createServer((socket) => {
     socket.on("error", () => undefined);
     socket.end(String(peerDevice(socket, DEVICE_SCOPE).index));
   });
-  server.on("tlsClientError", () => undefined);
+  tls.protect(server).on("tlsClientError", () => undefined);
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   running.closers.push(() => void server.close());
@@ -51,7 +51,7 @@ async function lampServer({ running }: LocalMesh, { agent, keystore }: Certified
       return answer === "" ? undefined : { protocol, index: Number(answer) };
     },
     async refresh() {
-      if (await tls.refresh()) server.setSecureContext(tls.serverOptions());
+      await tls.refresh();
     },
   };
 }

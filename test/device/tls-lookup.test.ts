@@ -271,6 +271,15 @@ describe("mutual TLS with a lookup in the revocation list", () => {
 
   const derOf = (text: string): Uint8Array => parsePem(text)[0]?.der as Uint8Array;
 
+  it("refuses a validator's certificate as a client's", async () => {
+    const validator = mesh.validators[0]!;
+    const cert = rootsPem([mesh.memberCertificate(validator)]);
+    const server = (await open(serving)).protect(createServer((socket) => socket.resume().end("welcome")));
+    const shown = { cert, key: validator.tlsKey.export({ format: "pem", type: "pkcs8" }) };
+    const socket = connect({ ...(await limitedTo("TLSv1.3")), ...(await listen(server)), ...shown });
+    expect(await refusal(server, socket)).to.equal("INVALID_PURPOSE");
+  });
+
   it("refuses peers of stolen group keys after a recovery, even if it gets no new list", async () => {
     const stop = new AbortController();
     const clock = { now: Date.now, sleep: async () => undefined };

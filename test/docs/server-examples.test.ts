@@ -62,7 +62,9 @@ describe("the example configurations of servers", () => {
     for (const [name, config] of Object.entries({ example: read("examples/nginx.conf"), tutorial }))
       it(`resume no TLS session, which would skip the CRL, in the ${name}'s nginx`, async () => {
         await makeFiles();
-        expect(await isResumed(await programs.nginx(folder, config))).to.equal(false);
+        expect(await isResumed(await programs.nginx(folder, config.replace("grp:local", "grp:city/lamps")))).to.equal(
+          false,
+        );
       });
   });
 
@@ -76,12 +78,12 @@ describe("the example configurations of servers", () => {
   withTool("mosquitto_pub", "mosquitto", () => {
     it("resume no TLS session in mosquitto", async () => {
       await makeFiles();
-      expect(await isResumed((await programs.mosquitto(folder)).port, MQTT)).to.equal(false);
+      expect(await isResumed((await programs.mosquitto(folder, false)).port, MQTT)).to.equal(false);
     });
 
     it("give a device neither the topics nor the client id of another in mosquitto", async () => {
       await makeFiles();
-      const broker = await programs.mosquitto(folder);
+      const broker = await programs.mosquitto(folder, false);
       const shown = ["--cafile", file("ca.crt"), "--insecure", "--cert", file("lamp.crt"), "--key", file("lamp.key")];
       const words = `-h 127.0.0.1 -p ${broker.port} -i pump -q 1 -m on`.split(" ");
       for (const owner of ["pump", "lamp"])

@@ -46,6 +46,7 @@ import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { guarded } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
+import { prepareBroker } from "./tls-programs.js";
 
 /** A fleet that is eligible for X.509: certificates of an hour, eight in each hour. */
 const POLICY = { maximumLifetime: 3_600, quota: 8 };
@@ -542,7 +543,7 @@ describe("interoperability", () => {
     it("mosquitto accepts messages from a device with its certificate, and from no client without one", async () => {
       const [port = 0] = await freePorts(1);
       const place = await serverFolder("mosquitto", 0, "mosquitto.conf", ["8883", port]);
-      copyFileSync(new URL("../../examples/mosquitto.acl", import.meta.url), join(place, "mosquitto.acl"));
+      prepareBroker(place);
       const [, name] = /^CN=(.*)$/m.exec(new X509Certificate(readFileSync(file("1.pem"))).subject) ?? [];
       const asRoot = process.getuid?.() === 0 ? ["user root"] : [];
       appendFileSync(join(place, "mosquitto.conf"), asRoot.join("\n"));

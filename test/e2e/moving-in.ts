@@ -40,7 +40,7 @@ export async function followMovingIn(
   };
   try {
     const devices = await vault.certifyFleet();
-    const broker = await programs.mosquitto(join(work, "broker"));
+    const broker = await programs.mosquitto(join(work, "broker"), false);
     await terminal.type(`BROKER_PID=${broker.pid} DEVICES='${devices.join(" ")}'`);
     cpSync(join(work, "meter_rsa"), join(work, "former"), { recursive: true });
     let [messages, reloads] = [0, 0];

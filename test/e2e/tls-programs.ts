@@ -85,6 +85,7 @@ export class Programs {
       "global\n  log stdout format raw daemon\n  nbthread 1\n  tune.ssl.cachesize 0",
       "defaults\n  mode http\n  timeout client 30s\n  timeout connect 30s\n  timeout server 30s",
       `frontend devices\n  bind 127.0.0.1:${port} ssl crt tls.pem ca-file ${anchors} crl-file crl.pem verify required no-tls-tickets`,
+      "  http-request deny if { ssl_c_s_dn(ou) -m str validator }",
       '  http-request return status 200 content-type text/plain lf-string "%[ssl_c_s_dn(cn)]"\n',
     ];
     writeFileSync(config, lines.join("\n"));
@@ -123,14 +124,14 @@ export class Programs {
     return port;
   }
 
-  /** Starts mosquitto with examples/mosquitto.conf. */
-  async mosquitto(files: string): Promise<Running & { readonly port: number }> {
+  /** Starts mosquitto with examples/mosquitto.conf. @param isOfMesh false if `ca.crt` is that of another CA */
+  async mosquitto(files: string, isOfMesh = true): Promise<Running & { readonly port: number }> {
     const [port = 0] = await freePorts(1);
     const config = join(this.#folder(), "mosquitto.conf");
     const example = readFileSync(new URL("../../examples/mosquitto.conf", import.meta.url), "utf8");
     // As its comment says for mbed TLS 2.
     const adapted = example.replace("8883", String(port)).replace("tls_version tlsv1.3", "tls_version tlsv1.2");
-    copyFileSync(new URL("../../examples/mosquitto.acl", import.meta.url), join(files, "mosquitto.acl"));
+    prepareBroker(files, isOfMesh);
     writeFileSync(config, `${adapted}${IS_ROOT ? "user root\n" : ""}`);
     const openssl = fileURLToPath(new URL("../../examples/mosquitto-openssl.cnf", import.meta.url));
     const broker = this.#start("env", [`OPENSSL_CONF=${openssl}`, "mosquitto", "-v", "-c", config], files);
@@ -200,4 +201,12 @@ export class Programs {
     return (await run("env", [`HOME=${home}`, "chromium", ...words, "--dump-dom", `https://${name}:${port}/`], "", 180))
       .stdout;
   }
+}
+
+/** Adds the files that examples/mosquitto.conf needs besides those of `device run`. */
+export function prepareBroker(files: string, isOfMesh = true): void {
+  for (const name of ["mosquitto.acl", "mosquitto-ca.sh"])
+    copyFileSync(new URL(`../../examples/${name}`, import.meta.url), join(files, name));
+  if (isOfMesh) execFileSync("sh", ["mosquitto-ca.sh", "ca.crt", "devices-ca.crt"], { cwd: files });
+  else copyFileSync(join(files, "ca.crt"), join(files, "devices-ca.crt"));
 }

@@ -12,7 +12,7 @@ import { parsePem } from "../../base/encoding/pem.js";
 import { decodeX509Certificate, keyIdentifier } from "../../base/encoding/x509/x509.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { type CrlFrame, decodeCrl, readCrlFrame } from "../../ca/core/x509/x509-crl.js";
-import { surroundings } from "../../ca/core/x509/x509-leaf.js";
+import { isMemberCertificate, surroundings } from "../../ca/core/x509/x509-leaf.js";
 
 /** Codes and messages of OpenSSL for the same refusals, on which programs may rely. */
 const REFUSALS = {
@@ -22,6 +22,7 @@ const REFUSALS = {
   CRL_HAS_EXPIRED: "CRL has expired",
   CRL_NOT_YET_VALID: "CRL is not yet valid",
   CRL_SIGNATURE_FAILURE: "CRL signature failure",
+  INVALID_PURPOSE: "unsupported certificate purpose",
   UNABLE_TO_GET_CRL: "unable to get certificate CRL",
 } as const;
 
@@ -65,6 +66,17 @@ function leafOf(certificate: Uint8Array): Leaf {
     const { serial, notAfter, tbs, signature } = x509;
     return { serial, notAfter, tbs, signature, issuerKeyId: surroundings(x509, "peer").authority.keyId };
   });
+}
+
+/** Refuses a validator's certificate or its twin, which has the same CA as a device's, and which no CRL can list. */
+export function validatorRefusal(certificate: Uint8Array): PeerRefusal | undefined {
+  try {
+    return isMemberCertificate(decodeX509Certificate(Uint8Array.from(certificate), "peer"))
+      ? refusal("INVALID_PURPOSE")
+      : undefined;
+  } catch (error) {
+    return refusal("INVALID_PURPOSE", error);
+  }
 }
 
 /** Serials are numbers, which decoders may pad. */

@@ -29,7 +29,7 @@ import type { SealedKeystore } from "../../ca/client/provisioning/keystore.js";
 import { type DeviceTlsEvent, type PeerLapse, type ShownCertificate, TlsConnections } from "./tls-connections.js";
 import { derOfPem, isRetiredAuthority } from "../certificates/x509-files.js";
 import { gateClients } from "./tls-gate.js";
-import { type PeerRefusal, TlsList } from "./tls-list.js";
+import { type PeerRefusal, TlsList, validatorRefusal } from "./tls-list.js";
 import {
   type IssuerOptions,
   type TlsMaterial,
@@ -133,12 +133,12 @@ export class DeviceTls {
   /**
    * Makes a server of `node:tls`, `node:https` or `node:http2` accept only clients with a valid certificate of the mesh that is
    * not revoked, by the list of the last `refresh`. Replaces its certificate, trust anchors and other options of its secure
-   * context. Refused clients cause `tlsClientError` only. Call it before `listen`.
+   * context. Validators are refused too. Refused clients cause `tlsClientError` only. Call it before `listen`.
    * @returns its argument
    */
   protect<T extends Server>(server: T): T {
     if (this.#protected.has(server)) return server;
-    gateClients(server, this.#refusalOf);
+    gateClients(server, (shown) => this.#refusalOf(shown) ?? validatorRefusal(shown));
     server.setSecureContext(lookupOptions(this.#material, this.#options));
     this.#protected.add(server);
     return server;
@@ -162,7 +162,7 @@ export class DeviceTls {
   /**
    * Options for `tls.createServer` and `https.createServer`: TLS 1.3, and only clients with a certificate of the mesh
    * that is not revoked. Every connection has a complete handshake (see `contextOptions`), in which OpenSSL verifies the
-   * whole list; `protect` is faster.
+   * whole list; `protect` is faster. Options cannot refuse a validator's certificate, so call `peerDevice`, which does.
    */
   serverOptions(): TlsOptions {
     return { ...contextOptions(this.#material, this.#options), requestCert: true, rejectUnauthorized: true };

@@ -1,0 +1,33 @@
+#!/bin/sh
+# Usage: sh mosquitto-ca.sh ca.crt devices-ca.crt
+# Copies a device's trust anchors, so that they accept no validator as a client. mosquitto cannot check a subject, so each
+# anchor gets a name constraint that excludes the validators' domain, in place of its own constraints. A throw-away key
+# signs the copy, since OpenSSL applies an anchor's constraints but does not verify its signature. Needs OpenSSL 3.
+set -eu
+work=$(mktemp -d)
+trap 'rm -r "$work"' EXIT
+awk -v work="$work" '/BEGIN CERTIFICATE/ { n++ } n { print > (work "/" n ".crt") }' "$1"
+mesh=$(openssl storeutl -noout -text -certs "$1" | sed -n 's/.*Subject:.*Swarmkeep mesh \([0-9a-f]\{8\}\).*/\1/p' | sort -u)
+[ ${#mesh} = 8 ] || { echo "$1 is not the ca.crt of one mesh: give the file that 'swarmkeep device run' writes" >&2; exit 1; }
+
+for file in "$work"/*.crt; do
+  show() { openssl x509 -in "$file" -noout "$@"; }
+  own=$(show -ext subjectKeyIdentifier | grep -oE '(..:)+..$')
+  signer=$(show -ext authorityKeyIdentifier 2> /dev/null | grep -m 1 -oE '([0-9A-F]{2}:)+..$') || signer=$own
+  # Issuers and the link to previous group keys stay below their anchor.
+  if [ "$signer" != "$own" ]; then cat "$file"; continue; fi
+  # OpenSSL takes a certificate as an anchor only if the signature's algorithm fits its key.
+  case $(show -text) in
+    *"Key Algorithm: ED25519"*) openssl genpkey -algorithm ed25519 ;;
+    *) openssl genpkey -algorithm ec -pkeyopt ec_paramgen_curve:P-256 ;;
+  esac > "$work/key"
+  # Without the last two lines, openssl would derive new key identifiers.
+  cat > "$work/extensions" <<END
+nameConstraints = critical, excluded;DNS:validator.$mesh.swarm.internal
+subjectKeyIdentifier = $own
+authorityKeyIdentifier = none
+END
+  show -pubkey > "$work/public"
+  openssl x509 -in "$file" -key "$work/key" -force_pubkey "$work/public" -preserve_dates -extfile "$work/extensions"
+done > "$2.new"
+mv "$2.new" "$2"
