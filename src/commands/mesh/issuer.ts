@@ -32,7 +32,7 @@ import { usableIssuers } from "../../issuer/core/chain.js";
 import { type RootDocuments, rootDeadlines } from "../../issuer/core/root-deadlines.js";
 import { asDeadlines } from "../../ca/core/roots/document-deadlines.js";
 import { ISSUER_LIFETIMES } from "../../issuer/core/issuer-certificate.js";
-import { ROOT_LIFETIME, rootLifetimeOf } from "./root.js";
+import { EST_CLIENTS, ROOT_LIFETIME, rootLifetimeOf } from "./root.js";
 
 const LIFETIME = "lifetime of the CRL, 1d to 365d (default: the previous CRL's lifetime, or else 365d)";
 const KEY_LIFETIME =
@@ -125,6 +125,7 @@ function printChange(
   { generation, quorum }: OperatedMesh,
   documents: Partial<RootDocuments>,
   { isChanged, members, failures }: Published & { readonly isChanged: boolean },
+  ...further: string[]
 ): void {
   const report = issuerReport({ chain: undefined, firstRootCrl: undefined, ...documents }, generation, now());
   const lines = [
@@ -132,6 +133,7 @@ function printChange(
     `validators   ${members} of ${quorum.n} in office have it${isChanged ? "" : "; nothing had to be signed"}`,
     ...failures.map((failure) => `not stored   ${failure}`),
     `files        ${context.next("mesh issuer show")} --out FOLDER`,
+    ...further,
   ];
   context.print({ ...report, changed: isChanged, members, failures }, lines.join("\n"));
 }
@@ -188,7 +190,7 @@ async function add(context: CommandContext, options: AddCommand): Promise<void> 
     const adding = { external, token, replaceRoot, stolen, confirm, onRootKept };
     const changed = await issuerOperator({ ...operator, root }, mesh, lifetime).add(adding);
     await followCompanyChain({ keeper: { ...operator, root }, mesh, now: now() });
-    printChange(context, mesh, { chain: changed.chain }, changed);
+    printChange(context, mesh, { chain: changed.chain }, changed, EST_CLIENTS);
   });
 }
 
@@ -210,7 +212,10 @@ function renew(context: CommandContext, options: KeyCommand & { readonly force?:
 
 function renewRoot(context: CommandContext, options: KeyCommand): Promise<void> {
   const lifetime = rootLifetimeOf(options.lifetime);
-  return change(context, (issuer) => issuer.renewRoot(lifetime));
+  return withMesh(context, async (operator, mesh) => {
+    const changed = await issuerOperator(operator, mesh).renewRoot(lifetime);
+    printChange(context, mesh, { chain: changed.chain }, changed, EST_CLIENTS);
+  });
 }
 
 async function endOverlap(context: CommandContext, { yes = false }: { readonly yes?: boolean }): Promise<void> {

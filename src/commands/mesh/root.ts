@@ -74,6 +74,10 @@ import { END_OVERLAP } from "./overlap-option.js";
 import { runningOverlap } from "../../ca/client/roots/ledger-overlap.js";
 import { type OverlapChoice, expectOverlapMayEnd } from "../../operator/mesh/former-root.js";
 
+/** One validator alone answers `cacerts`, and could name any root there. */
+export const EST_CLIENTS =
+  "EST clients  send their owners the root's file, to confirm what cacerts returns: docs/other-software/est.md#confirm-a-new-root";
+
 export const ROOT_LIFETIME =
   "lifetime of the root certificate from now, 1h to 36525d (default: 7305d, which is 20 years)";
 const SUCCESSOR_LIFETIME =
@@ -243,7 +247,7 @@ function renew(context: CommandContext, options: RootOptions): Promise<void> {
   return withWork(context, async (work) => {
     await renewRoot(work, lifetime);
     await awaitValidators(context, work.ledger);
-    await report(context, work.ledger, filesLine(context));
+    await report(context, work.ledger, filesLine(context), EST_CLIENTS);
   });
 }
 
@@ -404,6 +408,7 @@ async function submit(context: CommandContext, work: RootWork, path: string, isA
     context,
     ledger,
     filesLine(context),
+    EST_CLIENTS,
     ...(company?.path.length ? [toCompany] : []),
     `next         the old root's spare keys are void: ${context.next("mesh root spare --out FOLDER")}`,
   );
