@@ -8,7 +8,7 @@
  * psk/<account>.sealed  the channel keys of that validator: 4-byte position | 32-byte key, repeated
  * psk/released-by-<account>, psk/withheld   whether a daemon sends these keys (channel-keys/keyed-batch.ts)
  * join-tokens/          the newest join token of each device, sealed (src/registrar/onboarding/token-store.ts)
- * devices/<position>/   files for the device: provisioning.json, and its generated secret, sealed
+ * devices/<position>/   files for the device: provisioning.json, and its generated secret, sealed, until erased
  * ```
  *
  * The folder is created under a temporary name and renamed when it is complete. Devices are identified by their position in the
@@ -283,6 +283,11 @@ function batchAt(path: string, facts: BatchFacts): BatchFolder {
 /** Folder of one device in a batch. */
 export function deliveryPath(position: number): [folder: string, name: string] {
   return [FILE.deliveries, String(position)];
+}
+
+/** Returns the positions of the devices that have a folder, in any order. */
+export async function deliveredPositions(batch: BatchFolder): Promise<number[]> {
+  return (await namesIn(batch.file(FILE.deliveries))).filter((name) => /^(0|[1-9][0-9]*)$/.test(name)).map(Number);
 }
 
 /** File of one validator's channel keys. */

@@ -21,6 +21,7 @@ export type Check =
   | "fleets"
   | "batches"
   | "channel-keys"
+  | "device-keys"
   | "root-key"
   | "recovery"
   | "deadline"

@@ -31,6 +31,7 @@ import { registerAdd } from "./add.js";
 import { batchPath, provisioningContext } from "../../registrar/batches.js";
 import { registerCode } from "./code.js";
 import { registerCoap } from "./coap.js";
+import { registerEraseKeys } from "./erase-keys.js";
 import { registerGrants } from "./grants.js";
 import { registerRegistration } from "./register.js";
 import { registerHostNames } from "./host-names.js";
@@ -92,6 +93,7 @@ export function register(group: Command): void {
     .action(action(exportDevices));
   registerCode(group);
   registerReplace(group);
+  registerEraseKeys(group);
   registerAcme(group);
   registerCoap(group);
   registerPay(group);

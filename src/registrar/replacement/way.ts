@@ -9,6 +9,7 @@ import { IDENTITY_FILE } from "../../ca/client/provisioning/keystore.js";
 import { MAXIMUM_CODE_LIFETIME } from "../../ca/core/enrolment-codes.js";
 import { NO_KEY } from "../../ca/core/first-boot.js";
 import { deliveryPath } from "../../fleet/batch-folder.js";
+import { ERASED_FILE } from "../../fleet/delivered-keys.js";
 import type { DeviceLot } from "../../fleet/factory.js";
 import { type FoundKey, readKeyBlock, readKeyCell } from "../../fleet/inventory/key-cell.js";
 import { isPlainPem } from "../../fleet/inventory/list-rows.js";
@@ -78,7 +79,7 @@ function hasOwnKey({ device, batch }: Predecessor): boolean {
   if (firstBoot !== undefined || device.joinMethod === JOIN_METHOD.preSharedKey) return false;
   if (hasFactoryKeys === true || device.joinMethod === JOIN_METHOD.csr) return true;
   const has = (name: string): boolean => existsSync(batch.file(...deliveryPath(device.index - base), name));
-  return has("provisioning.json") && !has(IDENTITY_FILE);
+  return has("provisioning.json") && !has(IDENTITY_FILE) && !has(ERASED_FILE);
 }
 
 /** @param isForEst whether the key stays out of the manifest, and so may be of RSA or P-384 in any form */

@@ -93,10 +93,11 @@ const PURPOSE = {
 /** File name of the device's shard root in a delivery and a keystore. */
 export const SHARD_ROOT_FILE = "shard-root.sealed";
 export const IDENTITY_FILE = "identity.sealed";
+export const PRE_SHARED_KEY_FILE = "psk.sealed";
 const FILE = {
   seal: "seal.json",
   identity: IDENTITY_FILE,
-  preSharedKey: "psk.sealed",
+  preSharedKey: PRE_SHARED_KEY_FILE,
   keys: "keys",
   code: "code.sealed",
   shardRoot: SHARD_ROOT_FILE,
