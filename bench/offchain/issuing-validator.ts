@@ -113,7 +113,7 @@ export async function openIssuingValidator(requests: number, x509Names?: readonl
     signingStatus,
     issued,
     replication: withoutHandover(),
-    inheritance: { learn: async () => undefined },
+    inheritance: { learn: async () => undefined, recordReaches: Infinity },
     prover: new WordProver(provenReader, signingStatus, () => NOW),
     checks: { bls: blstBls, device: nativeSignatures },
     nodes: new ManifestNodes(),

@@ -120,6 +120,15 @@ tests:
               description: Send ether to it now. A validator that cannot pay misses the next handover, and is slashed.
   - interval: 1m
     input_series:
+      - { series: 'swarmkeep_reenrolment_timestamp_seconds{fleet="1"}', values: "_ _ 100" }
+      - { series: 'swarmkeep_reenrolment_timestamp_seconds{fleet="2"}', values: "-86400x2" }
+    promql_expr_test:
+      - expr: count by (alertname, fleet) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - { labels: '{alertname="SwarmkeepDeviceReenrolled", fleet="1"}', value: 1 }
+  - interval: 1m
+    input_series:
       - { series: 'swarmkeep_deadline_timestamp_seconds{subject="root"}', values: "1728000x60" }
       - { series: 'swarmkeep_deadline_warning_timestamp_seconds{subject="grant", id="1"}', values: "0x60" }
       - { series: 'swarmkeep_deadline_warning_timestamp_seconds{subject="grant", id="2"}', values: "9000000x60" }

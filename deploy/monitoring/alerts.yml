@@ -72,6 +72,13 @@ groups:
         annotations:
           summary: Validator {{ $labels.instance }} has a warning
           description: Read the field `{{ $labels.field }}` of /health, or run `swarmkeep doctor`.
+      - alert: SwarmkeepDeviceReenrolled
+        # From the validators, since the registrar may be the thief's.
+        expr: time() - max by (fleet) (last_over_time(swarmkeep_reenrolment_timestamp_seconds[1d])) < 86400
+        labels: { severity: critical }
+        annotations:
+          summary: A certified device of fleet {{ $labels.fleet }} has enrolled with another key
+          description: The signers' logs and `swarmkeep fleet devices --reenrolled` name it. Ask the fleet's owner whether that was intended.
       - alert: SwarmkeepEndpointSetAside
         expr: sum without (state) (swarmkeep_ledger_endpoints_count{state!="ok"}) > 0
         for: 5m

@@ -37,6 +37,7 @@ export {
   type DeviceState,
   type DeviceStatus,
   type KnownDevice,
+  type ReenrolmentWarning,
   type RefusalEntry,
   type RelatedDevice,
   type Revocation,

@@ -22,6 +22,7 @@ import { RevokedStore, serialName } from "../ca/node/revocation/revoked-store.js
 import { RECORD_PATHS } from "../ca/node/replication/carrying.js";
 import type { Replication } from "../ca/node/replication/replication.js";
 import { pskRoutes } from "../ca/node/issuing/psk-routes.js";
+import { reportReenrolments } from "../ca/node/record/reenrolment-alarm.js";
 import { recordRoute } from "../ca/node/record/routes.js";
 import type { Stores } from "../ca/node/stores.js";
 import { deviceRoutes, agentIssuing } from "../ca/node/device-routes.js";
@@ -134,6 +135,9 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     "swarmkeep_certificates_signed_count",
     "Certificates this validator helped to sign",
   );
+  reportReenrolments(issued.reenrolments, member.metrics, host.log);
+  // Until it signs, a validator may not have begun the handover that completes its record.
+  const recordReach = (): number => (signingStatus.signer === undefined ? 0 : inheritance.recordReaches);
   const forDevices = { ...stores, revoking, naming: est.naming, firstBootCodes: est.firstBoot, fleetIssuers, identity };
   const topics = {
     [FROST_KIND.member]: memberTopic({ signingStatus, meshId, issued, inheritance, nowSeconds }),
@@ -185,6 +189,10 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
       const periodSeconds = Number(projection.genesis?.parameters.certificatePeriodSeconds ?? Infinity);
       await issued.forgetBefore(firstKeptPeriod(finalised.timestamp, periodSeconds));
       signed.set(issued.count);
+      issued.reenrolments.catchUp(recordReach, nowSeconds()).catch((error: unknown) => {
+        if (!signal.aborted)
+          host.log.warn({ error }, "the enrolments during a handover were not checked; trying again");
+      });
       if (periodSeconds === Infinity) return;
       const time = witnessed(Math.min(finalised.timestamp, nowSeconds()));
       issued.tidy(time, { meshId, periodSeconds }).catch((error: unknown) => {

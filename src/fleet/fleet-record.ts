@@ -34,10 +34,12 @@ import {
 import {
   type DeviceRefusal,
   type IssuedCertificate,
+  type SplitSerial,
   certificatesIn,
   disputedTimes,
   refusalsIn,
   revocationNotesIn,
+  splitSerialsIn,
 } from "./record-merging.js";
 import { signByAccount } from "./registrar.js";
 import { agreedByMoreThan } from "../base/statements/quorum.js";
@@ -89,6 +91,10 @@ export interface RecordPart<Item> extends RecordAnswer<Item>, DeviceRange {
   readonly doubtful?: readonly number[];
   /** Set by `lastCertificates` if it finds any: the result of `clonesIn` for the certificates that it leaves out too. */
   readonly clones?: ReadonlyMap<number, Clone>;
+  /** Set by `lastCertificates` if it finds any: the re-enrolments, also among the certificates that it leaves out. */
+  readonly reenrolments?: readonly IssuedCertificate[];
+  /** Set by `certificates` if it finds any. */
+  readonly splitSerials?: readonly SplitSerial[];
 }
 
 /** The certificates of a range, with the rest of what an audit needs. */
@@ -167,7 +173,9 @@ export class FleetRecord {
 
   async *certificates(filter: RecordFilter = {}): AsyncGenerator<RecordPart<IssuedCertificate>> {
     for await (const read of this.#rounds({ view: "certificates" }, filter)) {
-      yield partOf(read, certificatesIn(read.reports, read.f, read.needed));
+      const items = certificatesIn(read.reports, read.f, read.needed);
+      const splitSerials = splitSerialsIn(read.reports, read.f, items);
+      yield { ...partOf(read, items), ...(splitSerials.length > 0 && { splitSerials }) };
     }
   }
 
@@ -320,7 +328,8 @@ function newestOf({ items, ...part }: RecordPart<IssuedCertificate>): RecordPart
   const doubtful = items.filter((one, i) => one.isUnconfirmed && items[i + 1]?.index !== one.index);
   const clones = clonesIn(items);
   const found = { doubtful: doubtful.map(({ index }) => index), ...(clones.size > 0 && { clones }) };
-  return { ...part, items: [...newest.values()], ...found };
+  const reenrolments = items.filter(({ isReenrolment }) => isReenrolment);
+  return { ...part, items: [...newest.values()], ...found, ...(reenrolments.length > 0 && { reenrolments }) };
 }
 
 /** Returns the devices of which two keys have renewed side by side. @param items by device and then by time */

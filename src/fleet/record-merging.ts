@@ -3,7 +3,9 @@ import {
   type Entry,
   type Way,
   certificateOf,
+  deviceOf,
   isMark,
+  serialOf,
   timeOf,
   refusalOf,
   twinEndOf,
@@ -13,9 +15,14 @@ import {
 import { type Report, confirmedCertificates, countsOf, witnessesOf } from "../ca/record/merging.js";
 import {
   type CertificateDetails,
+  type Forwarder,
   type RevocationNote,
   detailsIn,
+  forwarderOf,
+  forwardersIn,
   isDetailNote,
+  isForwarderNote,
+  reenrolmentNote,
   revocationNote,
   revocationsIn,
   twinNote,
@@ -50,6 +57,10 @@ export interface IssuedCertificate {
    * names. Older versions record neither.
    */
   readonly details?: CertificateDetails;
+  /** The members that more than f signers name as the sender of the request. Absent if the device asked them itself. */
+  readonly forwardedBy?: readonly Forwarder[];
+  /** Set if more than f members report that this enrolment gave a certified device another key. */
+  readonly isReenrolment?: true;
   /** The number of members that report the certificate, always more than f. */
   readonly witnesses: number;
   /** Set if fewer than t members vouch for it: the request failed, or one of its signers does not report it. */
@@ -89,6 +100,7 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
   // The entries ascend, so the latest end of a certificate's twins remains.
   const twinEnds = new Map([...marks].map((mark) => [withoutKey(mark), twinEndOf(mark)]));
   const detailsOf = agreedDetails(reports, f, counts, detailsIn(entries));
+  const forwardersOf = forwardersIn(entries);
   const certificates = entries
     .filter((entry) => !marks.has(entry))
     .map((entry): IssuedCertificate => {
@@ -97,7 +109,7 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
       if (way === "unknown" || way === "twin") return withoutDetails(entry, witnesses);
       const has = (mark: string): boolean => marks.size > 0 && marks.has(withoutWay(entry) + mark);
       const twinEnd = twinEnds.get(withoutKey(entry));
-      const details = detailsOf(entry);
+      const [details, forwardedBy] = [detailsOf(entry), forwardersOf(entry)];
       const isSigned = (vouching.get(entry) ?? 0) + (bare.get(fields.serial) ?? 0) >= needed;
       return {
         ...fields,
@@ -106,6 +118,8 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
         ...(twinEnd !== undefined && { twinEnd }),
         ...(marks.size > 0 && marks.has(twinNote(entry)) && { isTwinConfirmed: true }),
         ...(details && { details }),
+        ...(forwardedBy && { forwardedBy }),
+        ...(marks.size > 0 && marks.has(reenrolmentNote(entry)) && { isReenrolment: true }),
         witnesses,
         ...(!isSigned && { isUnconfirmed: true }),
       };
@@ -163,6 +177,29 @@ function agreedDetails(
 
 function withoutDetails(entry: Entry, witnesses: number): IssuedCertificate {
   return { ...certificateOf(entry), key: undefined, expires: undefined, way: "unknown", hasTwin: false, witnesses };
+}
+
+/** A serial for which a member has sent different requests to the signers, which spends it without a certificate. */
+export interface SplitSerial extends Forwarder {
+  readonly index: number;
+  readonly serial: string;
+}
+
+/** Returns the serials whose forwarder more than f members name, although they agree on no certificate. */
+export function splitSerialsIn(
+  reports: readonly Report[],
+  f: number,
+  certificates: readonly IssuedCertificate[],
+): SplitSerial[] {
+  const accepted = new Set(certificates.map(({ serial }) => serial));
+  const nameOf = (one: SplitSerial): string => JSON.stringify(one);
+  const reported = reports.flatMap(({ entries }) => {
+    const notes = entries.filter((entry) => isForwarderNote(entry) && !accepted.has(serialOf(entry)));
+    const own = notes.map((note) => ({ index: deviceOf(note), serial: serialOf(note), ...forwarderOf(note) }));
+    // Each member counts once for a serial.
+    return [...new Map(own.map((one) => [nameOf(one), one])).values()];
+  });
+  return agreedByMoreThan(f, reported, nameOf);
 }
 
 /** Returns the notes of revocations that more than f members report. */

@@ -79,7 +79,7 @@ export async function addCoordinators(mesh: TestMesh): Promise<Coordinator[]> {
       context: { meshId, separators: { anchor: externalAad } },
       signingStatus: { inOffice, committee },
       issued: await IssuedStore.open(await scratchFolder()),
-      inheritance: { learn: async () => undefined },
+      inheritance: { learn: async () => undefined, recordReaches: Infinity },
       prover: {
         async prove(index: number) {
           if (mesh.revoked.has(index)) throw refused("revoked", "the device is revoked");

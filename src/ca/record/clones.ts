@@ -1,7 +1,7 @@
 /**
  * The rule by which two keys of one device count as renewing side by side (docs/protocol/registrar.md).
  *
- * A fresh renewal shows that somebody held the renewed certificate's key from that certificate's start until the
+ * A renewal shows that somebody held the renewed certificate's key from that certificate's start until the
  * renewal. One device holds its certificates one after another. A lost answer leaves a certificate that is never
  * renewed, and a restored backup leaves one span around others. Spans cross only if two holders go on in turn.
  */
@@ -29,6 +29,8 @@ export type Clone = {
   readonly renewed: readonly [number, number];
   /** When both resulting certificates have ended, and with them the warning. */
   readonly until: number;
+  /** Set if one of the renewals had no fresh proof, so that it may be the replay of a request for a former key. */
+  readonly mayBeReplay?: true;
 };
 
 interface Span {
@@ -41,8 +43,8 @@ interface Span {
 /** Returns the longest lasting sign of a clone. @param certificates those of one device, ascending by time */
 export function cloneIn(certificates: readonly Renewable[]): Clone | undefined {
   if (certificates.every(({ key }) => key === certificates[0]?.key)) return undefined;
-  // Enrolments do not count, since a member can replay them, and a device may need a while to change to a new one.
-  const renewals = certificates.filter(({ details }) => details?.isFresh === true);
+  // Enrolments do not count, since a device may need a while to change to a new one.
+  const renewals = certificates.filter(({ details }) => details?.proof === "certificate");
   const byReference = new Map(renewals.map((one) => [certificateReference(one.serial, one.notBefore), one]));
   const spans = renewals.slice(-COMPARED).flatMap((next): Span | [] => {
     const reference = next.details?.reference ?? "";
@@ -56,7 +58,13 @@ export function cloneIn(certificates: readonly Renewable[]): Clone | undefined {
       const until = Math.max(first.next.expires ?? 0, second.next.expires ?? 0);
       if (until < (clone?.until ?? 0)) continue;
       const keys = [first.held.key as string, second.held.key as string] as const;
-      clone = { keys, renewed: [first.next.notBefore, second.next.notBefore], until };
+      const isFresh = [first.held, first.next, second.held, second.next].every(({ details }) => details?.isFresh);
+      clone = {
+        keys,
+        renewed: [first.next.notBefore, second.next.notBefore],
+        until,
+        ...(!isFresh && { mayBeReplay: true }),
+      };
     }
   }
   return clone;

@@ -28,6 +28,9 @@ export const PROOFS = [
 ] as const;
 export type Proof = (typeof PROOFS)[number];
 
+/** Whether a proof gives a device a certificate without the consent of its current key. */
+export const isEnrolment = (proof: Proof): boolean => !["unknown", "acme-credential", "certificate"].includes(proof);
+
 /** The proof of a request. */
 export interface Origin {
   readonly proof: Proof;
@@ -51,6 +54,8 @@ export interface CertificateDetails extends Origin {
 const DETAILS_START = `${NOTE_START}f`;
 export const REVOCATION_START = `${NOTE_START}e`;
 const TWIN_KEY = `${NOTE_START}d`.padEnd(64, "0");
+const FORWARDER_START = `${NOTE_START}c`;
+const REENROLMENT_START = `${NOTE_START}b`;
 const REFERENCE_DIGITS = 16;
 const NO_REFERENCE = "0".repeat(REFERENCE_DIGITS);
 const FLAG = { isFresh: 0x80, hasStandardNames: 0x40 } as const;
@@ -145,6 +150,47 @@ function detailsOf(data: string): CertificateDetails {
 
 /** Returns the note that a certificate has a twin. Unlike the mark 5, one member cannot forge it. */
 export const twinNote = (certificate: Entry): Entry => `${withoutKey(certificate)}${TWIN_KEY}04`;
+
+/**
+ * Returns the note that a certificate is a re-enrolment. It has nothing of the proof, so that signers agree on it even
+ * if each was shown another code.
+ */
+export const reenrolmentNote = (certificate: Entry): Entry =>
+  `${withoutKey(certificate)}${REENROLMENT_START}${certificate.slice(64, 118)}04`;
+
+export const isReenrolmentNote = (entry: Entry): boolean => entry.startsWith(REENROLMENT_START, 64) && isNote(entry);
+
+/** The member that a client contacted, and that sent its request to the signers. */
+export type Forwarder = {
+  /** Its seat at that time. */
+  readonly seat: number;
+  /** Its account in lower case, which identifies it after handovers too. */
+  readonly account: string;
+};
+
+const forwarderStart = (certificate: Entry): string =>
+  withoutKey(certificate) + FORWARDER_START + certificate.slice(64, 74);
+
+/** 5 bytes `FORWARDER_START` | 5 bytes of the key | u16 seat | account 20 */
+export const forwarderNote = (certificate: Entry, { seat, account }: Forwarder): Entry =>
+  `${forwarderStart(certificate)}${digits(seat, 2)}${account.slice(2).toLowerCase()}04`;
+
+export const isForwarderNote = (entry: Entry): boolean => entry.startsWith(FORWARDER_START, 64) && isNote(entry);
+
+export const forwarderOf = (note: Entry): Forwarder => ({
+  seat: Number.parseInt(note.slice(84, 88), 16),
+  account: `0x${note.slice(88, 128)}`,
+});
+
+/** Returns a function that finds a certificate's forwarders. A request that is repeated elsewhere can have several. */
+export function forwardersIn(entries: readonly Entry[]): (certificate: Entry) => readonly Forwarder[] | undefined {
+  const found = new Map<string, Forwarder[]>();
+  for (const note of entries.filter(isForwarderNote)) {
+    const start = note.slice(0, 84);
+    found.set(start, [...(found.get(start) ?? []), forwarderOf(note)]);
+  }
+  return (certificate) => (found.size === 0 ? undefined : found.get(forwarderStart(certificate)));
+}
 
 /**
  * A `device` or an `acme` client has requested the revocation of the device, or a single `certificate` was revoked. The

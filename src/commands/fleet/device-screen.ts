@@ -51,8 +51,16 @@ function certificateInWords({ serial, kind, notBefore, expires }: CertificateEnt
   return `${serial}  ${when(notBefore)} to ${when(expires)}  ${way}${expires <= now ? ", ended" : ""}`;
 }
 
+function originLines({ enrolledBy, forwardedBy = [] }: CertificateEntry): string[] {
+  const parts = forwardedBy.map(({ seat, account }) => `forwarded by seat ${seat}, validator ${account}`);
+  if (enrolledBy !== undefined) parts.unshift(`enrolled by ${enrolledBy}`);
+  return parts.length === 0 ? [] : [`  ${parts.join("; ")}`];
+}
+
 function certificateLines(certificates: readonly CertificateEntry[], now: number): string[] {
-  const listed = certificates.slice(0, CERTIFICATES).map((one) => certificateInWords(one, now));
+  const listed = certificates
+    .slice(0, CERTIFICATES)
+    .flatMap((one) => [certificateInWords(one, now), ...originLines(one)]);
   if (certificates.length > CERTIFICATES) listed.push(`and ${certificates.length - CERTIFICATES} earlier: see --json`);
   return listed;
 }
@@ -98,7 +106,7 @@ function shardsInWords(shards: ShardStanding | null, now: number): string {
 }
 
 export function deviceScreen(report: DeviceReport, now: number): string {
-  const { index, fleet, batch, certificates, lastRenewal, lastRefusal } = report;
+  const { index, fleet, batch, certificates, lastRenewal, lastRefusal, reenrolment } = report;
   const none = report.state === "unknown" ? "unknown" : "none";
   const cells = Object.entries(report.columns).filter(([, cell]) => cell !== "");
   const others = [...cells.map(([heading, cell]) => `${heading}: ${cell}`).join("; ")];
@@ -115,7 +123,14 @@ export function deviceScreen(report: DeviceReport, now: number): string {
     ...(report.clone?.keys ?? []).map(
       (key, i) => ["  key", `${key} renewed ${moment(report.clone?.renewed[i] ?? now, now)}`] as const,
     ),
+    [
+      "  caution",
+      report.clone?.mayBeReplay ? "a renewal had no handshake: it may be a replayed request for a former key" : null,
+    ],
     ["  remedy", report.clone?.remedy],
+    ["WARNING", reenrolment && "another key was enrolled as this device, without the consent of its previous key"],
+    ["  key", reenrolment && `${reenrolment.key} enrolled ${moment(reenrolment.time, now)} by ${reenrolment.proof}`],
+    ["  remedy", reenrolment?.remedy],
     ["certificates", listed[0] ?? none],
     ...listed.slice(1).map((line) => ["", line] as const),
     ["last renewal", lastRenewal === null ? none : moment(lastRenewal, now)],

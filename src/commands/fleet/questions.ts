@@ -45,6 +45,7 @@ export interface FilterOptions {
   readonly state?: readonly string[];
   readonly refused?: boolean;
   readonly cloned?: boolean;
+  readonly reenrolled?: boolean;
   readonly expiresWithin?: string;
   readonly search?: string;
   readonly where?: readonly string[];
@@ -64,6 +65,7 @@ export function registerQuestions(group: Command): void {
     .option("--state <state...>", `devices in these states: ${DEVICE_STATES.join(", ")}`)
     .option("--refused", "only devices that were refused after their newest certificate")
     .option("--cloned", "only devices of which two keys keep renewing")
+    .option("--reenrolled", "only devices that had a certificate, and then enrolled with another key")
     .option("--expires-within <time>", "only devices whose certificate expires within this time, such as 12h")
     .option("--search <text>", "only devices with this text in any column of the inventory")
     .option("--where <column=value...>", "only devices with these cells in the inventory, such as site=Berlin")
@@ -126,7 +128,13 @@ const DEVICE_COLUMNS: readonly Column<DeviceStatus>[] = [
 
 /** Programs read the states in CSV, so only a table adds the warning to them. */
 const TABLE_COLUMNS = DEVICE_COLUMNS.map((column): Column<DeviceStatus> =>
-  column.heading === "state" ? { ...column, cell: ({ state, clone }) => (clone ? `${state}, CLONED` : state) } : column,
+  column.heading === "state"
+    ? {
+        ...column,
+        cell: ({ state, clone, reenrolment }) =>
+          `${state}${clone ? ", CLONED" : ""}${reenrolment ? ", RE-ENROLLED" : ""}`,
+      }
+    : column,
 );
 
 type CsvRow = DeviceStatus & Pick<DeviceReport, "revocation">;
@@ -200,7 +208,7 @@ async function showDevice(context: CommandContext, options: FormatOptions, devic
 
 /** @throws SwarmkeepError `bad-filter`, `bad-number`, `bad-duration` */
 export function filterOf(options: FilterOptions): DeviceFilter {
-  const { fleet, batch, refused, cloned, expiresWithin, search, where, state = [] } = options;
+  const { fleet, batch, refused, cloned, reenrolled, expiresWithin, search, where, state = [] } = options;
   const states: DeviceState[] = state.map(stateOf);
   if (options.overdue === true) states.push(...STOPPED);
   if (options.neverEnrolled === true) states.push("never-enrolled");
@@ -211,6 +219,7 @@ export function filterOf(options: FilterOptions): DeviceFilter {
     states: states.length === 0 ? undefined : states,
     refused,
     cloned,
+    reenrolled,
     expiresWithin: expiresWithin === undefined ? undefined : parseDuration(expiresWithin, "--expires-within"),
     search,
     where: where?.map(conditionOf),

@@ -133,7 +133,7 @@ export function judgeProofs<Code extends EnrolmentCode>(
       "Request a certificate with CA:FALSE, and get the CA certificate from another issuer.",
     );
   }
-  // Only a handshake renews a key before that is due, and only a handshake counts as evidence of a clone. A new key
+  // Only a handshake renews a key before that is due, and only a handshake tells a clone from a replay. A new key
   // gets to the handshake anyway, unless a code or a manifest enrols it.
   const needsHandshake = (current: DeviceCertificate): boolean =>
     handshake !== undefined &&

@@ -41,6 +41,10 @@ export type CertificateEntry = {
   readonly kind: string;
   readonly notBefore: number;
   readonly expires: number;
+  /** In a device's report: the proof, such as `code` or `manifest-key`, if the certificate is from an enrolment. */
+  readonly enrolledBy?: string;
+  /** In a device's report: the validators that sent the request to the signers, with their seats at that time. */
+  readonly forwardedBy?: readonly { readonly seat: number; readonly account: string }[];
 };
 
 export type RefusalEntry = {
@@ -63,6 +67,18 @@ export type CloneWarning = {
   readonly keys: readonly string[];
   /** When each of them has renewed. */
   readonly renewed: readonly number[];
+  /** Set if a renewal came without a handshake, so that it may be the replay of a request for a former key. */
+  readonly mayBeReplay?: boolean;
+  readonly remedy: string;
+};
+
+/** An enrolment that gave a certified device another key, without the consent of its previous key. */
+export type ReenrolmentWarning = {
+  /** SHA-256 of the SubjectPublicKeyInfo of the new key, in hexadecimal. */
+  readonly key: string;
+  readonly time: number;
+  /** Such as `code`, `factory-certificate` or `manifest-key`; `unknown` if the signers disagree. */
+  readonly proof: string;
   readonly remedy: string;
 };
 
@@ -76,6 +92,8 @@ export type DeviceStatus = KnownDevice & {
   readonly lastRefusal: RefusalEntry | null;
   /** Present while a certificate from these renewals is valid, unless the device is revoked. */
   readonly clone?: CloneWarning;
+  /** The latest one. Present until seven days after its certificate has ended, unless the device is revoked. */
+  readonly reenrolment?: ReenrolmentWarning;
 };
 
 export type Revocation = {
@@ -151,6 +169,8 @@ export interface DeviceFilter {
   readonly refused?: boolean | undefined;
   /** Only devices with a `clone` warning. */
   readonly cloned?: boolean | undefined;
+  /** Only devices with a `reenrolment` warning. */
+  readonly reenrolled?: boolean | undefined;
   /** Only devices whose certificate is valid now, and ends within this number of seconds. */
   readonly expiresWithin?: number | undefined;
   /** A case-insensitive substring of any inventory cell, or a MAC address in any notation. */

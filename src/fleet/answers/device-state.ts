@@ -1,5 +1,7 @@
 /** The rules by which a device's state follows from the ledger and the validators' record of certificates. */
 import type { Clone } from "../../ca/record/clones.js";
+import { RECORD_KEPT } from "../../ca/record/entries.js";
+import type { IssuedCertificate } from "../record-merging.js";
 import type { CertificateEntry, DeviceFilter, DeviceState, DeviceStatus, RefusalEntry, Revocation } from "./answers.js";
 
 /**
@@ -13,11 +15,15 @@ export interface DeviceRecord {
   readonly certificates: readonly CertificateEntry[];
   readonly lastRefusal: RefusalEntry | null;
   readonly clone?: Clone | undefined;
+  readonly reenrolment?: IssuedCertificate | undefined;
 }
 
 export const NO_RECORD: DeviceRecord = { certificates: [], lastRefusal: null };
 
-export type Standing = Pick<DeviceStatus, "state" | "certificate" | "lastIssued" | "lastRefusal" | "clone">;
+export type Standing = Pick<
+  DeviceStatus,
+  "state" | "certificate" | "lastIssued" | "lastRefusal" | "clone" | "reenrolment"
+>;
 
 /** Derives a device's state. @param record undefined if the validators did not return the device's record */
 export function standingOf(
@@ -34,7 +40,21 @@ export function standingOf(
 export function withCloneWarning(standing: Standing, clone: Clone | undefined, index: number, now: number): Standing {
   if (clone === undefined || clone.until <= now || standing.state === "revoked") return standing;
   const remedy = `Give the genuine device a new key with \`swarmkeep fleet replace index:${index}\`, which revokes both of these.`;
-  return { ...standing, clone: { keys: clone.keys, renewed: clone.renewed, remedy } };
+  const { until: _, ...evidence } = clone;
+  return { ...standing, clone: { ...evidence, remedy } };
+}
+
+/** Adds the warning of a re-enrolment. It outlasts the certificate, whose lifetime the requester can choose. */
+export function withReenrolmentWarning(
+  standing: Standing,
+  enrolment: IssuedCertificate | undefined,
+  now: number,
+): Standing {
+  if (enrolment === undefined || standing.state === "revoked") return standing;
+  const { index, key = "", notBefore: time, expires = time, details } = enrolment;
+  if (expires + RECORD_KEPT.seconds <= now) return standing;
+  const remedy = `If this was not intended, run \`swarmkeep fleet replace index:${index}\`, and treat the registrar's folder as stolen (docs/operate/thefts.md).`;
+  return { ...standing, reenrolment: { key, time, proof: details?.proof ?? "unknown", remedy } };
 }
 
 /** Rewrites the advice of a `revoked` refusal for the registrar: the original advice is to contact the registrar. */
@@ -72,18 +92,21 @@ export function isRefused({ lastRefusal, lastIssued }: Standing): boolean {
 /**
  * Whether a filter depends on the validators' record of certificates, and so cannot be applied from the ledger alone.
  */
-export function needsRecord({ states, refused, cloned, expiresWithin }: DeviceFilter): boolean {
+export function needsRecord({ states, refused, cloned, reenrolled, expiresWithin }: DeviceFilter): boolean {
   const isOfLedger = (state: DeviceState): boolean => state === "revoked" || state === "held" || state === "unknown";
-  return refused === true || cloned === true || expiresWithin !== undefined || states?.every(isOfLedger) === false;
+  return (
+    [refused, cloned, reenrolled].includes(true) || expiresWithin !== undefined || states?.every(isOfLedger) === false
+  );
 }
 
 export function fitsStanding(
-  { states, refused, cloned, expiresWithin }: DeviceFilter,
+  { states, refused, cloned, reenrolled, expiresWithin }: DeviceFilter,
   standing: Standing,
   now: number,
 ): boolean {
   if (states?.includes(standing.state) === false || (refused === true && !isRefused(standing))) return false;
   if (cloned === true && standing.clone === undefined) return false;
+  if (reenrolled === true && standing.reenrolment === undefined) return false;
   const left = (standing.certificate?.expires ?? now) - now;
   return expiresWithin === undefined || (left > 0 && left <= expiresWithin);
 }

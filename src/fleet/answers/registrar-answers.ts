@@ -30,6 +30,7 @@ import {
   needsRecord,
   standingOf,
   withCloneWarning,
+  withReenrolmentWarning,
   withRegistrarRemedy,
 } from "./device-state.js";
 import type { FleetLedger } from "./fleet-ledger.js";
@@ -72,6 +73,13 @@ interface OwnBatch {
 }
 
 type Records = ReadonlyMap<number, DeviceRecord>;
+
+const SECOND_KEY_WARNINGS = {
+  clone: (devices: string) =>
+    `two keys keep renewing for ${devices}: \`swarmkeep fleet devices --cloned\` lists them, and \`swarmkeep fleet replace\` is the remedy`,
+  reenrolment: (devices: string) =>
+    `another key was enrolled for ${devices}: \`swarmkeep fleet devices --reenrolled\` lists them`,
+};
 
 const folded = (text: string | null): string => comparable("name", text ?? "") ?? "";
 
@@ -238,23 +246,24 @@ export class RegistrarAnswers implements FleetAnswers {
   #standing(records: Records | undefined, index: number): Standing {
     const listing = this.#sources.ledger.listing(index);
     const record = records && withRegistrarRemedy(records.get(index) ?? NO_RECORD, listing, index);
-    return withCloneWarning(standingOf(listing, record, this.now), record?.clone, index, this.now);
+    const standing = withCloneWarning(standingOf(listing, record, this.now), record?.clone, index, this.now);
+    return withReenrolmentWarning(standing, record?.reenrolment, this.now);
   }
 
   #recordOf(fleet: number): Promise<Records> {
     const records =
-      this.#records.get(fleet) ?? this.#sources.record.read(fleet).then((all) => this.#warnOfClones(fleet, all));
+      this.#records.get(fleet) ?? this.#sources.record.read(fleet).then((all) => this.#warnOfSecondKeys(fleet, all));
     this.#records.set(fleet, records);
     return records;
   }
 
-  #warnOfClones(fleet: number, records: Records): Records {
-    let count = 0;
-    for (const [index, { clone }] of records) if (clone && this.#standing(records, index).clone) count += 1;
-    if (count === 0) return records;
-    this.#warnings.add(
-      `two keys keep renewing for ${count} ${count === 1 ? "device" : "devices"} of fleet ${fleet}: \`swarmkeep fleet devices --cloned\` lists them, and \`swarmkeep fleet replace\` is the remedy`,
-    );
+  #warnOfSecondKeys(fleet: number, records: Records): Records {
+    for (const kind of ["clone", "reenrolment"] as const) {
+      let count = 0;
+      for (const [index, record] of records) if (record[kind] && this.#standing(records, index)[kind]) count += 1;
+      const devices = `${count} ${count === 1 ? "device" : "devices"} of fleet ${fleet}`;
+      if (count > 0) this.#warnings.add(SECOND_KEY_WARNINGS[kind](devices));
+    }
     return records;
   }
 

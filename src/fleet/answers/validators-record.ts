@@ -3,6 +3,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { Account } from "../../ledger/account.js";
 import type { Clone } from "../../ca/record/clones.js";
+import { isEnrolment } from "../../ca/record/notes.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
@@ -51,9 +52,15 @@ export class ValidatorsRecord implements RecordSource {
     const doubtful: number[] = [];
     const devices = new Map<number, DeviceRecord>();
     const clones = new Map<number, Clone>();
+    const reenrolments = new Map<number, IssuedCertificate>();
     for await (const part of range === undefined ? record.lastCertificates(within) : record.certificates(range)) {
       for (const device of part.doubtful ?? []) doubtful.push(device);
       for (const [device, clone] of part.clones ?? clonesIn(part.items)) clones.set(device, clone);
+      for (const one of part.reenrolments ?? part.items) if (one.isReenrolment) reenrolments.set(one.index, one);
+      for (const { index: device, account, seat } of (range && part.splitSerials) ?? []) {
+        const warning = `the validator ${account} (seat ${seat}) has sent the signers conflicting requests for device ${device}, which use up its quota`;
+        this.#warnings.set(warning, warning);
+      }
       const chainEndOf = await this.#chainEnds(part.items);
       for (const one of this.#items(part)) {
         if (one.isUnconfirmed) {
@@ -64,7 +71,7 @@ export class ValidatorsRecord implements RecordSource {
         this.#warnings.delete(subject);
         const { certificates } = devices.get(one.index) ?? NO_RECORD;
         devices.set(one.index, {
-          certificates: [entryOf(one, longest, chainEndOf(one)), ...certificates],
+          certificates: [{ ...entryOf(one, longest, chainEndOf(one)), ...(range && originOf(one)) }, ...certificates],
           lastRefusal: null,
         });
       }
@@ -80,6 +87,8 @@ export class ValidatorsRecord implements RecordSource {
       }
     }
     for (const [device, clone] of clones) devices.set(device, { ...(devices.get(device) ?? NO_RECORD), clone });
+    for (const [device, reenrolment] of reenrolments)
+      devices.set(device, { ...(devices.get(device) ?? NO_RECORD), reenrolment });
     return devices;
   }
 
@@ -149,6 +158,13 @@ function entryOf(
   chainEnd: number,
 ): CertificateEntry {
   return { serial, kind: way, notBefore, expires: Math.min(expires ?? notBefore + longest, twinEnd, chainEnd) };
+}
+
+function originOf({ details, forwardedBy }: IssuedCertificate): Pick<CertificateEntry, "enrolledBy" | "forwardedBy"> {
+  return {
+    ...(details && isEnrolment(details.proof) && { enrolledBy: details.proof }),
+    ...(forwardedBy && { forwardedBy }),
+  };
 }
 
 function refusalOf({ time, code, message, advice, isProven, isConfirmed }: DeviceRefusal): RefusalEntry {

@@ -14,9 +14,9 @@ export type AuditEntry = {
   readonly protocol: string | null;
   /** False for a certificate that fewer than t members vouch for: it may never have been completed. */
   readonly isConfirmed: boolean;
-  /** The reason of a revocation, by its name in RFC 5280. */
+  /** The reason of a revocation, by its name in RFC 5280; `re-enrolment` for such an issuance. */
   readonly reason: string | null;
-  /** The account that has sent the transaction. */
+  /** The account that has sent the transaction, or the validators that have forwarded a request, with spaces between. */
   readonly account: string | null;
   readonly transaction: string | null;
 } & Certified;

@@ -59,6 +59,8 @@ function issuanceOf(store: AuditStore, one: IssuedCertificate, fleet: number, la
     expires,
     protocol,
     isConfirmed: one.isUnconfirmed !== true,
+    reason: one.isReenrolment ? "re-enrolment" : null,
+    account: one.forwardedBy?.map(({ account }) => account).join(" ") ?? null,
   } as const;
   if (details === undefined) return entry;
   const { proof, reference = "", scope, hasStandardNames } = details;

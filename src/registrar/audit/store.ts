@@ -26,7 +26,7 @@ const FIELDS = [
   ...(["reason", "account", "transaction"] as const),
 ];
 /** Fields that a later reading may supply. None is ever replaced. */
-const COMPLETED = ["orderedBy", "proof", "scope", "commonName", "serialNumber", "names"] as const;
+const COMPLETED = ["orderedBy", "proof", "scope", "commonName", "serialNumber", "names", "reason", "account"] as const;
 const columns = (names: readonly string[]): string => names.map((name) => `"${name}"`).join();
 const ENDS = "max(time, coalesce(expires, 0))";
 /** A certificate whose names are unknown has no proof either. */

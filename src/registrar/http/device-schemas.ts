@@ -8,12 +8,21 @@ export const STATE = s.named("DeviceState", s.oneOf("See docs/protocol/device-li
 
 const CERTIFICATE = s.named(
   "Certificate",
-  s.object({
-    serial: s.string("In hexadecimal"),
-    kind: s.string("The enrolment protocol: own, est, acme, coap or unknown"),
-    notBefore: s.integer("Start of the validity"),
-    expires: s.integer("End of the validity"),
-  }),
+  s.object(
+    {
+      serial: s.string("In hexadecimal"),
+      kind: s.string("The enrolment protocol: own, est, acme, coap or unknown"),
+      notBefore: s.integer("Start of the validity"),
+      expires: s.integer("End of the validity"),
+    },
+    {
+      enrolledBy: s.string("In a device's report: the proof, if the certificate is from an enrolment"),
+      forwardedBy: s.list(
+        "In a device's report: the validators that sent the request to the signers",
+        s.object({ seat: s.integer("Its seat at that time"), account: s.string("Its account") }),
+      ),
+    },
+  ),
 );
 const CERTIFICATES = s.list("The certificates that validators still retain, newest first", CERTIFICATE);
 
@@ -54,13 +63,26 @@ const STATUS_FIELDS = {
 };
 const CLONE = s.named(
   "CloneWarning",
+  s.object(
+    {
+      keys: s.list("Two keys of the device that keep renewing", s.string("SHA-256 of the SubjectPublicKeyInfo")),
+      renewed: s.list("When each of them has renewed", s.integer("A time")),
+      remedy: s.string("The next step"),
+    },
+    { mayBeReplay: s.boolean("Set if a renewal had no handshake, and so may be a replay") },
+  ),
+);
+const REENROLMENT = s.named(
+  "ReenrolmentWarning",
   s.object({
-    keys: s.list("Two keys of the device that keep renewing", s.string("SHA-256 of the SubjectPublicKeyInfo")),
-    renewed: s.list("When each of them has renewed", s.integer("A time")),
+    key: s.string("SHA-256 of the SubjectPublicKeyInfo of another key that was enrolled as the device"),
+    time: s.integer("Start of its certificate"),
+    proof: s.string("Such as code, factory-certificate or manifest-key"),
     remedy: s.string("The next step"),
   }),
 );
-export const DEVICE_STATUS = s.named("DeviceStatus", s.object(STATUS_FIELDS, { clone: CLONE }));
+const KEY_WARNINGS = { clone: CLONE, reenrolment: REENROLMENT };
+export const DEVICE_STATUS = s.named("DeviceStatus", s.object(STATUS_FIELDS, KEY_WARNINGS));
 
 const ATTESTATION = s.object({
   state: s.oneOf("Its standing", ["not-required", "never-attested", "good", "failed", "lapsed", "unknown"]),
@@ -94,6 +116,6 @@ export const DEVICE_REPORT = s.named(
       predecessor: s.nullable(RELATED),
       successor: s.nullable(RELATED),
     },
-    { clone: CLONE },
+    KEY_WARNINGS,
   ),
 );

@@ -36,6 +36,7 @@ import {
   runForEntries,
   keyOf,
 } from "../record/entry-table.js";
+import { Reenrolments } from "../record/reenrolments.js";
 import { RefusalLog } from "../record/refusal-log.js";
 import { type JournalSlice, migrateJournal } from "../compat/issued-journal.js";
 
@@ -58,7 +59,7 @@ export const SWEEP_SECONDS = 6 * 3_600;
 const SCHEMA = `CREATE TABLE IF NOT EXISTS claims (entry BLOB PRIMARY KEY, own INTEGER NOT NULL DEFAULT 0) WITHOUT ROWID;
   CREATE TABLE IF NOT EXISTS periods (period INTEGER PRIMARY KEY, signed INTEGER NOT NULL);
   CREATE TABLE IF NOT EXISTS state (name TEXT PRIMARY KEY, value TEXT NOT NULL);
-  ${CertificateLog.SCHEMA}; ${RefusalLog.SCHEMA}`;
+  ${CertificateLog.SCHEMA}; ${RefusalLog.SCHEMA}; ${Reenrolments.SCHEMA}`;
 
 /** Values that last across restarts. */
 export interface IssuedState {
@@ -141,6 +142,7 @@ export class IssuedStore {
   readonly store: SqliteStore;
   readonly certificates: CertificateLog;
   readonly refusals: RefusalLog;
+  readonly reenrolments: Reenrolments;
   readonly #claims: EntryTable;
   /** Claims that wait for their transaction. */
   readonly #waiting = new Set<DeviceSerial>();
@@ -156,6 +158,7 @@ export class IssuedStore {
     this.#claims = new EntryTable(store, "claims", "claims");
     this.certificates = new CertificateLog(store, this.#state.recentFrom);
     this.refusals = new RefusalLog(store);
+    this.reenrolments = new Reenrolments(store, this.certificates);
   }
 
   /**

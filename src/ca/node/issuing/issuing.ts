@@ -66,7 +66,7 @@ export interface IssuingOptions {
   readonly context: MeshContext;
   readonly signingStatus: SigningStatus;
   readonly issued: IssuedStore;
-  readonly inheritance: Pick<Inheritance, "learn" | "termStart">;
+  readonly inheritance: Pick<Inheritance, "learn" | "termStart" | "recordReaches">;
   readonly replication: Replicating;
   readonly prover: WordProver;
   readonly checks: SignatureChecks;

@@ -9,7 +9,7 @@ import { expectToken } from "../../../base/net/server-errors.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import type { FrostTopicRequest, FrostTopic, FrostTopicAnswer } from "../../../committee/node/published.js";
 import { type DeviceSerial, expectDevice } from "../../core/issuance-rules.js";
-import { type Origin, detailNotes } from "../../record/notes.js";
+import { type Forwarder, type Origin, detailNotes, forwarderNote, isEnrolment } from "../../record/notes.js";
 import { type CertificateFacts, entryOfFacts } from "../record/certificate-log.js";
 import { detailsOf } from "../record/details.js";
 import { FORM, type Form } from "./issued-store.js";
@@ -47,11 +47,13 @@ export type Claim = () => Promise<void>;
 /**
  * Checks that this member can sign an approved certificate now. Nothing is written until the returned function is
  * called.
+ * @param forwarder omitted if the device itself has asked this member
  * @throws SwarmkeepError `revoked`, `serial-taken`, `counters-pending`, or the refusal of a late repeat
  */
 export async function prepareClaim(
-  { signingStatus, issued, inheritance, prover }: IssuingOptions,
+  { signingStatus, issued, inheritance, prover, nowSeconds }: IssuingOptions,
   { serial, compact, x509, facts, origin, lateRepeat, singleUse }: JudgedCertificate,
+  forwarder?: Forwarder,
 ): Promise<Claim> {
   const forms = new Map<Form, Uint8Array>();
   if (compact !== undefined) forms.set(FORM.compact, compact);
@@ -72,10 +74,17 @@ export async function prepareClaim(
     singleUse?.assertUnused?.();
     const mayBeTaken = singleUse !== undefined && issued.nextSerial(serial.index, serial.period) > serial.k;
     const last = x509 === undefined ? FORM.compact : FORM.x509;
-    const notes = origin ? detailNotes(entryOfFacts(serial.index, facts), last, detailsOf(origin, x509)) : [];
-    const claims = [...forms].map(([form, message], i) =>
-      issued.claim(serial, message, form, i === 0 ? facts : undefined, form === last ? notes : []),
-    );
+    const entry = entryOfFacts(serial.index, facts);
+    const notes = origin ? detailNotes(entry, last, detailsOf(origin, x509)) : [];
+    if (forwarder !== undefined) notes.push(forwarderNote(entry, forwarder));
+    const claims: Promise<void>[] = [];
+    if (origin !== undefined && isEnrolment(origin.proof)) {
+      const fleet = Number(projection.batchOf(BigInt(serial.index))?.fleetId ?? 0);
+      const isPostponed = serial.index >= inheritance.recordReaches;
+      claims.push(issued.reenrolments.check({ entry, fleet, proof: origin.proof }, isPostponed, nowSeconds()));
+    }
+    for (const [i, [form, message]] of [...forms].entries())
+      claims.push(issued.claim(serial, message, form, i === 0 ? facts : undefined, form === last ? notes : []));
     const { termStart = 0 } = inheritance;
     if (facts.notBefore < termStart - CLOCK_SKEW_SECONDS)
       claims.push(issued.certificates.markLate(serial.index, facts, termStart));
@@ -87,7 +96,7 @@ export async function prepareClaim(
 
 /**
  * Prepares this member's part of a certificate that a member collects for its client.
- * @param coordinator the seat of that member, which may be this one
+ * @param coordinator the seat of that member, which may be this one. The route has checked it against the caller's TLS key.
  * @param lane names the rate limit that applies, if a device has several
  * @throws HttpError 429; the errors of `prepareClaim` and of `singleUse`
  */
@@ -102,7 +111,9 @@ export async function prepareSignature(
   singleUse?.assertUnused?.();
   // Each coordinator has its own limit. Otherwise a dishonest one could lock a device out by replaying its request.
   expectToken(options.devices.take(`${lane} through ${coordinator}`), `for ${asker}`);
-  return { message, blsMessage, asker, claimsLate: true, claim: await prepareClaim(options, certificate) };
+  const account = options.signingStatus.inOffice().committee.accounts.get(coordinator);
+  const forwarder = account === undefined ? undefined : { seat: coordinator, account };
+  return { message, blsMessage, asker, claimsLate: true, claim: await prepareClaim(options, certificate, forwarder) };
 }
 
 /**

@@ -24,7 +24,14 @@ import {
   timeOf,
   twinEndMark,
 } from "../../record/entries.js";
-import { REVOCATION_START, type RevocationNote, isRequestNote, revocationNote, twinNote } from "../../record/notes.js";
+import {
+  REVOCATION_START,
+  type RevocationNote,
+  isReenrolmentNote,
+  isRequestNote,
+  revocationNote,
+  twinNote,
+} from "../../record/notes.js";
 import { type DeviceRange, LAST_SHOWN, PAGE_BYTES } from "../../record/pages.js";
 import { ALL_DEVICES, EntryTable, type Filter, type Slice, inSlices, keyOf, timeFrom } from "./entry-table.js";
 
@@ -147,6 +154,10 @@ export class CertificateLog {
     return this.#all.ofDevice(index, NO_NOTES);
   }
 
+  has(entry: Entry): boolean {
+    return this.#all.has(entry);
+  }
+
   hasAny(range: DeviceRange): boolean {
     return this.#all.hasAny(range);
   }
@@ -162,12 +173,14 @@ export class CertificateLog {
 
   /**
    * Returns the newest few certificates of each device. One would not be enough: too few members may have signed the
-   * newest, so that it was never issued. A device that may be cloned is shown with all entries, as the evidence.
+   * newest, so that it was never issued. A device that is re-enrolled or may be cloned is shown with all entries.
    */
   last(range: DeviceRange): Slice {
     const { entries, end } = this.#all.page(range, undefined, 8 * PAGE_BYTES);
     const shown = (own: readonly Entry[]): readonly Entry[] =>
-      suggestsClone(own) ? own : lastOf(own, LAST_SHOWN).filter((entry) => !isNote(entry));
+      own.some(isReenrolmentNote) || suggestsClone(own)
+        ? own
+        : lastOf(own, LAST_SHOWN).filter((entry) => !isNote(entry));
     return { entries: byDevice(entries).flatMap(shown), end };
   }
 

@@ -97,6 +97,10 @@ export class EntryTable {
     return this.#entries(`entry > ? AND ${where} ORDER BY entry LIMIT ${limit}`, [bytesOf(entry || "00"), ...values]);
   }
 
+  has(entry: Entry): boolean {
+    return this.#entries("entry = ?", [bytesOf(entry)]).length > 0;
+  }
+
   hasAny({ from, to }: DeviceRange): boolean {
     return this.#select(from, to, ANY, "LIMIT 1").length > 0;
   }

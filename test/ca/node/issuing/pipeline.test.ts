@@ -32,7 +32,9 @@ describe("the issuance pipeline", () => {
   const agreeing = () => ({
     devices: new TokenBuckets({ perSecond: 1, burst: BURST, now: () => 0 }),
     inheritance: { learn: async (_serial: typeof serial): Promise<void> => undefined },
-    signingStatus: { inOffice: () => ({ projection: new Projection(), finalised: { number: 1 } }) },
+    signingStatus: {
+      inOffice: () => ({ committee: { accounts: new Map() }, projection: new Projection(), finalised: { number: 1 } }),
+    },
     prover: { prove: async (_index: number, _block: unknown): Promise<void> => undefined },
     singleUse: { assertUnused: (): void => undefined, markUsed: async (): Promise<unknown> => uses++ },
   });
@@ -87,7 +89,10 @@ describe("the issuance pipeline", () => {
   it("proves the device's status at the block that is final after the wait for inherited claims", async () => {
     const proven: unknown[] = [];
     world.inheritance.learn = async () =>
-      void (world.signingStatus.inOffice = () => ({ projection: new Projection(), finalised: { number: 2 } }));
+      void (world.signingStatus.inOffice = () => ({
+        ...agreeing().signingStatus.inOffice(),
+        finalised: { number: 2 },
+      }));
     world.prover.prove = async (...asked) => void proven.push(asked);
     await prepare();
     expect(proven).to.deep.equal([[INDEX, { number: 2 }]]);

@@ -115,10 +115,9 @@ describe("two keys of one device", () => {
     });
   }
 
-  it("does not warn of renewals that one member has invented or replayed", async () => {
+  it("does not warn of renewals that one member has invented", async () => {
     const first = await enrol(1);
     await inTurn(first, OWN_KEYS, { signers: [1] });
-    await inTurn(first, OWN_KEYS, { way: "est", isFresh: false });
     expect(await warning()).to.equal(undefined);
   });
 
