@@ -14,6 +14,8 @@ import {
   codeReference,
   detailNotes,
   detailsIn,
+  forwarderNote,
+  reenrolmentNote,
   revocationsIn,
 } from "../../../src/ca/record/notes.js";
 import { auditText } from "../../../src/commands/fleet/audit.js";
@@ -55,6 +57,19 @@ describe("the audit record", () => {
   const rowsOf = (member: number, index: number) =>
     mesh.at(member).issued.certificates.page({ from: index, to: index + 1 }, 0).entries;
   const sweep = () => atMembers([1, 2, 3, 4], ({ certificates }) => certificates.forget(world.now));
+
+  it("names a re-enrolment and its forwarder, but not on one member's word", async () => {
+    const account = `0x${"a4".repeat(20)}`;
+    const noted = (entry: string) => [reenrolmentNote(entry), forwarderNote(entry, { seat: 4, account })];
+    const first = await sign();
+    await mesh.at(4).issued.certificates.store(noted(entryOfFacts(0, first)));
+    await sign({ renews: await sign({ key: 2, noted }), key: 2 });
+    await world.collect();
+    const entries = (await entriesIn(world.folder)).map((one) => `${one.reason} ${one.account}`);
+    expect(entries).to.deep.equal(["null null", `re-enrolment ${account}`, "null null"]);
+    for await (const { reenrolments } of mesh.record().lastCertificates({ to: 1 }))
+      expect(reenrolments).to.have.length(1);
+  });
 
   it("keeps the names, the key and the giver of the code with which each certificate was issued", async () => {
     const [used, unused] = [1, 2].map((byte) => ({ index: 7, codeHash: sha256(Uint8Array.of(byte)) })) as [

@@ -18,6 +18,8 @@ export interface Signing extends Partial<CertificateDetails> {
   /** The byte with which the key is filled. */
   readonly key?: number;
   readonly way?: CertificateFacts["way"];
+  /** Returns further notes for the certificate's entry. */
+  readonly noted?: (entry: string) => string[];
   readonly renews?: Signed;
   readonly signers?: readonly number[];
 }
@@ -28,12 +30,13 @@ export const fingerprint = (byte: number): string => fingerprintOf(keyOf(byte));
 let count = 0;
 
 export async function signAt(mesh: RecordMesh, time: number, signing: Signing = {}): Promise<Signed> {
-  const { renews, index = renews?.index ?? 0, key = 1, way = "own", signers = [1, 2, 3], ...given } = signing;
+  const { renews, index = renews?.index ?? 0, key = 1, way = "own", signers = [1, 2, 3], noted, ...given } = signing;
   const serial = { index, period: Math.floor(time / PERIOD_SECONDS), k: count++ };
   const facts = { ...factsOf(index, serial.k, time, way), key: keyOf(key) };
   const origin = renews === undefined ? ({ proof: "manifest-key" } as const) : renewalOrigin(renews, true);
   const details = { ...origin, scope: "grp:city", hasStandardNames: true, names: [], ...given };
-  const notes = detailNotes(entryOfFacts(index, facts), FORM.x509, details);
+  const entry = entryOfFacts(index, facts);
+  const notes = [...detailNotes(entry, FORM.x509, details), ...(noted?.(entry) ?? [])];
   await Promise.all(signers.map((one) => mesh.at(one).issued.claim(serial, facts.serial, FORM.x509, facts, notes)));
   return { ...facts, index, hex: bytesToHex(facts.serial) };
 }
