@@ -176,6 +176,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
         newsFor: (index) => policyHeaders(policyNewsFor(projection, index, nowSeconds())),
       }),
       ...estRegistrarRoutes(est, { projection, limited: member.limited }),
+      est.firstBootBatches.listRoute(member.limited, () => replication.expectReady()),
       ...acmeMemberRoutes(acme),
       ...inTerm.routes,
       ...pskRoutes({ ...issuing, psk: stores.psk, account: member.account, limited: member.limited }),

@@ -180,7 +180,7 @@ export async function sendCodes(
   const { fleetId, scope, since } = order;
   const { base, deviceClass, firstBoot } = batch.facts;
   const client = order.key === undefined ? firstBoot : undefined;
-  if (client === "est") await sendFirstBootProof(ledger, validators, batch);
+  if (client !== undefined) await sendFirstBootProof(ledger, validators, batch);
   const records = await batch.records();
   const now = Math.floor(Date.now() / 1000);
   // A new first-boot code cancels the device's earlier codes only while its signed message lasts. The message therefore

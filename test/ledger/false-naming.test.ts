@@ -13,7 +13,7 @@ import type { SwarmkeepError } from "../../src/base/runtime/errors.js";
 import { expectValidatorFleet } from "../../src/ca/node/candidacy.js";
 import { issuanceLedger, registeredDevice } from "../../src/ca/node/issuing/issuing.js";
 import { withLedger } from "../../src/committee/client/ledger.js";
-import { REKEY } from "../../src/operator/proposals/kinds/rekey.js";
+import { namingNotes } from "../../src/committee/client/compat/older-contracts.js";
 import { NO_SUCCESSOR } from "../../src/operator/proposals/kinds/successor.js";
 import { DirectoryReader } from "../../src/custody/client/directory-reader.js";
 import { KeyTree } from "../../src/custody/core/key-tree.js";
@@ -157,8 +157,8 @@ describe("the naming of a successor at contracts of release 3", () => {
     }
   });
 
-  it("is reported with its remedies by a re-key if it is false", async () => {
-    const notes = () => withLedger(moving.file, (ledger) => REKEY.notes(ledger, {} as never));
+  it("is reported with its remedies if it is false", async () => {
+    const notes = () => withLedger(moving.file, namingNotes);
     expect(await notes()).to.deep.equal([]);
     await nameSuccessor(from, await impostorOf(from));
     expect(String(await notes()))

@@ -1,11 +1,13 @@
 /**
  * Confines the first-boot codes of a tightened fleet to its first-boot batches. An agent sends the proof for its batch.
- * An EST client cannot, so its registrar uploads the proof, which validators replicate.
+ * An EST client cannot, so validators also replicate the proofs that registrars upload. `mesh rekey` counts by these.
  */
 import { firstVersionWith } from "../../base/compat/peer.js";
 import { encodeCbor } from "../../base/encoding/cbor.js";
+import { indexParameter } from "../../base/net/parameters.js";
 import { refused } from "../../base/statements/errors.js";
 import {
+  BATCHES_PER_PAGE,
   type FirstBootProof,
   MAXIMUM_FIRST_BOOT_PROOF_LENGTH,
   checkFirstBootBatch,
@@ -17,7 +19,7 @@ import { batchUploads } from "../../ca/node/names/batch-uploads.js";
 import { unlessRefused } from "../../ca/node/record/requesters.js";
 import { filePerRecord } from "../../ca/node/replication/record-files.js";
 import { type RecordKind, RecordStore } from "../../ca/node/replication/record-store.js";
-import type { CalledRoute } from "../../committee/node/published.js";
+import type { CalledRoute, MemberHost } from "../../committee/node/published.js";
 import type { Projection } from "../../ledger/projection.js";
 import type { TightenedFleets } from "./tightened-fleets.js";
 
@@ -80,6 +82,26 @@ export class FirstBootBatches {
       handle: async (exchange) => {
         await admit(exchange, () => this.store.put([exchange.body]).then(() => undefined));
         return { body: encodeCbor(null) };
+      },
+    };
+  }
+
+  /** Lists the bases of the proven batches from an index on, since the ledger cannot tell them from others. */
+  listRoute(limited: MemberHost["limited"], expectReady: () => Promise<void>): CalledRoute {
+    return {
+      method: "GET",
+      path: `${CA_PATH.firstBootBatches}/:from`,
+      handle: async (exchange) => {
+        limited(exchange);
+        const from = indexParameter(exchange.parameters["from"]);
+        await expectReady();
+        const stored = this.store.all().flatMap(({ record: { base } }) => (base >= from ? base : []));
+        const bases: number[] = [];
+        for (const base of stored.sort((a, b) => a - b)) {
+          if (bases.length === BATCHES_PER_PAGE) break;
+          if (this.store.find(String(base)) !== undefined) bases.push(base);
+        }
+        return { body: encodeCbor(bases) };
       },
     };
   }

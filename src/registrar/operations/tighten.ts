@@ -52,7 +52,7 @@ export async function tighten(session: RegistrarSession, request: TightenRequest
     if (isTightened === true) return { fleet, already: true, missed };
     await expectCanTighten(await validators());
     await request.confirm?.();
-    await proveEstBatches(session, { ledger, validators }, registered);
+    await proveFirstBootBatches(session, { ledger, validators }, registered);
     const given = await tightenFleet(ledger, await validators(), session.registrar.wallet, registered);
     return {
       fleet,
@@ -62,13 +62,17 @@ export async function tighten(session: RegistrarSession, request: TightenRequest
   });
 }
 
-/** Keeps the codes valid that an earlier version has issued without the proof of their batch. */
-async function proveEstBatches({ registrar }: RegistrarSession, connection: Connection, fleet: Fleet): Promise<void> {
+/** Sends the proofs that an earlier version has not, which keeps its EST codes valid and lets `mesh rekey` count. */
+async function proveFirstBootBatches(
+  { registrar }: RegistrarSession,
+  connection: Connection,
+  fleet: Fleet,
+): Promise<void> {
   const roots = new Set(fleet.batches.map(({ manifestRoot }) => manifestRoot));
   for (const name of await batchNames(batchesFolder(registrar))) {
     // A damaged batch, perhaps of another fleet, must not keep this one unprotected.
     const batch = await openBatch(registrar, name, {}).catch(() => undefined);
-    if (batch?.facts.firstBoot === "est" && roots.has(toHex0x(batch.facts.manifestRoot)))
+    if (batch?.facts.firstBoot !== undefined && roots.has(toHex0x(batch.facts.manifestRoot)))
       await sendFirstBootProof(connection.ledger, await connection.validators(), batch);
   }
 }

@@ -74,6 +74,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/issue": by("device"),
   "POST /v1/renew": by("device"),
   "POST /v1/first-boot-batches": ANYONE,
+  "GET /v1/first-boot-batches/:from": ANYONE,
   "POST /v1/tighten": by("registrar"),
   "POST /v1/tightened-fleets": by("swarm"),
   "GET /v1/tightened-fleets/:fleet": ANYONE,

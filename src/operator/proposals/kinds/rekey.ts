@@ -4,6 +4,7 @@ import { RELEASES } from "../../../ledger/compat/release.js";
 import { when } from "../../../base/statements/time.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, outdated } from "../proposal-kind.js";
+import { strandingNotes } from "../stranded-devices.js";
 
 interface RekeyFields {
   /** The next generation. */
@@ -50,7 +51,7 @@ export const REKEY = new ProposalKind<"Rekey" | "RekeyAfter", RekeyFields, { rea
     `  creates   group keys of generation ${generation}, signed by the current ones`,
     `  submitted until ${when(Number(expiry))}${ceremony === undefined ? "" : `, unless another key ceremony follows number ${ceremony}`}`,
   ],
-  notes: namingNotes,
+  notes: async (ledger) => [...(await namingNotes(ledger)), ...(await strandingNotes(ledger))],
   call: ({ generation, expiry }) => ({
     method: "startRekey",
     values: [generation, expiry],
