@@ -96,7 +96,7 @@ export async function prepareClaim(
 
 /**
  * Prepares this member's part of a certificate that a member collects for its client.
- * @param coordinator the seat of that member, which may be this one. The route has checked it against the caller's TLS key.
+ * @param coordinator the seat of that member, which may be this one. The route has authenticated it.
  * @param lane names the rate limit that applies, if a device has several
  * @throws HttpError 429; the errors of `prepareClaim` and of `singleUse`
  */
