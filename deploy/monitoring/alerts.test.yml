@@ -4,6 +4,18 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
+      # A repair before the first scrape, at a validator that then stops; a refusal of long ago; a foreign entry.
+      - { series: 'swarmkeep_share_repair_timestamp_seconds{instance="a", result="helped"}', values: "_x69 4100 stale" }
+      - { series: 'swarmkeep_share_repair_timestamp_seconds{instance="b", result="unconfirmed"}', values: "0x70" }
+      - { series: 'swarmkeep_health_warning_info{instance="c", field="accountWarning"}', values: "0x69 1" }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - { labels: '{alertname="SwarmkeepShareRepair", instance="a"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepAccountKeyUsed", instance="c"}', value: 1 }
+  - interval: 1m
+    input_series:
       # A node is missing; a restart of a node; a halt; a complete mesh.
       - { series: 'swarmkeep_margin_count{instance="a"}', values: "0x10" }
       - { series: 'swarmkeep_ledger_node_missing_info{instance="a", node="west"}', values: "1x10" }

@@ -79,6 +79,19 @@ groups:
         annotations:
           summary: A certified device of fleet {{ $labels.fleet }} has enrolled with another key
           description: The signers' logs and `swarmkeep fleet devices --reenrolled` name it. Ask the fleet's owner whether that was intended.
+      - alert: SwarmkeepShareRepair
+        # By the event's time: the increase of a counter would miss an event before the first scrape.
+        expr: time() - max_over_time(swarmkeep_share_repair_timestamp_seconds[1h]) < 3600
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} was asked for the share of {{ $labels.account }}: {{ $labels.result }}"
+          description: Ask that operator whether its validator lacked its share. If not, its keys are stolen; see docs/operate/thefts.md.
+      - alert: SwarmkeepAccountKeyUsed
+        expr: swarmkeep_health_warning_info{field="accountWarning"} == 1
+        labels: { severity: critical }
+        annotations:
+          summary: Another process has used the account key of {{ $labels.instance }}
+          description: Read the field `accountWarning` of /health. Unless that process was yours, see docs/operate/thefts.md.
       - alert: SwarmkeepEndpointSetAside
         expr: sum without (state) (swarmkeep_ledger_endpoints_count{state!="ok"}) > 0
         for: 5m

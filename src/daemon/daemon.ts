@@ -356,7 +356,7 @@ class Validator implements RunningValidator {
         this.#options.log.warn(`${message}. This validator keeps serving certificates and heads. ${advice}`);
       }
       reportedKeys = disabledKeys;
-      entry.advance();
+      entry.advance(finalised.number);
       void funds.advance();
       withheld.set(this.#allowance?.warnings.length ?? 0);
       reach.advance(this.#signingStatus.silence === undefined && this.#signingStatus.doubts() === undefined);
@@ -410,7 +410,8 @@ class Validator implements RunningValidator {
           isRegistered = true;
           // Do not await the registration, so that the ledger is still followed while the transaction is pending.
           first.register().catch((error: unknown) => {
-            isRegistered = false;
+            // Another attempt with a replaced key cannot succeed.
+            isRegistered = error instanceof SwarmkeepError && error.code === "tls-key-replaced";
             log.error({ error }, "not registered");
             if (error instanceof SwarmkeepError && error.code === "not-admitted") this.#stop.abort(error);
           });
@@ -477,6 +478,7 @@ class Validator implements RunningValidator {
       clockWarning: clockWarning ?? null,
       finalityWarning: finalityWarning ?? null,
       entryWarning: this.#entry?.warning ?? null,
+      accountWarning: this.#signingStatus.seatWarning ?? this.#entry?.accountWarning ?? null,
       spendingWarning: this.#allowance?.warnings.join(" ") || null,
       recordsWarning: this.#records.find(({ warning }) => warning !== undefined)?.warning ?? null,
       reachable: this.#reach?.isReached ?? null,

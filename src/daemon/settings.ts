@@ -13,7 +13,7 @@ import {
   readAccountKeystore,
   writeAccountKeystore,
 } from "../base/runtime/account-keystore.js";
-import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
+import { readIfPresent, replaceErasing, writeAtomically } from "../base/runtime/atomic-file.js";
 import { readBlsKeystore, writeBlsKeystore } from "../base/runtime/bls-keystore.js";
 import type { DataFolder } from "../base/runtime/data-folder.js";
 import { type KdfCost, type Sealer, STRONG_KDF, addRecipient, openSealer } from "../base/runtime/sealed-file.js";
@@ -105,11 +105,7 @@ export async function initialiseValidator(
   checkSettings(settings);
   const sealer = await openSealer(folder.file(KDF_FILE), passphrase, cost);
   await addRecipient(folder.file(KDF_FILE), passphrase);
-  if ((await readIfPresent(folder.file(TLS_FILE))) === undefined) {
-    const key = await generateTlsKey();
-    await sealer.write(folder.file(TLS_FILE), TLS_PURPOSE, key);
-    key.fill(0);
-  }
+  if ((await readIfPresent(folder.file(TLS_FILE))) === undefined) await writeNewTlsKey(folder, sealer);
   try {
     if (settings.ipfs !== undefined) await initialiseIpfs(folder, sealer, ipfsNetwork);
   } finally {
@@ -179,6 +175,22 @@ export async function readTlsPin(folder: DataFolder, passphrase: string): Promis
   }
 }
 
+/** Replaces the TLS key in the folder, atomically. @throws SwarmkeepError `wrong-passphrase` and file errors */
+export async function replaceTlsFile(folder: DataFolder, passphrase: string): Promise<TlsIdentity> {
+  const sealer = await openSealer(folder.file(KDF_FILE), passphrase);
+  try {
+    await writeNewTlsKey(folder, sealer);
+    return await unsealTls(folder, sealer);
+  } finally {
+    sealer.wipe();
+  }
+}
+
+async function writeNewTlsKey(folder: DataFolder, sealer: Sealer): Promise<void> {
+  const key = await generateTlsKey();
+  await replaceErasing(folder.file(TLS_FILE), sealer.seal(TLS_PURPOSE, key)).finally(() => key.fill(0));
+}
+
 async function unsealTls(folder: DataFolder, sealer: Sealer): Promise<TlsIdentity> {
   const pkcs8 = await sealer.read(folder.file(TLS_FILE), TLS_PURPOSE);
   return tlsIdentity(pkcs8).finally(() => pkcs8.fill(0));
@@ -225,17 +237,19 @@ const SETTINGS = v.looseObject({
 export async function readSettings(path: string): Promise<ValidatorSettings> {
   const file = join(path, SETTINGS_FILE);
   const content = await readIfPresent(file, 65_536);
-  if (content === undefined) {
-    throw new SwarmkeepError(`there is no validator in ${path}`, {
-      kind: "usage",
-      code: "no-validator",
-      advice: "Run `swarmkeep validator init` first, or select its folder with --data.",
-      details: { path },
-    });
-  }
+  if (content === undefined) throw noValidator(path);
   const settings = v.readEdited(SETTINGS, content, settingsDamaged(file, "validator"));
   checkSettings(settings);
   return settings;
+}
+
+export function noValidator(path: string): SwarmkeepError {
+  return new SwarmkeepError(`there is no validator in ${path}`, {
+    kind: "usage",
+    code: "no-validator",
+    advice: "Run `swarmkeep validator init` first, or select its folder with --data.",
+    details: { path },
+  });
 }
 
 /**

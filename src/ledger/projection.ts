@@ -29,7 +29,7 @@ import { RewardProjection } from "./reward-projection.js";
 import { RotationProjection } from "./rotation-projection.js";
 import { AttestationRules } from "./attestation-rules.js";
 import { MissingWords } from "./late/missing-words.js";
-import type { Member } from "./members.js";
+import type { Contact, Member } from "./members.js";
 import type { Horizon } from "./horizon.js";
 import { type Office, Offices, type Takeover } from "./offices.js";
 import { Registries } from "./registries.js";
@@ -412,6 +412,11 @@ export class Projection {
   /** Pins of all TLS keys that a validator has had, in hex, including the current one. */
   tlsPins(account: string): readonly string[] {
     return this.#registries.tlsPins(account);
+  }
+
+  /** Each pair of address and TLS key that a validator has had from the end of `block` on, the oldest first. */
+  contactsSince(account: string, block: number): readonly Contact[] {
+    return this.#registries.contactsSince(account, block);
   }
 
   /** All candidates in the order of their admission, in their current state. */

@@ -1,7 +1,7 @@
 /** Tracks the validator candidates as of any block. Each move to new contracts starts a new registry. */
 import type { LedgerEvent } from "./events.js";
 import { History } from "./history.js";
-import { type Member, memberAfter, newMember } from "./members.js";
+import { type Contact, type Member, memberAfter, newMember } from "./members.js";
 
 /** Each candidate's history, by lower-case account, in order of admission. */
 type Registry = Map<string, History<Member>>;
@@ -40,6 +40,13 @@ export class Registries {
     return histories.flatMap((history) =>
       history.values().flatMap(({ contact }) => contact?.tlsPin.toLowerCase() ?? []),
     );
+  }
+
+  contactsSince(account: string, block: number): readonly Contact[] {
+    const versions = this.#all.values().flatMap((registry) => registry.get(account.toLowerCase())?.versions ?? []);
+    const later = versions.filter((version) => version.block > block).map(({ value }) => value);
+    const contacts = [this.memberAt(account, block), ...later].flatMap((member) => member?.contact ?? []);
+    return [...new Map(contacts.map((one) => [`${one.tlsPin} ${one.endpoint}`, one])).values()];
   }
 
   /**

@@ -115,6 +115,8 @@ export const EXAMPLES: readonly string[] = [
   'validator approve-p256-root "$CODE"',
   'validator approve-shard-master "$CODE" --fleet 1',
   "validator declare-compromise --mesh mesh.json",
+  "validator tighten",
+  "validator replace-tls-key --mesh mesh.json",
   'validator history --account "$ACCOUNT" --mesh mesh.json',
   "validator claim --mesh mesh.json",
   "validator stake --mesh mesh.json --amount 1ETH",

@@ -27,7 +27,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[
     "Add contracts:": ["directory", "attestation-log", "anonymous-credentials"],
   },
   validator: {
-    "Run a validator:": ["init", "run", "apply", "approve", "declare-compromise"],
+    "Run a validator:": ["init", "run", "apply", "approve", "tighten", "replace-tls-key", "declare-compromise"],
     "Stake and rewards:": ["history", "claim", "stake", "exit", "withdraw", "unjail"],
   },
   device: {

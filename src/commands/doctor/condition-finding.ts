@@ -16,7 +16,10 @@ const REMEDIES: ReadonlyMap<string | null, string> = new Map<Cause, string>([
     "If another process runs for this validator, stop this one. After a restore, propose `swarmkeep mesh handover`.",
   ],
   ["network", "Open or forward the port of its registered address for the other validators."],
-  ["share", "Read its log. The other members repair a share within minutes, if a quorum of them runs."],
+  [
+    "share",
+    "Read its log. The other members repair a share within minutes, if a quorum of them runs and needs no approval.",
+  ],
   ["quorum", OTHERS],
   ["lease", OTHERS],
   ["records", OTHERS],

@@ -10,13 +10,14 @@ import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { hasPassphrase, readPassphrase } from "../../base/runtime/passphrase.js";
 import { visibleText } from "../../base/statements/text.js";
 import { shownRole } from "../../terminal/compat/founder-role.js";
-import { rolesWithin } from "../folders/backup.js";
+import { rolesWithin } from "../folders/nested.js";
 import { type RoleOption, chosenFolder, withRoleOption } from "../folders/chosen-folder.js";
 import { isTransient, isWholeMesh } from "../folders/roles.js";
 import { walk } from "../folders/walk.js";
 import { type CommandContext, action, loaded } from "../../terminal/command.js";
 import { type Finding, attempt, failure, ok, warning } from "./finding.js";
 import { type Examined, checkDisk, checkFiles, checkPassphrase, checkPermissions } from "./folder-checks.js";
+import { checkShareRepair } from "./repair-check.js";
 import { NOT_RUNNING, checkRole } from "./role-checks.js";
 
 interface DoctorOptions extends RoleOption {
@@ -103,6 +104,7 @@ async function examine(
     const ofRole = await attempt("process", () => checkRole(folder));
     add(inner, inner === "" ? ofRole : ofRole.filter(({ message }) => message !== NOT_RUNNING));
   }
+  if ([...roles.values()].includes("validator")) add("", await attempt("share-repair", () => checkShareRepair(root)));
   const file =
     meshFile ?? ["mesh.json", "operator/mesh.json"].map((name) => join(root, name)).find((one) => existsSync(one));
   const ofLedger = async (): Promise<readonly Finding[]> => {

@@ -19,6 +19,7 @@ export type Check =
   | "reachability"
   | "signing"
   | "fleets"
+  | "share-repair"
   | "batches"
   | "channel-keys"
   | "device-keys"

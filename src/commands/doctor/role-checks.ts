@@ -38,6 +38,11 @@ const WARNINGS: readonly (readonly [field: string, check: Check, remedy: string]
     "registration",
     "Fund the validator's account and restart the validator, so that it updates its registry entry.",
   ],
+  [
+    "accountWarning",
+    "registration",
+    "Unless that process was yours, replace the validator: see docs/operate/thefts.md. A restored backup with an old TLS key needs `swarmkeep validator replace-tls-key`.",
+  ],
   ["crlWarning", "signing", "Run `swarmkeep mesh issuer show`, and read the validator's log."],
   ["spendingWarning", "balance", "See docs/operate/spending.md for the limits of a validator."],
   [

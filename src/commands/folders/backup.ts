@@ -1,6 +1,6 @@
 /** Backup of a data folder of any role, also while its process runs. It needs no passphrase. */
 import { createHash } from "node:crypto";
-import { existsSync, realpathSync } from "node:fs";
+import { realpathSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve, sep } from "node:path";
@@ -15,10 +15,11 @@ import { lockHolder } from "../../base/runtime/lock.js";
 import { isStandardOutput, outputFile, writeOutput } from "../../base/runtime/output.js";
 import { expectResealed } from "../../base/runtime/resealed.js";
 import { type LeftOut, type Manifest, packed } from "./archive.js";
+import { rolesWithin } from "./nested.js";
 import { PlainSecrets, type SealingOptions, type SecretFiles } from "./plain-secrets.js";
 import { isTransient, isWholeMesh, omissionOf } from "./roles.js";
 import { takeSnapshot } from "./snapshot.js";
-import { type Found, statsOf, walk } from "./walk.js";
+import { type Found, statsOf } from "./walk.js";
 
 export type Backup = Manifest &
   SecretFiles & {
@@ -102,15 +103,6 @@ export async function* hashed(
     hash.update(piece);
     yield piece;
   }
-}
-
-/** Maps the relative paths of `root` ("") and of its nested data folders to their roles, outermost first. */
-export async function rolesWithin(root: string): Promise<Map<string, string>> {
-  const roles = new Map([["", await roleOfFolder(root)]]);
-  for (const { path } of walk(root, ({ name, stats }) => stats?.isDirectory() === true && !isTransient(name))) {
-    if (existsSync(join(root, path, "folder.json"))) roles.set(path, await roleOfFolder(join(root, path)));
-  }
-  return roles;
 }
 
 function reasonToOmit(

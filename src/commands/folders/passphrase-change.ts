@@ -16,7 +16,7 @@ import { sealOf } from "../../base/runtime/passphrase.js";
 import { RESEALED, commitResealed, eraseDraft } from "../../base/runtime/resealed.js";
 import { type Sealer, openSealer } from "../../base/runtime/sealed-file.js";
 import { loaded } from "../../terminal/command.js";
-import { rolesWithin } from "./backup.js";
+import { rolesWithin } from "./nested.js";
 import { isTransient, isWholeMesh } from "./roles.js";
 import { type Found, walk } from "./walk.js";
 

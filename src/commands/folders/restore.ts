@@ -14,8 +14,10 @@ import { syncAll } from "../../base/runtime/file-group.js";
 import { lockHolder, takeLock } from "../../base/runtime/lock.js";
 import { readPassphrase } from "../../base/runtime/passphrase.js";
 import { isWindows } from "../../base/runtime/windows-files.js";
+import { isValidatorTightened, tightenValidator } from "../../committee/node/office/repair-approvals.js";
 import { type Manifest, badBackup, unpack } from "./archive.js";
-import { hashed, rolesWithin } from "./backup.js";
+import { hashed } from "./backup.js";
+import { rolesWithin } from "./nested.js";
 import { openSecrets } from "./plain-secrets.js";
 import { isTransient } from "./roles.js";
 import { walk } from "./walk.js";
@@ -67,6 +69,7 @@ export async function restore(
       await expectUnused(folder);
       await carryRevocations(folder, draft);
       await keepWithheld(folder, draft);
+      await keepTightened(folder, draft);
       // Windows cannot rename a folder with an open file, so release the lock. If another process takes it, the rename
       // fails.
       if (isWindows()) await lock?.release();
@@ -134,6 +137,15 @@ async function keepWithheld(folder: string, draft: string): Promise<void> {
     if (role !== "registrar") continue;
     const { carryWithholding } = await import("../../fleet/channel-keys/keyed-batch.js");
     await carryWithholding(join(folder, inner, "batches"), join(draft, inner, "batches"));
+  }
+}
+
+/** Keeps validators tightened if that was done after the backup. */
+async function keepTightened(folder: string, draft: string): Promise<void> {
+  for (const [inner, role] of await rolesWithin(draft)) {
+    if (role !== "validator") continue;
+    // A damaged folder is the usual reason for a restore, so an unreadable setting must not stop it.
+    if (await isValidatorTightened(join(folder, inner)).catch(() => true)) await tightenValidator(join(draft, inner));
   }
 }
 

@@ -3,6 +3,7 @@
  * (docs/protocol/certificates.md, section 4).
  */
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 
 import type { Command } from "commander";
 
@@ -17,7 +18,9 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { when } from "../../base/statements/time.js";
 import { approvalName } from "../../committee/core/open-transfer.js";
+import { approveRepair, readRepairApproval } from "../../committee/node/office/repair-approvals.js";
 import { approve, isApproved } from "../../committee/node/signing/approvals.js";
+import { noValidator } from "../../daemon/settings.js";
 import { isApprovalCode } from "../../issuer/core/chain-kind.js";
 import { approveP256Root } from "../../issuer/node/chain-admission.js";
 import { localNode, reviewNodeChange } from "../../chain/member-change.js";
@@ -56,7 +59,7 @@ export function registerApprove(group: Command): void {
         const digest = proposedDigest(proposed);
         const folder = await approvalsFolder(path);
         // The node approves first: if it does not run, nothing is approved, and the command can be repeated.
-        const { nodeChange } = proposed;
+        const { nodeChange, repair } = proposed;
         if (nodeChange !== undefined) expectUnexpired(proposal);
         const node =
           nodeChange &&
@@ -66,6 +69,10 @@ export function registerApprove(group: Command): void {
           const name = approvalName(request, proposedDigest(proposed, request), proposed.recipient);
           if (options.yes === true) await approve(folder, name, request);
           approved &&= await isApproved(folder, name);
+        }
+        if (repair !== undefined) {
+          if (options.yes === true) await approveRepair(path, repair);
+          else approved &&= isDeepStrictEqual(await readRepairApproval(path, repair.account), repair);
         }
         const verdict = approved ? "Approved." : "Not approved yet: run the command again with --yes to approve.";
         const lines = [proposed.description, ...changes, ...(node?.lines ?? []), verdict];
@@ -136,12 +143,7 @@ function expectUnexpired({ expiry }: ProposalDomain & { readonly expiry?: bigint
 async function validatorPath(context: CommandContext): Promise<string> {
   const path = context.dataFolder("validator");
   if (await hasDataFolder(path)) return path;
-  throw new SwarmkeepError(`there is no validator in ${path}`, {
-    kind: "usage",
-    code: "no-validator",
-    advice: "Run `swarmkeep validator init` first, or give its folder with --data.",
-    details: { path },
-  });
+  throw noValidator(path);
 }
 
 /**

@@ -21,6 +21,7 @@ export const PATH = {
   frostBatch: "/v1/frost/batch",
   /** Share repair; see `repair.ts`. */
   repairCommit: "/v1/repair/commit",
+  repairConfirm: "/v1/repair/confirm",
   repairPart: "/v1/repair/part",
   repairSum: "/v1/repair/sum",
   /** Claims or queries an instance lease; see `instance-lease.ts`. */

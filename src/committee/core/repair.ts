@@ -22,6 +22,16 @@ export interface RepairRequest extends RepairPlan {
   readonly nonce: Uint8Array;
 }
 
+/** An operator's consent to the repair of one member's share. */
+export interface RepairApproval {
+  readonly account: string;
+  /** The member's registered address, as the operator saw it. */
+  readonly endpoint: string;
+  readonly epoch: number;
+  /** Seconds since 1970. */
+  readonly expiry: number;
+}
+
 /** Limit of a request in bytes: the commitments of all helpers to all parts. */
 export const MAXIMUM_REPAIR_BYTES = 65_536;
 

@@ -12,6 +12,8 @@ import { VoteRecord, type Voting } from "./signing/voting.js";
 import { CeremonyRunner } from "./office/ceremony.js";
 import { TURN_SECONDS } from "../core/turns.js";
 import { memberRoutes } from "./member-routes.js";
+import { askForConfirmation } from "./office/repair-confirmation.js";
+import { RepairGuard } from "./office/repair-guard.js";
 import { RepairHelper } from "./office/repair-helper.js";
 import { OwnRepair } from "./office/repair.js";
 import { RotationRunner } from "./office/rotation.js";
@@ -59,12 +61,21 @@ export async function openCommittee(
     signatures: checks.device,
   };
   const [instanceLease, peerLeases] = [new InstanceLease(leasing), new PeerLeases(leasing)];
-  const repairs = new RepairHelper(signingStatus, clock);
+  const guard = new RepairGuard({
+    ...common,
+    folder: folder.path,
+    metrics: member.metrics,
+    hasAcknowledged: async (order) =>
+      (await ceremony.archive.replayed(BigInt(order.ceremony))).member.view.acknowledged.has(order.late),
+    confirm: (...question) => askForConfirmation(channel, ...question),
+  });
+  const repairs = new RepairHelper(signingStatus, clock, guard);
   const ownRepair = new OwnRepair({
     ...common,
     projection,
     onRepaired: (office, shares) => ceremony.adopt(office.ceremony, shares),
   });
+  signingStatus.repairAdvice = () => ownRepair.advice;
   const term = new CommitteeTerm({ ...common, record, hooks, instanceLease, repairs, ownRepair });
   const voting = (): Voting | undefined => term.speaking?.voting;
   const ceremony: CeremonyRunner = new CeremonyRunner({
@@ -101,7 +112,7 @@ export async function openCommittee(
     instanceLease,
     calls,
     votes,
-    routes: memberRoutes(member, { instanceLease, peerLeases, repairs, approvals, activating }),
+    routes: memberRoutes(member, { instanceLease, peerLeases, repairs, ownRepair, approvals, activating }),
     async onFinalised(finalised) {
       try {
         await ceremony.advance(finalised);

@@ -1,4 +1,5 @@
 /** Routes of a validator for the other members and for operators (docs/protocol/http.md, section 1). */
+import { encodeCbor } from "../../base/encoding/cbor.js";
 import {
   PATH,
   decodeFrostSignRequest,
@@ -20,11 +21,13 @@ import { voteRoutes } from "./signing/vote-routes.js";
 import type { Voting } from "./signing/voting.js";
 import type { InOfficeParts } from "./office/office.js";
 import type { RepairHelper } from "./office/repair-helper.js";
+import type { OwnRepair } from "./office/repair.js";
 
 export interface MemberRouteOptions {
   readonly instanceLease: InstanceLease;
   readonly peerLeases: PeerLeases;
   readonly repairs: RepairHelper;
+  readonly ownRepair: OwnRepair;
   /** Folder with the approvals of this validator's operator. */
   readonly approvals: string;
   /** Votes on a running activation. */
@@ -33,7 +36,7 @@ export interface MemberRouteOptions {
 
 export function memberRoutes(member: MemberHost, options: MemberRouteOptions): CalledRoute[] {
   const { context, signingStatus, limited, term } = member;
-  const { instanceLease, peerLeases, repairs, approvals, activating } = options;
+  const { instanceLease, peerLeases, repairs, ownRepair, approvals, activating } = options;
   const office = (): InOfficeParts => term().expectOffice();
   const topics = (): FrostTopics => term().office?.signing.topics ?? {};
   const newestRecovery = async (): Promise<bigint> =>
@@ -86,7 +89,15 @@ export function memberRoutes(member: MemberHost, options: MemberRouteOptions): C
     {
       method: "POST",
       path: PATH.repairCommit,
-      handle: ({ body }, caller) => ({ body: repairs.commit(body, caller) }),
+      handle: async ({ body }, caller) => ({ body: await repairs.commit(body, caller) }),
+    },
+    {
+      method: "POST",
+      path: PATH.repairConfirm,
+      handle({ body }) {
+        ownRepair.confirm(body);
+        return { body: encodeCbor(null) };
+      },
     },
     {
       method: "POST",

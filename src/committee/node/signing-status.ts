@@ -44,6 +44,10 @@ export class SigningStatus {
   isDisputed = false;
   /** A warning that says which process to stop if two run from copies of one data folder (`instance-lease.ts`). */
   copyWarning: string | undefined;
+  /** Describes a ceremony in which another process took this validator's seat with its account key (`ceremony.ts`). */
+  seatWarning: string | undefined;
+  /** Returns the operator's next step while helpers refuse to repair this member's share (`repair.ts`). */
+  repairAdvice: () => string | undefined = () => undefined;
   /** Returns the state that this validator reports; `health/member-watch.ts` takes over once the ledger has answered. */
   condition: () => OwnCondition = () => ({
     ...conditionOf("ledger", this.silence ?? "the ledger has not been read yet"),

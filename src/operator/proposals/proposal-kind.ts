@@ -10,6 +10,7 @@ import { INTERFACES } from "../../ledger/contracts.js";
 import { signatureStruct } from "../../ledger/points.js";
 import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { PATH, type StatementRequest, decodePartialAnswer, encodeStatementRequest } from "../../committee/core/api.js";
+import type { RepairApproval } from "../../committee/core/repair.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { parseDuration } from "../../base/runtime/option-values.js";
@@ -94,6 +95,8 @@ export interface ProposalDefinition<Name extends ContractStatement, Fields, Opti
   values?(proposal: Proposal<Name, Fields>): StatementValues;
   /** Returns the change of the operator's ledger node that an approval includes, if any. */
   nodeChange?(proposal: Proposal<Name, Fields>): NodeChange | undefined;
+  /** Returns the repair of a share that an approval includes, if any. */
+  repair?(proposal: Proposal<Name, Fields>): RepairApproval | undefined;
   /** Returns the effect of an approval, in lines. */
   describe(proposal: Proposal<Name, Fields>): readonly string[];
   /**
@@ -135,6 +138,7 @@ export interface Proposed extends ProposalDomain {
   /** Effect of an approval, apart from `nodeChange`. */
   readonly description: string;
   readonly nodeChange?: NodeChange | undefined;
+  readonly repair?: RepairApproval | undefined;
 }
 
 /** Returns the EIP-712 digest that the committee signs. */
@@ -258,6 +262,7 @@ export class ProposalKind<
       further,
       description: this.#definition.describe(proposal).join("\n"),
       nodeChange: this.#definition.nodeChange?.(proposal),
+      repair: this.#definition.repair?.(proposal),
     };
   }
 

@@ -15,7 +15,7 @@ import { openNodeFolder } from "../../../src/chain/node-folder.js";
 import { startComet } from "../../../src/chain/node/comet.js";
 import { startGeth } from "../../../src/chain/node/geth.js";
 import { writeGatewayKeys } from "../../../src/coap/folder.js";
-import { rolesWithin } from "../../../src/commands/folders/backup.js";
+import { rolesWithin } from "../../../src/commands/folders/nested.js";
 import { withRoleOption } from "../../../src/commands/folders/chosen-folder.js";
 import { openKeys, prepareBackups } from "../../../src/custody/client/key-folder.js";
 import { newRecoveryFile } from "../../../src/custody/client/recovery-files.js";

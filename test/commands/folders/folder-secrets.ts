@@ -12,7 +12,7 @@ import { readBlsKeystore } from "../../../src/base/runtime/bls-keystore.js";
 import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
 import { type Sealer, openSealer } from "../../../src/base/runtime/sealed-file.js";
 import { openNodeFolder } from "../../../src/chain/node-folder.js";
-import { rolesWithin } from "../../../src/commands/folders/backup.js";
+import { rolesWithin } from "../../../src/commands/folders/nested.js";
 import { decodeState } from "../../../src/committee/core/ceremony/state.js";
 import { readRecoveryFile } from "../../../src/custody/client/recovery-files.js";
 import { ShareVault } from "../../../src/custody/node/share-vault.js";

@@ -36,6 +36,24 @@ describe("a proposal to hand over", () => {
     expect(await codeOf(world.propose(kind, {}))).to.equal("too-few-candidates");
   });
 
+  it("releases only the share of a member that it names, also where the epoch cannot end early", async () => {
+    await world.open(newest);
+    const [account = ""] = await world.mesh.groupKeys.committee();
+    const { endpoint } = await world.mesh.registry.validator(account);
+    expect(kind.proposed(await world.propose(kind, {})).repair).to.equal(undefined);
+    expect(await codeOf(world.propose(kind, { restored: `0x${"11".repeat(20)}` }))).to.equal("not-a-member");
+
+    await world.decide(kind, { restored: account });
+    const proposal = await world.propose(kind, { restored: account.toLowerCase() });
+    const { repair, description } = kind.proposed(proposal);
+    expect(repair).to.include({ account, endpoint, epoch: 1 });
+    expect(description).to.contain(`the share of ${account} to the validator at ${endpoint}`);
+    expect(await codeOf(world.submit(kind, proposal))).to.equal("handover-under-way");
+    for (const change of [{ restored: { account, endpoint: "copy.example:1" } }, { epoch: 2n }])
+      expect(await codeOf(kind.expectPossible(world.ledger, { ...proposal, ...change }))).to.equal("proposal-outdated");
+    expect(await codeOf(() => kind.parse(kind.format(proposal).replace(account, "../x")))).to.equal("bad-statement");
+  });
+
   it("names the alternatives on contracts that cannot end an epoch early", async () => {
     await world.open(release4);
     const refusal = await world.propose(kind, {}).catch((error: unknown) => error);

@@ -135,6 +135,16 @@ export class CeremonyMember {
     }
   }
 
+  /**
+   * Returns whether this member's account has accepted a seat with a receiving key that this process lacks. Call it
+   * after `step`. It is false once the attempt has ended, since the secret is erased then.
+   */
+  hasForeignKey(): boolean {
+    const { view } = this;
+    if (view.phase === "active" || view.phase === "failed" || this.#state.attempt !== view.attempt) return false;
+    return view.keyOf(this.#setup.account) !== undefined && this.#usableSecret() === undefined;
+  }
+
   /** Returns the keys derived from the selected dealings; undefined before the `Closed` event. */
   outcome(): GroupKeys | undefined {
     return this.view.counted.length === 0 ? undefined : this.#deriveOutcome()?.keys;

@@ -219,7 +219,7 @@ export class MemberWatch {
     const { status, account } = this.#options;
     if (status.signer !== undefined) return undefined;
     if (status.committee !== undefined && seatOf(status.committee.accounts, account) !== undefined)
-      return conditionOf("share", "it has no share of the group keys");
+      return conditionOf("share", ["it has no share of the group keys", status.repairAdvice() ?? []].flat().join(": "));
     const isUnread = status.committee === undefined && status.projection.office !== undefined;
     const doubt = status.doubts() ?? (isUnread ? "it has not read the committee yet" : undefined);
     return doubt === undefined

@@ -53,6 +53,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/frost/sign": by("session"),
   "POST /v1/frost/result": MEMBER,
   "POST /v1/repair/commit": OWN_SEAT,
+  "POST /v1/repair/confirm": MEMBER,
   "POST /v1/repair/part": OWN_SEAT,
   "POST /v1/repair/sum": OWN_SEAT,
   "GET /v1/presence": ANYONE,

@@ -115,6 +115,7 @@ export class CeremonyRunner {
     const running = await this.archive.replayed(id);
     const { state, effects } = running.member.step(finalised.timestamp);
     await this.archive.keep(running, state);
+    this.#lookForForeignKey(running);
     const { view } = running.member;
     const activating = this.#activating;
     const isOver = activating?.ceremony !== id || activating.attempt !== view.attempt || view.phase !== "acknowledge";
@@ -135,6 +136,13 @@ export class CeremonyRunner {
       const isPermitted = isExempt || mayTakeStep(effect.name, this.calls.address, view, this.#options.isEligible);
       if (isPermitted) this.#carryOut(effect, running, finalised);
     }
+  }
+
+  #lookForForeignKey({ id, member }: Replayed): void {
+    const { signingStatus, log } = this.#options;
+    if (signingStatus.seatWarning !== undefined || !member.hasForeignKey()) return;
+    signingStatus.seatWarning = `another process has accepted this validator's seat in ceremony ${id} with its account key, and can decrypt its share`;
+    log.error(signingStatus.seatWarning);
   }
 
   /** Erases shares that no committee needs, only after the next committee has proven that it can sign. */

@@ -11,12 +11,13 @@ import { INTERFACES, type MeshContracts } from "../../../ledger/contracts.js";
 import type { MemberState } from "../../../ledger/members.js";
 import { publicKeyStruct, signatureStruct, tlsKeyStruct } from "../../../ledger/points.js";
 import type { Projection } from "../../../ledger/projection.js";
-import type { TransactionSender } from "../../../ledger/sender.js";
+import type { Receipt, TransactionSender } from "../../../ledger/sender.js";
 import { signWithTlsKey } from "../../../base/net/tls-identity.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { OPEN_ADMISSION } from "../../../base/statements/quorum.js";
+import { visibleText } from "../../../base/statements/text.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { ValidatorKeys } from "../validator-keys.js";
 
@@ -47,10 +48,13 @@ export interface MembershipOptions {
 }
 
 type RegistrationOptions = Omit<MembershipOptions, "projection" | "registry" | "provider">;
+type UpdateOptions = Pick<MembershipOptions, "context" | "sender" | "settings"> & {
+  readonly keys: Pick<ValidatorKeys, "tls">;
+};
 
 /**
  * Updates the registry's entry to match the settings. Called once the projection is up to date. @throws SwarmkeepError
- * `not-admitted`; LedgerError if the ledger refuses or the account has too little funds
+ * `not-admitted`, `tls-key-replaced`; LedgerError if the ledger refuses or the account has too little funds
  */
 export async function ensureRegistered(options: MembershipOptions): Promise<void> {
   const { projection, sender, keys, settings, log } = options;
@@ -66,6 +70,7 @@ export async function ensureRegistered(options: MembershipOptions): Promise<void
       details: { account: sender.address },
     });
   }
+  expectUnreplacedKey(options);
   const tlsPin = toHex0x(keys.tls.pin);
   const { endpoint, scope } = settings;
   const minimum = projection.genesis?.parameters.minimumStake ?? 0n;
@@ -82,6 +87,30 @@ export async function ensureRegistered(options: MembershipOptions): Promise<void
   }
 }
 
+type KeyOptions = Pick<MembershipOptions, "projection" | "sender" | "keys">;
+
+/** Returns whether the account has registered another TLS key after this process's key. */
+function isKeyReplaced({ projection, sender, keys }: KeyOptions): boolean {
+  const own = toHex0x(keys.tls.pin);
+  if (projection.member(sender.address)?.contact?.tlsPin === own) return false;
+  return [...new Set(projection.tlsPins(sender.address))].slice(0, -1).includes(own);
+}
+
+/**
+ * Keeps an old backup from registering a replaced TLS key. A registry refuses only the keys that it has had itself, and
+ * a move begins a new one.
+ * @throws SwarmkeepError `tls-key-replaced`
+ */
+export function expectUnreplacedKey(options: KeyOptions): void {
+  if (!isKeyReplaced(options)) return;
+  throw new SwarmkeepError("this folder's TLS key was replaced in the registry", {
+    kind: "refused",
+    code: "tls-key-replaced",
+    advice:
+      "After a restore of an older backup, run `swarmkeep validator replace-tls-key`. If you have never replaced this key, the account key is stolen: replace the validator.",
+  });
+}
+
 /**
  * Creates this validator's entry in a registry that has admitted it, with a stake of `minimum` wei unless its settings
  * specify more. The transaction sender refuses to pay more than `stakeLimit`.
@@ -95,23 +124,22 @@ export async function register(options: RegistrationOptions, registry: string, m
 }
 
 /** Writes this validator's TLS key, endpoint and scope to its entry in a registry. */
-export async function updateEntry(options: RegistrationOptions, registry: string): Promise<void> {
+export async function updateEntry(options: UpdateOptions, registry: string): Promise<Receipt> {
   const { endpoint, scope } = options.settings;
   const data = INTERFACES.registry.encodeFunctionData("update", [tlsKey(options), endpoint, scope]);
-  await options.sender.send({ to: registry, data, action: "change the validator's entry" });
+  return options.sender.send({ to: registry, data, action: "change the validator's entry" });
 }
 
 /** Detects changes of this validator's entry by another process. */
 export class EntryWatch {
-  readonly #look: () => string | undefined;
-  readonly #log: Logger;
-  /** Whether the entry has matched the settings yet. After a start, this process's own update takes a few blocks. */
-  #wasOwn = false;
+  readonly #options: MembershipOptions;
+  /** The block at which the entry first matched the settings. After a start, this process's own update takes a while. */
+  #ownSince: number | undefined;
   #warning: string | undefined;
+  #accountWarning: string | undefined;
 
-  constructor({ projection, sender, settings, keys, log }: MembershipOptions) {
-    this.#look = () => foreignEntry(projection, sender.address, settings, toHex0x(keys.tls.pin));
-    this.#log = log;
+  constructor(options: MembershipOptions) {
+    this.#options = options;
   }
 
   /** Describes a change by another process; undefined if there is none. */
@@ -119,15 +147,36 @@ export class EntryWatch {
     return this.#warning;
   }
 
-  /** Checks the entry, with each block. */
-  advance(): void {
-    const entry = this.#look();
-    if (entry === undefined) this.#wasOwn = true;
-    if (entry !== undefined && this.#wasOwn && this.#warning === undefined) {
-      const remedy = "a restart of this one changes it back, unless the validator was removed";
-      this.#log.error(`${entry}: another process has changed it; ${remedy}`);
+  /** Describes a foreign address or TLS key. It lasts until a restart, since a thief can change the entry back. */
+  get accountWarning(): string | undefined {
+    return this.#accountWarning;
+  }
+
+  /** Checks the entry, when the projection has reached `block`. */
+  advance(block: number): void {
+    const { projection, sender, settings, keys, log } = this.#options;
+    const entry = foreignEntry(projection, sender.address, settings, toHex0x(keys.tls.pin));
+    if (entry === undefined) this.#ownSince ??= block;
+    if (entry !== undefined && this.#ownSince !== undefined && this.#warning === undefined) {
+      const remedy = "a restart of this one restores its address and scope, unless the validator was removed";
+      log.error(`${entry}: another process has changed it; ${remedy}`);
     }
-    this.#warning = this.#wasOwn ? entry : undefined;
+    this.#warning = this.#ownSince === undefined ? undefined : entry;
+    if (this.#accountWarning !== undefined) return;
+    const change = this.#foreignChange();
+    if (change === undefined) return;
+    this.#accountWarning = `another process has registered ${change} with this validator's account key`;
+    log.error(this.#accountWarning);
+  }
+
+  #foreignChange(): string | undefined {
+    if (isKeyReplaced(this.#options)) return "a newer TLS key";
+    if (this.#ownSince === undefined) return undefined;
+    const { projection, sender, settings } = this.#options;
+    const before = projection.memberAt(sender.address, this.#ownSince)?.contact?.endpoint;
+    const contacts = projection.contactsSince(sender.address, this.#ownSince);
+    const foreign = contacts.find(({ endpoint }) => endpoint !== settings.endpoint && endpoint !== before);
+    return foreign && `the address ${visibleText(foreign.endpoint)}`;
   }
 }
 
@@ -147,8 +196,8 @@ export function foreignEntry(
 }
 
 /** An exiting validator may still have a seat, so it has to stay reachable and able to replace a stolen TLS key. */
-async function mayUpdate(
-  { context, provider, registry, sender }: MembershipOptions,
+export async function mayUpdate(
+  { context, provider, registry, sender }: Pick<MembershipOptions, "context" | "provider" | "registry" | "sender">,
   state: MemberState,
 ): Promise<boolean> {
   if (state !== "exiting") return state === "active";
@@ -179,7 +228,7 @@ function registration(options: RegistrationOptions): object {
 }
 
 /** Returns the TLS key with the proof that this account holds it. */
-function tlsKey({ context, sender, keys }: Pick<MembershipOptions, "context" | "sender" | "keys">): object {
+function tlsKey({ context, sender, keys }: UpdateOptions): object {
   const digest = statementDigest(context.separators.registry, "TlsPossession", {
     account: fromHex0x(sender.address),
     tlsPin: keys.tls.pin,

@@ -11,7 +11,7 @@ import type { Move } from "../../../ledger/places.js";
 import { RELEASES, releaseOf } from "../../../ledger/compat/release.js";
 import type { BlockPosition } from "../chain/repeated-sender.js";
 import { LateCopying, type LateCopyingOptions } from "./late-copying.js";
-import { type MembershipOptions, register, updateEntry } from "./membership.js";
+import { type MembershipOptions, expectUnreplacedKey, register, updateEntry } from "./membership.js";
 
 /** Enum values of validator states in the registry contract. */
 const [ADMITTED, ACTIVE] = [1n, 2n];
@@ -121,6 +121,7 @@ export class MoveWatch {
     const { registry, anchor } = contractsAt(next, provider);
     const { state, tlsPin } = await registry.validator(own);
     if (state < ADMITTED) return;
+    expectUnreplacedKey(this.#options);
     if (state === ADMITTED) {
       const isLeaving = ["exiting", "exited"].includes(projection.member(own)?.state ?? "");
       // An exiting validator still registers with the successor while it has a seat, because the move needs it.

@@ -32,6 +32,7 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type Caller, expectMember, expectValidator } from "../network/caller.js";
 import type { Committee } from "./committee.js";
 import type { Peers } from "../network/peers.js";
+import type { RepairGuard } from "./repair-guard.js";
 import type { Signer } from "../signing/signer.js";
 import type { InOffice, SigningStatus } from "../signing-status.js";
 
@@ -51,7 +52,10 @@ interface Kept {
   readonly until: number;
 }
 
+type Guard = Pick<RepairGuard, "expectAllowed" | "recordHelp">;
+
 export class RepairHelper {
+  readonly #guard: Guard;
   readonly #signingStatus: SigningStatus;
   readonly #clock: Clock;
   readonly #begun = new TokenBuckets(REPAIR_RATE);
@@ -60,23 +64,29 @@ export class RepairHelper {
   /** Repairs in progress, by the late member's seat. */
   readonly #kept = new Map<number, Kept>();
 
-  constructor(signingStatus: SigningStatus, clock: Clock) {
+  constructor(signingStatus: SigningStatus, clock: Clock, guard: Guard) {
+    this.#guard = guard;
     this.#signingStatus = signingStatus;
     this.#clock = clock;
   }
 
   /**
    * Step 1: splits this helper's contribution into parts, and returns their commitments to the late member.
-   * @throws the errors of `#expectRequest`; CryptoError
+   * @throws the errors of `#expectRequest` and `RepairGuard.expectAllowed`; CryptoError
    */
-  commit(body: Uint8Array, caller: Caller): Uint8Array {
+  async commit(body: Uint8Array, caller: Caller): Promise<Uint8Array> {
     const order = decodeRepairRequest(body);
-    const { signer } = this.#expectRequest(order);
-    expectMember(caller, this.#signingStatus, order.late);
+    const inOffice = this.#expectRequest(order);
+    const { account } = expectMember(caller, this.#signingStatus, order.late);
     const id = repairId(order);
+    if (this.#kept.get(order.late)?.id !== id) {
+      expectToken(this.#begun.take(String(order.late)), `of repairs for seat ${order.late}`);
+      await this.#guard.expectAllowed(order, account, inOffice);
+    }
+    // The same order may have arrived meanwhile, and must not be split twice. The term may have ended too.
     const known = this.#kept.get(order.late);
     if (known?.id === id) return encodePartCommitments(known.contribution.commitments);
-    expectToken(this.#begun.take(String(order.late)), `of repairs for seat ${order.late}`);
+    const { signer } = this.#expectRequest(order);
     const contribution = signer.contributeToRepair(order, (length) => randomBytes(length));
     this.#forget(order.late);
     this.#kept.set(order.late, { id, contribution, signer, until: this.#clock.now() + KEPT });
@@ -109,8 +119,9 @@ export class RepairHelper {
    */
   async sum(body: Uint8Array, caller: Caller, peers: Peers, signal: AbortSignal): Promise<Uint8Array> {
     const { order, commitments } = decodeSumRequest(body);
-    const { committee, signer } = this.#expectRequest(order);
-    expectMember(caller, this.#signingStatus, order.late);
+    const inOffice = this.#expectRequest(order);
+    const { committee, signer } = inOffice;
+    const { account } = expectMember(caller, this.#signingStatus, order.late);
     const own = this.#contribution(order);
     expectToken(this.#summed.take(String(order.late)), `of repairs for seat ${order.late}`);
     const asked = encodeRepairRequest(order);
@@ -123,7 +134,9 @@ export class RepairHelper {
     try {
       // Another order may have erased the parts meanwhile. A sum without this helper's own part would reveal that part.
       if (this.#contribution(order) !== own) throw sessionUnknown();
-      return encodeSharePair(sumParts(order, signer.seat, parts, commitments));
+      const sum = sumParts(order, signer.seat, parts, commitments);
+      await this.#guard.recordHelp(order, account, inOffice);
+      return encodeSharePair(sum);
     } finally {
       for (const part of parts) if (!own.parts.includes(part)) wipePair(part);
     }

@@ -13,14 +13,17 @@ import { PATH } from "../../core/api.js";
 import {
   type RepairRequest,
   decodePartCommitments,
+  decodeRepairRequest,
   decodeSharePair,
   encodeRepairRequest,
   encodeSumRequest,
+  repairId,
 } from "../../core/repair.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import type { Committee } from "./committee.js";
 import { type MemberChannel, type Peers, registeredPeers } from "../network/peers.js";
+import { repairUnconfirmed } from "./repair-guard.js";
 import { REPAIR_RATE, checkAll, wipePair } from "./repair-helper.js";
 
 /** Milliseconds until the next attempt. */
@@ -38,9 +41,26 @@ export interface OwnRepairOptions {
 export class OwnRepair {
   readonly #options: OwnRepairOptions;
   #stop: AbortController | undefined;
+  /** Identifier of the order that this process has sent last, while it lacks its share. */
+  #order: string | undefined;
+  #advice: string | undefined;
 
   constructor(options: OwnRepairOptions) {
     this.#options = options;
+  }
+
+  /** The operator's next step, if helpers refuse the repair. */
+  get advice(): string | undefined {
+    return this.#advice;
+  }
+
+  /**
+   * Answers a helper that asks whether this process has sent an order.
+   * @throws SwarmkeepError `repair-unconfirmed` if it has not; Refusal `malformed`
+   */
+  confirm(body: Uint8Array): void {
+    if (repairId(decodeRepairRequest(body)) !== this.#order)
+      throw repairUnconfirmed("this process has not asked for it");
   }
 
   /** Starts the repair. Returns immediately. */
@@ -51,7 +71,14 @@ export class OwnRepair {
     const { signal } = this.#stop;
     const peers = registeredPeers(projection, committee.accounts, seat, channel);
     const ceremony = Number(office.ceremony);
-    repairOwnShare({ committee, ceremony, seat, peers, clock, log, signal })
+    const onOrder = (order: RepairRequest): void => void (this.#order = repairId(order));
+    const onRefusal = ({ code }: RemoteError): void => {
+      const advice = adviceFor(code, committee.accounts.get(seat) as string);
+      if (advice === undefined || advice === this.#advice) return;
+      this.#advice = advice;
+      log.warn({ seat, code }, `this validator waits for its share: ${advice}`);
+    };
+    repairOwnShare({ committee, ceremony, seat, peers, clock, log, signal, onOrder, onRefusal })
       .then((shares) => {
         log.info({ seat, ceremony }, "the share was repaired");
         onRepaired(office, shares);
@@ -64,8 +91,17 @@ export class OwnRepair {
 
   close(): void {
     this.#stop?.abort(new Error("another committee took office, or the validator stops"));
-    this.#stop = undefined;
+    this.#stop = this.#order = this.#advice = undefined;
   }
+}
+
+/** A helper's own advice is not shown, since a dishonest one could name another account. */
+function adviceFor(code: string, account: string): string | undefined {
+  if (code === "repair-not-approved")
+    return `propose \`swarmkeep mesh handover --restored ${account} --mesh mesh.json\`, and have the other operators approve it`;
+  if (code === "repair-unconfirmed")
+    return "open its registered address to the other members, and stop any other process of this validator";
+  return undefined;
 }
 
 export interface LateOptions {
@@ -77,6 +113,9 @@ export interface LateOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly signal: AbortSignal;
+  /** Called before each order is sent. */
+  readonly onOrder?: (order: RepairRequest) => void;
+  readonly onRefusal?: (error: RemoteError) => void;
 }
 
 /** Repeats attempts until the shares are complete. @throws the signal's reason */
@@ -113,10 +152,11 @@ type Attempted =
   | { readonly failed: readonly number[]; readonly quarrels: readonly Quarrel[]; readonly error: unknown };
 
 async function attempt(
-  { committee, ceremony, seat, peers, signal }: LateOptions,
+  { committee, ceremony, seat, peers, signal, onOrder, onRefusal }: LateOptions,
   helpers: readonly number[],
 ): Promise<Attempted> {
   const order: RepairRequest = { ceremony, late: seat, helpers, nonce: Uint8Array.from(randomBytes(16)) };
+  onOrder?.(order);
   const [failed, quarrels]: [number[], Quarrel[]] = [[], []];
   let first: unknown;
   const askAll = async <Answer>(path: string, body: Uint8Array, read: (answer: Uint8Array) => Answer) =>
@@ -127,6 +167,7 @@ async function attempt(
         } catch (error) {
           signal.throwIfAborted();
           first ??= error;
+          if (error instanceof RemoteError) onRefusal?.(error);
           const accused = accusedBy(error, helper, helpers);
           if (accused !== undefined) quarrels.push([helper, accused]);
           // A rate limit counts too, or a dishonest helper could claim it in every attempt.

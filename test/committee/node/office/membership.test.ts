@@ -12,6 +12,7 @@ import {
   ensureRegistered,
   foreignEntry,
 } from "../../../../src/committee/node/office/membership.js";
+import { codeOf } from "../../../errors.js";
 import { ledgerEvent } from "../../../ledger/support/events.js";
 
 const ACCOUNT = `0x${"11".repeat(20)}`;
@@ -74,8 +75,11 @@ describe("an exiting validator", () => {
 
   async function exiting(release: number, operator = id("operator")) {
     const projection = new Projection();
-    const apply = (name: string, args: object): void =>
-      projection.apply(ledgerEvent("registry", name, { account: ACCOUNT, ...args }));
+    let blockNumber = 0;
+    const apply = (name: string, args: object): number => {
+      projection.apply({ ...ledgerEvent("registry", name, { account: ACCOUNT, ...args }), blockNumber: ++blockNumber });
+      return blockNumber;
+    };
     apply("ValidatorAdmitted", { operator: id("operator") });
     apply("ValidatorRegistered", { ...settings, tlsPin: STOLEN_PIN, stake: 1n, blsKey: {} });
     apply("ExitStarted", { withdrawable: 0n });
@@ -114,12 +118,32 @@ describe("an exiting validator", () => {
     }
   });
 
+  it("raises a lasting alarm if its account has registered another address, even for one block", async () => {
+    const { options, apply } = await exiting(5);
+    const [watch, own] = [new EntryWatch(options), { ...settings, tlsPin: toHex0x(options.keys.tls.pin) }];
+    watch.advance(apply("ValidatorUpdated", { ...own, endpoint: "former.example:1" }));
+    watch.advance(apply("ValidatorUpdated", own));
+    expect(watch.accountWarning, "after its own move").to.equal(undefined);
+    apply("ValidatorUpdated", { ...own, endpoint: "copy.example:1" });
+    watch.advance(apply("ValidatorUpdated", own));
+    expect(watch.accountWarning).to.contain("the address copy.example:1");
+  });
+
+  it("never registers a replaced TLS key again, and raises an alarm at its start", async () => {
+    const { options, apply, sent } = await exiting(5);
+    apply("ValidatorUpdated", { ...settings, tlsPin: toHex0x(options.keys.tls.pin) });
+    const watch = new EntryWatch(options);
+    watch.advance(apply("ValidatorUpdated", { ...settings, tlsPin: id("newer") }));
+    expect(watch.accountWarning).to.contain("a newer TLS key");
+    expect(await codeOf(ensureRegistered(options))).to.equal("tls-key-replaced");
+    expect(sent).to.deep.equal([]);
+  });
+
   it("warns of another TLS key only if the entry had its own key before", async () => {
     const { options, apply } = await exiting(5);
     const watch = new EntryWatch(options);
     const warningAfter = (tlsPin: string): string | undefined => {
-      apply("ValidatorUpdated", { ...settings, tlsPin });
-      watch.advance();
+      watch.advance(apply("ValidatorUpdated", { ...settings, tlsPin }));
       return watch.warning;
     };
     expect(warningAfter(STOLEN_PIN)).to.equal(undefined);

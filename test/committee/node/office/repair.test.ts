@@ -4,15 +4,9 @@
  */
 import { expect } from "chai";
 
-import type { VerificationKey } from "../../../../src/base/crypto/outcome.js";
-import { equalBytes } from "../../../../src/base/crypto/bytes.js";
-import { type Group, type GroupPoint, commit, decodeScalar, ed, g1 } from "../../../../src/base/crypto/group.js";
+import { type Group, type GroupPoint, ed, g1 } from "../../../../src/base/crypto/group.js";
 import type { PartCommitments } from "../../../../src/base/crypto/repair.js";
-import { blstBls } from "../../../../src/base/runtime/blst.js";
-import { CryptoError } from "../../../../src/base/crypto/errors.js";
-import { Projection } from "../../../../src/ledger/projection.js";
-import { type HttpError, RemoteError } from "../../../../src/base/net/error-body.js";
-import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
+import { RemoteError } from "../../../../src/base/net/error-body.js";
 import { PATH } from "../../../../src/committee/core/api.js";
 import {
   type RepairRequest,
@@ -24,139 +18,17 @@ import {
   encodeSumRequest,
 } from "../../../../src/committee/core/repair.js";
 import { TokenBuckets } from "../../../../src/base/net/token-buckets.js";
-import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
-import type { Caller } from "../../../../src/committee/node/network/caller.js";
-import type { Committee } from "../../../../src/committee/node/office/committee.js";
 import type { Peers } from "../../../../src/committee/node/network/peers.js";
-import { REPAIR_RATE, RepairHelper } from "../../../../src/committee/node/office/repair-helper.js";
+import { REPAIR_RATE, type RepairHelper } from "../../../../src/committee/node/office/repair-helper.js";
 import { repairOwnShare } from "../../../../src/committee/node/office/repair.js";
-import { Signer } from "../../../../src/committee/node/signing/signer.js";
-import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
-import { sharedKeys } from "../../../custody/core/shared-key-fixture.js";
-import { address } from "../addresses.js";
+import type { SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { codeOf } from "../../../errors.js";
-
-const CEREMONY = 9;
-const LATE = 3;
-
-type Change = (seat: number, path: string, answer: Uint8Array) => Uint8Array;
+import { CEREMONY, LATE, clock, world } from "./repair-world.js";
 
 describe("share repair", () => {
-  const clock = new FakeClock();
-  let identity: Awaited<ReturnType<typeof tlsIdentity>>;
-  before(async () => {
-    identity = await tlsIdentity(await generateTlsKey());
-  });
-
-  /** A committee of `n`, in which `change` may modify or refuse a helper's response. */
-  function world(n: number, change: Change = (_seat, _path, answer) => answer) {
-    const keys = sharedKeys(n, `repair of ${n}`);
-    const seats = Array.from({ length: n }, (_, i) => i + 1);
-    const verificationKeys = seats.map((seat) => ({
-      seat,
-      g1: keys.bls.verificationKeys.get(seat) as Uint8Array,
-      ed25519: keys.ed25519.verificationKeys.get(seat) as Uint8Array,
-    })) satisfies VerificationKey[];
-    const accounts = new Map(seats.map((seat) => [seat, address(200 + seat)]));
-    const committee = {
-      generation: 1,
-      epoch: 2,
-      quorum: quorumOf(n),
-      keys: { bls: keys.bls.groupKey, ed25519: keys.ed25519.groupKey, verificationKeys },
-      accounts,
-    } as unknown as Committee;
-    const callerOf = (seat: number): Caller => ({
-      kind: "validator",
-      account: accounts.get(seat) as string,
-      tlsKey: identity.spki,
-      by: "identity-key",
-    });
-    const helpers = new Map(
-      seats.map((seat) => {
-        const projection = new Projection();
-        const office = { ceremony: BigInt(CEREMONY) };
-        Object.defineProperty(projection, "office", { value: office });
-        const signingStatus = new SigningStatus(projection);
-        const signer = new Signer({
-          seat,
-          shares: {
-            g1: (keys.blsShares.get(seat) as Uint8Array).slice(),
-            ed25519: (keys.edShares.get(seat) as Uint8Array).slice(),
-          },
-          edKey: keys.ed25519,
-          registrySeparator: new Uint8Array(32),
-          identity,
-          bls: blstBls,
-          nowMilliseconds: () => 0,
-          assertCanSign: () => signingStatus.assertActiveInstance(),
-        });
-        Object.assign(signingStatus, {
-          committee,
-          office,
-          signer,
-          finalised: { number: 1, timestamp: 1 },
-          silence: undefined,
-          doubts: () => undefined,
-        });
-        return [seat, { signingStatus, helper: new RepairHelper(signingStatus, clock) }] as const;
-      }),
-    );
-    /** Transmits an error as in HTTP, which keeps only its message. */
-    const remote = (error: unknown): Error => {
-      if (error instanceof RemoteError) return error;
-      const culprits = error instanceof CryptoError ? error.culprits.join(", ") : "";
-      const code = error instanceof SwarmkeepError ? error.code : "internal";
-      return new RemoteError("it was refused", {
-        status: 403,
-        kind: "refused",
-        code,
-        advice: "-",
-        details: { culprits },
-      } as ConstructorParameters<typeof HttpError>[1]);
-    };
-    const peersOf = (own: number): Peers => ({
-      seats: seats.filter((seat) => seat !== own),
-      async post(seat, path, body) {
-        const { helper } = helpers.get(seat) as { helper: RepairHelper };
-        try {
-          const answer =
-            path === PATH.repairCommit
-              ? helper.commit(body, callerOf(own))
-              : path === PATH.repairPart
-                ? helper.part(body, callerOf(own))
-                : await helper.sum(body, callerOf(own), peersOf(seat), new AbortController().signal);
-          return change(seat, path, answer);
-        } catch (error) {
-          throw remote(error);
-        }
-      },
-      get: () => Promise.reject(new Error("nothing is got")),
-      close: () => undefined,
-    });
-    const repair = () =>
-      repairOwnShare({
-        committee,
-        ceremony: CEREMONY,
-        seat: LATE,
-        peers: peersOf(LATE),
-        clock: { now: () => clock.now(), sleep: () => new Promise((resolve) => setImmediate(resolve)) },
-        log: silentLogger,
-        signal: AbortSignal.timeout(300_000),
-      });
-    const isShare = ({ g1: share, ed25519 }: { g1: Uint8Array; ed25519: Uint8Array }): boolean =>
-      equalBytes(share, keys.blsShares.get(LATE) as Uint8Array) &&
-      equalBytes(ed25519, keys.edShares.get(LATE) as Uint8Array) &&
-      equalBytes(commit(g1, decodeScalar(g1, share)).toBytes(), (verificationKeys[LATE - 1] as VerificationKey).g1) &&
-      equalBytes(
-        commit(ed, decodeScalar(ed, ed25519)).toBytes(),
-        (verificationKeys[LATE - 1] as VerificationKey).ed25519,
-      );
-    return { committee, helpers, callerOf, peersOf, repair, isShare };
-  }
-
   for (const n of [4, 7, 10]) {
     it(`restores the shares of a member of ${n} for both keys, without changing the others`, async () => {
       const { repair, isShare } = world(n);
@@ -182,14 +54,29 @@ describe("share repair", () => {
     };
     const [first, ...others] = commitments as [PartCommitments, ...PartCommitments[]];
     const altered = [{ g1: moved(g1, first.g1), ed25519: moved(ed, first.ed25519) }, ...others];
+    let release!: () => void;
+    const erased = new Promise<void>((resolve) => (release = resolve));
     const sum = helper.sum(
       encodeSumRequest({ order, commitments: altered }),
       callerOf(LATE),
-      peersOf(1),
+      { ...peersOf(1), post: (...request) => erased.then(() => peersOf(1).post(...request)) },
       AbortSignal.timeout(60_000),
     );
-    helper.commit(encodeRepairRequest({ ...order, nonce: new Uint8Array(16).fill(1) }), callerOf(LATE));
+    await helper.commit(encodeRepairRequest({ ...order, nonce: new Uint8Array(16).fill(1) }), callerOf(LATE));
+    release();
     expect(await codeOf(sum)).to.equal("session-unknown");
+  });
+
+  it("splits its contribution once for an order that arrives twice at the same time", async () => {
+    const { peersOf } = world(4);
+    const order = encodeRepairRequest({
+      ceremony: CEREMONY,
+      late: LATE,
+      helpers: [1, 2, 4],
+      nonce: new Uint8Array(16),
+    });
+    const [first, second] = await Promise.all([1, 1].map((seat) => peersOf(LATE).post(seat, PATH.repairCommit, order)));
+    expect(first).to.deep.equal(second);
   });
 
   it("succeeds without an unavailable member", async () => {
@@ -287,7 +174,7 @@ describe("share repair", () => {
       helpers: [1, 2, 4, 5, 6],
       nonce: new Uint8Array(16),
     });
-    helper.commit(order, callerOf(LATE));
+    await helper.commit(order, callerOf(LATE));
     helper.part(order, callerOf(2));
     // The ledger has another committee in office, which this member has not processed yet.
     const { office } = signingStatus;
@@ -343,7 +230,7 @@ describe("share repair", () => {
     };
     const asked = encodeRepairRequest(order);
     expect(await codeOf(() => helper.part(asked, callerOf(2))), "before it is begun").to.equal("session-unknown");
-    helper.commit(asked, callerOf(LATE));
+    await helper.commit(asked, callerOf(LATE));
     expect(await codeOf(() => helper.part(asked, callerOf(LATE))), "for the late member").to.equal("not-a-member");
     expect(await codeOf(() => helper.part(asked, callerOf(7))), "for who does not help").to.equal("not-a-member");
     const [second, fourth] = [helper.part(asked, callerOf(2)), helper.part(asked, callerOf(4))];
@@ -353,10 +240,10 @@ describe("share repair", () => {
 
     // Another order replaces the first and removes its parts; so does expiry.
     const sum = encodeSumRequest({ order, commitments: [{ g1: [new Uint8Array(48)], ed25519: [new Uint8Array(32)] }] });
-    helper.commit(encodeRepairRequest({ ...order, nonce: new Uint8Array(16).fill(1) }), callerOf(LATE));
+    await helper.commit(encodeRepairRequest({ ...order, nonce: new Uint8Array(16).fill(1) }), callerOf(LATE));
     const { signal } = new AbortController();
     expect(await codeOf(() => helper.sum(sum, callerOf(LATE), peersOf(1), signal))).to.equal("session-unknown");
-    helper.commit(asked, callerOf(LATE));
+    await helper.commit(asked, callerOf(LATE));
     await clock.advance(61_000);
     expect(await codeOf(() => helper.part(asked, callerOf(2)))).to.equal("session-unknown");
   });
@@ -365,7 +252,7 @@ describe("share repair", () => {
     const { helpers, callerOf } = world(4);
     const { helper } = helpers.get(1) as { helper: RepairHelper };
     const order = { ceremony: CEREMONY, late: LATE, helpers: [1, 2, 4], nonce: new Uint8Array(16) };
-    helper.commit(encodeRepairRequest(order), callerOf(LATE));
+    await helper.commit(encodeRepairRequest(order), callerOf(LATE));
     const commitments = [{ g1: [new Uint8Array(48)], ed25519: [new Uint8Array(32)] }];
     const codes = [];
     for (let i = 0; i < 10; i++) {

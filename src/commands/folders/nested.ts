@@ -1,0 +1,22 @@
+/** Finds the data folders inside another one, such as the validators of `up`. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+import { hasDataFolder, roleOfFolder } from "../../base/runtime/data-folder.js";
+import { isTransient } from "./roles.js";
+import { walk } from "./walk.js";
+
+/** Maps the relative paths of `root` ("") and of its nested data folders to their roles, outermost first. */
+export async function rolesWithin(root: string): Promise<Map<string, string>> {
+  const roles = new Map([["", await roleOfFolder(root)]]);
+  for (const { path } of walk(root, ({ name, stats }) => stats?.isDirectory() === true && !isTransient(name))) {
+    if (existsSync(join(root, path, "folder.json"))) roles.set(path, await roleOfFolder(join(root, path)));
+  }
+  return roles;
+}
+
+/** Returns the paths of the validators' data folders among `root` and its nested folders. */
+export async function validatorsWithin(root: string): Promise<string[]> {
+  if (!(await hasDataFolder(root))) return [];
+  return [...(await rolesWithin(root))].flatMap(([inner, role]) => (role === "validator" ? join(root, inner) : []));
+}
