@@ -385,7 +385,11 @@ describe("a validator of a mesh that moves to contracts of release 4", () => {
         isEligible: () => true,
       } as unknown as CeremonyOptions);
       const effects = [{ name: "accept", ceremony: 9n, attempt: 1, seat: 1, key: new Uint8Array(128) }];
-      const member = { view: { kind, attempt: 1, deadline: block.timestamp + 60 }, step: () => ({ effects }) };
+      const member = {
+        view: { kind, attempt: 1, deadline: block.timestamp + 60 },
+        hasForeignKey: () => false,
+        step: () => ({ effects }),
+      };
       runner.archive.replayed = async (id) => ({ id, member }) as unknown as Replayed;
       const sent: RepeatedCall[] = [];
       runner.calls.send = (call) => void sent.push(call);
