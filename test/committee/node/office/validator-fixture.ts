@@ -12,6 +12,7 @@ import { systemClock } from "../../../../src/base/runtime/clock.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import type { MeshFile } from "../../../../src/base/runtime/mesh-file.js";
+import { createMetrics } from "../../../../src/base/runtime/metrics.js";
 import { LIGHT_KDF, openSealer } from "../../../../src/base/runtime/sealed-file.js";
 import { callerOf } from "../../../../src/ca/node/callers.js";
 import { type MeshLedger, openMeshLedger } from "../../../../src/committee/client/ledger.js";
@@ -106,6 +107,7 @@ export class TestValidator {
       },
       bls,
       checks: { bls, device: nativeSignatures },
+      metrics: createMetrics(false),
       term: () => this.term,
     };
     const parts = { hooks: () => this.hooks, isEligible: () => true };
