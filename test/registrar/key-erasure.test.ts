@@ -28,12 +28,13 @@ describe("erasing delivered keys", () => {
   const file = (...names: string[]): string => join(path, "batches", "lamps", "devices", "0", ...names);
   const plan = (choice: ErasureChoice = {}, world = WORLD) =>
     planErasure(join(path, "batches"), choice, async () => servedDevices(await answersOf(path, world)));
-  const doctor = async () => (await checkDeliveredKeys(path)).map(({ level, message }) => `${level} ${message}`).join();
+  const doctor = async () =>
+    (await checkDeliveredKeys(path)).map(({ level, message, advice }) => `${level} ${message} ${advice}`).join();
   const command = (...words: string[]) =>
     swarmkeep(["fleet", "erase-keys", "--data", path, "--include-unenrolled", ...words]);
 
   it("erases only the keys of enrolled and revoked devices, and counts the others", async () => {
-    expect(await doctor()).to.match(/^ok .* 7 private keys .*`swarmkeep fleet erase-keys`/);
+    expect(await doctor()).to.match(/^ok .* 7 private keys .*`swarmkeep fleet erase-keys --data /);
     const { erasable } = await plan();
     expect(erasable.map(({ index }) => index)).to.have.members([0, 3]);
     for (let i = 0; i < 2; i++) await eraseKeys(erasable);

@@ -1,11 +1,11 @@
 /** Counts the secrets of devices that a thief of the registrar's folder and passphrase would get. */
 import { join } from "node:path";
 
+import { shellWord } from "../../base/statements/shell.js";
 import { batchNames, openBatchFolder } from "../../fleet/batch-folder.js";
 import { keptKeys } from "../../fleet/delivered-keys.js";
-import { type Finding, ok } from "./finding.js";
+import { type Finding, advised, ok } from "./finding.js";
 
-/** The level is `ok`, since every `fleet provision` leaves keys, and `doctor --strict` has to pass with them. */
 export async function checkDeliveredKeys(path: string): Promise<Finding[]> {
   let [all, preShared] = [0, 0];
   for (const name of await batchNames(join(path, "batches"))) {
@@ -17,13 +17,17 @@ export async function checkDeliveredKeys(path: string): Promise<Finding[]> {
   const finding = (count: number, kind: string, advice: string): Finding[] =>
     count === 0
       ? []
-      : [ok("device-keys", `the folder has ${count} ${kind} ${count === 1 ? "key" : "keys"} of devices, ${advice}`)];
+      : [advised("device-keys", `the folder has ${count} ${kind} ${count === 1 ? "key" : "keys"} of devices`, advice)];
   return [
-    ...finding(all - preShared, "private", "which a thief could use: run `swarmkeep fleet erase-keys`"),
+    ...finding(
+      all - preShared,
+      "private",
+      `Once the devices have enrolled, run \`swarmkeep fleet erase-keys --data ${shellWord(path)}\`.`,
+    ),
     ...finding(
       preShared,
       "pre-shared",
-      "which later validators need: see docs/devices/audit-and-clones.md before erasing them",
+      "Later validators need them. Read docs/devices/audit-and-clones.md before you erase them.",
     ),
   ];
 }

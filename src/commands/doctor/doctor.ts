@@ -48,7 +48,7 @@ async function doctor(context: CommandContext, options: DoctorOptions): Promise<
   const [problems, warnings] = [count("problem"), count("warning")];
   const summary = `${problems} ${problems === 1 ? "problem" : "problems"}, ${warnings} ${warnings === 1 ? "warning" : "warnings"}`;
   // Hide the successful checks of nested folders, which would fill the screen for a local mesh.
-  const shown = findings.filter((one) => one.folder === undefined || one.level !== "ok");
+  const shown = findings.filter((one) => one.folder === undefined || one.level !== "ok" || one.advice !== undefined);
   const lines = [
     `${folder}${role === undefined ? "" : `, role ${shownRole(role)}`}`,
     ...shown.flatMap(linesOf),
@@ -65,8 +65,9 @@ async function doctor(context: CommandContext, options: DoctorOptions): Promise<
 }
 
 /** Formats a finding. Control characters are escaped, because messages may quote other machines. */
-function linesOf({ level, check, folder, message, remedy }: Placed): string[] {
-  const start = `${(level === "ok" ? level : level.toUpperCase()).padEnd(8)} ${check.padEnd(13)}`;
+function linesOf({ level, check, folder, message, advice, remedy = advice }: Placed): string[] {
+  const label = level !== "ok" ? level.toUpperCase() : advice === undefined ? level : "ADVICE";
+  const start = `${label.padEnd(8)} ${check.padEnd(13)}`;
   const first = `${start} ${visibleText(folder === undefined ? message : `${folder}: ${message}`)}`;
   return remedy === undefined ? [first] : [first, `${" ".repeat(start.length)} ${visibleText(remedy)}`];
 }

@@ -2,12 +2,11 @@
 import { shellWord } from "../../base/statements/shell.js";
 import { isValidatorTightened } from "../../committee/node/office/repair-approvals.js";
 import { validatorsWithin } from "../folders/nested.js";
-import { type Finding, ok } from "./finding.js";
+import { type Finding, advised, ok } from "./finding.js";
 
-/** The default setting is not a warning, which would fail `doctor --strict` for a working validator. */
 export async function checkShareRepair(path: string): Promise<Finding> {
   const settings = await Promise.all((await validatorsWithin(path)).map(isValidatorTightened));
   if (!settings.includes(false)) return ok("share-repair", "lost shares are repaired only with your approval");
   const command = `swarmkeep validator tighten --data ${shellWord(path)}`;
-  return ok("share-repair", `lost shares are repaired without your approval; to require it, run \`${command}\``);
+  return advised("share-repair", "lost shares are repaired without your approval", `Run \`${command}\`.`);
 }

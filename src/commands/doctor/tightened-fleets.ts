@@ -3,7 +3,7 @@ import { shellWord } from "../../base/statements/shell.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { grantsAndFleets } from "../../fleet/grants.js";
 import { tighteningsOf, untightenedRisk } from "../../fleet/tightening.js";
-import { type Finding, ok, warning } from "./finding.js";
+import { type Finding, advised, ok } from "./finding.js";
 
 /** @param path of the registrar's folder */
 export async function checkTightenedFleets(ledger: MeshLedger, account: string, path: string): Promise<Finding[]> {
@@ -15,7 +15,7 @@ export async function checkTightenedFleets(ledger: MeshLedger, account: string, 
   return own.map(({ fleetId, policy }) => {
     const isTightened = states.get(Number(fleetId));
     if (isTightened === true) return ok("fleets", `fleet ${fleetId} is tightened`);
-    return warning(
+    return advised(
       "fleets",
       isTightened === undefined
         ? `too few validators confirm that fleet ${fleetId} is tightened`

@@ -35,7 +35,7 @@ describe("the commands that protect a validator from old copies", () => {
 
   it("tighten a validator whose folder is in use, as `doctor` advises", async () => {
     await init();
-    expect(await run("doctor")).to.match(/^ok +share-repair .*swarmkeep validator tighten --data/m);
+    expect(await run("doctor")).to.match(/^ADVICE +share-repair .*\n.*swarmkeep validator tighten --data/m);
     const folder = await openDataFolder(data, "validator");
     await run("validator", "tighten").finally(() => folder.close());
     expect(await run("doctor")).to.contain("only with your approval");
