@@ -89,7 +89,11 @@ export class TestValidator {
     atEnd(() => sender.close());
     const [identity, log, bls] = [keys.tls, silentLogger, blstBls];
     const file = (name: string): string => join(this.#folder, name);
-    const folder = { file, folder: (name: string) => mkdir(file(name), { recursive: true }).then(() => file(name)) };
+    const folder = {
+      path: this.#folder,
+      file,
+      folder: (name: string) => mkdir(file(name), { recursive: true }).then(() => file(name)),
+    };
     // Fixtures advance the chain's time, and a daemon signs only if its clock agrees with that time.
     const ahead = 1000 * (await this.#source.finalised()).timestamp - Date.now();
     const clock = { ...systemClock, now: () => Date.now() + ahead };
