@@ -57,7 +57,7 @@ export interface IssuedCertificate {
    * names. Older versions record neither.
    */
   readonly details?: CertificateDetails;
-  /** The members that more than f signers name as the sender of the request. Absent if the device asked them itself. */
+  /** The members that more than f signers name as the sender of the request. Absent for the agent's protocol. */
   readonly forwardedBy?: readonly Forwarder[];
   /** Set if more than f members report that this enrolment gave a certified device another key. */
   readonly isReenrolment?: true;

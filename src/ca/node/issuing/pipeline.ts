@@ -76,7 +76,8 @@ export async function prepareClaim(
     const last = x509 === undefined ? FORM.compact : FORM.x509;
     const entry = entryOfFacts(serial.index, facts);
     const notes = origin ? detailNotes(entry, last, detailsOf(origin, x509)) : [];
-    if (forwarder !== undefined) notes.push(forwarderNote(entry, forwarder));
+    // An agent signs its key, serial and times, so its forwarder can change nothing, and is not worth a row.
+    if (forwarder !== undefined && facts.way !== "own") notes.push(forwarderNote(entry, forwarder));
     const claims: Promise<void>[] = [];
     if (origin !== undefined && isEnrolment(origin.proof)) {
       const fleet = Number(projection.batchOf(BigInt(serial.index))?.fleetId ?? 0);

@@ -6,6 +6,7 @@ import { refused } from "../../../../src/base/statements/errors.js";
 import { FORM, IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import type { IssuingOptions } from "../../../../src/ca/node/issuing/issuing.js";
 import { type CertificateToSign, certificateTopic } from "../../../../src/ca/node/issuing/pipeline.js";
+import { isForwarderNote } from "../../../../src/ca/record/notes.js";
 import { Projection } from "../../../../src/ledger/projection.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { codeOf, errorOf } from "../../../errors.js";
@@ -33,7 +34,11 @@ describe("the issuance pipeline", () => {
     devices: new TokenBuckets({ perSecond: 1, burst: BURST, now: () => 0 }),
     inheritance: { learn: async (_serial: typeof serial): Promise<void> => undefined },
     signingStatus: {
-      inOffice: () => ({ committee: { accounts: new Map() }, projection: new Projection(), finalised: { number: 1 } }),
+      inOffice: () => ({
+        committee: { accounts: new Map([[1, `0x${"a1".repeat(20)}`]]) },
+        projection: new Projection(),
+        finalised: { number: 1 },
+      }),
     },
     prover: { prove: async (_index: number, _block: unknown): Promise<void> => undefined },
     singleUse: { assertUnused: (): void => undefined, markUsed: async (): Promise<unknown> => uses++ },
@@ -57,6 +62,14 @@ describe("the issuance pipeline", () => {
   });
   afterEach(() => issued.close());
   after(removeScratchFolders);
+
+  for (const way of ["own", "est", "acme"] as const) {
+    it(`notes ${way === "own" ? "no" : "the"} forwarding member for the protocol ${way}`, async () => {
+      await sign({ facts: { ...facts, way } });
+      const { entries } = issued.certificates.page({ from: INDEX, to: INDEX + 1 }, 0);
+      expect(entries.some(isForwarderNote)).to.equal(way !== "own");
+    });
+  }
 
   it("writes the claims, the record and the use of the proof only when the signer claims", async () => {
     const answer = await prepare();
