@@ -219,7 +219,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Two keys keep renewing for {{ $value }} devices of fleet {{ $labels.fleet }}"
-          description: "`swarmkeep fleet devices --cloned` lists them. `fleet replace` gives the genuine device a new key."
+          description: "`swarmkeep fleet devices --cloned` lists them. `fleet show` gives the remedy, and says whether it may be a replay."
       - alert: SwarmkeepChannelKeysMissing
         expr: swarmkeep_fleet_missing_channel_keys_count > 0
         for: 15m

@@ -40,11 +40,20 @@ interface Span {
   readonly reference: string;
 }
 
-/** Returns the longest lasting sign of a clone. @param certificates those of one device, ascending by time */
+/** Returns the strongest sign of a clone. @param certificates those of one device, ascending by time */
 export function cloneIn(certificates: readonly Renewable[]): Clone | undefined {
   if (certificates.every(({ key }) => key === certificates[0]?.key)) return undefined;
   // Enrolments do not count, since a device may need a while to change to a new one.
   const renewals = certificates.filter(({ details }) => details?.proof === "certificate");
+  const fresh = renewals.filter(({ details }) => details?.isFresh === true);
+  // These are compared alone, so that replays can neither displace their evidence nor cast doubt on it.
+  const proven = longestCrossing(fresh);
+  const possible = fresh.length < renewals.length ? longestCrossing(renewals) : undefined;
+  if (possible === undefined) return proven;
+  return proven ? { ...proven, until: Math.max(proven.until, possible.until) } : { ...possible, mayBeReplay: true };
+}
+
+function longestCrossing(renewals: readonly Renewable[]): Clone | undefined {
   const byReference = new Map(renewals.map((one) => [certificateReference(one.serial, one.notBefore), one]));
   const spans = renewals.slice(-COMPARED).flatMap((next): Span | [] => {
     const reference = next.details?.reference ?? "";
@@ -58,13 +67,7 @@ export function cloneIn(certificates: readonly Renewable[]): Clone | undefined {
       const until = Math.max(first.next.expires ?? 0, second.next.expires ?? 0);
       if (until < (clone?.until ?? 0)) continue;
       const keys = [first.held.key as string, second.held.key as string] as const;
-      const isFresh = [first.held, first.next, second.held, second.next].every(({ details }) => details?.isFresh);
-      clone = {
-        keys,
-        renewed: [first.next.notBefore, second.next.notBefore],
-        until,
-        ...(!isFresh && { mayBeReplay: true }),
-      };
+      clone = { keys, renewed: [first.next.notBefore, second.next.notBefore], until };
     }
   }
   return clone;

@@ -119,14 +119,14 @@ export function deviceScreen(report: DeviceReport, now: number): string {
     ["name", report.name],
     ["inventory", others.slice(0, COLUMNS_WIDTH).join("") + (others.length > COLUMNS_WIDTH ? "… see --json" : "")],
     ["state", stateInWords(report, now)],
-    ["WARNING", report.clone && "two keys of this device keep renewing: it was copied, or a key has leaked"],
+    [
+      "WARNING",
+      report.clone &&
+        `two keys of this device keep renewing: it was copied, or a key has leaked${report.clone.mayBeReplay ? ", or a request was replayed" : ""}`,
+    ],
     ...(report.clone?.keys ?? []).map(
       (key, i) => ["  key", `${key} renewed ${moment(report.clone?.renewed[i] ?? now, now)}`] as const,
     ),
-    [
-      "  caution",
-      report.clone?.mayBeReplay ? "a renewal had no handshake: it may be a replayed request for a former key" : null,
-    ],
     ["  remedy", report.clone?.remedy],
     ["WARNING", reenrolment && "another key was enrolled as this device, without the consent of its previous key"],
     ["  key", reenrolment && `${reenrolment.key} enrolled ${moment(reenrolment.time, now)} by ${reenrolment.proof}`],

@@ -36,10 +36,16 @@ export function standingOf(
   return { state: stateOf(listing, record, now), certificate, lastIssued: certificate?.notBefore ?? null, lastRefusal };
 }
 
+/** One member can replay a request, and must not get a good device revoked by that. */
+const REPLAY_REMEDY =
+  "Do not revoke the device on this alone: one validator can cause it by replaying a request. Check which keys the device has had (docs/devices/audit-and-clones.md#possible-replays).";
+
 /** Adds the warning of a clone, which a revocation or the end of the certificates ends. */
 export function withCloneWarning(standing: Standing, clone: Clone | undefined, index: number, now: number): Standing {
   if (clone === undefined || clone.until <= now || standing.state === "revoked") return standing;
-  const remedy = `Give the genuine device a new key with \`swarmkeep fleet replace index:${index}\`, which revokes both of these.`;
+  const remedy = clone.mayBeReplay
+    ? REPLAY_REMEDY
+    : `Give the genuine device a new key with \`swarmkeep fleet replace index:${index}\`, which revokes both of these.`;
   const { until: _, ...evidence } = clone;
   return { ...standing, clone: { ...evidence, remedy } };
 }
@@ -51,9 +57,13 @@ export function withReenrolmentWarning(
   now: number,
 ): Standing {
   if (enrolment === undefined || standing.state === "revoked") return standing;
-  const { index, key = "", notBefore: time, expires = time, details } = enrolment;
+  const { index, key = "", notBefore: time, expires = time, way, details } = enrolment;
   if (expires + RECORD_KEPT.seconds <= now) return standing;
-  const remedy = `If this was not intended, run \`swarmkeep fleet replace index:${index}\`, and treat the registrar's folder as stolen (docs/operate/thefts.md).`;
+  // An agent's request has a time, and a code works once.
+  const mayBeReplay = way !== "own" && details?.proof !== "code";
+  const remedy = mayBeReplay
+    ? REPLAY_REMEDY
+    : `If this was not intended, run \`swarmkeep fleet replace index:${index}\`, and treat the registrar's folder as stolen (docs/operate/thefts.md).`;
   return { ...standing, reenrolment: { key, time, proof: details?.proof ?? "unknown", remedy } };
 }
 

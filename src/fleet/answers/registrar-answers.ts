@@ -76,7 +76,7 @@ type Records = ReadonlyMap<number, DeviceRecord>;
 
 const SECOND_KEY_WARNINGS = {
   clone: (devices: string) =>
-    `two keys keep renewing for ${devices}: \`swarmkeep fleet devices --cloned\` lists them, and \`swarmkeep fleet replace\` is the remedy`,
+    `two keys keep renewing for ${devices}: \`swarmkeep fleet devices --cloned\` lists them, and \`swarmkeep fleet show\` gives the remedy`,
   reenrolment: (devices: string) =>
     `another key was enrolled for ${devices}: \`swarmkeep fleet devices --reenrolled\` lists them`,
 };

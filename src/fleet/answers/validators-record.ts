@@ -58,14 +58,20 @@ export class ValidatorsRecord implements RecordSource {
       for (const [device, clone] of part.clones ?? clonesIn(part.items)) clones.set(device, clone);
       for (const one of part.reenrolments ?? part.items) if (one.isReenrolment) reenrolments.set(one.index, one);
       for (const { index: device, account, seat } of (range && part.splitSerials) ?? []) {
-        const warning = `the validator ${account} (seat ${seat}) has sent the signers conflicting requests for device ${device}, which use up its quota`;
+        const warning = `signers report conflicting requests from the validator ${account} (seat ${seat}) for device ${device}, which use up its quota`;
         this.#warnings.set(warning, warning);
       }
       const chainEndOf = await this.#chainEnds(part.items);
       for (const one of this.#items(part)) {
         if (one.isUnconfirmed) {
           const request = `the request of device ${one.index} for the certificate ${one.serial} from ${when(one.notBefore)}`;
-          this.#warnings.set(subject, `${request} is not counted: too few validators report that they signed it`);
+          const senders = (one.forwardedBy ?? []).map(
+            ({ seat, account }) => `; forwarded by seat ${seat}, validator ${account}`,
+          );
+          this.#warnings.set(
+            subject,
+            `${request} is not counted: too few validators report that they signed it${senders.join("")}`,
+          );
           continue;
         }
         this.#warnings.delete(subject);

@@ -24,4 +24,28 @@ describe("a re-enrolled device", () => {
     expect(table.match(/^\d+|RE-ENROLLED/gm)).to.deep.equal(["0", "RE-ENROLLED", "1", "RE-ENROLLED"]);
     expect(answers.warnings().join()).to.contain("another key was enrolled for 2 devices of fleet 1");
   });
+
+  it("does not advise a revocation for an enrolment that one member can have replayed", async () => {
+    const cases = [
+      ["est", "manifest-key"],
+      ["coap", "factory-certificate"],
+      ["est", "code"],
+      ["own", "manifest-key"],
+    ] as const;
+    const certificates = cases.map(([way, proof], index) => {
+      const details = { proof, scope: "grp:city", hasStandardNames: true, names: [] };
+      return { ...issued(index, 0), way, details, isReenrolment: true } as const;
+    });
+    const answers = await answersOf(await makeRegistrar(), { certificates });
+    const reports = await Promise.all(cases.map((_, index) => answers.report(index)));
+    const advised = reports.map(({ reenrolment }) => reenrolment?.remedy.includes("fleet replace"));
+    expect(advised).to.deep.equal([false, false, true, true]);
+  });
+
+  it("names the forwarder of a request that too few have signed", async () => {
+    const failed = { ...issued(0, 0), isUnconfirmed: true, forwardedBy: [{ seat: 4, account: "0xa4" }] } as const;
+    const answers = await answersOf(await makeRegistrar(), { certificates: [failed] });
+    await answers.report(0);
+    expect(answers.warnings().join()).to.match(/is not counted.*forwarded by seat 4, validator 0xa4/);
+  });
 });

@@ -35,10 +35,11 @@ export function State({ device: { state, clone } }: { device: DeviceStatus }): J
   );
 }
 
-function Clone({ clone: { keys, renewed, remedy } }: { clone: CloneWarning }): JSX.Element {
+function Clone({ clone: { keys, renewed, mayBeReplay, remedy } }: { clone: CloneWarning }): JSX.Element {
   return (
     <>
-      Two keys of this device keep renewing: it was copied, or a key has leaked.
+      Two keys of this device keep renewing: it was copied, or a key has leaked
+      {mayBeReplay ? ", or a request was replayed." : "."}
       {keys.map((key, i) => (
         <span key={key} class="block">
           <code title={key}>{key.slice(0, 16)}…</code> renewed <Time at={renewed[i] ?? 0} />

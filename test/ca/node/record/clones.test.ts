@@ -3,6 +3,7 @@ import { expect } from "chai";
 
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { isNote } from "../../../../src/ca/record/entries.js";
+import { NO_RECORD, standingOf, withCloneWarning } from "../../../../src/fleet/answers/device-state.js";
 import { clonesIn } from "../../../../src/fleet/fleet-record.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { NOW, RecordMesh } from "./record-mesh.js";
@@ -119,6 +120,34 @@ describe("two keys of one device", () => {
     const first = await enrol(1);
     await inTurn(first, OWN_KEYS, { signers: [1] });
     expect(await warning()).to.equal(undefined);
+  });
+
+  const REPLAYED = { way: "est", isFresh: false } as const;
+
+  async function advice() {
+    const clone = clonesIn((await mesh.record().certificatesOf(index)).items).get(index);
+    return { ...clone, ...withCloneWarning(standingOf(undefined, NO_RECORD, time), clone, index, time).clone };
+  }
+
+  it("does not advise a revocation for renewals that one member can have replayed", async () => {
+    const first = await enrol(1);
+    const [own, replayed] = [await renew(first, 2), await renew(first, 1, REPLAYED)];
+    await renew(own, 2);
+    await renew(replayed, 1, REPLAYED);
+    const { mayBeReplay, remedy } = await advice();
+    expect(mayBeReplay).to.equal(true);
+    expect(remedy)
+      .to.match(/^Do not revoke/)
+      .and.not.contain("fleet replace");
+  });
+
+  it("does not let later replays cast doubt on a proven clone", async () => {
+    const first = await enrol(1);
+    await inTurn(first, OWN_KEYS);
+    const { until = 0, ...proven } = await advice();
+    await inTurn(first, OWN_KEYS, REPLAYED);
+    expect(proven.remedy).to.contain("fleet replace");
+    expect(await advice()).to.deep.equal({ ...proven, until: until + 40 });
   });
 
   it("warns although one signer hides the renewals, and still after a rotation", async () => {
