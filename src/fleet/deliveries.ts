@@ -43,6 +43,7 @@ export interface Message {
  * Posts `body` to each member. An acknowledgement is counted only if the member is still in office afterwards. The next
  * committee may already have finished copying from a member that has left, and would then never get `body`.
  * @param what names the message in an error
+ * @param accepted the accounts that have acknowledged `body`, which are not asked again. This call adds to it
  * @returns the result for each member
  * @throws SwarmkeepError `too-few-validators` if fewer than t members accepted the message
  */
@@ -52,16 +53,22 @@ export async function deliver(
   path: string,
   body: Uint8Array,
   what: string,
+  accepted = new Set<string>(),
 ): Promise<readonly Delivery[]> {
   const message: Message = { method: "POST", path, body };
-  const results = new Map<string, Delivery>();
+  const results = new Map<string, Delivery>([...accepted].map((account) => [account, { account, error: undefined }]));
   const note = (account: string, sending: Promise<unknown>): Promise<unknown> =>
     sending.then(
-      () => results.set(account, { account, error: undefined }),
+      () => {
+        accepted.add(account);
+        results.set(account, { account, error: undefined });
+      },
       (error: unknown) => results.set(account, { account, error }),
     );
   await Promise.all(
-    validators.members.map((one) => note(toHex0x(one.account), validators.client(one).request(message))),
+    validators.members
+      .filter((one) => !accepted.has(toHex0x(one.account)))
+      .map((one) => note(toHex0x(one.account), validators.client(one).request(message))),
   );
   for (let changes = 0; ; changes++) {
     const seats = Array.from(await ledger.contracts.groupKeys.committee(), (account) => account.toLowerCase());
@@ -78,8 +85,16 @@ export async function deliver(
 }
 
 /** Calls `deliver`, and retries for some seconds while validators return transient errors. */
-export function deliverPatiently(...message: Parameters<typeof deliver>): Promise<readonly Delivery[]> {
-  return whileTransient(() => deliver(...message));
+export function deliverPatiently(
+  ledger: MeshLedger,
+  validators: Validators,
+  path: string,
+  body: Uint8Array,
+  what: string,
+): Promise<readonly Delivery[]> {
+  // Members whose rate limits refill at different moments may never accept in the same attempt.
+  const accepted = new Set<string>();
+  return whileTransient(() => deliver(ledger, validators, path, body, what, accepted));
 }
 
 /** Repeats an upload, or a request to one validator, for some seconds while it fails with a transient error. */

@@ -6,7 +6,7 @@ import { generateTlsKey, tlsIdentity } from "../../src/base/net/tls-identity.js"
 import { silentLogger } from "../../src/base/runtime/log.js";
 import { createMetrics } from "../../src/base/runtime/metrics.js";
 import { refused } from "../../src/base/statements/errors.js";
-import { deliver } from "../../src/fleet/deliveries.js";
+import { deliver, deliverPatiently } from "../../src/fleet/deliveries.js";
 import { codeOf } from "../errors.js";
 
 const identity = await tlsIdentity(await generateTlsKey());
@@ -55,5 +55,19 @@ describe("a registrar's record, when the committee changes while it is sent", ()
   it("is not acknowledged by members that have left", async () => {
     isRefusing = true;
     expect(await codeOf(send())).to.equal("too-few-validators");
+  });
+});
+
+describe("a registrar's record, when members limit its rate", () => {
+  it("reaches a quorum although no attempt does", async () => {
+    const members = [0, 1, 2, 3].map((seat) => ({ seat, account: getBytes(accountOf(seat + 1)), requests: 0 }));
+    const client = (member: (typeof members)[number]) => ({
+      async request() {
+        if ((member.seat + member.requests++) % 2 === 1) throw refused("too-many-requests", "no", "Wait.");
+      },
+    });
+    const contracts = { groupKeys: { committee: async () => members.map(({ account }) => hexlify(account)) } };
+    await deliverPatiently({ contracts } as never, { members, client } as never, "/record", Uint8Array.of(1), "code");
+    expect(members.map(({ requests }) => requests)).to.deep.equal([1, 2, 1, 2]);
   });
 });
