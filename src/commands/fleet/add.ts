@@ -3,6 +3,7 @@ import type { Command } from "commander";
 
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { LIFETIMES, parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { visibleText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { MAXIMUM_CODE_LIFETIME } from "../../ca/core/enrolment-codes.js";
 import { NEW_BATCH_ROLES } from "../../fleet/inventory/import.js";
@@ -70,11 +71,26 @@ async function add(context: CommandContext, options: AddOptions, name = ""): Pro
     const expires = fresh.find((one) => one.expires !== null)?.expires ?? null;
     const expired = tokens.filter(hasExpired).length;
     const isChanged = result.isChanged || isWritten;
+    // The file does not show which of its rows have to go to their devices again.
+    const reissued = options.reissue ? fresh.map(({ serialNumber }) => serialNumber) : [];
     const key = expires === null && added > 0 ? " --key <file>" : "";
     context.print(
-      { name, fleet, added, issued: fresh.length, expires, expired, file: out, tokens: count, isChanged, missed },
+      {
+        name,
+        fleet,
+        added,
+        issued: fresh.length,
+        reissued,
+        expires,
+        expired,
+        file: out,
+        tokens: count,
+        isChanged,
+        missed,
+      },
       [
         ...(added > 0 ? (shown?.lines ?? []) : []),
+        ...reissued.map((serial) => `reissued     ${visibleText(serial)}`),
         `fleet        ${fleet} (${name})`,
         `devices      ${added} added`,
         `tokens       ${fresh.length} new, ${count} in ${out}`,

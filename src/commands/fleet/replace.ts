@@ -6,6 +6,7 @@ import { readPassphrase } from "../../base/runtime/passphrase.js";
 import { REVOCATION_REASON_NAMES } from "../../base/statements/revocation-reason.js";
 import { decodeText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
+import { nameOfFleet } from "../../registrar/onboarding/named-fleet.js";
 import type { ReplaceRequest, ReplaceResult } from "../../registrar/operations/replace-types.js";
 import { replace } from "../../registrar/operations/replace.js";
 import { MAXIMUM_KEY_LENGTH } from "../../registrar/replacement/way.js";
@@ -54,7 +55,10 @@ async function replaceDevice(context: CommandContext, options: ReplaceOptions, d
     await confirmDevices(context, "revoke permanently and replace", named, options.yes === true);
     const { warnings, ...result } = await replace(session, request);
     for (const warning of warnings) warn(context, warning);
-    context.print(result, linesOf(result).join("\n"));
+    const name = await nameOfFleet(session.folder, result.fleet);
+    const reissue = name && context.next(`fleet add ${name} --reissue index:${result.successor} --out <file>`);
+    const hint = reissue ? [`join token   instead of the delivery: ${reissue}`] : [];
+    context.print(result, [...linesOf(result), ...hint].join("\n"));
   });
 }
 

@@ -49,7 +49,7 @@ export const ONBOARD: Route = route({
     added: s.integer("Number of devices that this request has registered"),
     isChanged: s.boolean("False if no device was registered and no token issued"),
     tokens: s.list(
-      "The newest token of each given device that is not revoked, in the order of the indexes",
+      "The newest token of each given device that has one here and is not revoked, in the order of the indexes",
       s.object({
         serialNumber: s.string("As it was registered"),
         index: INDEX,

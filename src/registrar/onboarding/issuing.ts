@@ -1,4 +1,5 @@
 /** Issues join tokens: sends their codes to the validators, and stores them. */
+import { type Report, during } from "../../base/runtime/activity.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { encodeJoinToken } from "../../ca/client/provisioning/join-token.js";
 import { registrarSince } from "../../committee/client/mesh-state.js";
@@ -41,21 +42,26 @@ export async function issueTokens(
 ): Promise<{ readonly tokens: StoredToken[]; readonly missed: string[] }> {
   const { base, scope, firstBoot } = batch.facts;
   const indexes = devices.map(({ index }) => index);
-  const send = async (): Promise<GivenCode[]> => {
+  const send = async (report: Report): Promise<GivenCode[]> => {
     // Even a failed upload can cancel the earlier codes, so a later request must not count them as valid.
     const earlier = await readTokens(registrar.sealer, batch, indexes);
     const doubtful = indexes.flatMap((index) => earlier.get(index) ?? []).map((one) => ({ ...one, issuer: "" }));
     await saveTokens(registrar.sealer, batch, doubtful);
+    let sent = 0;
     return sendCodes(connection.ledger, await connection.validators(), registrar.wallet, batch, {
       fleetId,
       scope,
       since,
       indexes,
       lifetimeSeconds: tokenSeconds,
-      note: (codes) => noteCodes(registrar.folder, author, "code", codes),
+      note(codes) {
+        report(`${sent} of ${indexes.length}`, sent / indexes.length);
+        sent += codes.length;
+        return noteCodes(registrar.folder, author, "code", codes);
+      },
     });
   };
-  const codes = firstBoot === undefined ? [] : await inLaterSecond(send);
+  const codes = firstBoot === undefined ? [] : await inLaterSecond(() => during("sending the codes", send));
   const [at, issued] = [provisionings(await batch.records(), batch.facts, context), seconds(systemClock)];
   const tokens = devices.map(({ index, serial }, i): StoredToken => {
     const code = codes[i] ? { characters: codes[i].code, expires: codes[i].expiry } : null;

@@ -24,6 +24,12 @@ export async function namedFleet(folder: string, name: string): Promise<NamedFle
   });
 }
 
+/** Returns the name of a fleet, if `onboard` has created it. */
+export async function nameOfFleet(folder: string, fleetId: number): Promise<string | undefined> {
+  const { batches } = await openInventory(folder);
+  return batches.find(({ name, facts }) => facts.fleetName === name && facts.registered?.fleetId === fleetId)?.name;
+}
+
 /** Returns the fleet's devices by `serialKey`. A replaced device gives way to its successor, which has a higher index. */
 export async function devicesBySerial({ inventory, fleetId }: NamedFleet): Promise<Map<string, InventoryDevice>> {
   const devices = new Map<string, InventoryDevice>();

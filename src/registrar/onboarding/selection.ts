@@ -67,7 +67,7 @@ export async function selectDevices(
       return batch.facts.fleetName === name && !stored.has(device.index);
     };
     batches.push({ batch, devices, stored, due: devices.filter(isDue) });
-    if (standing === undefined) without.push(...devices.filter((one) => !stored.has(one.index) && !isDue(one)));
+    if (standing === undefined) without.push(...devices.filter((one) => !stored.get(one.index)?.token && !isDue(one)));
   }
   const now = seconds(systemClock);
   const cancelled = batches.flatMap(({ devices, stored }) =>
@@ -81,7 +81,7 @@ export async function selectDevices(
       "a transfer, a move or an interrupted --reissue may have cancelled tokens, which --reissue replaces",
     ),
     ...about(listed.size > 0 ? all.filter(({ index }) => revoked.has(index)) : [], "revoked devices get no token"),
-    ...about(without, "devices that another command has added get a token only with --reissue"),
+    ...about(without, "devices from another command or registrar get a token only with --reissue"),
   ];
   return { batches, warnings };
 }

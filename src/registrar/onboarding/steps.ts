@@ -62,7 +62,8 @@ async function handOut(
     issued?.missed.forEach((account) => missed.add(account));
     for (const { index, serial: serialNumber = "" } of devices) {
       const own = fresh.get(index) ?? stored.get(index);
-      if (own) tokens.push({ serialNumber, index, token: own.token, expires: own.expires, isNew: fresh.has(index) });
+      if (own?.token)
+        tokens.push({ serialNumber, index, token: own.token, expires: own.expires, isNew: fresh.has(index) });
     }
   }
   const { scope, lifetimeSeconds, deviceClass, reissue } = plan.request;
@@ -74,7 +75,10 @@ async function handOut(
     const other = batches.find(({ batch }) => value !== undefined && batch.facts[field] !== value)?.batch.facts[field];
     if (other !== undefined) warnings.push(`devices that were added earlier keep ${TERMS[field]} ${other}`);
   }
-  if (typeof reissue === "object")
+  const isForSpares = batches.every(
+    ({ batch, due, stored }) => due.length === 0 || (batch.facts.replaces !== undefined && stored.size === 0),
+  );
+  if (typeof reissue === "object" && !isForSpares)
     warnings.push(
       "a new token does not stop a device's earlier key from renewing; after a theft, use `swarmkeep fleet replace`",
     );

@@ -9,6 +9,7 @@ import { utf8ToBytes } from "@noble/hashes/utils.js";
 import { groupedBy } from "../../base/collections/maps.js";
 import * as v from "../../base/encoding/schema.js";
 import { makeFolder } from "../../base/runtime/atomic-file.js";
+import { hasCode } from "../../base/runtime/errors.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
 import type { BatchFolder } from "../../fleet/batch-folder.js";
 
@@ -19,7 +20,8 @@ const PAGE = 60;
 
 export interface StoredToken {
   readonly index: number;
-  readonly token: string;
+  /** Null if it was issued, but this folder cannot open it. */
+  readonly token: string | null;
   /** Seconds since 1970. */
   readonly expires: number | null;
   /** The generation of the group keys in the token. */
@@ -31,41 +33,47 @@ export interface StoredToken {
 const STORED = v.list(
   v.object({
     ...v.each(["index", "generation"], v.count),
-    ...v.each(["token", "issuer"], v.string()),
+    token: v.nullable(v.string()),
+    issuer: v.string(),
     expires: v.nullable(v.count),
   }),
   PAGE,
 );
 
-const pathOf = (batch: BatchFolder, index: number): string =>
-  batch.file(FOLDER, `${Math.floor((index - batch.facts.base) / PAGE)}.sealed`);
+const pageOf = (batch: BatchFolder, index: number): number => Math.floor((index - batch.facts.base) / PAGE);
+const pathOf = (batch: BatchFolder, page: number): string => batch.file(FOLDER, `${page}.sealed`);
 
 export const hasTokens = (batch: BatchFolder): boolean => existsSync(batch.file(FOLDER));
 
-/** Returns the tokens of these devices and of their neighbours, by index. @throws SwarmkeepError `sealed-file-damaged` */
+/** Returns the tokens of these devices and of their neighbours, by index. */
 export async function readTokens(
   sealer: Sealer,
   batch: BatchFolder,
   indexes: readonly number[],
 ): Promise<Map<number, StoredToken>> {
   const tokens = new Map<number, StoredToken>();
-  for (const path of new Set(indexes.map((index) => pathOf(batch, index)))) {
-    const content = (await sealer.readIfPresent(path, PURPOSE)) ?? "[]";
-    for (const one of v.readJson(STORED, content, v.unexpected(path))) tokens.set(one.index, one);
-  }
+  for (const page of new Set(indexes.map((index) => pageOf(batch, index))))
+    for (const one of await readPage(sealer, batch, page)) tokens.set(one.index, one);
   return tokens;
+}
+
+async function readPage(sealer: Sealer, batch: BatchFolder, page: number): Promise<readonly StoredToken[]> {
+  const path = pathOf(batch, page);
+  try {
+    return v.readJson(STORED, (await sealer.readIfPresent(path, PURPOSE)) ?? "[]", v.unexpected(path));
+  } catch (error) {
+    if (!hasCode(error, "sealed-file-damaged")) throw error;
+    // After a transfer, the file has the previous registrar's seal. Its devices may work, so they must not count as new.
+    const unknown = { token: null, expires: null, generation: 0, issuer: "" };
+    return Array.from({ length: PAGE }, (_, i) => ({ ...unknown, index: batch.facts.base + page * PAGE + i }));
+  }
 }
 
 /** The caller has the folder's turn. */
 export async function saveTokens(sealer: Sealer, batch: BatchFolder, tokens: readonly StoredToken[]): Promise<void> {
   await makeFolder(batch.file(FOLDER));
-  for (const [path, own] of groupedBy(tokens, ({ index }) => pathOf(batch, index))) {
-    const page = await readTokens(
-      sealer,
-      batch,
-      own.map(({ index }) => index),
-    );
-    for (const one of own) page.set(one.index, one);
-    await sealer.write(path, PURPOSE, utf8ToBytes(JSON.stringify([...page.values()])));
+  for (const [page, own] of groupedBy(tokens, ({ index }) => pageOf(batch, index))) {
+    const merged = new Map([...(await readPage(sealer, batch, page)), ...own].map((one) => [one.index, one]));
+    await sealer.write(pathOf(batch, page), PURPOSE, utf8ToBytes(JSON.stringify([...merged.values()])));
   }
 }

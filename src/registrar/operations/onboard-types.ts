@@ -49,7 +49,10 @@ export type OnboardResult = {
   readonly added: number;
   /** False if no device was registered and no token issued. */
   readonly isChanged: boolean;
-  /** For the devices that the request lists or selects, in the order of their indexes. Revoked devices have none. */
+  /**
+   * For the devices that the request lists or selects, in the order of their indexes. Revoked devices have none. Those
+   * from another operation or registrar have none before a reissue.
+   */
   readonly tokens: readonly DeviceToken[];
   /** The accounts of the validators that did not take the codes. A quorum has them. */
   readonly missed: readonly string[];

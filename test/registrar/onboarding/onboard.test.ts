@@ -17,7 +17,7 @@ import {
 } from "../../../src/api/registrar.js";
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { writeAccountKeystore } from "../../../src/base/runtime/account-keystore.js";
-import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
+import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js";
 import { JOIN_METHOD } from "../../../src/base/statements/cose.js";
 import { refused } from "../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
@@ -231,9 +231,32 @@ describe("adding devices with join tokens", () => {
     await writeFile(list, "serial\nF-1\n");
     expect(await run("files", `--out=${out}`)).to.include({ isChanged: false });
     expect(await readFile(out, "utf8")).to.equal(first);
-    await run("files", `--out=${out}`, "--reissue", "F-1");
+    expect((await run("files", `--out=${out}`, "--reissue", "F-1")).reissued).to.deep.equal(["F-1"]);
     const rows = (await readFile(out, "utf8")).trim().split("\r\n");
     expect(rows.map((row) => first.includes(row))).to.deep.equal([true, false, true]);
+  });
+
+  it("continues with batches of a previous registrar, whose devices get no unasked token", async () => {
+    await onboard(session, requestOf("taken", "T-1", "T-2"));
+    const file = join(session.folder, "batches", "taken", "join-tokens", "0.sealed");
+    const previous = await openSealer(join(await scratchFolder(), "kdf.json"), PASSPHRASE, LIGHT_KDF);
+    await previous.write(file, "join tokens", await session.registrar.sealer.read(file, "join tokens"));
+    const longer = requestOf("taken", "T-1", "T-2", "T-3");
+    expect((await onboard(session, longer)).warnings.join()).to.contain('--reissue: "T-1", "T-2"');
+    await onboard(session, { name: "taken", reissue: ["T-1"] });
+    expect((await onboard(session, longer)).tokens.map((one) => one.serialNumber)).to.deep.equal(["T-1", "T-3"]);
+  });
+
+  it("names the command that gives a replaced device's successor its token", async () => {
+    const [{ tokens }, data] = [await onboard(session, requestOf("spares", "S-1")), `--data=${session.folder}`];
+    await revoke(mesh, [tokens[0]!.index / 256], [1n]);
+    const { stdout, stderr } = await swarmkeepInProcess(["fleet", "replace", "S-1", "--yes", data]);
+    const successor = `index:${tokens[0]!.index + 256}`;
+    expect(stdout, stderr).to.contain(`fleet add spares --reissue ${successor} `);
+    const reissue = () => onboard(session, { name: "spares", reissue: [successor] });
+    const first = await reissue();
+    expect([first.tokens[0]?.serialNumber, ...first.warnings]).to.deep.equal(["S-1"]);
+    expect((await reissue()).warnings.join()).to.contain("earlier key");
   });
 
   it("dates the group keys by the block in which they took office", () =>
