@@ -3,34 +3,35 @@
  * fleets"). An agent signs its own key changes, but any program with its certificate signs handshakes.
  *
  * The quorum that signed the agent's certificate has an honest member in common with any other quorum. That member has
- * the certificate in its record, and refuses. So a member without the entry may sign, provided that it cannot have lost
- * the entry, and that the others apply this rule.
+ * the certificate in its record, and refuses.
  */
 import { isSameKey } from "../../base/encoding/same-key.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { SwarmkeepError, refused } from "../../base/statements/errors.js";
 import { DerReader } from "../../base/encoding/der.js";
 import { readCertifiedKey } from "../../base/encoding/public-key-info.js";
+import { CA_PATH } from "../../ca/core/paths.js";
 import type { DeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
-import { expectAllAble } from "../../ca/node/compat/abilities.js";
-import { isBare } from "../../ca/node/compat/bare-serials.js";
 import type { Inheritance } from "../../ca/node/issuing/inheritance.js";
 import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";
+import { tooFewToSign } from "../../ca/node/issuing/too-few.js";
 import { entryOfFacts } from "../../ca/node/record/certificate-log.js";
-import { RECORD_KEPT, certificateOf } from "../../ca/record/entries.js";
+import { type Entry, certificateOf } from "../../ca/record/entries.js";
 import { overlapOf } from "../../ca/record/gaps.js";
+import { MAXIMUM_PAGE_BYTES, decodeRecordPage, encodeHandoverRequest } from "../../ca/record/pages.js";
+import { GatherError, gather } from "../../committee/core/gather.js";
 import type { InOfficeParts } from "../../committee/node/published.js";
 import type { EstProof } from "../core/est-request.js";
 import type { JudgedRequest } from "./single-use.js";
 import type { TightenedFleets } from "./tightened-fleets.js";
 
-export interface AgentKeyOptions extends Pick<IssuingOptions, "issued" | "nowSeconds"> {
+export interface AgentKeyOptions extends Pick<IssuingOptions, "issued" | "signingStatus"> {
   readonly tightened: TightenedFleets;
   readonly coverage: Pick<Inheritance, "recordReaches" | "recordGaps">;
   readonly office: () => InOfficeParts;
 }
 
-/** @throws SwarmkeepError `wrong-key`, `counters-pending`; HttpError `members-outdated` */
+/** @throws SwarmkeepError `wrong-key`, `counters-pending`; HttpError `too-few-validators` */
 export async function expectNoAgentKey(
   options: AgentKeyOptions,
   { context, serial, handshake, renewed, isKeyAgreed, csr }: JudgedRequest,
@@ -54,26 +55,53 @@ function expectNoAgent({ issued, coverage }: AgentKeyOptions, index: number): vo
  * PKCS#10 request can get other certificates for that key by EST.
  */
 async function expectOfEstClient(options: AgentKeyOptions, shown: DeviceCertificate): Promise<void> {
-  const { issued, coverage, nowSeconds, office } = options;
-  const { index, notBefore, expires } = shown;
+  const { issued, coverage } = options;
+  const { index, notBefore } = shown;
   const [entries, asEst] = [issued.certificates.ofDevice(index), entryOfFacts(index, { ...shown, way: "est" })];
-  const [recorded, { key, serial }] = [entries.map(certificateOf), certificateOf(asEst)];
-  if (recorded.some((one) => one.way === "own" && one.key === key)) throw agentKey(index);
+  if (showsAgent(entries, asEst)) throw agentKey(index);
 
   const signed = [notBefore - CLOCK_SKEW_SECONDS, notBefore + CLOCK_SKEW_SECONDS] as const;
   const isInGap = overlapOf(coverage.recordGaps, [signed]).length > 0;
   // This precedes the next check, since an EST request can repeat an inherited claim before its entry is copied.
   if (isInGap && index >= coverage.recordReaches) throw recordPending(index);
-  if (entries.includes(asEst)) return;
-  const mayBeDeleted = expires + RECORD_KEPT.seconds < nowSeconds();
-  if (isInGap || mayBeDeleted || recorded.some((one) => isBare(one) && one.serial === serial)) {
-    throw refused(
-      "wrong-key",
-      `device ${index} is in a tightened fleet, and the record does not show that its certificate is an EST client's`,
-      "Renew the certificate with its present key first, or add the attribute `renewal` (docs/protocol/est.md, section 2).",
-    );
-  }
-  await expectAllAble(office().signing, ["tightened-fleets"], new AbortController().signal);
+  if (!entries.includes(asEst)) await expectConfirmed(options, index, asEst);
+}
+
+function showsAgent(entries: readonly Entry[], shown: Entry): boolean {
+  const { key } = certificateOf(shown);
+  return entries.map(certificateOf).some((one) => one.way === "own" && one.key === key);
+}
+
+/**
+ * Resolves once the records of more than f other members show an EST client, as those of a certificate's honest signers
+ * do. A missing entry proves nothing: it may be lost, or be with an older member that does not refuse.
+ */
+async function expectConfirmed({ signingStatus, office }: AgentKeyOptions, index: number, asEst: Entry): Promise<void> {
+  const { committee, peers } = office().signing;
+  const [range, ceremony] = [{ from: index, to: index + 1 }, Number(signingStatus.projection.office?.ceremony ?? 0)];
+  const body = encodeHandoverRequest({ ...range, ceremony, table: "certificates", since: 0 });
+  let denials = 0;
+  let refusal = refused(
+    "wrong-key",
+    `device ${index} is in a tightened fleet, and the record does not show that its certificate is an EST client's`,
+    "Renew the certificate with its present key first, or add the attribute `renewal` (docs/protocol/est.md, section 2).",
+  );
+  await gather({
+    members: peers.seats,
+    needed: committee.quorum.f + 1,
+    spare: peers.seats.length,
+    async ask(seat) {
+      const page = await peers.post(seat, CA_PATH.records, body, undefined, { maximumAnswerBytes: MAXIMUM_PAGE_BYTES });
+      const { entries } = decodeRecordPage(page, "certificates", range);
+      if (showsAgent(entries, asEst)) refusal = agentKey(index);
+      else if (entries.includes(asEst)) return;
+      denials++;
+      throw refusal;
+    },
+  }).catch((error: unknown) => {
+    if (!(error instanceof GatherError)) throw error;
+    throw peers.seats.length - denials < error.needed ? refusal : tooFewToSign(error);
+  });
 }
 
 function agentKey(index: number): SwarmkeepError {

@@ -27,7 +27,6 @@ import {
 import { neededAuthority } from "../../../src/ca/node/issuing/authority.js";
 import { prepareClaim } from "../../../src/ca/node/issuing/pipeline.js";
 import { entryOfFacts } from "../../../src/ca/node/record/certificate-log.js";
-import { certificateEntry, hexOf } from "../../../src/ca/record/entries.js";
 import { withoutDiskSynchronisation } from "../../savings.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { certificateFields, ed25519Holder, memberFields, meshId } from "../../ca/core/fixtures.js";
@@ -119,9 +118,25 @@ describe("a TLS handshake in a tightened fleet", () => {
     expect(await replaceKey(await issued("est"))).to.equal("done");
   });
 
+  it("replaces an EST client's key although one member refuses, and poses as an earlier version", async () => {
+    Object.assign(mesh.at(3).signing, { topics: {}, routes: [] });
+    expect(await replaceKey(await issued("est"))).to.equal("done");
+  });
+
+  it("lets an EST client try again while the signers of its certificate do not show their records", async () => {
+    mesh.at(1).signing.loses = CA_PATH.records;
+    expect((await errorOf(renew(await issued("est"), other.csr))).message).to.match(/^503/);
+  });
+
   it("does not leave the refusal of an agent's handshake to a member of an earlier version", async () => {
-    mesh.at(2).signing.lacks = CA_PATH.abilities;
-    expect(await replaceKey(await issued("own", [1]))).to.equal("members-outdated");
+    const certificate = await issued("own");
+    const asEst = entryOfFacts(BASE, { ...decodeDeviceCertificate(certificate), way: "est" });
+    // Seat 2 lacks the rule. Seat 4 is dishonest, and has had it sign the same certificate by EST.
+    for (const { est, issued } of [mesh.at(2), mesh.at(4)]) {
+      est.tightened.has = () => false;
+      await issued.certificates.store([asEst]);
+    }
+    expect(await replaceKey(certificate)).to.equal("wrong-key");
   });
 
   it("replaces no key until the device's certificates are handed over", async () => {
@@ -133,30 +148,14 @@ describe("a TLS handshake in a tightened fleet", () => {
     expect(await replaceKey(certificate)).to.equal("done");
   });
 
-  const LOSSES: Record<string, (certificate: Uint8Array) => Promise<void>> = {
-    async "falls into a gap of the record"() {
-      mesh.world.coverage.recordGaps = [[0, mesh.world.now + 1]];
-    },
-    async "the record may have deleted"() {
-      Object.assign(mesh.world.signingStatus.projection.fleets.get(1n)?.policy ?? {}, {
-        graceSeconds: BigInt(30 * DAY),
-      });
-      await mesh.setDay(9);
-    },
-    async "the record knows only by its serial"(certificate) {
-      const fields = decodeDeviceCertificate(certificate);
-      const bare = certificateEntry({ ...fields, serial: hexOf(fields.serial), key: "0".repeat(64), way: "unknown" });
-      for (const seat of mesh.seats) await seat.issued.certificates.store([bare]);
-    },
-  };
-  for (const [loss, lose] of Object.entries(LOSSES)) {
-    it(`replaces no key by a certificate that ${loss}, but by its successor`, async () => {
-      const certificate = await issued("own", []);
-      await lose(certificate);
-      const successor = await renew(certificate, device.csr);
-      expect([await replaceKey(certificate), await replaceKey(successor)]).to.deep.equal(["wrong-key", "done"]);
-    });
-  }
+  it("replaces no key by a certificate that a handover has lost, but by its successor", async () => {
+    const certificate = await issued("own", [1]);
+    await mesh.replaceMembers();
+    await mesh.setDay(0.75);
+    await tighten();
+    expect(await replaceKey(certificate)).to.equal("wrong-key");
+    expect(await replaceKey(await renew(certificate, device.csr))).to.equal("done");
+  });
 
   it("enrols another key by a factory certificate only for a device without the agent", async () => {
     const { certificate, key } = await tlsIdentity(await generateTlsKey());

@@ -16,6 +16,7 @@ import { silentLogger } from "../../../src/base/runtime/log.js";
 import { createMetrics } from "../../../src/base/runtime/metrics.js";
 import { refused } from "../../../src/base/statements/errors.js";
 import { firstKeptPeriod } from "../../../src/ca/core/issuance-rules.js";
+import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { decodeCertsOnly } from "../../../src/ca/core/x509/cms.js";
 import { meshAuthority } from "../../../src/ca/core/x509/x509-authority.js";
 import { memberCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
@@ -24,7 +25,9 @@ import { IssuedStore } from "../../../src/ca/node/issuing/issued-store.js";
 import { signedRoute } from "../../../src/ca/node/issuing/late-repeats.js";
 import { ALL_DEVICES } from "../../../src/ca/node/record/entry-table.js";
 import { confirmedCertificates, confirmedClaims, countsOf } from "../../../src/ca/record/merging.js";
+import { decodeHandoverRequest, encodeRecordPage } from "../../../src/ca/record/pages.js";
 import { FROST_KIND } from "../../../src/committee/core/member-messages.js";
+import type { CalledRoute } from "../../../src/committee/node/published.js";
 import type { EstProof } from "../../../src/est/core/est-request.js";
 import { EstService } from "../../../src/est/node/service.js";
 import { UNHURRIED } from "../../base/net/unhurried.js";
@@ -59,6 +62,15 @@ export interface EstClient {
   readonly seat?: number;
 }
 
+const recordRoute = ({ certificates }: IssuedStore): CalledRoute => ({
+  method: "POST",
+  path: CA_PATH.records,
+  handle({ body }) {
+    const request = decodeHandoverRequest(body);
+    return { body: encodeRecordPage({ ...certificates.page(request, request.since), known: null, begins: 0 }) };
+  },
+});
+
 async function openSeat(world: EstWorld, signing: TestMember) {
   const folder = await openDataFolder(join(await scratchFolder(), "validator"), "validator");
   const issued = await IssuedStore.open(await folder.folder("issued"));
@@ -71,7 +83,10 @@ async function openSeat(world: EstWorld, signing: TestMember) {
     folder,
     office: () => ({ signing }),
   } as never);
-  Object.assign(signing, { topics: { [FROST_KIND.est]: est.topic }, routes: [abilitiesRoute, signedRoute(issued)] });
+  Object.assign(signing, {
+    topics: { [FROST_KIND.est]: est.topic },
+    routes: [abilitiesRoute, signedRoute(issued), recordRoute(issued)],
+  });
   const quiet = { log: silentLogger, metrics: createMetrics(false), explain: () => undefined, limits: UNHURRIED };
   const { port } = await est.listen({ listen: "127.0.0.1:0", identity: world.identity, ...quiet });
   return { signing, folder, issued, est, port };
