@@ -5,6 +5,7 @@
  * batch.json            common properties of the devices, and the batch's place on the ledger
  * devices.bin           a record for each device, in index order: join method 1, key type 1, public key 33, salt 32
  * inventory.bin         serial numbers, names and other columns, if the batch has them (inventory/inventory-file.ts)
+ * first-boot-proof.cbor a cache for batches of EST clients (first-boot-proof.ts)
  * psk/<account>.sealed  the channel keys of that validator: 4-byte position | 32-byte key, repeated
  * psk/released-by-<account>, psk/withheld   whether a daemon sends these keys (channel-keys/keyed-batch.ts)
  * join-tokens/          the newest join token of each device, sealed (src/registrar/onboarding/token-store.ts)

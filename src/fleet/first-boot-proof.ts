@@ -1,25 +1,30 @@
 /** Proves to the validators that a batch makes its keys at first boot, for tightened fleets and for `mesh rekey`. */
 import { lacks } from "../base/compat/peer.js";
-import { readIfPresent } from "../base/runtime/atomic-file.js";
-import { decodeProvisioning } from "../ca/client/provisioning/provisioning.js";
+import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
+import { ifValid } from "../ca/client/roots/ledger-roots.js";
 import type { Validators } from "../ca/client/swarm-signature.js";
-import { type FirstBootProof, encodeFirstBootProof } from "../ca/core/first-boot-batch.js";
+import {
+  MAXIMUM_FIRST_BOOT_PROOF_LENGTH,
+  checkFirstBootBatch,
+  decodeFirstBootProof,
+  encodeFirstBootProof,
+} from "../ca/core/first-boot-batch.js";
 import { CA_PATH } from "../ca/core/paths.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
-import { type BatchFolder, FIRST_BOOT_FILE, decodeRecord, manifestOf } from "./batch-folder.js";
+import { type BatchFolder, decodeRecord, manifestOf } from "./batch-folder.js";
 import { deliverPatiently, memberErrorsIn } from "./deliveries.js";
 
-/** The agents' shared file has the proof, which saves hashing the whole manifest for each code. */
-async function proofOf(batch: BatchFolder): Promise<FirstBootProof> {
-  const shared = await readIfPresent(batch.file(FIRST_BOOT_FILE));
-  if (shared !== undefined) return decodeProvisioning(shared, batch.file(FIRST_BOOT_FILE)).enrolment;
-  const [{ base, deviceClass }, records] = [batch.facts, await batch.records()];
-  return {
-    base,
-    deviceClass,
-    path: manifestOf(records, base, deviceClass).path(0),
-    salt: decodeRecord(records, 0).salt,
-  };
+/** Returns the encoded proof. It is cached in the batch, since it precedes every code and takes the whole manifest. */
+export async function firstBootProofOf(batch: BatchFolder): Promise<Uint8Array> {
+  const [{ base, count, deviceClass, manifestRoot: root }, file] = [batch.facts, batch.file("first-boot-proof.cbor")];
+  const cached = await readIfPresent(file, MAXIMUM_FIRST_BOOT_PROOF_LENGTH);
+  if (cached && ifValid(() => (checkFirstBootBatch(decodeFirstBootProof(cached), { base, count, root }), true)))
+    return cached;
+  const records = await batch.records();
+  const path = manifestOf(records, base, deviceClass).path(0);
+  const proof = encodeFirstBootProof({ base, deviceClass, path, salt: decodeRecord(records, 0).salt });
+  await writeAtomically(file, proof);
+  return proof;
 }
 
 /** Members of earlier versions need no proof, and `tighten` sends it again. @throws SwarmkeepError `too-few-validators` */
@@ -28,7 +33,7 @@ export async function sendFirstBootProof(
   validators: Validators,
   batch: BatchFolder,
 ): Promise<void> {
-  const body = encodeFirstBootProof(await proofOf(batch));
+  const body = await firstBootProofOf(batch);
   try {
     await deliverPatiently(ledger, validators, CA_PATH.firstBootBatches, body, "proof of a first-boot batch");
   } catch (error) {

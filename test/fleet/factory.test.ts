@@ -6,6 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 import fc from "fast-check";
 
+import { NO_KEY } from "../../src/ca/core/first-boot.js";
 import { checkManifest } from "../../src/ca/core/manifest.js";
 import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/provisioning/identity.js";
 import { manifestKeyOf, readDelivery } from "../../src/ca/client/provisioning/keystore.js";
@@ -19,6 +20,7 @@ import {
   openBatchFolder,
 } from "../../src/fleet/batch-folder.js";
 import { type DeviceLot, channelKeys, provisionBatch, rebaseBatch } from "../../src/fleet/factory.js";
+import { firstBootProofOf } from "../../src/fleet/first-boot-proof.js";
 import { validatorPreSharedKey } from "../../src/ca/core/pre-shared-key.js";
 import type { MeshFile } from "../../src/base/runtime/mesh-file.js";
 import { LIGHT_KDF, type Sealer, openSealer } from "../../src/base/runtime/sealed-file.js";
@@ -71,6 +73,16 @@ describe("factory", () => {
       ...rest,
     });
   }
+
+  it("computes the proof of a first-boot batch once, and again if the cached one is damaged", async () => {
+    const batch = await provision([{ join: "csr", publicKeys: [NO_KEY, NO_KEY] }]);
+    const proof = async () => bytesToHex(await firstBootProofOf(batch));
+    const first = await proof();
+    for (const file of ["first-boot-proof.cbor", "devices.bin"]) {
+      await truncate(batch.file(file), 10);
+      expect(await proof(), file).to.equal(first);
+    }
+  });
 
   it("creates for every device of any batch a provisioning file with a proof under the manifest", async () => {
     const sizes = fc.tuple(fc.nat({ max: 4 }), fc.nat({ max: 4 }), fc.integer({ min: 1, max: 9 }));
