@@ -14,6 +14,12 @@ import type { Contact } from "../../../ledger/members.js";
 const TIMEOUT_MILLISECONDS = 4_000;
 
 /**
+ * Concurrent requests share one handshake. Otherwise a member that copies an endpoint could make each signer use up the
+ * connections that the endpoint's owner allows it.
+ */
+const running = new WeakMap<object, Promise<void>>();
+
+/**
  * Checks that the registered TLS key answers at the registered endpoint. Shared names and loopback belong to nobody.
  * @param named the hosts in the certificate
  * @throws SwarmkeepError `host-unproven`
@@ -28,8 +34,14 @@ export async function expectOwnHost(
   const endpoint = parseEndpoint(contact.endpoint);
   if (isLoopback(endpoint.host)) return;
   const trust = { kind: "pin", pin: fromHex0x(contact.tlsPin) } as const;
+  const handshake =
+    running.get(contact) ??
+    open(endpoint, trust, AbortSignal.timeout(TIMEOUT_MILLISECONDS), undefined, "direct")
+      .then((connection) => connection.close())
+      .finally(() => running.delete(contact));
+  running.set(contact, handshake);
   try {
-    (await open(endpoint, trust, AbortSignal.timeout(TIMEOUT_MILLISECONDS), undefined, "direct")).close();
+    await handshake;
   } catch {
     // The cause is withheld, since it would let a member scan the ports of other operators' hosts from inside.
     throw refused(

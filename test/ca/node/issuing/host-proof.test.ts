@@ -15,8 +15,8 @@ import { NOW, identify, makeCrossCertificate, makeRoot, memberFields, meshId, va
 const { account } = memberFields();
 const PERMITTED = endpointHosts(["alpha.example:1", "beta.example:1", "192.0.2.1:1", "127.0.0.1:1"]);
 
-/** Returns a signer's answer to seat 1, which has registered `endpoint`. Only port 2 leads to that member's server. */
-async function answerFor(endpoint: string, signerSeat = 2): Promise<unknown> {
+/** Returns a signer for seat 1, which has registered `endpoint`. Only port 2 leads to that member's server. */
+async function signerFor(endpoint: string, signerSeat = 2) {
   const [other, own] = [await serve({ routes: [] }), await serve({ routes: [] })];
   const [projection, root] = [new Projection(), await makeRoot()];
   const apply = applierTo(projection);
@@ -28,17 +28,25 @@ async function answerFor(endpoint: string, signerSeat = 2): Promise<unknown> {
   apply("registry", "ValidatorRegistered", { account: hexlify(account), ...contact, stake: 1n });
   const committee = { generation: 1, accounts: new Map([[1, hexlify(account)]]) };
   const office = { projection, committee, finalised: { timestamp: NOW }, signer: { seat: signerSeat } };
+  const dialled: number[] = [];
   const topic = memberTopic({
     signingStatus: { inOffice: () => office } as never,
     meshId,
     issued: {} as never,
     inheritance: { learn: async () => undefined },
     nowSeconds: () => NOW,
-    open: ({ port }, ...rest) => openConnection((port === 2 ? own : other).server, ...rest),
+    open({ port }, ...rest) {
+      dialled.push(port);
+      return openConnection((port === 2 ? own : other).server, ...rest);
+    },
   });
   const request = encodeMemberRequest({ account, period: NOW, k: 0, notBefore: NOW, expires: NOW + 600 });
-  return codeOf(() => topic({ kind: FROST_KIND.member, number: 0, seat: 1, tlsKey: own.identity.spki, request }));
+  const ask = () =>
+    codeOf(() => topic({ kind: FROST_KIND.member, number: 0, seat: 1, tlsKey: own.identity.spki, request }));
+  return { ask, dialled };
 }
+
+const answerFor = async (endpoint: string, signerSeat?: number) => (await signerFor(endpoint, signerSeat)).ask();
 
 describe("a signer of a member's certificate", () => {
   afterEach(closeAll);
@@ -51,6 +59,14 @@ describe("a signer of a member's certificate", () => {
   it("certifies a host at which the member answers, even beside another member", async () => {
     for (const endpoint of ["beta.example:2", "v.beta.example:2", "alpha.example:2", "192.0.2.1:2"])
       expect(await answerFor(endpoint), endpoint).to.equal("done");
+  });
+
+  it("opens one connection at a time for a member, and remembers no failure", async () => {
+    const { ask, dialled } = await signerFor("alpha.example:1");
+    expect(await Promise.all([ask(), ask(), ask()])).to.deep.equal(Array(3).fill("host-unproven"));
+    expect(dialled).to.have.length(1);
+    await ask();
+    expect(dialled).to.have.length(2);
   });
 
   it("needs no proof for loopback, for a host that the certificate omits, or from itself", async () => {
