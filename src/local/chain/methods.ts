@@ -24,7 +24,8 @@ const MAXIMUM_LOG_BLOCKS = 10_000;
  */
 const TIP = 1_000;
 
-// Each machine of a spread mesh reaches this port, so no method may change a contract except by a signed transaction.
+// Each machine of a spread mesh reaches this port, so no method may change code, storage or a nonce except by a signed
+// transaction.
 /** The engine signs only for the public development accounts, which have no role in a mesh. */
 const SUBMITS = /^eth_send(Raw)?Transaction$/;
 const FUNDS = /^(anvil|hardhat)_setBalance$/;
@@ -64,23 +65,13 @@ export async function answer(
   if (result !== undefined) return { result };
   if (method === "eth_maxPriorityFeePerGas") return { result: quantity(TIP) };
   if (SUBMITS.test(method)) return producer.submit(method, params);
-  if (FUNDS.test(method)) return fund(producer, params);
+  if (FUNDS.test(method)) return producer.alter(method, params);
   if (READS.some((names) => names.test(method))) return producer.read(method, params);
   if (method === "evm_mine" && params.length === 0) return producer.mine().then(() => ({ result: "0x0" }));
-  throw new RpcError(RPC_ERROR.method, `a chain that is kept does not offer ${method.slice(0, 64)}`);
-}
-
-/** Raises a balance. A lower one would destroy the stakes in a contract, or keep a validator from its duties. */
-async function fund(producer: Producer, [account, amount]: readonly unknown[]): Promise<Outcome> {
-  if (!isHex(account, 20)) throw invalid("an address", account);
-  const text = typeof amount === "number" ? String(amount) : amount;
-  if (typeof text !== "string" || !/^(0x[0-9a-f]{1,64}|\d{1,77})$/i.test(text))
-    throw invalid("an amount of wei", amount);
-  const present = await producer.read("eth_getBalance", [account, "latest"]);
-  if ("error" in present) return present;
-  const [balance, wanted] = [BigInt(String(present.result)), BigInt(text)];
-  if (wanted < balance) throw invalid(`at least the present balance of ${balance} wei`, amount);
-  return producer.alter("anvil_setBalance", [account, `0x${wanted.toString(16)}`]);
+  throw new RpcError(
+    RPC_ERROR.method,
+    `a chain that is kept does not offer ${method.slice(0, 64)}; for that, run your own node and \`swarmkeep up --rpc\``,
+  );
 }
 
 /**

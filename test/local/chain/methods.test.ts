@@ -82,15 +82,10 @@ describe("the port of a kept chain", () => {
     await expectUnchanged();
   });
 
-  it("raises a balance, but lowers none", async () => {
-    for (const amount of ["0x5", "6", 7, 7]) await client.rpc("hardhat_setBalance", address, amount);
-    for (const [account, amount, wanted] of [
-      [address, "0x6", "at least the present balance of 7 wei"],
-      [address, "much", "an amount of wei"],
-      ["0x12", "0x8", "an address"],
-    ]) {
-      expect((await failure(client.rpc("anvil_setBalance", account, amount))).message).to.contain(wanted);
+  it("sets any balance, as scripts do that fund or drain an account", async () => {
+    for (const amount of ["0x7", "0x5", "0x0"]) {
+      await client.rpc("hardhat_setBalance", STRANGER, amount);
+      expect(await client.rpc("eth_getBalance", STRANGER, "latest")).to.equal(amount);
     }
-    expect(await client.rpc("eth_getBalance", address, "latest")).to.equal("0x7");
   });
 });
