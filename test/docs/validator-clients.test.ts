@@ -3,16 +3,22 @@ import { createPrivateKey } from "node:crypto";
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { ed25519 } from "@noble/curves/ed25519.js";
 import { expect } from "chai";
 
-import { pem } from "../../src/base/encoding/pem.js";
+import { parsePem, pem } from "../../src/base/encoding/pem.js";
+import type { MemberHosts } from "../../src/base/encoding/x509/x509-root-use.js";
 import { rootsPem } from "../../src/ca/client/roots/device-roots.js";
-import { authorityToSign } from "../../src/ca/core/x509/x509-authority.js";
+import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
+import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
+import { linkToSign } from "../../src/ca/core/x509/x509-link.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
-import { certificateFields, makeCrossCertificate, makeRoot, seed, signX509 } from "../ca/core/fixtures.js";
-import { Programs } from "../e2e/tls-programs.js";
+import { certificateFields, facts, makeCrossCertificate, makeRoot, seed, signX509 } from "../ca/core/fixtures.js";
+import { Programs, prepareBroker } from "../e2e/tls-programs.js";
 import { crlTwinOf, madeTwins, twinOf } from "../issuer/core/made-twins.js";
 import { run, withTool } from "../tools.js";
+
+const REKEYED = "ed25519 after a re-key";
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
 
@@ -43,10 +49,30 @@ async function filesOf(issuer: string): Promise<Record<string, string>> {
     "tls.key": keyOf("device"),
     "tls.pem": chainOf(originals.device) + keyOf("device"),
     "member.pem": chainOf(originals.member) + keyOf("member"),
+    ...(issuer === REKEYED && (await rekeyedFiles(now, fields.member.hosts))),
   };
 }
 
-for (const issuer of ["ed25519", "p256"]) {
+/** Returns the files that a re-key changes, while the clients still have certificates of the previous keys. */
+async function rekeyedFiles(now: number, hosts: MemberHosts): Promise<Record<string, string>> {
+  const secret = seed("next group key");
+  const sign = (tbs: Uint8Array) => signedBySwarm(tbs, ed25519.sign(tbs, secret));
+  const next = { ...facts, generation: 2, keys: { ...facts.keys, ed25519: ed25519.getPublicKey(secret) } };
+  const cross = await makeCrossCertificate(
+    await makeRoot(),
+    next,
+    { notBefore: now - 600, notAfter: now + 3_000 },
+    hosts,
+  );
+  const link = linkToSign(cross, { generation: 1, keys: facts.keys, since: now });
+  const list = { number: 8, base: undefined, thisUpdate: now, nextUpdate: now + 900, entries: [] };
+  return {
+    "ca.crt": rootsPem([authorityToSign(cross), link].map(sign)),
+    "crl.pem": pem("X509 CRL", sign(crlToSign(list, meshAuthority(next)))),
+  };
+}
+
+for (const issuer of ["ed25519", REKEYED, "p256"]) {
   describe(`the example servers under the issuer ${issuer}`, () => {
     const programs = new Programs();
     let folder: string;
@@ -93,6 +119,14 @@ for (const issuer of ["ed25519", "p256"]) {
         };
         expect(await admitted(false), "with the unchanged ca.crt").to.deep.equal([true, true]);
         expect(await admitted(true)).to.deep.equal([true, false]);
+      });
+
+      it("leave mosquitto no anchor once the agent has withdrawn that of stolen keys", async () => {
+        const own = pem("CERTIFICATE", parsePem(readFileSync(join(folder, "tls.crt"), "utf8"))[0]!.der);
+        const withdrawn = await scratchFolder();
+        writeFileSync(join(withdrawn, "ca.crt"), own);
+        prepareBroker(withdrawn);
+        expect(readFileSync(join(withdrawn, "devices-ca.crt"), "utf8")).to.equal(own);
       });
     });
   });
