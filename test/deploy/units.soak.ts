@@ -123,14 +123,13 @@ describe("the units of deploy/systemd, set up by their own comments", function (
 
   it("run the registrar, its shards, a holder and the explorer", async () => {
     await follow("swarmkeep-registrar.service", 2);
-    await machine.run(`echo delivery | install -m 600 -o swarmkeep-registrar /dev/stdin /srv/delivery-passphrase
-      swarmkeep-as registrar fleet provision lamps --identity-keys 2 --scope grp:city/lamps --lifetime 5m \
-        --device-passphrase-file /srv/delivery-passphrase
-      swarmkeep-as registrar fleet register lamps --quota 32
-      cp -r /var/lib/swarmkeep-registrar/registrar/batches/lamps/devices /srv/deliveries
-      chown -R swarmkeep-device /srv/deliveries /srv/delivery-passphrase`);
-    const delivery = { DELIVERY: "/srv/deliveries/0", DELIVERY_PASSPHRASE_FILE: "/srv/delivery-passphrase" };
-    await follow("swarmkeep-device.service", 1, delivery);
+    await machine.run(`printf 'Serial number\\nL-0\\nL-1\\n' > /srv/lamps.csv
+      swarmkeep-as registrar fleet add lamps --inventory /srv/lamps.csv --scope grp:city/lamps --lifetime 5m --quota 32 \
+        --out /var/lib/swarmkeep-registrar/tokens.csv
+      for n in 0 1; do
+        grep L-$n /var/lib/swarmkeep-registrar/tokens.csv | install -m 600 -o swarmkeep-device /dev/stdin /srv/token-$n
+      done`);
+    await follow("swarmkeep-device.service", 1, { TOKEN_FILE: "/srv/token-0" });
     await follow("swarmkeep-shards@.service", 1, { FLEET: "1" });
     await follow("swarmkeep-holder.service", 1, { LISTEN: "127.0.0.1:7500", ENDPOINT: "127.0.0.1:7500" });
     await follow("swarmkeep-explorer.service", 1);
@@ -142,10 +141,7 @@ describe("the units of deploy/systemd, set up by their own comments", function (
   });
 
   it("give nginx, as another user, the device's files", async () => {
-    await machine.run(
-      "swarmkeep device init /srv/deliveries/1 --data /srv/device --delivery-passphrase-file /srv/delivery-passphrase",
-      OF_OTHERS,
-    );
+    await machine.run("swarmkeep device join --token-file /srv/token-1 --data /srv/device", OF_OTHERS);
     await beside("peer", "swarmkeep device run --data /srv/device --out /srv/peer");
     await machine.until(`test -e ${TLS}/updated`);
     await machine.run(`sed -E 's#(tls.crt|tls.key|ca.crt|crl.pem);#${TLS}/&#; s/^error_log stderr/& info/' ${PACKAGE}/examples/nginx.conf > /etc/nginx.conf

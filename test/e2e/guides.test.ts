@@ -7,6 +7,7 @@ import { removeScratchFolders } from "../base/runtime/scratch.js";
 import type { ByHand } from "../docs/guides/follow.js";
 import { ON_FOUNDED_MESH } from "../docs/guides/pages.js";
 import { type Participant, type Participants, accountOf, openParticipants } from "../docs/guides/participants.js";
+import type { Typed } from "../docs/guides/terminal.js";
 import { eventually } from "./waiting.js";
 
 /** Deadlines that busy cores can meet, and few scheduled heads. */
@@ -15,11 +16,14 @@ const TIMES = { phaseSeconds: 120, headSeconds: 60, headLifetimeSeconds: 600 };
 /** Returns the work that each page asks for in prose. */
 function byHand({
   founder,
+  registrar,
+  device,
   validators,
-  pass,
-  set,
   fund,
 }: Participants): Partial<Record<(typeof ON_FOUNDED_MESH)[number], ByHand>> {
+  const sendToValidators = (path: string) => Promise.all(validators.map((one) => one.receive(path)));
+  const approval = (name: string): ByHand => ({ "validator approve": () => sendToValidators(founder.workFile(name)) });
+  let restored: Typed | undefined;
   return {
     "docs/operate/found-a-mesh.md": {
       async "mesh found"() {
@@ -27,33 +31,45 @@ function byHand({
         await writeFile(file, JSON.stringify({ ...(JSON.parse(await readFile(file, "utf8")) as object), ...TIMES }));
         await fund(await accountOf(founder, "operator"));
         for (const [i, one] of validators.entries())
-          await pass(one.file("validator", "member.json"), `member-${i}.json`);
+          await founder.receive(one.file("validator", "member.json"), `member-${i}.json`);
+        await founder.receive(registrar.file("registrar", "initial-grant.json"));
       },
       async "validator run"(founding) {
         const hasEnded = async (): Promise<boolean> => (await founder.terminal.type("kill -0 $!")).code !== 0;
         const isDeployed = (): boolean => /^mesh file /m.test(founding?.output() ?? "");
         await eventually("the mesh is deployed", async () => isDeployed() || (await hasEnded()) || undefined, 500);
         expect(isDeployed(), founding?.output()).to.equal(true);
-        await pass(founder.file("operator", "mesh.json"), "mesh.json");
-        await copyFile(founder.file("operator", "mesh.json"), founder.file("registrar", "mesh.json"));
+        const meshFile = founder.file("operator", "mesh.json");
+        await Promise.all([founder.receive(meshFile), sendToValidators(meshFile)]);
+        await copyFile(meshFile, registrar.file("registrar", "mesh.json"));
       },
       async "mesh next"() {
         expect((await founder.terminal.type("wait $!")).code, "exit code of mesh found").to.equal(0);
       },
     },
     "docs/devices/build-a-device.md": {
-      async "device init"() {
-        await set("DELIVERY", founder.file("registrar", "batches", "meters", "devices", "0"));
-        await set("VALIDATOR", validators[0]?.endpoint ?? "");
-      },
+      "device join": () => device.receive(registrar.workFile("token")),
     },
     "docs/operate/govern-a-mesh.md": {
-      "mesh grant": async () => set("ACCOUNT", await accountOf(founder, "registrar")),
+      "mesh grant": async () => founder.set("ACCOUNT", await accountOf(registrar, "registrar")),
+      ...approval("grant.json"),
+    },
+    "docs/operate/group-keys.md": approval("rekey.json"),
+    "docs/operate/thefts.md": {
+      "mesh cancel-grant": () =>
+        eventually(
+          "the approved share is repaired",
+          async () => /the share was repaired/.exec(restored?.output() ?? "")?.[0],
+        ),
+      ...approval("cancel.json"),
     },
     "docs/operate/recover.md": {
-      "restore registrar": () => rm(founder.file("registrar"), { recursive: true }),
+      "mesh handover": async (daemon) => (restored = daemon),
+      ...approval("handover.json"),
+      "restore registrar": () => rm(registrar.file("registrar"), { recursive: true }),
       async "restore validator"() {
         const lost = validators.at(-1) as Participant;
+        await founder.set("RESTORED", await accountOf(lost, "validator"));
         await lost.terminal.stopJobs();
         await rm(lost.file("validator"), { recursive: true });
       },
@@ -75,6 +91,11 @@ describe("the guides", function () {
   // One test, since each page needs the mesh as the previous one has left it.
   it("give the results that they promise", async () => {
     const work = byHand(participants);
-    for (const page of ON_FOUNDED_MESH) await participants.follow(page, work[page]);
+    const { founder, registrar, device } = participants;
+    const readers: Record<string, Participant> = {
+      "docs/devices/manage-a-fleet.md": registrar,
+      "docs/devices/build-a-device.md": device,
+    };
+    for (const page of ON_FOUNDED_MESH) await participants.follow(page, readers[page] ?? founder, work[page]);
   });
 });

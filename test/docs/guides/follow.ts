@@ -8,6 +8,7 @@ const PATIENCE_SECONDS = 500;
 
 export interface Readers {
   readonly own: Terminal;
+  readonly registrar?: Terminal;
   readonly validators?: readonly Terminal[];
   /** Texts of the page that differ on this machine, such as ports. */
   readonly replaced?: Readonly<Record<string, string>>;
@@ -46,10 +47,15 @@ export async function follow(
   return previous;
 }
 
-function terminalsFor({ place, runsOn }: Step, { own, validators = [] }: Readers): readonly Terminal[] {
-  if (runsOn === "own machine") return [own];
-  if (validators.length === 0) throw new Error(`${place}: this page is followed without validators' terminals`);
-  return runsOn === "each validator" ? validators : validators.slice(-1);
+function terminalsFor({ place, runsOn }: Step, { own, registrar, validators = [] }: Readers): readonly Terminal[] {
+  const terminals = {
+    "own machine": [own],
+    registrar: registrar === undefined ? [] : [registrar],
+    "each validator": validators,
+    "one validator": validators.slice(-1),
+  }[runsOn];
+  if (terminals.length === 0) throw new Error(`${place}: this page is followed without a terminal for "${runsOn}"`);
+  return terminals;
 }
 
 async function take(step: Step, terminal: Terminal): Promise<Typed> {

@@ -1,6 +1,7 @@
-/** Four organisations that follow the guides: a terminal and a home folder for each, and one working folder for the files that they pass around. */
+/** The machines of those who follow the guides. Each has its own terminal, passphrase, home folder and working folder. */
+import { randomUUID } from "node:crypto";
 import { copyFile, readFile, writeFile } from "node:fs/promises";
-import { delimiter, join } from "node:path";
+import { basename, delimiter, join } from "node:path";
 
 import { Endpoint } from "../../../src/ledger/endpoint.js";
 import { LOCAL_CHAIN_ID, type LocalNode, startLocalNode } from "../../../src/ledger/local-node.js";
@@ -12,7 +13,6 @@ import { CHAIN } from "../../e2e/harness.js";
 import { forgetPid, watchPid } from "../../e2e/processes.js";
 import { MAIN } from "../../cli/command-line.js";
 import { finalisePromptly } from "../../e2e/prompt-finality.js";
-import { PASSPHRASE } from "../../e2e/waiting.js";
 import { type ByHand, follow } from "./follow.js";
 import { ON_STORED_UP } from "./pages.js";
 import { stepsOf } from "./steps.js";
@@ -27,18 +27,22 @@ export interface Participant {
   readonly terminal: Terminal;
   /** Returns a path below `~/.swarmkeep`. */
   file(...names: string[]): string;
+  /** Returns a path in the working folder. */
+  workFile(name: string): string;
+  /** Copies a file of another machine into the working folder. */
+  receive(path: string, name?: string): Promise<void>;
+  /** Sets a variable in the terminal. */
+  set(name: string, value: string): Promise<unknown>;
 }
 
 export interface Participants {
-  /** Also the registrar and the device. */
   readonly founder: Participant;
+  readonly registrar: Participant;
+  readonly device: Participant;
   readonly validators: readonly (Participant & { readonly endpoint: string })[];
-  /** Copies a file into the working folder. */
-  pass(path: string, name: string): Promise<void>;
-  /** Sets a variable in the founder's terminal. */
-  set(name: string, value: string): Promise<unknown>;
   fund(account: string): Promise<void>;
-  follow(page: string, byHand?: ByHand): Promise<unknown>;
+  /** @param reader runs the steps that name no machine */
+  follow(page: string, reader: Participant, byHand?: ByHand): Promise<unknown>;
   close(): Promise<void>;
 }
 
@@ -57,16 +61,22 @@ export async function pathWithProgram(): Promise<string> {
 
 /** Starts an empty chain, and opens the terminals with the variables that the guide for founding names. */
 export async function openParticipants(): Promise<Participants> {
-  const [work, chain, PATH] = [await scratchFolder(), await scratchFolder(), await pathWithProgram()];
+  const [chain, PATH] = [await scratchFolder(), await pathWithProgram()];
   const [port = 0, ...ports] = await freePorts(5);
   const node: LocalNode = await startLocalNode({ ...CHAIN, port, stateFile: join(chain, "chain.json") });
   watchPid(node.pid);
   const stopFinalising = await finalisePromptly(node);
 
   async function participant(variables: Record<string, string>): Promise<Participant> {
-    const HOME = await scratchFolder();
-    const terminal = new Terminal(work, { HOME, PATH, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...variables });
-    return { terminal, file: (...names) => join(HOME, ".swarmkeep", ...names) };
+    const [HOME, work] = [await scratchFolder(), await scratchFolder()];
+    const terminal = new Terminal(work, { HOME, PATH, SWARMKEEP_PASSPHRASE: randomUUID(), ...variables });
+    return {
+      terminal,
+      file: (...names) => join(HOME, ".swarmkeep", ...names),
+      workFile: (name) => join(work, name),
+      receive: (path, name = basename(path)) => copyFile(path, join(work, name)),
+      set: (name, value) => terminal.type(`${name}=${shellWord(value)}`),
+    };
   }
   const founder = await participant({ CHAIN: "local", RPC: node.url, CHAIN_ID: String(LOCAL_CHAIN_ID) });
   const validators = await Promise.all(
@@ -78,25 +88,32 @@ export async function openParticipants(): Promise<Participants> {
       };
     }),
   );
-  const readers = { own: founder.terminal, validators: validators.map(({ terminal }) => terminal), replaced: FAST };
+  const [registrar, device] = [await participant({}), await participant({})];
+  const readers = {
+    registrar: registrar.terminal,
+    validators: validators.map(({ terminal }) => terminal),
+    replaced: FAST,
+  };
   return {
     founder,
     validators,
-    pass: (path, name) => copyFile(path, join(work, name)),
-    set: (name, value) => founder.terminal.type(`${name}=${shellWord(value)}`),
+    registrar,
+    device,
     async fund(account) {
       const endpoint = new Endpoint({ url: node.url, chainId: LOCAL_CHAIN_ID });
       await fundFromNode(endpoint, [account], 100n * 10n ** 18n).finally(() => endpoint.close());
     },
-    follow(page, byHand) {
+    follow(page, reader, byHand) {
       const steps = stepsOf(page).filter(
         ({ section }) => page !== ON_STORED_UP.page || section !== ON_STORED_UP.section,
       );
-      return follow(steps, readers, byHand);
+      return follow(steps, { ...readers, own: reader.terminal }, byHand);
     },
     async close() {
       await Promise.all(
-        [founder, ...validators].map(({ terminal }) => terminal.stopJobs().finally(() => terminal.close())),
+        [founder, registrar, device, ...validators].map(({ terminal }) =>
+          terminal.stopJobs().finally(() => terminal.close()),
+        ),
       );
       stopFinalising();
       await node.stop();

@@ -4,6 +4,8 @@
  */
 import { readFileSync } from "node:fs";
 
+const MACHINES = ["each validator", "one validator", "registrar"] as const;
+
 export interface Step {
   /** Page and line, for messages. */
   readonly place: string;
@@ -14,7 +16,7 @@ export interface Step {
   /** Patterns of `#>` lines. */
   readonly prints: readonly RegExp[];
   readonly exitCode: number;
-  readonly runsOn: "own machine" | "each validator" | "one validator";
+  readonly runsOn: "own machine" | (typeof MACHINES)[number];
   readonly isRepeated: boolean;
   readonly isDaemon: boolean;
   /** The reason, if its block is marked as not run. */
@@ -71,7 +73,7 @@ function stepsOfBlock(lines: readonly string[], page: string, firstLine: number)
       ...command,
       text: inOwnTerminal ? `${code} &` : code,
       exitCode: Number(/exits with (\d+)/.exec(comment)?.[1] ?? 0),
-      runsOn: (["each validator", "one validator"] as const).find((who) => comment.includes(who)) ?? "own machine",
+      runsOn: MACHINES.find((who) => comment.includes(who)) ?? "own machine",
       isRepeated: /\brepeat\b/.test(comment),
       isDaemon: inOwnTerminal || code.endsWith(" &"),
     };

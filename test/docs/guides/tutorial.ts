@@ -5,7 +5,7 @@ import { freePorts } from "../../../src/base/net/free-ports.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
 import { type Readers, follow } from "./follow.js";
 import { TUTORIAL } from "./pages.js";
-import { stepsOf } from "./steps.js";
+import { type Step, stepsOf } from "./steps.js";
 import { Terminal } from "./terminal.js";
 
 export interface TutorialMesh {
@@ -14,7 +14,8 @@ export interface TutorialMesh {
   /** Its output up to the last command that it suggests. */
   readonly printed: string;
   /** Runs the steps of the tutorial after the start, or those of another page, in the second terminal. */
-  follow(page: string): Promise<void>;
+  follow(page: string, isWanted?: (step: Step) => boolean): Promise<void>;
+  readonly terminal: Terminal;
   close(): Promise<void>;
 }
 
@@ -37,8 +38,10 @@ export async function startTutorial(path: string): Promise<TutorialMesh> {
     return {
       folder: join(home, ".swarmkeep", "own-mesh"),
       printed,
-      async follow(page) {
-        await follow(stepsOf(page).slice(page === TUTORIAL ? 1 : 0), readers);
+      terminal: second,
+      async follow(page, isWanted = () => true) {
+        const steps = stepsOf(page).slice(page === TUTORIAL ? 1 : 0);
+        await follow(steps.filter(isWanted), readers);
       },
       close,
     };
