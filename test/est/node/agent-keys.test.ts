@@ -1,9 +1,6 @@
 /** What a member can do with a device's TLS handshake in a tightened fleet. */
-import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { type TLSSocket, createServer } from "node:tls";
 
 import { expect } from "chai";
 
@@ -11,9 +8,7 @@ import { canShiftClock, shiftedClock } from "../../../scripts/tooling/test-clock
 import type { DeviceKey } from "../../../src/base/encoding/cose-key.js";
 import { pem } from "../../../src/base/encoding/pem.js";
 import { decodeX509Certificate } from "../../../src/base/encoding/x509/x509.js";
-import { recordHandshakes, signedHandshake } from "../../../src/base/net/handshake-recorder.js";
 import { generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
-import { OPEN_TLS_PROFILE } from "../../../src/base/net/tls-profile.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { generateDeviceKey, softwareIdentity } from "../../../src/ca/client/provisioning/identity.js";
 import { certificateSerial } from "../../../src/ca/core/certificate.js";
@@ -33,6 +28,7 @@ import { certificateFields, ed25519Holder, memberFields, meshId } from "../../ca
 import { certified } from "../../ca/node/four-members.js";
 import { codeOf, errorOf } from "../../errors.js";
 import { run, withTool } from "../../tools.js";
+import { divertedHandshake } from "../diverted-connection.js";
 import { DAY, EstCommittee } from "./est-committee.js";
 import { BASE, SCOPE, factoryMessage } from "./est-world.js";
 import { tightenAt } from "./tightening.js";
@@ -193,23 +189,8 @@ describe("a TLS handshake in a tightened fleet", () => {
       await writeFile(file("tls.key"), device.privateKey.export({ format: "pem", type: "pkcs8" }));
       const key = decodeX509Certificate(identity.certificate, "identity").key as DeviceKey;
       const member = memberFields({ key, notBefore: now, expires: now + DAY });
-      const server = createServer({
-        ...OPEN_TLS_PROFILE,
-        key: identity.key.export({ format: "pem", type: "pkcs8" }),
-        cert: await signed(memberCertificateToSign(member, ca().authority)),
-        requestCert: true,
-        rejectUnauthorized: false,
-      });
-      recordHandshakes(server);
-      const recorded = new Promise<Uint8Array | undefined>((resolve, reject) => {
-        server.on("tlsClientError", reject).on("secureConnection", (socket: TLSSocket) => {
-          resolve(signedHandshake(socket));
-          socket.destroy();
-        });
-      });
-      await once(server.listen(0, "127.0.0.1"), "listening");
-      const { port } = server.address() as AddressInfo;
-      const [handshake] = await Promise.all([recorded, connect(port)]).finally(() => server.close());
+      const shown = await signed(memberCertificateToSign(member, ca().authority));
+      const handshake = await divertedHandshake(identity.key, shown, connect);
       const { message } = await errorOf(mesh.enrol(4, other.csr, { certificate, handshake }));
       expect(message).to.include("runs the agent in a tightened fleet");
     }
