@@ -53,6 +53,7 @@ describe("a repeated request of an EST client", () => {
     const queue = new IssuanceQueue({ fleetOf: () => 1n, now: () => 0 });
     const service = await EstService.open({
       ...world.issuing,
+      coverage: world.coverage,
       issued,
       devices: new TokenBuckets({ perSecond: 1, burst: 1_000 }),
       queue,
