@@ -78,6 +78,7 @@ export const TRIED = {
   "custodian-addresses": { since: "0.5.0", what: "addresses of custodians that have moved", refusals: [NO_ROUTE] },
   "device-grants": { since: "0.5.0", what: "a device's grant for a custody client", refusals: ["malformed"] },
   "repair-confirmation": { since: "0.6.0", what: "the confirmation of a repair order", refusals: [NO_ROUTE] },
+  "term-keys": { since: "0.6.0", what: "the route for a member's term key", refusals: [NO_ROUTE] },
 } as const satisfies Record<string, TriedRow>;
 
 interface AnnouncedRow extends Row {

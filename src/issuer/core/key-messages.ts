@@ -9,6 +9,8 @@ import { MAXIMUM_RECORD_LENGTH, type SignedIssuerRecord, decodeIssuerRecord, enc
 export const ISSUER_KEY_PATH = {
   /** GET, with `/<issuer number>`: the validator's signed records, newest first; public. POST: submits a record. */
   records: "/v1/issuer/records",
+  /** GET, with `/<epoch>`: the validator's term key; public, since dealers may have left office. */
+  termKey: "/v1/issuer/term-key",
   /** POST, with `/<epoch>`: a request of threshold ECDSA to the receiver's seat in that epoch. */
   step: "/v1/issuer/step",
   /** POST, with `/<epoch>`: several such requests (`step-batch.ts`). */

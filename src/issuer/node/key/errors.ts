@@ -31,6 +31,15 @@ export function wrongOrder(problem: string): SwarmkeepError {
   );
 }
 
+export function unconfirmedTermKey(seat: number): SwarmkeepError {
+  return refused(
+    "issuer-term-key",
+    `the validator at the registered address of seat ${seat} has not confirmed its term key in this order`,
+    "Run that validator only at its registered address, with that port open, and try again.",
+    { seat },
+  );
+}
+
 export function openAdmission(): SwarmkeepError {
   return refused(
     "issuer-open-admission",

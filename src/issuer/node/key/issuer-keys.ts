@@ -47,6 +47,8 @@ export interface IssuerKeys extends Omit<IssuerSigning, "register"> {
    * Returns the encoded issuer records (the committee's signed descriptions of a key's sharings) for an issuer number.
    */
   records(number: number): Uint8Array;
+  /** Returns this process's encoded term key, if it has a seat in `epoch` and that is in office. */
+  ownTermKey(epoch: number): Promise<Uint8Array>;
   /** Epochs for which this process has term keys. */
   termKeys(): readonly number[];
   close(): Promise<void>;
@@ -119,6 +121,10 @@ export async function openIssuerKeys(given: IssuerKeysOptions): Promise<IssuerKe
     records(number) {
       expectAdmission();
       return encodeIssuerRecords(lifecycle.sources(number).slice(0, MAXIMUM_RECORDS));
+    },
+    async ownTermKey(epoch) {
+      expectAdmission();
+      return seats.termKey(epoch);
     },
     termKeys: () => seats.epochs,
     async close() {

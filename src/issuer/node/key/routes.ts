@@ -39,6 +39,15 @@ export function keyRoutes(keys: () => IssuerKeys | undefined, onBehind: () => vo
       },
     },
     {
+      method: "GET",
+      path: `${ISSUER_KEY_PATH.termKey}/:epoch`,
+      async handle({ parameters }) {
+        const [epoch, opened] = [indexParameter(parameters["epoch"]), keys()];
+        if (opened === undefined) throw keyPending("issuer chain");
+        return { body: await opened.ownTermKey(epoch) };
+      },
+    },
+    {
       method: "POST",
       path: ISSUER_KEY_PATH.records,
       bodyBytes: MAXIMUM_RECORD_LENGTH,

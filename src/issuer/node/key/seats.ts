@@ -3,6 +3,12 @@ import { randomBytes } from "node:crypto";
 
 import type { Engine } from "../../../base/crypto/ecdsa/engine.js";
 import { Member } from "../../../base/crypto/ecdsa/member.js";
+import {
+  decodeEcdsaAnswer,
+  decodeEcdsaRequest,
+  encodeEcdsaAnswer,
+  encodeEcdsaRequest,
+} from "../../../base/crypto/ecdsa/messages.js";
 import { Peers as SharingPeers } from "../../../base/crypto/ecdsa/peers.js";
 import type { Fault, Transport } from "../../../base/crypto/ecdsa/types.js";
 import { expectToken } from "../../../base/net/server-errors.js";
@@ -11,11 +17,13 @@ import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import type { Peers, SigningStatus } from "../../../committee/node/published.js";
-import { keyPending } from "./errors.js";
+import { ISSUER_KEY_PATH } from "../../core/key-messages.js";
+import { keyPending, unconfirmedTermKey } from "./errors.js";
 import type { KeyFiles } from "./key-files.js";
 import type { KeyMetrics } from "./metrics.js";
 import { BLAME_QUOTA, type KeyPolicy } from "./policy.js";
 import { StepLink } from "./step-link.js";
+import { TermKeyCheck, trustedTermKeys } from "./term-key-check.js";
 import { type IssuerTerm, type IssuerEpochs, signAsSeat } from "./terms.js";
 
 export interface SeatsOptions {
@@ -42,6 +50,7 @@ export interface Reach {
   readonly sharing: SharingPeers;
   /** Sends steps in batches. Use it only for steps that are answered quickly: a batch waits for its slowest step. */
   readonly batched: Transport;
+  readonly check: TermKeyCheck;
 }
 
 /**
@@ -51,6 +60,8 @@ export interface Reach {
 export const OWN_BLAMES = { perSecond: BLAME_QUOTA.perSecond / 4, burst: BLAME_QUOTA.burst / 4 } as const;
 /** Smallest wall-clock jump, in milliseconds, that ages nonces. Counting smaller steps would add up rounding errors. */
 const CLOCK_STEP = 5_000;
+/** The timeout is shorter than that of the order which waits for the term key. */
+const TERM_KEY_LIMITS = { timeoutMilliseconds: 3_000, maximumAnswerBytes: 4_096 } as const;
 
 /**
  * Returns a time that never goes back, and also follows each jump of the wall clock forwards. Such a jump may be the only sign that
@@ -92,17 +103,32 @@ export class Seats {
 
   /**
    * Handles a current member's request to the seat that this validator holds, or held, in `epoch`.
-   * @throws SwarmkeepError `issuer-key-pending`, `place-in-doubt`, those of `KeyPolicy` and of threshold ECDSA
+   * @throws SwarmkeepError `issuer-key-pending`, `issuer-term-key`, `place-in-doubt`, those of `KeyPolicy` and of
+   *   threshold ECDSA
    */
   async answer(epoch: number, caller: string, request: Uint8Array): Promise<Uint8Array> {
     const { terms, policy, signingStatus } = this.#options;
-    const { office } = policy.expectMember(caller);
+    const { office, seat } = policy.expectMember(caller);
+    const decoded = decodeEcdsaRequest(request);
+    const unconfirmed = await this.reach(office).check.objection(trustedTermKeys(decoded), seat);
+    if (policy.expectMember(caller).office !== office) throw keyPending("key of the next committee yet");
     const term = terms.of(epoch);
     if (term?.seat === undefined || !this.#isNeeded(term)) throw keyPending(`seat or share in epoch ${epoch}`);
     // The instance lease is checked here because the second signing round does not consult the policy. A former member
     // has no lease and needs none, since it only creates fresh dealings for handovers.
     if (term === office) signingStatus.inOffice();
-    return this.#memberOf(term, term.seat).answer(caller.toLowerCase(), request);
+    if (unconfirmed === undefined) return this.#memberOf(term, term.seat).answer(caller.toLowerCase(), request);
+    // An honest owner may still have the keys that the signers had before they restarted.
+    if (decoded.kind === "dealNonce") return encodeEcdsaAnswer("dealNonce", { kind: "stale", value: unconfirmed });
+    throw unconfirmedTermKey(unconfirmed);
+  }
+
+  /** Returns this process's public term key, as the answer to step 0. @throws SwarmkeepError `issuer-key-pending` */
+  async termKey(epoch: number): Promise<Uint8Array> {
+    const { terms, account } = this.#options;
+    const term = terms.current;
+    if (term?.epoch !== epoch || term.seat === undefined) throw keyPending(`seat in office in epoch ${epoch}`);
+    return this.#memberOf(term, term.seat).answer(account, encodeEcdsaRequest("termKey", {}));
   }
 
   reach(term: IssuerTerm): Reach {
@@ -138,7 +164,12 @@ export class Seats {
       admitBlame: () => expectToken(this.#blames.take(""), "for blame after wrong signatures of the P-256 issuer"),
       ...(own && { first: own }),
     });
-    const reach = { peers, sharing, batched: transport("sendBatched") };
+    const check = new TermKeyCheck(term.sharing.f, async (seat) => {
+      const path = `${ISSUER_KEY_PATH.termKey}/${epoch}`;
+      const answer = seat === own ? this.termKey(epoch) : peers.get(seat, path, TERM_KEY_LIMITS);
+      return decodeEcdsaAnswer(await answer, "termKey");
+    });
+    const reach = { peers, sharing, batched: transport("sendBatched"), check };
     this.#reaches.set(term, reach);
     return reach;
   }

@@ -24,7 +24,7 @@ import { SIGNING_QUOTA } from "../../../../src/issuer/node/key/policy.js";
 import { KEEP_SECONDS } from "../../../../src/issuer/node/key/terms.js";
 import { MAXIMUM_PROPOSALS } from "../../../../src/committee/core/proposal-limit.js";
 import { codeOf } from "../../../errors.js";
-import { DAY, KeyMesh, type Message, accountOf, keyMeshes, lost, newest, shareFiles } from "./key-mesh.js";
+import { DAY, KeyMesh, type Message, accountOf, keyMeshes, lost, newest, noRoute, shareFiles } from "./key-mesh.js";
 import { expectNoSecretInFolder, expectOverwritten } from "../../../secrets.js";
 
 /** Records the requests between members from now on. */
@@ -54,7 +54,7 @@ async function twoKeys(mesh: KeyMesh): Promise<[SignedIssuerRecord, SignedIssuer
   let hider: number | undefined;
   mesh.link = ({ kind, from, to }, deliver) => {
     if (kind === "takeKey") hider ??= from;
-    return (kind === "postRecord" && from === hider) || to === hider ? lost() : deliver();
+    return (kind === "postRecord" && from === hider) || (to === hider && kind !== "getTermKey") ? lost() : deliver();
   };
   await mesh.untilHeld();
   mesh.link = (_, deliver) => deliver();
@@ -225,6 +225,8 @@ describe("the P-256 issuer's key: what must be impossible", function () {
       mesh.emit("ValidatorUpdated", { account: accountOf(5), tlsPin: `0x${"00".repeat(32)}` }, "registry");
       expect(await refusal(mesh, asMember, 1, "dealKey", request)).to.equal("malformed");
       mesh.rotate([4, 1, 2, 3]);
+      // Otherwise the receivers' new term keys would already contradict the order.
+      mesh.link = noRoute;
       expect(await refusal(mesh, asMember, 1, "dealKey", request)).to.equal("issuer-order");
       const subject = encodeSharingSubject({ number: 1, epoch: 3, previous });
       expect(await refusal(mesh, asMember, 1, "dealKey", { ...request, subject })).to.equal("malformed");
@@ -355,7 +357,7 @@ describe("the P-256 issuer's key: what must be impossible", function () {
       const mesh = await open();
       // Only member 1 proposes, and only member 2 receives.
       mesh.link = ({ kind, from, to }, deliver) =>
-        from !== 1 || (kind === "takeKey" && to !== 2) ? lost() : deliver();
+        (from !== 1 && kind !== "getTermKey") || (kind === "takeKey" && to !== 2) ? lost() : deliver();
       mesh.rotate([1, 2, 3, 4]);
       await mesh.run(400 * 2 * (MAXIMUM_PROPOSALS + 2), 400);
       expect(mesh.at(2).shareFiles).to.equal(1 + MAXIMUM_PROPOSALS);

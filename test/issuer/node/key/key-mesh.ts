@@ -22,6 +22,7 @@ import { FakeClock, seconds } from "../../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { type Metrics, createMetrics } from "../../../../src/base/runtime/metrics.js";
 import { LIGHT_KDF, type Sealer, openSealer } from "../../../../src/base/runtime/sealed-file.js";
+import { refused } from "../../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
 import type { CertifiedIssuer, IssuerChain } from "../../../../src/issuer/core/chain.js";
 import { ISSUER_LIFETIME } from "../../../../src/issuer/core/issuer-certificate.js";
@@ -42,7 +43,7 @@ export const DAY = 86_400;
 export interface Message {
   readonly from: number;
   readonly to: number;
-  readonly kind: Step | "batch" | "getRecords" | "postRecord";
+  readonly kind: Step | "batch" | "getRecords" | "getTermKey" | "postRecord";
   readonly body: Uint8Array;
   readonly signal: AbortSignal | undefined;
 }
@@ -50,6 +51,7 @@ export interface Message {
 export type Link = (message: Message, deliver: (body?: Uint8Array) => Promise<Uint8Array>) => Promise<Uint8Array>;
 
 export const lost = (): Promise<never> => Promise.reject(new Error("the message is lost"));
+export const noRoute = (): Promise<never> => Promise.reject(refused("not-found", "no such route", "Upgrade."));
 export const accountOf = (id: number): string => `0x${id.toString(16).padStart(40, "a")}`;
 const scalar = (): bigint => bytesToNumberBE(randomBytes(48)) % g1.order;
 
@@ -373,7 +375,8 @@ export class KeyMesh {
     if (body !== undefined && path.startsWith(ISSUER_KEY_PATH.batch))
       return this.#sendBatch({ from, to, kind: "batch", body, signal }, path);
     const isStep = path.startsWith(ISSUER_KEY_PATH.step);
-    const kind = body === undefined ? "getRecords" : isStep ? decodeEcdsaRequest(body).kind : "postRecord";
+    const read = path.startsWith(ISSUER_KEY_PATH.termKey) ? "getTermKey" : "getRecords";
+    const kind = body === undefined ? read : isStep ? decodeEcdsaRequest(body).kind : "postRecord";
     return this.link({ from, to, kind, body: body ?? new Uint8Array(), signal }, (sent = body) =>
       this.deliver(from, to, path, body && sent),
     );
