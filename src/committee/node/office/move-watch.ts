@@ -116,10 +116,10 @@ export class MoveWatch {
 
   async #register(next: MeshAddresses, progress: Progress): Promise<void> {
     if (progress.isRegistered) return;
-    const { projection, sender, keys, provider, log } = this.#options;
+    const { projection, sender, keys, settings, provider, log } = this.#options;
     const own = sender.address;
     const { registry, anchor } = contractsAt(next, provider);
-    const { state, tlsPin } = await registry.validator(own);
+    const { state, tlsPin, endpoint } = await registry.validator(own);
     if (state < ADMITTED) return;
     expectUnreplacedKey(this.#options);
     if (state === ADMITTED) {
@@ -129,10 +129,10 @@ export class MoveWatch {
       if (await this.#hasNamingEnded()) return;
       await register(this.#options, next.registry, await anchor.minimumStake());
       log.info({ registry: next.registry }, "registered at the contracts to which the mesh moves");
-    } else if (state === ACTIVE && tlsPin !== toHex0x(keys.tls.pin)) {
-      // The move would otherwise bring back the replaced key, whose thief could ask for a repair of this seat's share.
+    } else if (state === ACTIVE && (tlsPin !== toHex0x(keys.tls.pin) || endpoint !== settings.endpoint)) {
+      // The move would otherwise bring back a replaced key, which a thief may have, or a former address.
       await updateEntry(this.#options, next.registry);
-      log.info({ registry: next.registry }, "TLS key replaced at the contracts to which the mesh moves");
+      log.info({ registry: next.registry }, "registry entry changed at the contracts to which the mesh moves");
     }
     progress.isRegistered = true;
   }

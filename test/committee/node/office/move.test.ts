@@ -21,7 +21,7 @@ import type { RepeatedCall, RepeatedSender } from "../../../../src/committee/nod
 import type { Replayed } from "../../../../src/committee/node/office/ceremony-archive.js";
 import { type CeremonyOptions, CeremonyRunner } from "../../../../src/committee/node/office/ceremony.js";
 import { COPY_TURN_SECONDS, LateCopying } from "../../../../src/committee/node/office/late-copying.js";
-import { ensureRegistered } from "../../../../src/committee/node/office/membership.js";
+import { EntryWatch, ensureRegistered } from "../../../../src/committee/node/office/membership.js";
 import { PAUSE_SECONDS } from "../../../../src/committee/node/office/move-pause.js";
 import { MoveWatch, type MoveWatchOptions } from "../../../../src/committee/node/office/move-watch.js";
 import { RELEASES } from "../../../../src/ledger/compat/release.js";
@@ -237,6 +237,20 @@ describe("a validator of a mesh that moves to contracts that ignore their predec
     expect(await accepted()).to.deep.equal(pins);
     await takeOver();
     expect(await accepted(), "after the move").to.deep.equal(pins);
+  });
+
+  it("raises no alarm about its account key if it has changed its address during the move", async () => {
+    const [block, before] = [await follow(), await optionsOf(FIRST)];
+    await new MoveWatch(before).step(block);
+    const settings = { ...before.settings, endpoint: "elsewhere.example:8443" };
+    const restarted = { ...before, settings, registry: from.registry, log: silentLogger };
+    await ensureRegistered(restarted);
+    await new MoveWatch(restarted).step(await follow());
+    const entry = new EntryWatch(restarted);
+    entry.advance((await follow()).number);
+    await takeOver();
+    entry.advance((await follow()).number);
+    expect(entry.accountWarning).to.equal(undefined);
   });
 
   it("repeats a revocation that reached the old list after the move", async () => {
