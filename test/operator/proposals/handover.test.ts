@@ -1,11 +1,13 @@
 /** `mesh handover` on the real contracts. */
 import { expect } from "chai";
+import { network } from "hardhat";
 
 import { CHAIN_PARAMETERS } from "../../../src/committee/client/chains.js";
 import { HANDOVER } from "../../../src/operator/proposals/kinds/handover.js";
 import type { AnyProposalKind } from "../../../src/operator/proposals/proposal-kind.js";
-import { officeOf } from "../../contracts/mesh.js";
-import { newest, release4 } from "../../contracts/releases.js";
+import { deployMesh, genesisOf, officeOf, submit } from "../../contracts/mesh.js";
+import { newest, release1, release4 } from "../../contracts/releases.js";
+import { use } from "../../contracts/move-fixture.js";
 import { codeOf } from "../../errors.js";
 import { World } from "./world.js";
 
@@ -53,6 +55,24 @@ describe("a proposal to hand over", () => {
       expect(await codeOf(kind.expectPossible(world.ledger, { ...proposal, ...change }))).to.equal("proposal-outdated");
     expect(await codeOf(() => kind.parse(kind.format(proposal).replace(account, "../x")))).to.equal("bad-statement");
   });
+
+  for (const [where, deployer, epochSeconds, code] of [
+    ["without epochs", newest, 0, "no-rotation"],
+    ["with the first contracts", release1, 86_400, "contracts-too-old"],
+  ] as const) {
+    it(`releases a share in a mesh ${where}, and says that nothing is submitted`, async () => {
+      const on = await network.create();
+      const mesh = await deployMesh(on, 1n, { deploy: deployer(on) });
+      await submit(mesh, await genesisOf(mesh, { epochSeconds }));
+      await mesh.ceremony.install(officeOf(mesh));
+      await world.serve(await use(mesh));
+      const [account] = await mesh.groupKeys.committee();
+      const proposal = await world.propose(kind, { restored: account });
+      expect(kind.proposed(proposal).repair).to.include({ account, epoch: 1 });
+      expect((await kind.changes(proposal, world.ledger.mesh)).join()).to.contain("do not submit it");
+      expect(await codeOf(world.submit(kind, proposal))).to.equal(code);
+    });
+  }
 
   it("names the alternatives on contracts that cannot end an epoch early", async () => {
     await world.open(release4);

@@ -7,6 +7,7 @@ import { expectRemedies } from "../../../committee/client/compat/older-contracts
 import { type MeshLedger, assertNotMoving } from "../../../committee/client/ledger.js";
 import type { RepairApproval } from "../../../committee/core/repair.js";
 import { parseAddress } from "../../../ledger/address.js";
+import { RELEASES } from "../../../ledger/compat/release.js";
 import { weightedCandidates } from "../../validators/seats.js";
 import { LIFETIME, ProposalKind, expiryOf, outdated } from "../proposal-kind.js";
 
@@ -74,10 +75,11 @@ export const HANDOVER = new ProposalKind<"Handover", HandoverFields, HandoverOpt
         ]),
     `  submitted until ${when(Number(expiry))}, or until that epoch ends`,
   ],
-  async notes({ contracts: { anchor, groupKeys } }) {
-    if ((await anchor.parameters()).epochSeconds === 0n)
+  async notes(ledger) {
+    const { anchor, groupKeys } = ledger.contracts;
+    if ((await anchor.parameters()).epochSeconds === 0n || !RELEASES[await ledger.release()].handsOverOnRequest)
       return [
-        "  note      this mesh never hands over: approve the proposal to release the share, but do not submit it",
+        "  note      this mesh cannot end an epoch early: approve the proposal to release the share, but do not submit it",
       ];
     if (!(await groupKeys.inProbation())) return [];
     const due = await anchor.tickTime((await groupKeys.probation()).head);
