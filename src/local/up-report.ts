@@ -76,7 +76,11 @@ export function reportReady(
       // Keep terminal output to one screen. Scripts and logs get all steps with full paths.
       ...(process.stdout.isTTY && contextName !== undefined
         ? [`The tutorial:     ${TUTORIAL}`]
-        : ["A device step by step, with a proof of its identity:", "", ...next.map((line) => `  ${line}`)]),
+        : [
+            "Add real devices with `fleet add`, as in the tutorial. For a trial, the registrar can generate a device's key:",
+            "",
+            ...next.map((line) => `  ${line}`),
+          ]),
     ].join("\n"),
   );
 }

@@ -101,7 +101,7 @@ export function expectCodeKey(
   throw refused(
     "wrong-code",
     `device ${index} has no such valid code for its first boot`,
-    "Request a new code from the fleet's registrar, and run `swarmkeep device init` again with it.",
+    "Get a new token (`swarmkeep fleet add --reissue`) or code from the registrar, and repeat `swarmkeep device join` or `device init` with it.",
   );
 }
 

@@ -42,7 +42,7 @@ export function registerAdd(group: Command): void {
       "--reissue [device...]",
       "cancel and replace the tokens of these devices; by default of those that can neither renew nor use their token",
     )
-    .option("--token-lifetime <time>", "validity of new tokens, up to 30d", "24h")
+    .option("--token-lifetime <time>", "validity of new tokens, from 1m to 30d", "24h")
     .option("--scope <scope>", "scope of the new devices' certificates; by default the fleet's, at first the grant's")
     .option("--lifetime <time>", "lifetime of the new devices' certificates; by default the fleet's, at first 24h")
     .addOption(classOption())

@@ -49,6 +49,6 @@ function codeUsed(index: number): Error {
   return refused(
     "code-used",
     `the code for the first boot of device ${index} was used`,
-    "Request a new one from the fleet's registrar, which should revoke the device if a stranger has used the code.",
+    "Request a new one from the fleet's registrar, which should replace the device if a stranger has used the code.",
   );
 }

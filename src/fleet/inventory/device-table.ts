@@ -252,8 +252,7 @@ export class DeviceTable {
     }
     // A decimal comma splits a key that a spreadsheet turned into a number, so look for it in all cells.
     if (cell !== "") return readKeyCell(looksLikeKey(cell) ? cell : (cells.find((one) => ROUNDED.test(one)) ?? cell));
-    const advice =
-      "Enter the key, or delete the row. If no device has a key, --column key=none has them generated here.";
+    const advice = "Enter the key, or move the row to a separate list. To ignore all keys, give --column key=none.";
     throw new ListProblem(`has no key in column ${column + 1}`, this.#isKeysOnly ? undefined : advice);
   }
 

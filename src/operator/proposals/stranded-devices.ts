@@ -59,7 +59,7 @@ export async function countStranded(
     lines.push(
       lists.length < n - f || outdated > 0
         ? `Warning: any of ${subject} may have no manifest key: ${lists.length} of ${n} members have reported, and ${outdated} of the others must be upgraded first.`
-        : `Not counted: ${subject}. First-boot batches from before ${firstVersionWith("tightening-routes")} are unknown until their registrar runs \`swarmkeep fleet tighten\`.`,
+        : `Not counted: ${subject} with a manifest key, or in first-boot batches from before ${firstVersionWith("tightening-routes")} whose registrar has not run \`swarmkeep fleet tighten\`.`,
     );
   }
   return lines.length === 0 ? [] : [...lines, REMEDY];
