@@ -54,7 +54,8 @@ describe("attestation with a key that a device has made", () => {
     const code = { index: 257, codeHash: hashOfCode(ticket), keyHash, deviceClass: 1, scope: "geo:u33d" };
     const find: FindCode = (index, given) => (index === code.index && given === ticket ? code : undefined);
     const lateRenewalUntil = (): number => lateUntil;
-    Object.assign(mesh.trust, { findCode: find, lateRenewalUntil });
+    mesh.findCode = find;
+    Object.assign(mesh.trust, { lateRenewalUntil });
     const expectOpen = async (): Promise<void> => {
       if (isSpentByOther) throw refused("code-used", "the code was used");
     };
