@@ -34,7 +34,7 @@ describe("the example configurations of servers", () => {
     writeFileSync(file("ca.cnf"), "[ca]\ndefault_ca=mesh\n[mesh]\ndatabase=index\ndefault_md=default\n");
     openssl("ca -config ca.cnf -gencrl -crldays 1 -cert ca.crt -keyfile ca.key -out crl.pem");
     writeFileSync(file("tls.pem"), readFileSync(file("tls.crt"), "utf8") + readFileSync(file("tls.key"), "utf8"));
-    symlinkSync(".", file("server-tls"));
+    for (const name of ["server", "tls"]) symlinkSync(".", file(name));
   }
 
   /** Sends a request twice, and offers the first connection's session. @returns whether the server resumed it */

@@ -80,7 +80,7 @@ for (const issuer of ["ed25519", REKEYED, "p256"]) {
     before(async () => {
       folder = await scratchFolder();
       for (const [name, text] of Object.entries(await filesOf(issuer))) writeFileSync(join(folder, name), text);
-      symlinkSync(".", join(folder, "server-tls"));
+      for (const name of ["server", "tls"]) symlinkSync(".", join(folder, name));
     });
     afterEach(() => programs.stop());
     after(removeScratchFolders);

@@ -1,5 +1,5 @@
 /** Scenario: four organisations found a mesh, use it and recover from losses, with the commands of the guides. */
-import { copyFile, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, readFile, rm, writeFile } from "node:fs/promises";
 
 import { expect } from "chai";
 
@@ -32,7 +32,7 @@ function byHand({
         await fund(await accountOf(founder, "operator"));
         for (const [i, one] of validators.entries())
           await founder.receive(one.file("validator", "member.json"), `member-${i}.json`);
-        await founder.receive(registrar.file("registrar", "initial-grant.json"));
+        await cp(registrar.file("registrar", "initial-grant.json"), founder.file("registrar", "initial-grant.json"));
       },
       async "validator run"(founding) {
         const hasEnded = async (): Promise<boolean> => (await founder.terminal.type("kill -0 $!")).code !== 0;
@@ -41,7 +41,7 @@ function byHand({
         expect(isDeployed(), founding?.output()).to.equal(true);
         const meshFile = founder.file("operator", "mesh.json");
         await Promise.all([founder.receive(meshFile), sendToValidators(meshFile)]);
-        await copyFile(meshFile, registrar.file("registrar", "mesh.json"));
+        await cp(meshFile, registrar.file("registrar", "mesh.json"));
       },
       async "mesh next"() {
         expect((await founder.terminal.type("wait $!")).code, "exit code of mesh found").to.equal(0);

@@ -25,6 +25,7 @@ import {
 import { observeDelays } from "../../src/base/runtime/activity.js";
 import { takeLock } from "../../src/base/runtime/lock.js";
 import { createLogger } from "../../src/base/runtime/log.js";
+import { checkTightenedFleets } from "../../src/commands/doctor/tightened-fleets.js";
 import { FACTS_FILE } from "../../src/fleet/batch-folder.js";
 import { MAXIMUM_ROWS } from "../../src/fleet/inventory/given-rows.js";
 import { LIMITS } from "../../src/registrar/http/limits.js";
@@ -93,8 +94,12 @@ describe("a registrar's operations", () => {
   });
 
   it("names the command that tightens a fleet, also while no validator answers", async () => {
-    for (const words of ["fleet register a", "doctor"])
-      expect((await command(words)).stdout, words).to.include(`fleet tighten --fleet ${a.fleet}`);
+    // The whole of `doctor` needs the contract for recoveries, which this ledger lacks.
+    const findings = await session.connected(({ ledger }) =>
+      checkTightenedFleets(ledger, world.mesh.registrar.address, world.path),
+    );
+    for (const text of [(await command("fleet register a")).stdout, findings.map(({ advice }) => advice).join()])
+      expect(text).to.include(`fleet tighten --fleet ${a.fleet}`);
   });
 
   it("keeps one connection for many operations", async () => {

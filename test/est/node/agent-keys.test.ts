@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { canShiftClock, shiftedClock } from "../../../scripts/tooling/test-clock.mjs";
+import { shiftedClock } from "../../../scripts/tooling/test-clock.mjs";
 import type { DeviceKey } from "../../../src/base/encoding/cose-key.js";
 import { pem } from "../../../src/base/encoding/pem.js";
 import { decodeX509Certificate } from "../../../src/base/encoding/x509/x509.js";
@@ -27,7 +27,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { certificateFields, ed25519Holder, memberFields, meshId } from "../../ca/core/fixtures.js";
 import { certified } from "../../ca/node/four-members.js";
 import { codeOf, errorOf } from "../../errors.js";
-import { run, withTool } from "../../tools.js";
+import { run, withShiftedClock, withTool } from "../../tools.js";
 import { divertedHandshake } from "../diverted-connection.js";
 import { DAY, EstCommittee } from "./est-committee.js";
 import { BASE, SCOPE, factoryMessage } from "./est-world.js";
@@ -167,11 +167,10 @@ describe("a TLS handshake in a tightened fleet", () => {
     expect(await enrol()).to.equal("wrong-key");
   });
 
-  describe("of a client that has meant to reach another server", () => {
+  withShiftedClock("of a client that has meant to reach another server", () => {
     let folder: string;
     const file = (name: string): string => join(folder, name);
-    before(async function () {
-      if (!canShiftClock()) this.skip();
+    before(async () => {
       folder = await scratchFolder();
     });
 

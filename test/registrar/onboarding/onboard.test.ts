@@ -65,6 +65,7 @@ describe("adding devices with join tokens", () => {
   async function answer({ path, method }: { path: string; method: string }) {
     if (path.startsWith(CA_PATH.tightenedFleets)) return { body: encodeCbor(members !== "refusing to tighten") };
     if (method === "GET" && members === "outdated") return { body: encodeCbor([]) };
+    if (path === CA_PATH.firstBootBatches) return { body: encodeCbor(null) };
     if (path !== CA_PATH.enrolmentCodes || members === "refusing codes") throw refused("stub", "not now", "Wait.");
     uploads++;
     return { body: new Uint8Array() };
