@@ -96,7 +96,12 @@ export function action<Options>(
     const operands = given.slice(0, -2) as string[];
     const outer = performing.get(command.parent ?? command);
     const context =
-      outer ?? contextOf(command.optsWithGlobals<GlobalOptions>(), resultStream(command), ["init", "join"].includes(command.name()));
+      outer ??
+      contextOf(
+        command.optsWithGlobals<GlobalOptions>(),
+        resultStream(command),
+        ["init", "join"].includes(command.name()),
+      );
     const { options, unread } = watchedOptions(command);
     const run = (): Promise<void> => work(context, options as Options, ...operands);
     const isWatched = outer === undefined && !isDaemon(command);
