@@ -22,8 +22,8 @@ export async function askForConfirmation(
   { endpoint, tlsPin }: Contact,
   order: RepairRequest,
   epoch: number,
+  signal: AbortSignal = AbortSignal.timeout(TIMEOUT),
 ): Promise<Confirmation> {
-  const signal = AbortSignal.timeout(TIMEOUT);
   let client;
   try {
     const trust = { kind: "pin", pin: fromHex0x(tlsPin) } as const;

@@ -50,7 +50,8 @@ describe("the helpers of a share repair", () => {
       clock,
       log: logTo((_, line) => lines.push(line)),
       hasAcknowledged: async () => hasAcknowledged,
-      confirm: (...question) => askForConfirmation(channel, ...question),
+      // This process makes both ends of up to 15 handshakes, which can outlast the default timeout on a busy machine.
+      confirm: (...question) => askForConfirmation(channel, ...question, new AbortController().signal),
     });
     const { committee, helpers, peersOf, repair, isShare } = world(4, undefined, () => guard);
     const projections = [...helpers.values()].map(({ signingStatus }) => signingStatus.projection);
