@@ -60,7 +60,9 @@ describe("the helpers of a share repair", () => {
 
     /** Starts a process of a seat's validator, and registers its address. */
     async function serve(seat: number, routes: readonly Route[]) {
-      const server = await startServer({ port: 0, identity, routes, log: silentLogger });
+      // A validator serves members even while its event loop lags, but this server takes them for strangers.
+      const limits = { eventLoopDelayMilliseconds: Infinity };
+      const server = await startServer({ port: 0, identity, routes, limits, log: silentLogger });
       closing.push(() => server.close());
       const entry = { endpoint: `127.0.0.1:${server.port}`, tlsPin: toHex0x(identity.pin) };
       const event = ledgerEvent("registry", "ValidatorRegistered", { ...entry, account: committee.accounts.get(seat) });
