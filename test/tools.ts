@@ -1,18 +1,10 @@
 /** Tests with third-party software, skipped with a message if it is not installed. */
 import { execFile, spawnSync } from "node:child_process";
 
-import { canShiftClock } from "../scripts/tooling/test-clock.mjs";
-
 /** Runs `define` if `command` can be started. `what` names the tests. @param probe if `--version` would ask a server */
 export function withTool(command: string, what: string, define: () => void, probe = "--version"): void {
   if (spawnSync(command, [probe]).error !== undefined) it.skip(`${what}: install ${command} to run these`);
   else define();
-}
-
-/** Defines a group of tests that need libfaketime. Without it they are skipped as in `withTool`, which fails the gate. */
-export function withShiftedClock(title: string, define: () => void): void {
-  if (canShiftClock()) describe(title, define);
-  else it.skip(`${title}: install libfaketime to run these`);
 }
 
 export interface Ran {

@@ -27,7 +27,8 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { certificateFields, ed25519Holder, memberFields, meshId } from "../../ca/core/fixtures.js";
 import { certified } from "../../ca/node/four-members.js";
 import { codeOf, errorOf } from "../../errors.js";
-import { run, withShiftedClock, withTool } from "../../tools.js";
+import { withShiftedClock } from "../../shifted-clock.js";
+import { run, withTool } from "../../tools.js";
 import { divertedHandshake } from "../diverted-connection.js";
 import { DAY, EstCommittee } from "./est-committee.js";
 import { BASE, SCOPE, factoryMessage } from "./est-world.js";
