@@ -32,7 +32,7 @@ export async function readTokenTable(path: string, { meshId, fleetId }: Owner): 
     const token = LAST_CELL.exec(line)?.[1] ?? "";
     const { serialNumber: serial, issued, provisioning } = decodeCell(path, token);
     if (!equalBytes(provisioning.meshId, meshId) || provisioning.enrolment.fleetId !== fleetId)
-      throw keyFileExists(path, "a join token of another fleet");
+      throw keyFileExists(path, "a join token of another fleet (check the fleet name for a typo)");
     rows.set(serialKey(serial), { serial, token, issued });
   }
   return rows;

@@ -226,7 +226,9 @@ describe("adding devices with join tokens", () => {
     const first = await readFile(out, "utf8");
     expect(first).to.match(/^"serial","token"\r\n"F-1","skjoin1_\S+"\r\n"'=F-2",/);
     expect((await stat(out)).mode & 0o777).to.equal(0o600);
-    expect((await run("flies", `--out=${out}`)).error.code).to.equal("key-file-exists");
+    const { error } = await run("flies", `--out=${out}`);
+    expect(error.code).to.equal("key-file-exists");
+    expect(error.message).to.contain("check the fleet name");
     await rm(out);
     expect(await run("files", `--out=${out}`)).to.include({ issued: 0, isChanged: true });
     await writeFile(list, "serial\nF-1\n");
