@@ -29,6 +29,8 @@ export interface Edwards {
   verify(key: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
   /** SHA-512 of the concatenated parts. */
   hash(...parts: readonly Uint8Array[]): Uint8Array;
+  /** Derives the public key of an Ed25519 private key of 32 bytes. Only a native library has it. */
+  publicKeyOf?(privateKey: Uint8Array): Uint8Array;
 }
 
 const { Point } = ed25519;

@@ -17,6 +17,7 @@ interface Sodium {
   crypto_core_ed25519_add(sum: Uint8Array, first: Uint8Array, second: Uint8Array): void;
   crypto_scalarmult_ed25519_base_noclamp(product: Uint8Array, scalar: Uint8Array): void;
   crypto_scalarmult_ed25519_noclamp(product: Uint8Array, scalar: Uint8Array, point: Uint8Array): void;
+  crypto_sign_seed_keypair(publicKey: Uint8Array, keyPair: Uint8Array, seed: Uint8Array): void;
   crypto_sign_verify_detached(signature: Uint8Array, message: Uint8Array, key: Uint8Array): boolean;
 }
 
@@ -71,6 +72,12 @@ function edwardsBy(sodium: Sodium): Edwards {
       const hash = createHash("sha512");
       for (const part of parts) hash.update(part);
       return hash.digest();
+    },
+    publicKeyOf(privateKey) {
+      const [publicKey, keyPair] = [new Uint8Array(BYTES), new Uint8Array(2 * BYTES)];
+      sodium.crypto_sign_seed_keypair(publicKey, keyPair, privateKey);
+      keyPair.fill(0);
+      return publicKey;
     },
   };
 }

@@ -6,6 +6,7 @@ import { randomBytes } from "node:crypto";
 
 import { KEY_TYPE, type KeyType } from "../../base/statements/cose.js";
 import { sha256, wipe } from "../../base/runtime/kdf.js";
+import "../../base/runtime/sodium.js";
 import {
   ENTRY_INDEX,
   KEY_LENGTH,

@@ -13,6 +13,7 @@ import { hexToBytes } from "@noble/hashes/utils.js";
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, oneOf, tuple, uint } from "../../base/encoding/reader.js";
 import { bytesToNumberBE, equalBytes } from "../../base/crypto/bytes.js";
+import { edwards } from "../../base/crypto/edwards.js";
 import { merkleLeaf, merklePath, merkleRoot, rootFromPath } from "../../base/crypto/merkle.js";
 import { KEY_TYPE, type KeyType } from "../../base/statements/cose.js";
 import { TAG } from "../../base/statements/tags.js";
@@ -54,6 +55,11 @@ export interface OneTimeSignature {
   readonly entry?: Uint8Array;
 }
 
+function secretOf(seed: Uint8Array, index: number, type: KeyType): Uint8Array {
+  const info = Buffer.concat([Buffer.from(TAG.oneTimeKey), Uint8Array.of(type), u16(index)]);
+  return hkdf(seed, undefined, info, type === KEY_TYPE.p256 ? 48 : 32);
+}
+
 /**
  * Derives key `index` from a seed.
  * @example
@@ -62,8 +68,7 @@ export interface OneTimeSignature {
  * ```
  */
 export function oneTimeKey(seed: Uint8Array, index: number, type: KeyType): OneTimeKey {
-  const info = Buffer.concat([Buffer.from(TAG.oneTimeKey), Uint8Array.of(type), u16(index)]);
-  const secret = hkdf(seed, undefined, info, type === KEY_TYPE.p256 ? 48 : 32);
+  const secret = secretOf(seed, index, type);
   try {
     if (type === KEY_TYPE.ed25519) {
       const der = Buffer.concat([ED25519_PKCS8, secret]);
@@ -97,8 +102,20 @@ function leafOf({ index, type, publicKey }: Pick<OneTimeKey, "index" | "type" | 
   return merkleLeaf(nobleSha256, Buffer.from(TAG.oneTimeKey), u16(index), Uint8Array.of(type), publicKey);
 }
 
+/** Prefers libsodium, since OpenSSL 3.0 takes over a millisecond to import each private key. */
+function derivedLeaf(seed: Uint8Array, index: number, type: KeyType): Uint8Array {
+  const publicKeyOf = type === KEY_TYPE.ed25519 ? edwards().publicKeyOf : undefined;
+  if (publicKeyOf === undefined) return leafOf(oneTimeKey(seed, index, type));
+  const secret = secretOf(seed, index, type);
+  try {
+    return leafOf({ index, type, publicKey: publicKeyOf(secret) });
+  } finally {
+    wipe(secret);
+  }
+}
+
 function leavesOf(seed: Uint8Array, count: number, type: KeyType): Uint8Array[] {
-  return Array.from({ length: count }, (_, index) => leafOf(oneTimeKey(seed, index, type)));
+  return Array.from({ length: count }, (_, index) => derivedLeaf(seed, index, type));
 }
 
 /** The root over `count` leaves, which includes their number, since it determines the shape of the tree. */
@@ -117,12 +134,12 @@ export function oneTimeRoot(seed: Uint8Array, count: number, type: KeyType): Uin
   return rootOver(merkleRoot(nobleSha256, leavesOf(seed, count, type)), count);
 }
 
-/** Computes `oneTimeRoot` in time slices. The default keys take seconds on Node 22.18, and `up` serves its chain meanwhile. */
+/** Computes `oneTimeRoot` in time slices. The default keys take seconds without libsodium, and `up` serves its chain meanwhile. */
 export async function pacedOneTimeRoot(seed: Uint8Array, count: number, type: KeyType): Promise<Uint8Array> {
   const pace = new Pace("urgent");
   const leaves: Uint8Array[] = [];
   for (let index = 0; index < count; index++) {
-    leaves.push(leafOf(oneTimeKey(seed, index, type)));
+    leaves.push(derivedLeaf(seed, index, type));
     await pace.step();
   }
   return rootOver(merkleRoot(nobleSha256, leaves), count);
