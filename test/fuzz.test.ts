@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { expect } from "chai";
 
 import { SwarmkeepError } from "../src/base/statements/errors.js";
+import { apiTargets } from "./registrar/http/fuzz-targets.js";
 import { attestationTargets } from "./attestation/evidence/fuzz-targets.js";
 import { bridgeTargets } from "./chain/bridge/fuzz-targets.js";
 import { certificateTargets } from "./ca/core/fuzz-targets.js";
@@ -85,6 +86,7 @@ describe("decoders with hostile inputs", () => {
     targets = [
       ...(await certificateTargets()),
       ...protocolTargets,
+      ...apiTargets,
       ...bridgeTargets,
       ...fleetIssuerTargets,
       ...replicationTargets,

@@ -112,6 +112,11 @@ describe("requests with an idempotency key", () => {
     expect(await files()).to.have.length(2);
   });
 
+  it("have keys left for a revocation when a caller has reached the limit", async () => {
+    await open(1).once(ID, 1, act);
+    expect(await open(1).once({ ...ID, key: "stolen" }, 1, act, true)).to.equal("secret 2");
+  });
+
   it("refuse a key or a caller that is empty, too long or not text", async () => {
     const keys = ["", "k".repeat(256), "a\nb", "ä", 1 as never].map((key) => ({ ...ID, key }));
     for (const id of [...keys, { ...ID, caller: "" }, { ...ID, caller: "c".repeat(256) }])

@@ -4,7 +4,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import { addressKey } from "../../base/net/addresses.js";
 import { namesLoopback } from "../../base/net/endpoint.js";
 import { HttpError } from "../../base/net/error-body.js";
-import { expectToken, tooManyRequests } from "../../base/net/server-errors.js";
+import { expectToken } from "../../base/net/server-errors.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
 import type { DataFolder } from "../../base/runtime/data-folder.js";
 import { LIMITS } from "./limits.js";
@@ -57,7 +57,7 @@ export class Logins {
     const [, text] = /^Bearer +(\S+)$/i.exec(authorization ?? "") ?? [];
     const token = text === undefined ? undefined : await findToken(this.#folder, text);
     if (token?.state === "valid") return token;
-    expectToken(this.#failures.take(addressKey(address)), "without a valid token from this address");
+    expectToken(this.#failures.take(addressKey(address)), `without a valid token from this address: the limit is ${LIMITS.failedLogins} a minute`);
     throw new HttpError(`the login failed: ${PROBLEMS[token?.state ?? "unknown"]}`, {
       status: 401,
       kind: "refused",
@@ -84,31 +84,4 @@ export function expectRight({ name, fleets, operations }: Token, operation: Oper
     advice: "Use a token with this right; `swarmkeep fleet token list` shows the rights.",
     challenge: `${CHALLENGE}, error="insufficient_scope"`,
   });
-}
-
-/** Limits the operations in progress. An operation counts until it ends, also if its client has disconnected. */
-export class OpenRequests {
-  readonly #open = new Map<Promise<unknown>, string>();
-
-  /** @throws HttpError `too-many-requests`, `overloaded`; the errors of `work` */
-  async run<T>({ name }: Token, work: () => Promise<T>): Promise<T> {
-    const own = [...this.#open.values()].filter((one) => one === name).length;
-    if (own >= LIMITS.openPerToken) throw tooManyRequests(1, `of this token at once: the limit is ${own}`);
-    if (this.#open.size >= LIMITS.open) {
-      throw new HttpError(`the registrar is working on ${LIMITS.open} requests`, {
-        status: 503,
-        kind: "network",
-        code: "overloaded",
-        advice: "Try again after the time in Retry-After.",
-      });
-    }
-    const working = work();
-    this.#open.set(working, name);
-    return working.finally(() => this.#open.delete(working));
-  }
-
-  /** Waits until no operation is in progress. */
-  async ended(): Promise<void> {
-    while (this.#open.size > 0) await Promise.allSettled(this.#open.keys());
-  }
 }

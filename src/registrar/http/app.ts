@@ -7,25 +7,33 @@ import { METHODS, type Server } from "node:http";
 
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 
+import type { ConnectionTable } from "../../base/net/connection-table.js";
 import { retryAfterOf } from "../../base/net/error-body.js";
-import { answerBadRequest } from "../../base/net/server-errors.js";
+import { tooManyRequests } from "../../base/net/server-errors.js";
+import type { Clock } from "../../base/runtime/clock.js";
 import type { Logger } from "../../base/runtime/log.js";
 import type { RegistrarSession } from "../session.js";
-import { Logins, type OpenRequests, expectNoBrowser, expectRight } from "./access.js";
-import { JSON_ERRORS, answerTo, noRoute, stopped } from "./errors.js";
+import { Logins, expectNoBrowser, expectRight } from "./access.js";
+import { refuseUnparsed, sendRefusal, wasRefused } from "./early-refusals.js";
+import { JSON_ERRORS, answerTo, arrivedLate, noRoute, stopped } from "./errors.js";
 import { HoldAllowances } from "./hold-allowances.js";
 import { LIMITS } from "./limits.js";
+import type { OpenOperations, OperationRequest } from "./open-operations.js";
 import { DESCRIPTION_PATH, openApiText } from "./openapi.js";
+import { bodyText, expectDecodableUrl } from "./request-text.js";
 import { type Route, WRITING_HEADERS } from "./route.js";
 import { ROUTES } from "./routes.js";
 import { type JsonSchema, object } from "./schema.js";
 import type { Token } from "./tokens.js";
+import { PENDING, pending, preferredSeconds, whileClientWaits } from "./waiting.js";
 
 export interface AppOptions {
   readonly server: Server;
+  readonly connections: ConnectionTable;
+  readonly clock: Clock;
   readonly hasTls: boolean;
   readonly session: RegistrarSession;
-  readonly open: OpenRequests;
+  readonly open: OpenOperations;
   readonly log: Logger;
   readonly stopping: AbortSignal;
 }
@@ -45,24 +53,30 @@ export function createApp(options: AppOptions): FastifyInstance {
     else log[callers.has(request) || status === 401 ? "info" : "debug"](fields, "request refused");
     const headers = { "retry-after": retryAfterOf(error), "www-authenticate": challenge, allow };
     for (const [name, value] of Object.entries(headers)) if (value !== undefined) reply.header(name, value);
-    reply.code(status).type(JSON_ERRORS.type).send(JSON_ERRORS.encode(error));
+    sendRefusal(reply.code(status).type(JSON_ERRORS.type), JSON_ERRORS.encode(error));
   }
 
   const app = fastify({
-    serverFactory: (handler) => server.on("request", handler),
+    // Node would answer an unknown Expect header itself, with a 417 that has no body.
+    serverFactory: (handler) => server.on("request", handler).on("checkExpectation", (...both) => server.emit("request", ...both)),
     logger: false,
     bodyLimit: LIMITS.bodyBytes,
     genReqId: () => randomUUID(),
     routerOptions: { maxParamLength: LIMITS.headerBytes },
     // Fastify would by default convert wrong types, and drop misspelt fields.
     ajv: { customOptions: { coerceTypes: false, removeAdditional: false } },
-    clientErrorHandler: (error, socket) => answerBadRequest(error, socket, JSON_ERRORS),
+    clientErrorHandler: refuseUnparsed,
     frameworkErrors: (error, request, reply) => refuse(error, request, reply as unknown as FastifyReply),
   });
-  app.removeContentTypeParser("text/plain");
+  const parseJson = app.getDefaultJsonParser("error", "error");
+  app.removeAllContentTypeParsers();
+  app.addContentTypeParser<Buffer>("application/json", { parseAs: "buffer" }, (request, bytes, done) =>
+    parseJson(request, bodyText(bytes, request.headers), done),
+  );
   app.setErrorHandler(refuse);
   app.addHook("onRequest", async (request) => {
     expectNoBrowser(request.headers, hasTls);
+    expectDecodableUrl(request.url);
     if (request.is404) throw noRoute(METHODS.filter((method) => app.findRoute({ method, url: request.url }) !== null));
   });
   app.addHook("onSend", async ({ id }, reply) => {
@@ -84,33 +98,57 @@ export function createApp(options: AppOptions): FastifyInstance {
 function addRoute(
   app: FastifyInstance,
   route: Route,
-  { session, open, log, stopping }: AppOptions,
+  options: AppOptions,
   allowances: HoldAllowances,
   tokenOf: (request: FastifyRequest) => Promise<Token>,
 ): void {
+  const { session, connections, open, log, stopping } = options;
   const { operation, method, url, params = object({}), query = object({}), body, answer } = route;
   const writing = body && { body, headers: { ...WRITING_HEADERS, additionalProperties: true } };
   const fleetOf = (request: FastifyRequest): unknown => (request.params as { fleet?: unknown }).fleet;
   app.route({
     method,
     url,
-    schema: { params, querystring: query, ...writing, response: { 200: answer } },
-    onRequest: async (request) => {
+    schema: { params, querystring: query, ...writing, response: { 200: answer, 202: PENDING } },
+    onRequest: async (request, reply) => {
+      if (operation !== "revoke" && connections.isSurplus(request.socket)) {
+        reply.header("connection", "close");
+        throw tooManyRequests(1, `from this address at once: the limit is ${LIMITS.connectionsPerAddress} connections`);
+      }
       request.params = withTypes(request.params, params);
       request.query = withTypes(request.query, query);
       expectRight(await tokenOf(request), operation, fleetOf(request));
     },
-    handler: async (request) => {
+    handler: async (request, reply) => {
+      if (wasRefused(request.socket)) throw arrivedLate();
       // The token may have been revoked while the body arrived.
-      const token = await tokenOf(request);
+      const { name: caller } = await tokenOf(request);
       if (stopping.aborted) throw stopped();
-      const call = { session, params: request.params, query: request.query, body: request.body, caller: token.name };
-      const idempotencyKey = request.headers["idempotency-key"]?.toString();
-      const chargeHold = allowances.of(token.name);
-      const result = await open.run(token, () => route.perform({ ...call, idempotencyKey, chargeHold }));
-      const fields = { request: request.id, address: request.ip, token: token.name, fleet: fleetOf(request) };
-      log[body === undefined ? "debug" : "info"]({ ...fields, operation }, "request answered");
-      return result;
+      const content = { params: request.params, query: request.query, body: request.body };
+      const key = body && request.headers["idempotency-key"]?.toString();
+      const fields = { request: request.id, address: request.ip, token: caller, fleet: fleetOf(request), operation };
+      const level = body === undefined ? "debug" : "info";
+      const asked: OperationRequest = {
+        caller,
+        key,
+        operation,
+        content,
+        perform: () => route.perform({ ...content, session, caller, idempotencyKey: key, chargeHold: allowances.of(caller) }),
+        onUnattended(outcome) {
+          if (outcome.status === "fulfilled") return log[level](fields, "operation completed without a client");
+          const { status, code } = answerTo(outcome.reason, session.folder);
+          const cause = status >= 500 && { error: outcome.reason as unknown };
+          log[cause ? "error" : "info"]({ ...fields, status, code, ...cause }, "operation failed without a client");
+        },
+      };
+      // Without a key, a client could not ask again.
+      const seconds = key === undefined ? undefined : preferredSeconds(request.headers["prefer"]?.toString());
+      if (body !== undefined) reply.header("vary", "Prefer");
+      const outcome = await whileClientWaits(reply, seconds, options, (signal) => open.outcomeOf(asked, signal));
+      if (outcome === undefined) return pending(reply);
+      if (outcome.status === "rejected") throw outcome.reason;
+      log[level](fields, "request answered");
+      return outcome.value;
     },
   });
 }

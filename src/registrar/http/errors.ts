@@ -5,6 +5,8 @@ import { HttpError } from "../../base/net/error-body.js";
 import { type ErrorFormat, typed } from "../../base/net/server-errors.js";
 import type { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quotedText } from "../../base/statements/text.js";
+import { LIMITS } from "./limits.js";
+import { badUrl } from "./request-text.js";
 import * as s from "./schema.js";
 
 export const ERROR = s.named(
@@ -19,19 +21,24 @@ export const ERROR = s.named(
 );
 
 export const STATUS_MEANINGS = {
-  400: "The request does not match its schema",
+  400: "The request does not match its schema, or its text is not validly encoded",
   401: "The token is missing, unknown, revoked, or older than a restore",
   403: "The token lacks the operation or the fleet, or the request comes from a browser",
   404: "The fleet, batch or device does not exist",
+  405: "The path does not have this method",
+  408: "The request took too long to arrive",
   409: "The present state forbids the request",
   413: "The body is too large",
-  415: "The body is not application/json",
+  415: "The body is not application/json, is compressed, or has an unknown charset",
+  421: "Without TLS, the Host header does not name loopback",
   422: "A value cannot be used, or the idempotency key belongs to another request",
-  429: "Too many failed logins, open requests, or holds and releases; repeat after Retry-After",
+  429: "Too many failed logins, connections, operations, repetitions, keys, or holds and releases; repeat after Retry-After",
+  431: "The URL and the header fields are too large",
+  500: "The daemon has a fault; its log has the cause",
   503: "The ledger, the validators or the registrar's folder are unavailable; repeat with the same idempotency key",
 } as const;
 
-/** Codes whose status does not follow from their kind. */
+/** Codes whose status does not follow from their kind. Clients see their texts. */
 const STATUS_OF_CODE: Readonly<Record<string, number>> = {
   "no-such-device": 404,
   "no-batch": 404,
@@ -39,6 +46,7 @@ const STATUS_OF_CODE: Readonly<Record<string, number>> = {
   "no-such-fleet": 404,
   "batch-exists": 409,
   "base-moved": 409,
+  "batch-missing": 409,
   "batch-waiting": 409,
   "too-many-idempotency-keys": 429,
 };
@@ -53,22 +61,24 @@ export function answerTo(raised: unknown, folder: string): HttpError {
   const error = typed(raised, requestError);
   if (error instanceof HttpError && error.name !== "RemoteError") return error;
   const { kind, code } = error;
-  if (kind === "usage" || kind === "refused") {
+  if (kind === "usage" || kind === "refused" || Object.hasOwn(STATUS_OF_CODE, code)) {
     const hide = (text: string): string => text.replaceAll(folder, "…");
     const status = STATUS_OF_CODE[code] ?? (kind === "usage" ? 422 : 409);
     return new HttpError(hide(error.message), { status, kind, code, advice: hide(error.advice) });
   }
+  const needsRepair = kind === "environment" && code !== "folder-locked";
+  const when = needsRepair ? " once the registrar's operator has removed the cause" : "";
   // These texts may name files, other fleets' batches, or the address of a ledger endpoint.
   return new HttpError("the registrar could not complete the request", {
     status: kind === "internal" ? 500 : 503,
     kind,
     code,
-    advice: "Repeat it with the same idempotency key. The daemon's log has the cause, under the answer's X-Request-Id.",
+    advice: `Repeat it with the same idempotency key${when}. The daemon's log has the cause, under the answer's X-Request-Id.`,
   });
 }
 
-/** Explains why Fastify has refused a request. Values are not quoted, since they may be misplaced secrets. */
-function requestError(raised: unknown): SwarmkeepError | undefined {
+/** Explains why Fastify or Node has refused a request. Values are not quoted, since they may be misplaced secrets. */
+export function requestError(raised: unknown): SwarmkeepError | undefined {
   const { validation: [wrong] = [], validationContext: part, code = "" } = Object(raised) as Partial<FastifyError>;
   if (wrong !== undefined) {
     const { additionalProperty: extra, allowedValues: allowed } = wrong.params;
@@ -76,8 +86,57 @@ function requestError(raised: unknown): SwarmkeepError | undefined {
     const choices = Array.isArray(allowed) ? `: ${allowed.join(", ")}` : "";
     return invalid(`${part}${wrong.instancePath.slice(0, 100)} ${wrong.message}${detail}${choices}`);
   }
-  if (/^FST_ERR_CTP_(EMPTY|INVALID)_JSON_BODY$/.test(code)) return invalid("the body is not valid JSON");
-  if (code !== "FST_ERR_CTP_INVALID_MEDIA_TYPE") return undefined;
+  switch (code) {
+    case "FST_ERR_CTP_EMPTY_JSON_BODY":
+    case "FST_ERR_CTP_INVALID_JSON_BODY":
+      return invalid("the body is not valid JSON");
+    case "FST_ERR_CTP_INVALID_MEDIA_TYPE":
+    case "ERR_INVALID_MIME_SYNTAX":
+      return wrongMediaType();
+    case "FST_ERR_BAD_URL":
+    case "HPE_INVALID_URL":
+      return badUrl();
+    case "FST_ERR_CTP_BODY_TOO_LARGE":
+      return bodyTooLarge();
+    case "HPE_HEADER_OVERFLOW":
+      return headerTooLarge();
+    case "ERR_HTTP_REQUEST_TIMEOUT":
+      return arrivedLate();
+    default:
+      return undefined;
+  }
+}
+
+function bodyTooLarge(): HttpError {
+  return new HttpError(`the body exceeds the limit of ${LIMITS.bodyBytes} bytes`, {
+    status: 413,
+    kind: "usage",
+    code: "body-too-large",
+    advice: "Divide the devices among several requests.",
+  });
+}
+
+/** Node counts the URL as part of the header, so there is no 414. */
+function headerTooLarge(): HttpError {
+  return new HttpError(`the URL and the header fields together exceed the limit of ${LIMITS.headerBytes} bytes`, {
+    status: 431,
+    kind: "usage",
+    code: "header-too-large",
+    advice: "Send a shorter URL, or fewer and shorter fields.",
+  });
+}
+
+export function arrivedLate(): HttpError {
+  const [header, whole] = [LIMITS.headerMilliseconds / 1_000, LIMITS.requestMilliseconds / 1_000];
+  return new HttpError(`the request did not arrive within the limit of ${header} s for its header and ${whole} s in all`, {
+    status: 408,
+    kind: "usage",
+    code: "timeout",
+    advice: "Check the connection and the Content-Length, and try again.",
+  });
+}
+
+function wrongMediaType(): HttpError {
   return new HttpError("the body does not have the media type application/json", {
     status: 415,
     kind: "usage",

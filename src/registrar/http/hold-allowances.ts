@@ -19,7 +19,7 @@ export class HoldAllowances {
     return async ({ devices }, send) => {
       const retryAfter = this.#left.take(token, revocationEntries(devices).words.length);
       if (retryAfter === 0) return send();
-      throw new HttpError(`the token ${token} has used up its allowance for holds and releases`, {
+      throw new HttpError(`the token ${token} has used up its allowance for holds and releases: ${LIMITS.holds} units, and one more every ${LIMITS.holdSeconds} s`, {
         status: 429,
         kind: "refused",
         code: "token-spending-limit",

@@ -8,14 +8,26 @@ export const LIMITS = {
   /** A token's allowance for holds and releases. It covers any one request, and regains one unit in `holdSeconds`. */
   holds: 1_000,
   holdSeconds: 600,
-  /** Operations in progress. */
+  /** Operations in progress, other than revocations. */
   open: 256,
   openPerToken: 64,
+  revocationsPerToken: 256,
+  /** Requests that wait for an operation for which a newer request waits too. */
+  repetitions: 256,
+  /** Outcomes that are kept in memory because no client was connected. */
+  uncollected: 512,
+  /** Longest wait before a 202. Many clients and proxies give up after 30 s. */
+  answerSeconds: 25,
   connections: 1_024,
   connectionsPerAddress: 512,
+  /** Further connections, whose request waits for its operation. */
+  waiting: 2_048,
+  waitingPerAddress: 2_048,
   headerBytes: 8_192,
   headerMilliseconds: 10_000,
   requestMilliseconds: 30_000,
-  /** Closes the connection of a client that does not read its answer. An operation may wait minutes for its turn. */
+  /** Time in which a client can finish sending a request that the HTTP parser has refused. */
+  lingerMilliseconds: 10_000,
+  /** Closes the connection of a client that does not read its answer. It does not apply during an operation. */
   silenceMilliseconds: 900_000,
 } as const;

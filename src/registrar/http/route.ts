@@ -3,6 +3,7 @@ import type { WritingOperations } from "../idempotency/once-types.js";
 import { onceInParts } from "../idempotency/once.js";
 import type { PartRunner } from "../operations/changes.js";
 import type { RegistrarSession } from "../session.js";
+import { LIMITS } from "./limits.js";
 import * as s from "./schema.js";
 import type { Operation } from "./tokens.js";
 
@@ -13,6 +14,9 @@ export const WRITING_HEADERS = s.object(
       "A request that is repeated with the same token and key acts once, and gets the same answer",
       255,
       "^[!-~]+$",
+    ),
+    prefer: s.string(
+      `With an idempotency key, \`respond-async\` asks for 202 after ${LIMITS.answerSeconds} s without a result, and \`respond-async, wait=5\` after 5 s (RFC 7240)`,
     ),
   },
 );

@@ -4,13 +4,13 @@ import type { Server } from "node:http";
 import { type Endpoint, formatEndpoint, isLoopback } from "../../base/net/endpoint.js";
 import { plainServer, tlsServer } from "../../base/net/http-listener.js";
 import { type TlsFiles, readTlsFiles } from "../../base/net/tls-files.js";
-import { type Clock, pause } from "../../base/runtime/clock.js";
+import { type Clock, pause, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { Logger } from "../../base/runtime/log.js";
 import type { RegistrarSession } from "../session.js";
-import { OpenRequests } from "./access.js";
 import { createApp } from "./app.js";
 import { LIMITS } from "./limits.js";
+import { OpenOperations } from "./open-operations.js";
 
 export interface ApiPlace extends Endpoint {
   readonly tls?: TlsFiles | undefined;
@@ -43,14 +43,14 @@ export async function startApi(
   session: RegistrarSession,
   place: ApiPlace,
   log: Logger,
-  clock?: Clock,
+  clock: Clock = systemClock,
 ): Promise<RunningApi> {
   expectProtected(place);
   const { host, port, tls } = place;
   const secure = tls && tlsServer(LIMITS, await readTlsFiles(tls, unusableTls));
   const { server, connections, listen } = secure ?? plainServer(LIMITS, () => undefined);
-  const [open, stopping] = [new OpenRequests(), new AbortController()];
-  await createApp({ server: server as Server, session, open, log, hasTls: !!tls, stopping: stopping.signal }).ready();
+  const [open, stopping] = [new OpenOperations(clock), new AbortController()];
+  await createApp({ server: server as Server, connections, clock, session, open, log, hasTls: !!tls, stopping: stopping.signal }).ready();
   const bound = await listen(host, port);
   const reloading = (async (): Promise<void> => {
     if (tls === undefined) return;

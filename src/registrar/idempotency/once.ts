@@ -48,8 +48,11 @@ export function onceInParts<Name extends keyof WritingOperations>(
     expectChoice<string>(operation, "operation", Object.keys(CONTINUABLE));
     const act = CONTINUABLE[operation];
     if (id === undefined) return act(session, request, { earlier: undefined, note: async () => undefined }, runHold);
-    return logOf(session).once(id, { operation, request }, (attempt) =>
-      act(session, request, attempt as never, runHold),
+    return logOf(session).once(
+      id,
+      { operation, request },
+      (attempt) => act(session, request, attempt as never, runHold),
+      operation === "revoke",
     );
   });
 }

@@ -30,6 +30,8 @@ export const IDEMPOTENCY_LIMITS = {
   leastSeconds: 3_600,
 } as const;
 
+/** Further keys of a caller that only revocations can take. */
+const RESERVED_KEYS = 10_000;
 const HOUR = 3_600;
 const SWEEP_SECONDS = 60;
 
@@ -70,7 +72,7 @@ export class RequestFiles {
   }
 
   /** Returns the path for a new key. @throws SwarmkeepError `too-many-idempotency-keys` */
-  admit(folder: string, key: string): Promise<string> {
+  admit(folder: string, key: string, isUrgent: boolean): Promise<string> {
     const { clock, keysPerCaller = IDEMPOTENCY_LIMITS.keysPerCaller } = this.#options;
     return this.#admissions.run(async () => {
       const hours = await hoursIn(folder);
@@ -81,7 +83,8 @@ export class RequestFiles {
         total -= await this.#count(folder, hour);
         await this.#remove(folder, hour);
       }
-      if (total >= keysPerCaller) throw tooManyKeys(keysPerCaller);
+      const limit = keysPerCaller + (isUrgent ? RESERVED_KEYS : 0);
+      if (total >= limit) throw tooManyKeys(limit);
       const hour = Math.floor(seconds(clock) / HOUR);
       if (!hours.includes(hour)) await makeFolder(join(folder, String(hour)));
       this.#counts.set(join(folder, String(hour)), (await this.#count(folder, hour)) + 1);

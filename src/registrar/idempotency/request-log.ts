@@ -53,6 +53,7 @@ export class RequestLog {
    * Returns the answer that this key has or is about to get, or else runs `act`. Errors are not stored: the next
    * repetition runs `act` again, with its note.
    * @param request plain data
+   * @param isUrgent whether the request may use the keys that are reserved for revocations
    * @throws SwarmkeepError `bad-idempotency-key`, `idempotency-key-reused`, `too-many-idempotency-keys`,
    *   `folder-locked` if another process works for this caller for a minute, and the errors of `act`
    */
@@ -60,13 +61,14 @@ export class RequestLog {
     id: IdempotencyKey,
     request: unknown,
     act: (attempt: Attempt<Note>) => Promise<Answer>,
+    isUrgent = false,
   ): Promise<Answer> {
     expectKey(id);
     const [name, fingerprint] = [`${id.key}\n${id.caller}`, fingerprintOf(request)];
     const running = this.#running.get(name);
-    if (running !== undefined && running.fingerprint !== fingerprint) throw reused(id);
+    if (running !== undefined && running.fingerprint !== fingerprint) throw keyReused(id.key);
     if (running !== undefined) return running.answer as Promise<Answer>;
-    const answer = this.#withLock(id.caller, (folder) => this.#run(folder, id, fingerprint, act));
+    const answer = this.#withLock(id.caller, (folder) => this.#run(folder, id, fingerprint, act, isUrgent));
     this.#running.set(name, { fingerprint, answer });
     return answer.finally(() => this.#running.delete(name));
   }
@@ -76,12 +78,13 @@ export class RequestLog {
     id: IdempotencyKey,
     fingerprint: string,
     act: (attempt: Attempt<Note>) => Promise<Answer>,
+    isUrgent: boolean,
   ): Promise<Answer> {
     const found = await this.#files.find(folder, id.key);
     const stored = found === undefined ? undefined : await this.#read(found);
-    if (stored !== undefined && stored.fingerprint !== fingerprint) throw reused(id);
+    if (stored !== undefined && stored.fingerprint !== fingerprint) throw keyReused(id.key);
     if (stored !== undefined && "answer" in stored) return stored.answer as Answer;
-    const path = found ?? (await this.#files.admit(folder, id.key));
+    const path = found ?? (await this.#files.admit(folder, id.key, isUrgent));
     const note = async (value: Note): Promise<void> => {
       failpoint("idempotency.before-note");
       await this.#write(path, { fingerprint, note: value });
@@ -128,7 +131,7 @@ export class RequestLog {
 const purposeOf = (path: string): string => `request ${basename(dirname(dirname(path)))} ${basename(path)}`;
 
 /** Hashes plain data. The order of fields, and fields without a value, make no difference. */
-function fingerprintOf(request: unknown): string {
+export function fingerprintOf(request: unknown): string {
   const text = JSON.stringify(request, function (this: Record<string, unknown>, name: string): unknown {
     const value = this[name];
     if (value instanceof Uint8Array) return { bytes: createHash("sha256").update(value).digest("base64") };
@@ -151,7 +154,7 @@ function expectKey({ caller, key }: IdempotencyKey): void {
   });
 }
 
-function reused({ key }: IdempotencyKey): SwarmkeepError {
+export function keyReused(key: string): SwarmkeepError {
   return new SwarmkeepError(`the idempotency key ${quotedText(key)} belongs to another request`, {
     kind: "usage",
     code: "idempotency-key-reused",
