@@ -57,7 +57,10 @@ export class Logins {
     const [, text] = /^Bearer +(\S+)$/i.exec(authorization ?? "") ?? [];
     const token = text === undefined ? undefined : await findToken(this.#folder, text);
     if (token?.state === "valid") return token;
-    expectToken(this.#failures.take(addressKey(address)), `without a valid token from this address: the limit is ${LIMITS.failedLogins} a minute`);
+    expectToken(
+      this.#failures.take(addressKey(address)),
+      `without a valid token from this address: the limit is ${LIMITS.failedLogins} a minute`,
+    );
     throw new HttpError(`the login failed: ${PROBLEMS[token?.state ?? "unknown"]}`, {
       status: 401,
       kind: "refused",

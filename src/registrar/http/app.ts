@@ -20,12 +20,12 @@ import { HoldAllowances } from "./hold-allowances.js";
 import { LIMITS } from "./limits.js";
 import type { OpenOperations, OperationRequest } from "./open-operations.js";
 import { DESCRIPTION_PATH, openApiText } from "./openapi.js";
-import { bodyText, expectDecodableUrl } from "./request-text.js";
+import { decodeRequestBody, expectDecodableUrl } from "./request-text.js";
 import { type Route, WRITING_HEADERS } from "./route.js";
 import { ROUTES } from "./routes.js";
 import { type JsonSchema, object } from "./schema.js";
 import type { Token } from "./tokens.js";
-import { PENDING, pending, preferredSeconds, whileClientWaits } from "./waiting.js";
+import { PENDING, pending, parsePreferredWait, whileClientWaits } from "./waiting.js";
 
 export interface AppOptions {
   readonly server: Server;
@@ -58,7 +58,8 @@ export function createApp(options: AppOptions): FastifyInstance {
 
   const app = fastify({
     // Node would answer an unknown Expect header itself, with a 417 that has no body.
-    serverFactory: (handler) => server.on("request", handler).on("checkExpectation", (...both) => server.emit("request", ...both)),
+    serverFactory: (handler) =>
+      server.on("request", handler).on("checkExpectation", (...both) => server.emit("request", ...both)),
     logger: false,
     bodyLimit: LIMITS.bodyBytes,
     genReqId: () => randomUUID(),
@@ -71,7 +72,7 @@ export function createApp(options: AppOptions): FastifyInstance {
   const parseJson = app.getDefaultJsonParser("error", "error");
   app.removeAllContentTypeParsers();
   app.addContentTypeParser<Buffer>("application/json", { parseAs: "buffer" }, (request, bytes, done) =>
-    parseJson(request, bodyText(bytes, request.headers), done),
+    parseJson(request, decodeRequestBody(bytes, request.headers), done),
   );
   app.setErrorHandler(refuse);
   app.addHook("onRequest", async (request) => {
@@ -133,7 +134,8 @@ function addRoute(
         key,
         operation,
         content,
-        perform: () => route.perform({ ...content, session, caller, idempotencyKey: key, chargeHold: allowances.of(caller) }),
+        perform: () =>
+          route.perform({ ...content, session, caller, idempotencyKey: key, chargeHold: allowances.of(caller) }),
         onUnattended(outcome) {
           if (outcome.status === "fulfilled") return log[level](fields, "operation completed without a client");
           const { status, code } = answerTo(outcome.reason, session.folder);
@@ -142,7 +144,7 @@ function addRoute(
         },
       };
       // Without a key, a client could not ask again.
-      const seconds = key === undefined ? undefined : preferredSeconds(request.headers["prefer"]?.toString());
+      const seconds = key === undefined ? undefined : parsePreferredWait(request.headers["prefer"]?.toString());
       if (body !== undefined) reply.header("vary", "Prefer");
       const outcome = await whileClientWaits(reply, seconds, options, (signal) => open.outcomeOf(asked, signal));
       if (outcome === undefined) return pending(reply);

@@ -128,12 +128,15 @@ function headerTooLarge(): HttpError {
 
 export function arrivedLate(): HttpError {
   const [header, whole] = [LIMITS.headerMilliseconds / 1_000, LIMITS.requestMilliseconds / 1_000];
-  return new HttpError(`the request did not arrive within the limit of ${header} s for its header and ${whole} s in all`, {
-    status: 408,
-    kind: "usage",
-    code: "timeout",
-    advice: "Check the connection and the Content-Length, and try again.",
-  });
+  return new HttpError(
+    `the request did not arrive within the limit of ${header} s for its header and ${whole} s in all`,
+    {
+      status: 408,
+      kind: "usage",
+      code: "timeout",
+      advice: "Check the connection and the Content-Length, and try again.",
+    },
+  );
 }
 
 function wrongMediaType(): HttpError {

@@ -19,14 +19,17 @@ export class HoldAllowances {
     return async ({ devices }, send) => {
       const retryAfter = this.#left.take(token, revocationEntries(devices).words.length);
       if (retryAfter === 0) return send();
-      throw new HttpError(`the token ${token} has used up its allowance for holds and releases: ${LIMITS.holds} units, and one more every ${LIMITS.holdSeconds} s`, {
-        status: 429,
-        kind: "refused",
-        code: "token-spending-limit",
-        advice:
-          "Repeat the request after the time in Retry-After to change the remaining devices, or use `swarmkeep revoke` with --hold or --release. Revocations are not limited.",
-        retryAfter,
-      });
+      throw new HttpError(
+        `the token ${token} has used up its allowance for holds and releases: ${LIMITS.holds} units, and one more every ${LIMITS.holdSeconds} s`,
+        {
+          status: 429,
+          kind: "refused",
+          code: "token-spending-limit",
+          advice:
+            "Repeat the request after the time in Retry-After to change the remaining devices, or use `swarmkeep revoke` with --hold or --release. Revocations are not limited.",
+          retryAfter,
+        },
+      );
     };
   }
 }

@@ -41,7 +41,8 @@ export function openApiText(routes: readonly Route[]): string {
       requestBody: body && { required: true, content: json(body) },
       responses: {
         200: response("200", "The result", answer),
- 202: body && response("202", "Only with `Prefer: respond-async`: repeat the request to get the result", PENDING),
+        202:
+          body && response("202", "Only with `Prefer: respond-async`: repeat the request to get the result", PENDING),
         ...Object.fromEntries(statuses.map((status) => [status, { $ref: `#/components/responses/${status}` }])),
       },
     };
@@ -64,7 +65,9 @@ export function openApiText(routes: readonly Route[]): string {
         token: { type: "http", scheme: "bearer", description: "From `swarmkeep fleet token create`" },
       },
       responses: Object.fromEntries(responses),
-      headers: Object.fromEntries(HEADERS.map(({ name, description, type = "string" }) => [name, { description, schema: { type } }])),
+      headers: Object.fromEntries(
+        HEADERS.map(({ name, description, type = "string" }) => [name, { description, schema: { type } }]),
+      ),
       schemas,
     },
   };

@@ -17,7 +17,7 @@ const ESCAPE = /\\(?:ud[89ab]..\\ud[c-f]..|(ud[89a-f][0-9a-f]{2})|.)/gi;
  * Returns a JSON body's text without a byte order mark, decoded by the charset of its Content-Type or else as UTF-8.
  * @throws HttpError `bad-encoding`, `unsupported-encoding`
  */
-export function bodyText(bytes: Uint8Array, headers: IncomingHttpHeaders): string {
+export function decodeRequestBody(bytes: Uint8Array, headers: IncomingHttpHeaders): string {
   const [compression] = /\b(gzip|deflate|br|zstd|compress)\b/i.exec(headers["content-encoding"] ?? "") ?? [];
   if (compression !== undefined) throw unsupported(`the content coding ${compression}`);
   const charset = new MIMEType(headers["content-type"] ?? "application/json").params.get("charset")?.trim();
@@ -85,11 +85,12 @@ export function badUrl(): HttpError {
 }
 
 function misencoded(problem: string): HttpError {
-  return new HttpError(`the body ${problem}`, {
+  return new HttpError(`the body cannot be decoded as text: it ${problem}`, {
     status: 400,
     kind: "usage",
     code: "bad-encoding",
-    advice: "Send UTF-8 without a charset, or name the true one, as in content-type: application/json; charset=windows-1252.",
+    advice:
+      "Send UTF-8 without a charset, or name the true one, as in content-type: application/json; charset=windows-1252.",
   });
 }
 

@@ -50,7 +50,16 @@ export async function startApi(
   const secure = tls && tlsServer(LIMITS, await readTlsFiles(tls, unusableTls));
   const { server, connections, listen } = secure ?? plainServer(LIMITS, () => undefined);
   const [open, stopping] = [new OpenOperations(clock), new AbortController()];
-  await createApp({ server: server as Server, connections, clock, session, open, log, hasTls: !!tls, stopping: stopping.signal }).ready();
+  await createApp({
+    server: server as Server,
+    connections,
+    clock,
+    session,
+    open,
+    log,
+    hasTls: !!tls,
+    stopping: stopping.signal,
+  }).ready();
   const bound = await listen(host, port);
   const reloading = (async (): Promise<void> => {
     if (tls === undefined) return;

@@ -18,7 +18,7 @@ export const PENDING = s.named(
  * Returns the seconds after which a Prefer header asks for 202, or undefined if it lacks `respond-async`. Names ignore
  * case, the first instance counts, and anything unknown is ignored (section 2).
  */
-export function preferredSeconds(header = ""): number | undefined {
+export function parsePreferredWait(header = ""): number | undefined {
   const preferences = header
     .replace(/"((?:[^"\\]|\\.)*)"?/g, (_quoted, value: string) => (/^\d*$/.test(value) ? value : "?"))
     .split(",")

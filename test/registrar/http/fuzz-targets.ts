@@ -1,5 +1,5 @@
-import { bodyText, expectDecodableUrl } from "../../../src/registrar/http/request-text.js";
-import { preferredSeconds } from "../../../src/registrar/http/waiting.js";
+import { decodeRequestBody } from "../../../src/registrar/http/request-text.js";
+import { parsePreferredWait } from "../../../src/registrar/http/waiting.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
 
 const BODY = '{"devices":["Zähler \\ud83d\\ude00"]}';
@@ -7,8 +7,11 @@ const field = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1
 
 export const apiTargets: readonly FuzzTarget[] = [
   ...(["utf-8", "utf-16le", "latin1"] as const).map((charset) =>
-    fuzzTarget("bodyText", [Buffer.from(BODY, charset)], (bytes) => bodyText(bytes, { "content-type": `application/json; charset=${charset}` })),
+    fuzzTarget("decodeRequestBody", [Buffer.from(BODY, charset)], (bytes) =>
+      decodeRequestBody(bytes, { "content-type": `application/json; charset=${charset}` }),
+    ),
   ),
-  fuzzTarget("expectDecodableUrl", [Buffer.from("/Z%C3%A4hler?a=%25")], (bytes) => expectDecodableUrl(field(bytes))),
-  fuzzTarget("preferredSeconds", [Buffer.from('respond-async; a, wait="5"')], (bytes) => preferredSeconds(field(bytes))),
+  fuzzTarget("parsePreferredWait", [Buffer.from('respond-async; a, wait="5"')], (bytes) =>
+    parsePreferredWait(field(bytes)),
+  ),
 ];

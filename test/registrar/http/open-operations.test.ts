@@ -10,9 +10,18 @@ describe("the API's operations in progress", () => {
   let open: OpenOperations;
   beforeEach(() => void (open = new OpenOperations((clock = new FakeClock()))));
 
-  const ENDLESS: OperationRequest = { caller: "a", key: undefined, operation: "add", content: 1, perform: () => new Promise(() => undefined), onUnattended: () => undefined };
-  const abandon = (request: Partial<OperationRequest>) => open.outcomeOf({ ...ENDLESS, ...request }, AbortSignal.abort());
-  const wait = (request: Partial<OperationRequest>) => open.outcomeOf({ ...ENDLESS, ...request }, new AbortController().signal);
+  const ENDLESS: OperationRequest = {
+    caller: "a",
+    key: undefined,
+    operation: "add",
+    content: 1,
+    perform: () => new Promise(() => undefined),
+    onUnattended: () => undefined,
+  };
+  const abandon = (request: Partial<OperationRequest>) =>
+    open.outcomeOf({ ...ENDLESS, ...request }, AbortSignal.abort());
+  const wait = (request: Partial<OperationRequest>) =>
+    open.outcomeOf({ ...ENDLESS, ...request }, new AbortController().signal);
 
   it("keeps a token's places for revocations from all other operations and tokens", async () => {
     for (let i = 0; i < LIMITS.open; i++) await abandon({ caller: `token-${i}` });

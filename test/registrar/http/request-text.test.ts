@@ -1,13 +1,15 @@
 import { expect } from "chai";
 
-import { bodyText, expectDecodableUrl } from "../../../src/registrar/http/request-text.js";
-import { preferredSeconds } from "../../../src/registrar/http/waiting.js";
+import { decodeRequestBody, expectDecodableUrl } from "../../../src/registrar/http/request-text.js";
+import { parsePreferredWait } from "../../../src/registrar/http/waiting.js";
 
 const TEXT = '["Zähler €"]';
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 const utf16 = (text: string): Buffer => Buffer.from(text, "utf16le");
 const read = (body: Buffer, charset?: string): string =>
-  bodyText(body, { "content-type": `application/json${charset === undefined ? "" : `; Charset="${charset}"`}` });
+  decodeRequestBody(body, {
+    "content-type": `application/json${charset === undefined ? "" : `; Charset="${charset}"`}`,
+  });
 
 describe("the text of a request to the registrar's API", () => {
   it("decodes a body by its charset, with or without a byte order mark", () => {
@@ -25,17 +27,28 @@ describe("the text of a request to the registrar's API", () => {
 
   it("refuses a body that contradicts its charset, or has half a character", () => {
     const cases: [Buffer, string?][] = [
-      [bytes('["\xe4"]')], [bytes('["\xed\xa0\x80"]')], [bytes("[]\xc3")], [bytes('["\xe4"]'), "us-ascii"], [bytes('["\x81"]'), "latin1"],
-      [Buffer.from(TEXT), "iso-8859-1"], [utf16("[]")], [utf16(TEXT), "utf-16be"], [utf16('["\ud800"]'), "utf-16"],
-      [bytes(String.raw`["\ud83d"]`)], [bytes(String.raw`{"\\\uDE00\uD83D":1}`)],
+      [bytes('["\xe4"]')],
+      [bytes('["\xed\xa0\x80"]')],
+      [bytes("[]\xc3")],
+      [bytes('["\xe4"]'), "us-ascii"],
+      [bytes('["\x81"]'), "latin1"],
+      [Buffer.from(TEXT), "iso-8859-1"],
+      [utf16("[]")],
+      [utf16(TEXT), "utf-16be"],
+      [utf16('["\ud800"]'), "utf-16"],
+      [bytes(String.raw`["\ud83d"]`)],
+      [bytes(String.raw`{"\\\uDE00\uD83D":1}`)],
     ];
-    for (const one of cases) expect(() => read(...one), one.join()).to.throw().with.property("code", "bad-encoding");
+    for (const one of cases)
+      expect(() => read(...one), one.join())
+        .to.throw()
+        .with.property("code", "bad-encoding");
   });
 
   it("refuses an unknown charset and a compressed body", () => {
     expect(() => read(bytes('["\x84"]'), "cp850")).to.throw('cannot decode the charset "cp850"');
     expect(() => read(bytes('["+AOQ-"]'), "utf-7")).to.throw("cannot decode");
-    expect(() => bodyText(bytes("\x1f\x8b"), { "content-encoding": "gzip" })).to.throw("coding gzip");
+    expect(() => decodeRequestBody(bytes("\x1f\x8b"), { "content-encoding": "gzip" })).to.throw("coding gzip");
   });
 
   it("accepts a percent sign in a query that begins no escape", () => {
@@ -52,6 +65,7 @@ describe("the text of a request to the registrar's API", () => {
       "wait=5": undefined,
       'note="a\\",respond-async,b"': undefined,
     };
-    for (const [header, seconds] of Object.entries(expected)) expect(preferredSeconds(header), header).to.equal(seconds);
+    for (const [header, seconds] of Object.entries(expected))
+      expect(parsePreferredWait(header), header).to.equal(seconds);
   });
 });

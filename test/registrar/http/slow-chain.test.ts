@@ -15,7 +15,11 @@ const HOLD = "POST /v1/fleets/1/hold";
 const DEVICES = { devices: ["M-1"] };
 const HELD = { held: [7], already: [], transactions: [], warnings: [] };
 const ASYNC = { "idempotency-key": "order-1", prefer: "respond-async" };
-const MISSING = new SwarmkeepError("this folder lacks batch 2", { kind: "environment", code: "batch-missing", advice: "Restore it." });
+const MISSING = new SwarmkeepError("this folder lacks batch 2", {
+  kind: "environment",
+  code: "batch-missing",
+  advice: "Restore it.",
+});
 
 describe("the registrar's API with slow operations", () => {
   const limits = { ...LIMITS };
@@ -40,7 +44,14 @@ describe("the registrar's API with slow operations", () => {
   }
 
   function sendHead(length: number, more: Record<string, string> = {}, line = HOLD): Socket {
-    const fields = { host: "localhost", authorization: `Bearer ${api.token}`, "content-type": "application/json", "content-length": length, connection: "close", ...more };
+    const fields = {
+      host: "localhost",
+      authorization: `Bearer ${api.token}`,
+      "content-type": "application/json",
+      "content-length": length,
+      connection: "close",
+      ...more,
+    };
     const socket = connect({ ...api.address(), allowHalfOpen: true });
     socket.write([`${line} HTTP/1.1`, ...Object.entries(fields).map((one) => one.join(": ")), "\r\n"].join("\r\n"));
     return socket;
@@ -48,10 +59,20 @@ describe("the registrar's API with slow operations", () => {
 
   it("answers every changing route with 202 after 25 s if the client prefers that", async () => {
     const devices = [{ serialNumber: "M-1" }];
-    const bodies: Record<string, unknown> = { provision: { batch: "b", scope: "grp:a" }, register: {}, onboard: { name: "b", devices }, add: { devices }, code: { device: "M-1" }, replace: { device: "M-1" } };
+    const bodies: Record<string, unknown> = {
+      provision: { batch: "b", scope: "grp:a" },
+      register: {},
+      onboard: { name: "b", devices },
+      add: { devices },
+      code: { device: "M-1" },
+      replace: { device: "M-1" },
+    };
     for (const { operation, url } of ROUTES.filter(({ method }) => method === "POST")) {
       const line = `POST ${url.replace(/:\w+/, "1")}`;
-      const { status, headers, body } = await deferred(line, bodies[operation], { ...ASYNC, "idempotency-key": operation });
+      const { status, headers, body } = await deferred(line, bodies[operation], {
+        ...ASYNC,
+        "idempotency-key": operation,
+      });
       expect([status, body.state], operation).to.deep.equal([202, "running"]);
       expect(headers).to.include({ "preference-applied": "respond-async", "retry-after": "1", vary: "Prefer" });
     }
@@ -77,8 +98,10 @@ describe("the registrar's API with slow operations", () => {
 
   for (const waiting of [LIMITS.waiting, 0]) {
     it(`keeps a client without the preference or a key waiting beyond all timeouts, with ${waiting} extra places`, async () => {
-      await restartWith({ silenceMilliseconds: 500, waiting });
-      const replies = [{ "idempotency-key": "k" }, { prefer: "respond-async" }].map((headers) => api.call(HOLD, DEVICES, headers));
+      await restartWith({ silenceMilliseconds: 1_500, waiting });
+      const replies = [{ "idempotency-key": "k" }, { prefer: "respond-async" }].map((headers) =>
+        api.call(HOLD, DEVICES, headers),
+      );
       await api.until(() => api.runs.length === 2);
       await api.clock.advance(3_600_000);
       // A later silent connection shows that the timeout has passed.
@@ -151,20 +174,32 @@ describe("the registrar's API with slow operations", () => {
 
   it("passes on text in its declared charset, and refuses a body or URL that it cannot decode", async () => {
     const body = Buffer.from('{"devices":["Zähler"]}', "latin1");
-    const [undeclared, declared] = [sendHead(body.length), sendHead(body.length, { "content-type": "application/json; charset=ISO-8859-1" })];
+    const [undeclared, declared] = [
+      sendHead(body.length),
+      sendHead(body.length, { "content-type": "application/json; charset=ISO-8859-1" }),
+    ];
     for (const socket of [undeclared, declared]) socket.write(body);
     expect(await text(undeclared)).to.match(/ 400 [^]*bad-encoding/);
     await api.until(() => api.runs.length === 1);
     declared.destroy();
     expect(api.runs[0]?.request.devices).to.deep.equal(["Zähler"]);
-    for (const end of ["/Z%E4hler", "/Zähler", "?search=Z%E4hler", "?search=Zähler", "?search=%ED%A0%80", "?search=%u00e4"])
+    for (const end of [
+      "/Z%E4hler",
+      "/Zähler",
+      "?search=Z%E4hler",
+      "?search=Zähler",
+      "?search=%ED%A0%80",
+      "?search=%u00e4",
+    ])
       expect(await text(sendHead(0, {}, `GET /v1/fleets/1/devices${end}`)), end).to.match(/ 400 [^]*percent-encoded/);
   });
 
   it("describes the statuses and headers that it sends, and permits new fields only in answers", async () => {
     const { paths, components } = (await api.call("GET /v1/openapi.json")).body;
     const { responses, requestBody } = paths["/v1/fleets/{fleet}/hold"].post;
-    const refusals = [{ host: "a.test" }, { authorization: "" }, { cookie: "c".repeat(9_000) }, { expect: "x" }].map((headers) => api.call(HOLD, {}, headers));
+    const refusals = [{ host: "a.test" }, { authorization: "" }, { cookie: "c".repeat(9_000) }, { expect: "x" }].map(
+      (headers) => api.call(HOLD, {}, headers),
+    );
     for (const { status, headers } of await Promise.all([deferred(), api.call("PUT /v1/fleets/1/hold"), ...refusals])) {
       expect(responses).to.have.property(String(status));
       const declared = Object.keys(responses[status].headers ?? components.responses[status].headers);
