@@ -1,4 +1,6 @@
 /** Decoders of text files and settings that people and other programs write (see fuzz-target.ts). */
+import { readCertificateFile } from "../src/base/encoding/files/certificate-file.js";
+import { leafAmong, serialsOnCrl } from "../src/base/encoding/files/outline.js";
 import { decodeProvisioning, encodeProvisioning } from "../src/ca/client/provisioning/provisioning.js";
 import { decodeJoinToken, decodeTokenContent, encodeJoinToken } from "../src/ca/client/provisioning/join-token.js";
 import { SERVER_LIMIT_RANGES } from "../src/base/net/server-limits.js";
@@ -31,6 +33,7 @@ import { decodeText } from "../src/base/statements/text.js";
 import { parseNetwork } from "../src/acme/node/addresses.js";
 import { parseJson, parseJws } from "../src/acme/node/jws.js";
 import { parseAcmeSettings } from "../src/acme/node/settings.js";
+import { certified, crlOf, formsOf } from "./base/encoding/files/made-files.js";
 import { keySecret } from "./device/device-fixture.js";
 import { tokenWithCode } from "./device/joining/tokens.js";
 import { TestMesh } from "./device/mesh-fixture.js";
@@ -65,9 +68,14 @@ const cancellation = { meshId: hash, chainId: 31337n, recovery: account, number:
 
 export async function textTargets(): Promise<readonly FuzzTarget[]> {
   const mesh = await TestMesh.create(4);
+  const files = formsOf([await certified("ca", "ca", 1)], [await crlOf("ca", "lost")]).map(([, content]) => content);
   const token = encodeJoinToken(tokenWithCode(mesh));
   const provisioning = encodeProvisioning(mesh.provision(keySecret()));
   return [
+    fuzzTarget("readCertificateFile", files, (content) => {
+      const { certificates, crls } = readCertificateFile(content, "file");
+      return [leafAmong(certificates), crls.map(serialsOnCrl)];
+    }),
     fuzzTarget("decodeText", [bytes("text")], decodeText),
     textTarget("parseJsonObject", '{"a": [1, "b\\n", null], /* c */ "d": {},}', (text) =>
       parseJsonObject(text, (message) => new SwarmkeepError(message, { kind: "usage", code: "c", advice: "a" })),

@@ -6,7 +6,6 @@
  * Messages of the protocol have one encoding, and must not be read with this.
  */
 import { decodeText, encodingOf } from "../../statements/text.js";
-import { equalBytes } from "../../crypto/bytes.js";
 import { DER } from "../der.js";
 import { readHex } from "../hex.js";
 import { isPem, parsePem } from "../pem.js";
@@ -15,21 +14,20 @@ import { firstElement } from "./ber.js";
 import {
   type FileObject,
   type ObjectKind,
+  distinctObjects,
   isPadding,
   objectsOfBlock,
   objectsOfDer,
   readingObject,
 } from "./der-objects.js";
+import { leafAmong } from "./outline.js";
 
-export type { FileObject } from "./der-objects.js";
+export { type FileObject, MAXIMUM_FILE_ENTRIES } from "./der-objects.js";
 
 export interface CertificateFile {
   readonly certificates: readonly FileObject[];
   readonly crls: readonly FileObject[];
 }
-
-/** Limit of `readCertificateFile`. The trust store of a system has about 150 entries. */
-export const MAXIMUM_FILE_ENTRIES = 1_024;
 
 const ADVICE: Partial<Record<ObjectKind, string>> = {
   "PKCS#12 file": "Extract its certificates with `openssl pkcs12 -in FILE -nokeys -out certificates.pem`.",
@@ -52,29 +50,39 @@ export function readCertificateFile(content: Uint8Array | string, file: string):
 }
 
 /** Same as `readCertificateFile`, for callers that need a certificate and use no CRLs. */
-export function certificatesOfFile(content: Uint8Array | string, file: string): Uint8Array[] {
-  return entriesOf(content, file, ["certificate"]).map(({ der }) => der);
+export function certificatesOfFile(content: Uint8Array | string, file: string): FileObject[] {
+  return entriesOf(content, file, ["certificate"]);
 }
 
 function entriesOf(content: Uint8Array | string, file: string, kinds: readonly ObjectKind[]): FileObject[] {
   try {
     const all = objectsOfFile(content);
-    if (all.length > MAXIMUM_FILE_ENTRIES) {
-      throw new Refusal("malformed", `it has ${all.length} entries, above the limit of ${MAXIMUM_FILE_ENTRIES}`, {
-        advice: "Give only the certificates that are needed.",
-      });
-    }
     const wanted = all.filter(({ kind }) => kinds.includes(kind));
     if (wanted.length === 0) throw noCertificate(all[0]);
-    return wanted.filter((one) => one === wanted.find(({ der }) => isSame(der, one.der)));
+    return distinctObjects(wanted);
   } catch (cause) {
     if (!(cause instanceof Refusal)) throw cause;
     throw new Refusal("malformed", `${file}: ${cause.message}`, { field: file, advice: cause.advice });
   }
 }
 
-/** Compares the signatures first. */
-const isSame = (a: Uint8Array, b: Uint8Array): boolean => a.at(-2) === b.at(-2) && equalBytes(a, b);
+/**
+ * Returns what a file of X.509 is about: the leaf of its chain, or else its first CRL. Returns undefined for other
+ * formats, also for those with a certificate inside, such as a trust bundle.
+ * @throws Refusal `malformed`
+ */
+export function mainObjectOf(content: Uint8Array | string): FileObject | undefined {
+  const all = typeof content === "string" || isTextOrDer(content) ? objectsOfFile(content) : [];
+  const main = leafAmong(all) ?? all.find(({ kind }) => kind === "CRL" || kind === "block of another kind");
+  if (main === undefined && all.length > 0) throw noCertificate(all[0]);
+  return main;
+}
+
+/** Whether a file begins with DER, or with a text up to its first block. */
+export function isTextOrDer(content: Uint8Array): boolean {
+  const [start = ""] = decodeText(content).split("-----BEGIN ", 1);
+  return beginsWithDer(content) || !/[^\P{Cc}\s]/u.test(start);
+}
 
 /** The error for a file that has something else, or nothing. */
 export function noCertificate(found: FileObject | undefined): Refusal {
@@ -132,15 +140,17 @@ function lengthOfText(bytes: Uint8Array): number {
 
 /** @param isPart whether the file also has DER */
 function objectsOfText(text: string, isPart: boolean): FileObject[] {
-  const hasBlocks = isPem(text);
+  const hasBlocks = isPem(text) || text.includes("-----END ");
   const bare = hasBlocks ? undefined : bareDer(text);
   if (bare !== undefined) return readingObject("object 1", () => objectsOfDer(bare, "object 1"));
   if (!hasBlocks && !isPart) return [];
-  // A single NUL ends a string of C. Several between characters are UTF-16, and the two others are tags of DER.
-  // oxlint-disable-next-line no-control-regex
-  if (/[\x02\x06]|\0[^\0]\0/.test(text) || (!hasBlocks && text.includes("\ufffd"))) throw mixedEncodings();
+  if (hasBinaryData(text) || (!hasBlocks && text.includes("\ufffd"))) throw mixedEncodings();
   return parsePem(text.replace(KEY_HEADERS, "")).flatMap(objectsOfBlock);
 }
+
+/** Finds two tags that all DER has, and the NULs of UTF-16. A single NUL may end a string of C. */
+// oxlint-disable-next-line no-control-regex
+export const hasBinaryData = (text: string): boolean => /[\x02\x06]|\0[^\0]\0/.test(text);
 
 /** Decodes DER in base64 or hexadecimal digits without BEGIN and END lines, as EST and databases have it. */
 function bareDer(text: string): Uint8Array | undefined {
@@ -155,7 +165,7 @@ function bareDer(text: string): Uint8Array | undefined {
   return bytes !== undefined && beginsWithDer(bytes) ? bytes : undefined;
 }
 
-function mixedEncodings(): Refusal {
-  const message = "it has damaged binary data, or mixes UTF-16 with another encoding";
+export function mixedEncodings(): Refusal {
+  const message = "it has damaged or stray binary data, or mixes UTF-16 with another encoding";
   return new Refusal("malformed", message, { advice: "Export its parts again, all as PEM in UTF-8, and join those." });
 }

@@ -20,16 +20,31 @@ export interface FileObject {
   readonly der: Uint8Array;
   /** Its place, for errors: `block 2 (line 14)`, or `entry 3 of object 1` in a binary PKCS#7. */
   readonly name: string;
+  /** Whether it is from PKCS#7, whose order means nothing. */
+  readonly isPacked?: boolean;
 }
 
+/** Limit of the entries that are compared with each other. The trust store of a system has about 150. */
+export const MAXIMUM_FILE_ENTRIES = 1_024;
 const SIGNED_DATA = derOid("1.2.840.113549.1.7.2");
 /** anyExtendedKeyUsage, serverAuth and clientAuth. */
 const TLS_USES = ["2.5.29.37.0", "1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"].map(derOid);
 /** Labels that promise certificates or CRLs. They do not say which: AD CS labels its PKCS#7 as CERTIFICATE. */
 const LABELS = /CERTIFICATE|CRL|PKCS ?#?7|CMS/i;
 
-export function damagedFile(problem: string): Refusal {
+function damagedFile(problem: string): Refusal {
   return new Refusal("malformed", problem, { field: "file", advice: "Copy or export the complete file again." });
+}
+
+/** Drops repetitions. @throws Refusal `malformed` above the limit */
+export function distinctObjects(all: readonly FileObject[]): FileObject[] {
+  if (all.length > MAXIMUM_FILE_ENTRIES) {
+    throw new Refusal("malformed", `there are ${all.length} entries, above the limit of ${MAXIMUM_FILE_ENTRIES}`, {
+      advice: "Give only the certificates that are needed.",
+    });
+  }
+  // A byte of the signatures tells most apart.
+  return all.filter((one) => one === all.find(({ der }) => der.at(-1) === one.der.at(-1) && equalBytes(der, one.der)));
 }
 
 /** Adds an object's place to the errors of `read`. */
@@ -44,6 +59,7 @@ export function readingObject<Value>(name: string, read: () => Value): Value {
 /** @throws Refusal `malformed` */
 export function objectsOfBlock({ label, der, name }: PemBlock): FileObject[] {
   if (label.includes("PRIVATE KEY")) return [{ kind: "private key", der, name }];
+  if (label === "PUBLIC KEY") return [{ kind: "public key", der, name }];
   // A request in CMC is a PKCS#7 with the certificates of its signer.
   if (label.includes("REQUEST")) return [{ kind: "certificate request", der, name }];
   try {
@@ -117,7 +133,7 @@ function entriesOf({ content }: BerElement, container: string): FileObject[] {
     for (const entry of elementsIn(set.content)) {
       const [kind, name] = [kindOf(entry), `entry ${entries.length + 1}`];
       if (kind !== "certificate" && kind !== "CRL") throw damagedFile(`its ${name} is not a certificate or a CRL`);
-      entries.push({ kind, der: entry.whole, name: `${name} of ${container}` });
+      entries.push({ kind, der: entry.whole, name: `${name} of ${container}`, isPacked: true });
     }
   }
   return entries;
