@@ -33,7 +33,7 @@ export function registerCompany(mesh: Command): void {
   group
     .command("accept")
     .description("check the company's certificates, and have validators and devices present them")
-    .argument("<file...>", "the signed certificate and all CAs above it, including the root, in PEM or DER")
+    .argument("<file...>", "the signed certificate and all CAs above it, including the root, in PEM, DER or PKCS#7")
     .action(action((context, _options, ...files) => accept(context, files.flat())));
   group
     .command("remove")

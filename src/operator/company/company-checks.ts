@@ -2,33 +2,31 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { CERTIFIED_KEYS } from "../../base/encoding/certified-key.js";
-import { isPem, parsePem, unexpected } from "../../base/encoding/pem.js";
+import { readCertificateFile } from "../../base/encoding/files/certificate-file.js";
+import { distinctObjects } from "../../base/encoding/files/der-objects.js";
+import { type Outline, outlineOf, serialName, serialsOnCrl } from "../../base/encoding/files/outline.js";
 import { Refusal } from "../../base/encoding/refusal.js";
-import { isSameKey } from "../../base/encoding/same-key.js";
 import { type X509Certificate, distinguishedName } from "../../base/encoding/x509/x509.js";
-import { describeName, isWithinName } from "../../base/encoding/x509/x509-directory-names.js";
+import { describeName } from "../../base/encoding/x509/x509-directory-names.js";
 import { SUBJECT_ALT_NAME, readAlternativeNames } from "../../base/encoding/x509/x509-extensions.js";
 import { meshDomain, meshLabel, meshName } from "../../base/encoding/x509/x509-names.js";
 import { superiorProblem } from "../../base/encoding/x509/x509-root-use.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { decodeText } from "../../base/statements/text.js";
 import {
   type CompanyCertificate,
+  NEEDED_PATH_LENGTH,
   isSelfIssued,
-  isSignedBy,
-  readCompanyCertificate,
   verifyCompanyPath,
 } from "../../ca/core/company/company-path.js";
 import { issuerName } from "../../issuer/core/chain.js";
 import { authorityName } from "../../ca/core/x509/x509-authority.js";
+import { type CompanyPath, isEquivalentName, pathsAmong } from "./company-paths.js";
 
-/** Limits of the input: bytes of a file, and certificates in all files. */
-export const COMPANY_FILE_BYTES = 131_072;
-const MAXIMUM_GIVEN = 32;
+/** Size limit of a file, with room for a system's trust store, or for CRLs. */
+export const COMPANY_FILE_BYTES = 8 << 20;
 
-/** A file from the company's CA: certificates in PEM, or one in DER. */
+/** A file from the company's CA. */
 export interface CompanyFile {
   readonly name: string;
   readonly content: Uint8Array;
@@ -52,11 +50,16 @@ export interface MeshBelow {
  */
 export function checkedCompanyPath(files: readonly CompanyFile[], mesh: MeshBelow, now: number): CompanyCertificate[] {
   try {
-    const path = pathAmong(certificatesIn(files), mesh.roots[0]);
-    verifyCompanyPath(path, nativeSignatures);
-    expectOwnName(path[0], mesh);
-    expectUsable(path, mesh, now);
-    return path;
+    const { certificates, crls } = contentOf(files);
+    const revoked = new Set(crls.flatMap(serialsOnCrl));
+    const listed = certificates.filter((one) => revoked.has(serialName(one)));
+    return firstUsable(pathsAmong(certificates, mesh.roots[0].key), (path) => {
+      expectLongRoot(path);
+      verifyCompanyPath(path, nativeSignatures);
+      expectOwnName(path[0], mesh);
+      expectUsable(path, mesh, now);
+      expectNotRevoked(path, listed);
+    });
   } catch (cause) {
     if (!(cause instanceof Refusal)) throw cause;
     throw new SwarmkeepError(`the company's chain was not accepted: ${cause.message}`, {
@@ -68,58 +71,65 @@ export function checkedCompanyPath(files: readonly CompanyFile[], mesh: MeshBelo
   }
 }
 
-function certificatesIn(files: readonly CompanyFile[]): CompanyCertificate[] {
+function contentOf(files: readonly CompanyFile[]) {
   const all = files.flatMap(({ name, content }) => {
-    const text = decodeText(content);
-    if (!isPem(text)) return [{ der: content, field: name }];
-    return parsePem(text).map((block) => {
-      const field = `${name}, ${block.name}`;
-      if (block.label !== "CERTIFICATE") throw unexpected({ ...block, name: field }, "a CERTIFICATE");
-      return { der: block.der, field };
-    });
+    const { certificates, crls } = readCertificateFile(content, name);
+    return [...certificates, ...crls].map((one) => ({ ...one, name: `${name}, ${one.name}` }));
   });
-  const advice = "Give only the certificate for the request and the CAs above it, as PEM or DER, not as PKCS#7.";
-  if (all.length > MAXIMUM_GIVEN)
-    throw new Refusal("malformed", `there are ${all.length} certificates, above ${MAXIMUM_GIVEN}`, { advice });
-  return all.map(({ der, field }) => {
-    try {
-      return readCompanyCertificate(der, field);
-    } catch (cause) {
-      if (!(cause instanceof Refusal)) throw cause;
-      const message = cause.message.includes(field) ? cause.message : `${field}: ${cause.message}`;
-      throw new Refusal(cause.code, message, {
-        advice: `${advice} The CAs need keys of these types: ${CERTIFIED_KEYS}.`,
-        cause,
-      });
+  return {
+    certificates: distinctObjects(all.filter(({ kind }) => kind !== "CRL")).map(outlineOf),
+    crls: all.filter(({ kind }) => kind === "CRL"),
+  };
+}
+
+/** If none passes, a path that reaches a root gives the reason: a cross-certificate's missing issuer would mislead. */
+function firstUsable(paths: Iterable<CompanyPath | Refusal>, check: (path: CompanyPath) => void): CompanyPath {
+  let ofComplete: Refusal | undefined;
+  let ofAny: Refusal | undefined;
+  for (const path of paths) {
+    if (path instanceof Refusal) {
+      ofAny ??= path;
+      continue;
     }
+    try {
+      check(path);
+      return path;
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      if (path.some(isSelfIssued)) ofComplete ??= error;
+      ofAny ??= error;
+    }
+  }
+  const advice =
+    "Run `swarmkeep mesh company request`, have that request signed, and give the result with the CAs above it.";
+  throw (
+    ofComplete ??
+    ofAny ??
+    new Refusal("wrong-kind", "no certificate of another CA has the mesh's present root key", { advice })
+  );
+}
+
+/** Comes before the checks of the CAs below, since no change to those would help. */
+function expectLongRoot(path: CompanyPath): void {
+  const [root, needed] = [path.find(isSelfIssued), NEEDED_PATH_LENGTH + 1];
+  if (root === undefined || root.pathLength >= needed) return;
+  const message = `the root ${describeName(root.subject)} is unusable: it has the path length ${root.pathLength}, and the mesh needs ${needed} even if the root itself signs`;
+  throw new Refusal("wrong-kind", message, {
+    advice: `Have the company's software trust the mesh's own root too: \`swarmkeep mesh root status --out mesh-root.pem\`. Or have the company issue its root again with the same key and name and a path length of at least ${needed}, replace it in that software, and sign the request with it: docs/operate/company-root.md#a-root-with-a-short-path-length.`,
   });
 }
 
-/** Prefers the certificates that end last. The path ends early if an issuer is missing. */
-function pathAmong(given: readonly CompanyCertificate[], root: X509Certificate) {
-  const all = given.toSorted((a, b) => b.notAfter - a.notAfter);
-  const own = all.find((one) => isSameKey(one.key, root.key) && !isSelfIssued(one));
-  if (own === undefined) {
-    throw new Refusal("wrong-kind", "no certificate of another CA has the mesh's present root key", {
-      advice:
-        "Run `swarmkeep mesh company request`, have that request signed, and give the result with the CAs above it.",
-    });
-  }
-  const path: [CompanyCertificate, ...CompanyCertificate[]] = [own];
-  for (let last = own; !isSelfIssued(last); path.push(last)) {
-    const below = last;
-    const named = all.filter((one) => equalBytes(one.subject, below.issuer) && !path.includes(one));
-    const next = named.find((one) => isSignedBy(below, one, nativeSignatures)) ?? named[0];
-    if (next === undefined) break;
-    last = next;
-  }
-  return path;
+function expectNotRevoked(path: CompanyPath, listed: readonly Outline[]): void {
+  const found = listed.find(({ der }) => path.some(({ encoded }) => equalBytes(encoded, der)));
+  if (found === undefined) return;
+  throw new Refusal("revoked", `${describeName(found.subject)} in ${found.name} is revoked by one of the given CRLs`, {
+    advice: "Have the request signed again, by a CA that is not revoked.",
+  });
 }
 
 /** Under the first root's name, the link of the P-256 root would also convince software that trusts only the first root. */
 function expectOwnName({ subject }: CompanyCertificate, mesh: MeshBelow): void {
-  // An empty subject is a prefix of every name.
-  const isTaken = (name: Uint8Array): boolean => isWithinName(name, subject) && isWithinName(subject, name);
+  const isTaken = (name: Uint8Array): boolean => isEquivalentName(name, subject);
   if (![...subjectsOf(mesh), distinguishedName(undefined)].some(isTaken)) return;
   throw new Refusal("wrong-kind", `the subject ${describeName(subject)} is empty, or names another CA of the mesh`, {
     advice: "Have the request signed with its own subject, or any other that the mesh does not use.",

@@ -231,9 +231,9 @@ function withOpenssl(): void {
     await expectRefused(accept(signed), /"O=Example, CN=P-384 root", which has issued .* is missing/);
     await expectRefused(accept(signed, (await OpensslCa.create(folder, "P-384")).certificate), /no valid signature/);
     await expectRefused(accept(company.certificate, rootsPem([world.trust.rootCertificate])), /present root key/);
-    await expectRefused(accept(asked), /is a CERTIFICATE REQUEST/);
+    await expectRefused(accept(asked), /is a certificate request/);
     await expectRefused(accept("hello"), /0\.pem/);
-    await expectRefused(accept(signed.repeat(33)), /33 certificates/);
+    await expectRefused(accept(signed.repeat(1_025)), /1025 entries/);
     for (const [days, reason] of [
       [3_651, /expired/],
       [-1, /not valid before/],

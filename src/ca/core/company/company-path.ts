@@ -86,7 +86,7 @@ export function verifyCompanyPath(path: readonly CompanyCertificate[], signature
         `${name} has the path length ${certificate.pathLength}, but ${needed} CAs are below it`,
         position === 0
           ? `Have the request signed with a path length of at least ${needed}.`
-          : "Have the request signed by a CA that allows a longer path, such as the company's root.",
+          : `Have the request signed by a CA with a path length of at least ${NEEDED_PATH_LENGTH + 1}; each CA above that needs one more.`,
       );
     }
     const issuer = path[position + 1];
