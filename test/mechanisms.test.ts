@@ -15,6 +15,7 @@ interface Rule {
 }
 
 const FLAT = "keeps or converts very many values; strings of Buffer are flat, those of a loop in JavaScript are not";
+const OWN_PEM = "reads PEM that Swarmkeep has written";
 
 const RULES: readonly Rule[] = [
   {
@@ -103,6 +104,37 @@ const RULES: readonly Rule[] = [
     },
   },
   {
+    name: "reader of certificate files",
+    use: "base/encoding/files/certificate-file.ts",
+    pattern: /\bparse(Single)?Pem\(|BEGIN (CERTIFICATE|X509 CRL|PKCS7)|new X509Certificate\((await )?read/,
+    examples: [
+      "parsePem(text)",
+      'text.split("-----BEGIN CERTIFICATE-----")',
+      "new X509Certificate(readFileSync(path))",
+    ],
+    allowed: {
+      "base/encoding/files/certificate-file.ts": "the mechanism",
+      "base/encoding/pem.ts": "the mechanism's decoder of PEM",
+      "fleet/inventory/pem-rows.ts": "passes a list of any size to the mechanism, block by block",
+      "attestation/evidence/dcap-quote.ts": "a field of a quote, which has one encoding",
+      "commands/device/device.ts": "a certificate request",
+      "commands/device/init.ts": "a private key",
+      "demo/software-tpm.ts": "the output of a program that it runs",
+      "base/runtime/mesh-file.ts": OWN_PEM,
+      "commands/doctor/role-checks.ts": OWN_PEM,
+      "custody/client/client-settings.ts": OWN_PEM,
+      "device/certificates/device-twins.ts": OWN_PEM,
+      "device/certificates/x509-files.ts": OWN_PEM,
+      "device/run-once.ts": OWN_PEM,
+      "device/tls/tls-list.ts": OWN_PEM,
+      "device/tls/tls-material.ts": OWN_PEM,
+      "device/tls/tls-pkcs12.ts": OWN_PEM,
+      "device/tls/tls.ts": OWN_PEM,
+      "operator/mesh/own-certificates.ts": OWN_PEM,
+      "operator/mesh/root-ca.ts": OWN_PEM,
+    },
+  },
+  {
     name: "reader of JSON",
     use: "readJson, tryJson or readEdited with a schema",
     pattern: /\bJSON\.parse\b|\.json\(\)/,
@@ -150,6 +182,11 @@ const sources = readdirSync("src", { recursive: true, encoding: "utf8" })
   }));
 
 describe("small mechanisms", () => {
+  it("keeps the lenient reader of certificate files out of protocols, validators and devices", () => {
+    const users = sources.filter(({ code }) => code.includes("encoding/files/")).map(({ path }) => path);
+    expect(users.filter((path) => /^(device|est|acme|coap|daemon)\/|\/(core|node)\//.test(path))).to.deep.equal([]);
+  });
+
   for (const { name, use, pattern, examples, allowed } of RULES) {
     it(`finds no duplicate of a shared mechanism: ${name}`, () => {
       for (const example of examples) expect(example).to.match(pattern);

@@ -2,7 +2,8 @@
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
 import { encodeCbor } from "../base/encoding/cbor.js";
-import { parsePem } from "../base/encoding/pem.js";
+import { type FileObject, objectsOfFile } from "../base/encoding/files/certificate-file.js";
+import { type Outline, outlineOf } from "../base/encoding/files/outline.js";
 import type { Account } from "../ledger/account.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { JOIN_METHOD } from "../base/statements/cose.js";
@@ -15,7 +16,7 @@ import { PAGES_AT_ONCE, PAGE_DEVICES, pageOf } from "../ca/core/names/device-pag
 import { CA_PATH } from "../ca/core/paths.js";
 import { type BatchFolder, decodeRecord } from "./batch-folder.js";
 import { deliverPatiently } from "./deliveries.js";
-import { readKeyBlock, subjectLabel } from "./inventory/key-cell.js";
+import { expectUnlisted, readKeyObject, revokedIn, subjectLabel } from "./inventory/key-cell.js";
 import { ListProblem } from "./inventory/list-source.js";
 import { signByAccount } from "./registrar.js";
 import { listedKeyHash } from "./tls-only-keys.js";
@@ -33,38 +34,64 @@ export async function keysOfManifest(batch: BatchFolder): Promise<FactoryKeyOf> 
 }
 
 /**
- * Assigns certificates to devices by the serialNumber of their subject, or else its commonName.
+ * Assigns certificates to devices by the serialNumber of their subject, or else its commonName. Those of CAs and
+ * expired ones count only for a device that has no other.
  * @param devices indexes by serial number
  * @throws SwarmkeepError `bad-factory-certificate`; Refusal `malformed`
  */
-export function keysOfCertificates(text: string, devices: ReadonlyMap<string, number>): FactoryKeyOf {
+export function keysOfCertificates(
+  content: Uint8Array | string,
+  devices: ReadonlyMap<string, number>,
+  now = Date.now() / 1000,
+): FactoryKeyOf {
   const keys = new Map<number, Uint8Array>();
-  const seen = new Set<string>();
-  for (const [position, block] of parsePem(text).entries()) {
+  const owners = new Map<string, number>();
+  const objects = objectsOfFile(content);
+  const revoked = revokedIn(objects);
+  /** Returns the reason if it cannot. */
+  const assign = (object: FileObject, position: number): SwarmkeepError | undefined => {
     try {
-      const { key, subject } = readKeyBlock(block);
+      const { key, subject, form } = readKeyObject(object);
+      if (form === "certificate" && revoked.size > 0) expectUnlisted(outlineOf(object), revoked);
       const serial = subject === undefined ? "" : subjectLabel(subject, "serial") || subjectLabel(subject, "name");
       const [index, name] = [devices.get(serial), hashOfKey(key).join()];
       if (index === undefined)
         throw new ListProblem(`has the serial number ${quotedText(serial)}, which the batch lacks`);
-      if (keys.has(index) || seen.has(name))
+      if (owners.get(name) !== index && (keys.has(index) || owners.has(name)))
         throw new ListProblem("repeats the serial number or the key of an earlier one");
       keys.set(index, hashOfKey(key));
-      seen.add(name);
+      owners.set(name, index);
+      return undefined;
     } catch (error) {
-      throw error instanceof ListProblem ? badCertificate(`block ${position + 1} ${error.message}`) : error;
+      if (!(error instanceof ListProblem)) throw error;
+      return badCertificate(
+        `${object.isPacked ? object.name : `block ${position + 1}`} ${error.message}`,
+        error.advice,
+      );
     }
+  };
+  const spare: [Outline, number][] = [];
+  for (const [position, object] of objects.entries()) {
+    if (object.kind === "CRL") continue;
+    const outline = object.kind === "certificate" ? outlineOf(object) : undefined;
+    if (outline !== undefined && (outline.isAuthority || outline.notAfter < now)) {
+      spare.push([outline, position]);
+      continue;
+    }
+    const problem = assign(object, position);
+    if (problem !== undefined) throw problem;
   }
-  if (keys.size === 0) throw badCertificate("the file has no PEM block");
+  spare.sort(([a], [b]) => b.notAfter - a.notAfter);
+  const [problem] = spare.map(([object, position]) => assign(object, position));
+  if (keys.size === 0) throw problem ?? badCertificate("the file has no certificate");
   return (index) => keys.get(index);
 }
 
-function badCertificate(problem: string): SwarmkeepError {
+function badCertificate(problem: string, advice?: string): SwarmkeepError {
   return new SwarmkeepError(`the factory certificates cannot be used: ${problem}`, {
     kind: "usage",
     code: "bad-factory-certificate",
-    advice:
-      "Give one PEM certificate for each device, without their authorities. Its subject needs the serial number of the inventory.",
+    advice: advice ?? "Give one certificate for each device. Its subject needs the serial number of the inventory.",
   });
 }
 

@@ -73,10 +73,7 @@ describe("public keys of devices", () => {
       first + second.replace("-----BEGIN", "----BEGIN") + third,
       "ends block 2, which has no valid BEGIN line",
     );
-    await expectProblem(
-      first + pem("X509 CRL", Uint8Array.of(1)) + third,
-      `block 2 (line ${begin}) is a "X509 CRL"; expected PUBLIC KEY, CERTIFICATE REQUEST or CERTIFICATE`,
-    );
+    await expectProblem(first + pem("X509 CRL", Uint8Array.of(1)) + third, `block 2 (line ${begin}) is damaged`);
     await expectProblem(
       first + pem("CERTIFICATE REQUEST", makeCsr(ed25519Holder()).subarray(0, 90)),
       `block 2 (line ${begin}) has an unusable key`,

@@ -1,13 +1,12 @@
 /** Finds certificates, revocation lists, keys and JSON in the files beside a report, by their content. */
 import { DER, DerReader } from "../../base/encoding/der.js";
-import { readHex } from "../../base/encoding/hex.js";
-import { isPem, parsePem } from "../../base/encoding/pem.js";
+import { isTextOrDer, objectsOfFile } from "../../base/encoding/files/certificate-file.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { decodeText } from "../../base/statements/text.js";
 import { parseCertificateTable } from "./snp-report.js";
 import { unlessRefused } from "./vendor-certificate.js";
 import { isRevocationList } from "./vendor-crl.js";
-import { type VendorCertificate, certificatesIn, readVendorCertificate } from "./vendor-x509.js";
+import { type VendorCertificate, readVendorCertificate } from "./vendor-x509.js";
 
 /** Maximum number of certificates, CRLs and keys in all files. */
 const MAXIMUM_OBJECTS = 64;
@@ -33,14 +32,16 @@ export interface VendorObjects {
 const withoutEscapes = (text: string): string =>
   text.replaceAll(/%([0-9a-f]{2})/gi, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 16)));
 
-/** Returns the objects of a file in DER, hexadecimal DER or PEM; none for another file. @throws Refusal `malformed` for damaged PEM */
+/** Returns a file's certificates, CRLs and public keys; none for another format. @throws Refusal `malformed` for damage */
 export function derObjectsIn(file: Uint8Array): readonly Uint8Array[] {
+  if (!isTextOrDer(file)) return [];
   const text = decodeText(file);
-  const binary = readHex(text.trim()) ?? file;
-  const found = unlessRefused(() => certificatesIn(binary)) ?? [];
-  if (found.length > 0 && (binary[1] as number) >= 0x80) return found;
-  const plain = withoutEscapes(text);
-  return isPem(plain) ? parsePem(plain).map(({ der }) => der) : found;
+  const read = (): readonly Uint8Array[] =>
+    objectsOfFile(/-----(BEGIN%20|%0[AD])/i.test(text) ? withoutEscapes(text) : file)
+      .filter(({ kind }) => kind === "certificate" || kind === "CRL" || kind === "public key")
+      .map(({ der }) => der);
+  // A nonce or a signature can begin like a key, and is shorter than any CRL.
+  return file.length < 128 ? (unlessRefused(read) ?? []) : read();
 }
 
 /** Separates the headers that `curl --include` writes from the body. */
@@ -74,7 +75,7 @@ export function objectsIn(files: readonly Uint8Array[]): VendorObjects {
     const text = decodeText(part);
     if (!/^\s*\{\s*"/.test(text)) return derObjectsIn(part);
     json.push(text);
-    return text.includes('"vcekCert"') ? parsePem(pemInJson(text)).map(({ der }) => der) : [];
+    return text.includes('"vcekCert"') ? objectsOfFile(pemInJson(text)).map(({ der }) => der) : [];
   });
   if (objects.length > MAXIMUM_OBJECTS) {
     throw notEvidence(`they have ${objects.length} certificates and lists, above the limit of ${MAXIMUM_OBJECTS}`);

@@ -2,12 +2,15 @@
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { type SecureContextOptions, createSecureContext } from "node:tls";
 
+import { certificatesOfFile } from "../encoding/files/certificate-file.js";
+import { Refusal } from "../encoding/refusal.js";
 import { readLimited } from "../runtime/atomic-file.js";
 
-/** Paths of PEM files. */
+/** Paths of files. */
 export interface TlsFiles {
-  /** The server's certificate, followed by its chain. */
+  /** The server's certificate and its chain, in any order. */
   readonly certificate: string;
+  /** PEM. */
   readonly key: string;
 }
 
@@ -19,14 +22,36 @@ export async function readTlsFiles(
   files: TlsFiles,
   refuse: (problem: string, files: TlsFiles) => Error,
 ): Promise<SecureContextOptions> {
-  const cert = Buffer.from(await readLimited(files.certificate));
+  const content = await readLimited(files.certificate);
   const key = Buffer.from(await readLimited(files.key));
-  const options: SecureContextOptions = { cert, key, minVersion: "TLSv1.2" };
   try {
-    createSecureContext(options);
-    if (new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) return options;
+    const all = certificatesOfFile(content, files.certificate).map(({ der }) => new X509Certificate(der));
+    const privateKey = createPrivateKey(key);
+    const [own] = preferCurrent(all.filter((one) => one.checkPrivateKey(privateKey)));
+    if (own !== undefined) {
+      const options: SecureContextOptions = { cert: chainOf(own, all), key, minVersion: "TLSv1.2" };
+      createSecureContext(options);
+      return options;
+    }
   } catch (error) {
-    throw refuse((error as Error).message, files);
+    throw refuse(
+      error instanceof Refusal ? `${error.message} (${error.advice.slice(0, -1)})` : (error as Error).message,
+      files,
+    );
   }
   throw refuse("the key is not that of the certificate", files);
+}
+
+/** Keeps cross-certificates, since clients may trust different roots. */
+function chainOf(own: X509Certificate, all: readonly X509Certificate[]): string {
+  const chain = new Set([own]);
+  for (const below of chain)
+    for (const issuer of preferCurrent(all.filter((one) => below.checkIssued(one)))) chain.add(issuer);
+  return [...chain].map((one) => one.toString()).join("");
+}
+
+function preferCurrent(some: readonly X509Certificate[]): readonly X509Certificate[] {
+  const now = Date.now();
+  const current = some.filter(({ validFrom, validTo }) => Date.parse(validFrom) <= now && now <= Date.parse(validTo));
+  return current.length > 0 ? current : some;
 }

@@ -4,14 +4,12 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 
 import { REGISTERS } from "../../attestation/evidence/tpm/banks.js";
-import { certificatesIn } from "../../attestation/evidence/vendor-certificate.js";
-import { isPem, parsePem } from "../../base/encoding/pem.js";
-import { malformed } from "../../base/encoding/refusal.js";
+import { type FileObject, certificatesOfFile } from "../../base/encoding/files/certificate-file.js";
+import { leafAmong } from "../../base/encoding/files/outline.js";
 import { isServiceAddress } from "../../attestation/client/collectors/collateral.js";
 import type { EvidenceSettings } from "../../attestation/client/collectors/settings.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount, unusedOption } from "../../base/runtime/option-values.js";
-import { decodeText } from "../../base/statements/text.js";
 import { readInput } from "../../terminal/command.js";
 import { choose } from "../shared/options.js";
 
@@ -61,15 +59,9 @@ export function withEndorsementOption(command: Command): Command {
     );
 }
 
-/** Returns the certificates in files of PEM or DER. @throws SwarmkeepError of files and of PEM */
-export async function readCertificates(files: readonly string[]): Promise<readonly Uint8Array[]> {
-  const contents = await Promise.all(files.map((file) => readInput(file, 1 << 20)));
-  return contents.flatMap((content, at) => {
-    const text = decodeText(content);
-    const found = isPem(text) ? parsePem(text).flatMap(({ der }) => certificatesIn(der)) : certificatesIn(content);
-    if (found.length > 0) return found;
-    throw malformed(files[at] as string, "is not a certificate in PEM or DER");
-  });
+/** @throws SwarmkeepError of files; Refusal `malformed` */
+export async function readCertificates(file: string): Promise<readonly FileObject[]> {
+  return certificatesOfFile(await readInput(file, 1 << 20), file);
 }
 
 /** For each kind of evidence, the mechanism that collects it on this machine. */
@@ -136,18 +128,18 @@ export async function evidenceSettings(options: EvidenceOptions): Promise<Eviden
       },
     );
   }
-  // The file of the TPM's certificate may continue with its chain.
-  const [certificate, ...issuers] =
-    endorsementCertificate === undefined ? [] : await inBase64([endorsementCertificate]);
+  // The file of the TPM's certificate may also have its chain.
+  const chain = endorsementCertificate === undefined ? [] : await readCertificates(endorsementCertificate);
+  const own = leafAmong(chain);
+  const named = await Promise.all((endorsementAuthority ?? []).map(readCertificates));
+  const authorities = [...named.flat(), ...chain.filter(({ der }) => der !== own?.der)].map(inBase64);
   return {
     kind: "tpm2",
     ...(registers && { registers: registers.toSorted((a, b) => a - b) }),
-    ...(endorsementAuthority && { authorities: [...(await inBase64(endorsementAuthority)), ...issuers] }),
-    ...(certificate !== undefined && { certificate }),
+    ...(endorsementAuthority && { authorities }),
+    ...(own && { certificate: inBase64(own) }),
     ...(eventLog !== undefined && { eventLog: resolve(eventLog) }),
   };
 }
 
-async function inBase64(files: readonly string[]): Promise<readonly string[]> {
-  return (await readCertificates(files)).map((one) => Buffer.from(one).toString("base64"));
-}
+const inBase64 = ({ der }: FileObject): string => Buffer.from(der).toString("base64");

@@ -3,6 +3,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import type { Command } from "commander";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { leafAmong, outlineOf } from "../../base/encoding/files/outline.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseDuration } from "../../base/runtime/option-values.js";
@@ -128,8 +129,10 @@ async function init(context: CommandContext, options: InitOptions): Promise<void
   const maximumAge = parseDuration(lifetime, "--lifetime", RECORD_AGE);
   const machine = await readMachine(from);
   const { kind, claims } = machine;
-  const [authority, ...unused] =
-    endorsementAuthority === undefined ? [] : await readCertificates([endorsementAuthority]);
+  const given = endorsementAuthority === undefined ? [] : await readCertificates(endorsementAuthority);
+  // PKCS#7 has no first certificate. Its lowest authority admits the fewest TPMs.
+  const isPacked = given.length > 1 && given[0]?.isPacked;
+  const authority = ((isPacked && leafAmong(given.filter((one) => outlineOf(one).isAuthority))) || given[0])?.der;
   const approved = authority === undefined ? claims : endorsedBy(authority, claims);
   const policy = policyFor(kind, approved, maximumAge, { rules });
   await expectConsent(undefined, policy, options);
@@ -137,8 +140,8 @@ async function init(context: CommandContext, options: InitOptions): Promise<void
   const text = formatPolicyFile(policy);
   const digest = policyDigest(encodePolicy(parsePolicyFile(Buffer.from(text), "the new policy")));
   const warnings = cautions(machine, policy, rules);
-  if (unused.length > 0) {
-    const count = `only the first of the ${unused.length + 1} certificates in ${endorsementAuthority}`;
+  if (given.length > 1) {
+    const count = `only the ${isPacked ? "lowest" : "first"} of the ${given.length} certificates in ${endorsementAuthority}`;
     warnings.push(`the policy names ${count}: add the SHA-256 of other authorities to ${ENDORSEMENT_AUTHORITY}`);
   }
   if (context.globals.json !== true) for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);

@@ -13,7 +13,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { checkedScope } from "../../base/runtime/option-values.js";
 import { withTrustOptions } from "./drl.js";
 import { type CommandContext, action, describe, parseHex } from "../../terminal/command.js";
-import { derOf, describeCertificate, describeHead, describeObject, describeX509 } from "../shared/describe-objects.js";
+import { describeCertificate, describeHead, describeObject, describeX509 } from "../shared/describe-objects.js";
 import {
   type CommandTrust,
   MAXIMUM_MESSAGE_FILE,
@@ -25,6 +25,7 @@ import {
   readObject,
 } from "../shared/trust.js";
 import { checkStoredCrl } from "../shared/verifier-memory.js";
+import { certificateToVerify } from "./given-certificate.js";
 import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
 
 interface VerifyOptions extends TrustOptions, GraceOption {
@@ -65,7 +66,7 @@ export function register(group: Command): void {
       action<VerifyOptions>(async (context, options, file) => {
         const encoded = await readObject(file as string);
         const setting = { ...(await commandTrust(context, options)), context };
-        const standard = derOf(encoded);
+        const standard = certificateToVerify(encoded, setting) ?? encoded;
         const isX509 = standard !== encoded || encoded[0] === DER.sequence;
         // A caller that expects a presentation must not accept a copy of a public certificate in its place.
         const expectsPresentation = (options.challenge ?? options.audience) !== undefined;

@@ -40,7 +40,7 @@ export function withTransitOptions(command: Command): Command {
         "--vault <port>",
         "also serve Vault's transit API, on this port of 127.0.0.1 or at host:port; the options below concern it",
       )
-      .option("--vault-cert <file>", "certificate chain in PEM, to serve it by TLS; required beyond loopback")
+      .option("--vault-cert <file>", "certificate chain, to serve it by TLS; required beyond loopback")
       .option("--vault-key <file>", "private key of that certificate")
       .option("--vault-mount <path...>", `where it serves the keys of this folder (default: ${DEFAULT_MOUNT})`),
   );

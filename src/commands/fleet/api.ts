@@ -16,7 +16,7 @@ export interface ApiOptions {
 export function withApiOptions(command: Command): Command {
   return command
     .option("--api <host:port>", "also serve the registrar's operations as JSON over HTTP, to holders of a token")
-    .option("--api-cert <file>", "certificate chain in PEM, to serve them by TLS; required beyond loopback")
+    .option("--api-cert <file>", "certificate chain, to serve them by TLS; required beyond loopback")
     .option("--api-key <file>", "private key of that certificate");
 }
 

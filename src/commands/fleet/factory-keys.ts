@@ -2,7 +2,7 @@
 import { type Command, Option } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { decodeText, visibleText } from "../../base/statements/text.js";
+import { visibleText } from "../../base/statements/text.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { withRegistrar, withValidators } from "../shared/sessions.js";
 import { withLedger } from "../../committee/client/ledger.js";
@@ -38,7 +38,7 @@ export function registerFactoryKeys(group: Command): void {
     .argument("<name>", "name of the batch")
     .option(
       "--certificates <file>",
-      "all certificates of the batch in PEM, matched by serial number; by default the inventory's keys",
+      "all certificates of the batch, matched by serial number; by default the inventory's keys",
     )
     .option(
       "--any-key",
@@ -99,7 +99,7 @@ async function chosenKeys(
   for await (const { index, serial } of (await openInventory(folder.path)).devices({ fleetId })) {
     if (serial !== undefined && index >= base && index < base + count) devices.set(serial, index);
   }
-  return keysOfCertificates(decodeText(await readInput(certificates, MAXIMUM_FILE_BYTES)), devices);
+  return keysOfCertificates(await readInput(certificates, MAXIMUM_FILE_BYTES), devices);
 }
 
 const listedLine = (keys: number): string =>

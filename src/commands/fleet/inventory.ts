@@ -32,7 +32,7 @@ export function registerInventory(group: Command): void {
       .argument("<name>", "name of the batch")
       .argument(
         "<file>",
-        "CSV, xlsx or PEM; rows belong to devices by key, by a column `index`, or else by their order",
+        "CSV, xlsx, PEM, DER or PKCS#7; rows belong to devices by key, by a column `index`, or else by their order",
       )
       .option("--replace", "replace the batch's whole inventory, if it has one"),
     ROLES,

@@ -4,8 +4,8 @@ import { type Command, Option } from "commander";
 import { parseDuration } from "../../base/runtime/option-values.js";
 import { readPassphrase } from "../../base/runtime/passphrase.js";
 import { REVOCATION_REASON_NAMES } from "../../base/statements/revocation-reason.js";
-import { decodeText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
+import { keyFileText } from "../../fleet/public-keys.js";
 import { nameOfFleet } from "../../registrar/onboarding/named-fleet.js";
 import type { ReplaceRequest, ReplaceResult } from "../../registrar/operations/replace-types.js";
 import { replace } from "../../registrar/operations/replace.js";
@@ -46,7 +46,7 @@ async function replaceDevice(context: CommandContext, options: ReplaceOptions, d
     device,
     credential,
     reason,
-    key: key === undefined ? undefined : decodeText(await readInput(key, MAXIMUM_KEY_LENGTH)),
+    key: key === undefined ? undefined : keyFileText(await readInput(key, MAXIMUM_KEY_LENGTH)),
     lifetimeSeconds: lifetime === undefined ? undefined : parseDuration(lifetime, "--lifetime"),
     devicePassphrase: file === undefined ? undefined : await readPassphrase({ file }),
   };

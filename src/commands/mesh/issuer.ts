@@ -6,9 +6,9 @@ import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { quorumOf } from "../../base/statements/quorum.js";
-import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import { type CommandContext, action } from "../../terminal/command.js";
 import { type TokenOptions, missing, tokenKeyLocation, withTokenOptions } from "../shared/options.js";
-import { meshFileOf, text, withOperator } from "../shared/sessions.js";
+import { meshFileOf, withOperator } from "../shared/sessions.js";
 import { YES, confirmPermanent, ownTerminal } from "../shared/terminal.js";
 import { type MeshLedger, rootNumber, withLedger } from "../../committee/client/ledger.js";
 import type { OperatorFolder } from "../../operator/mesh/operator-folder.js";
@@ -32,6 +32,7 @@ import { usableIssuers } from "../../issuer/core/chain.js";
 import { type RootDocuments, rootDeadlines } from "../../issuer/core/root-deadlines.js";
 import { asDeadlines } from "../../ca/core/roots/document-deadlines.js";
 import { ISSUER_LIFETIMES } from "../../issuer/core/issuer-certificate.js";
+import { readExternalRoot } from "./external-root.js";
 import { EST_CLIENTS, ROOT_LIFETIME, rootLifetimeOf } from "./root.js";
 
 const LIFETIME = "lifetime of the CRL, 1d to 365d (default: the previous CRL's lifetime, or else 365d)";
@@ -47,7 +48,7 @@ export function registerIssuer(mesh: Command): void {
     .command("add")
     .description("add the experimental P-256 issuer with a root of its own; repeat the command after a failure")
     .addOption(
-      new Option("--external-root <file>", "certificate (PEM) of a P-256 root whose key is held externally").conflicts(
+      new Option("--external-root <file>", "certificate of a P-256 root whose key is held externally").conflicts(
         "pkcs11",
       ),
     );
@@ -174,7 +175,7 @@ async function add(context: CommandContext, options: AddCommand): Promise<void> 
   const { externalRoot, rootKeyLabel, replaceRoot, stolen, yes = false } = options;
   if (stolen === true && replaceRoot !== true) missing("--replace-root");
   const lifetime = keyLifetimeOf(options);
-  const external = externalRoot === undefined ? undefined : text(await readInput(externalRoot, 16_384));
+  const external = await readExternalRoot(externalRoot);
   await withMesh(context, async (operator, mesh) => {
     const token = tokenKeyLocation(options, `swarmkeep-p256-root-${meshLabel(mesh.meshId)}`);
     let { root } = operator;

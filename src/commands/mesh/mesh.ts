@@ -3,6 +3,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { type Command, Option } from "commander";
 
+import { readExternalRoot } from "./external-root.js";
 import { registerNames } from "./names.js";
 import { CHAINS, CHAIN_PARAMETERS, DEFAULT_CHAIN, deepestFinal } from "../../committee/client/chains.js";
 import { addCompanion } from "../../operator/mesh/companions.js";
@@ -12,10 +13,10 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { fingerprintOf } from "../../base/runtime/mesh-file.js";
 import { parseCount } from "../../base/runtime/option-values.js";
 import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../../base/statements/quorum.js";
-import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import { type CommandContext, action } from "../../terminal/command.js";
 import { type CustodyOptions, custodyLocations, withCustody, withCustodyOptions } from "../shared/custody.js";
 import { type KeystoreOptions, choose, fastKeystore, keystoreCost } from "../shared/options.js";
-import { text, withOperator } from "../shared/sessions.js";
+import { withOperator } from "../shared/sessions.js";
 import { registerAnonymousCredentials } from "../attestation/anonymous-credentials.js";
 import { registerIssuer } from "./issuer.js";
 import { registerFounding } from "./found.js";
@@ -40,7 +41,7 @@ export function register(group: Command): void {
       .description("create a root CA, the founder's account and the parameters of a new mesh")
       .option("--name <text>", "common name of the root CA", "Swarmkeep root CA")
       .addOption(new Option("--root-lifetime <time>", ROOT_LIFETIME).conflicts("externalRoot"))
-      .option("--external-root <file>", "root certificate (PEM) whose key is held externally, such as in an HSM")
+      .option("--external-root <file>", "root certificate whose key is held externally, such as in an HSM")
       .option(
         "--chain <name>",
         `the chain for which to choose timing parameters: ${CHAIN_NAMES.join(", ")} (default: ${DEFAULT_CHAIN}, which also works on faster chains)`,
@@ -116,8 +117,7 @@ async function init(context: CommandContext, options: InitOptions, custody: Cust
   const chain = chainNamed(options);
   const { seats = String(CHAIN_PARAMETERS[chain].committeeSize) } = options;
   const committeeSize = parseCount(seats, "--seats", MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE);
-  const externalRoot =
-    options.externalRoot === undefined ? undefined : text(await readInput(options.externalRoot, 16_384));
+  const externalRoot = await readExternalRoot(options.externalRoot);
   const passphrase = await context.passphrase();
   const operator = await createOperatorFolder(context.dataFolder(ROLE), passphrase, {
     rootName: options.name,

@@ -28,6 +28,7 @@ import {
 } from "../shared/options.js";
 import { meshFileOf, text, withOperator } from "../shared/sessions.js";
 import { YES, confirmPermanent, ownTerminal, strictTerminal } from "../shared/terminal.js";
+import { readExternalRoot } from "./external-root.js";
 import { propose } from "./govern.js";
 import { type MeshLedger, rootNumber, withLedger, withSender } from "../../committee/client/ledger.js";
 import { hostTexts } from "../../ca/core/names/validator-hosts.js";
@@ -91,7 +92,7 @@ export function rootLifetimeOf(given: string | undefined, flag = "--lifetime"): 
 export function registerRoot(mesh: Command): void {
   const group = mesh.command("root").description("renew or replace the root CA, without touching devices");
   const external = (): Option =>
-    new Option("--external-root <file>", "certificate (PEM) of a new root whose key is held externally").conflicts([
+    new Option("--external-root <file>", "certificate of a new root whose key is held externally").conflicts([
       "lifetime",
       "pkcs11",
     ]);
@@ -263,7 +264,7 @@ async function termsOf({ ledger, operator }: RootWork, { lifetime, externalRoot,
     keyLabel: `swarmkeep-root-${label}-${number}`,
     now: start,
     lifetime: rootLifetimeOf(lifetime) ?? successorLifetime(previous.notAfter, start),
-    external: externalRoot === undefined ? undefined : text(await readInput(externalRoot, 16_384)),
+    external: await readExternalRoot(externalRoot),
   };
 }
 

@@ -1,5 +1,6 @@
 /** Descriptions of signed objects for `cert show` and other commands. Decoding verifies nothing. */
 import { kindName, verdictInWords } from "../../attestation/evidence/words.js";
+import { mainObjectOf } from "../../base/encoding/files/certificate-file.js";
 import {
   ATTESTATION_REASON,
   type AttestationRecord,
@@ -11,7 +12,6 @@ import { type CertificateFields, decodeCertificate } from "../../ca/core/certifi
 import { type CommitteeList, decodeCommitteeList } from "../../ca/core/committee-list.js";
 import type { CertifiedKey } from "../../base/encoding/certified-key.js";
 import { type DrlHead, decodeDrlProof, decodeSignedDrlHead, drlPosition, isListed } from "../../ca/core/drl.js";
-import { isPem, parsePem } from "../../base/encoding/pem.js";
 import { decodeAnswer, decodePresentation } from "../../ca/core/presentation.js";
 import { type MessageClaims, decodeSignedMessage } from "../../ca/core/signed-message.js";
 import { Refusal } from "../../base/encoding/refusal.js";
@@ -26,7 +26,6 @@ import { COSE_ALG, KEY_TYPE } from "../../base/statements/cose.js";
 import { X509_OID } from "../../base/statements/x509.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
-import { decodeText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { type Printable } from "../../terminal/command.js";
 
@@ -202,12 +201,6 @@ function describeSignedMessage(encoded: Uint8Array): Fields {
   };
 }
 
-/** The DER of the first block in a PEM file, which is the leaf certificate of a chain; other input unchanged. */
-export function derOf(content: Uint8Array): Uint8Array {
-  const text = decodeText(content);
-  return isPem(text) ? (parsePem(text)[0]?.der ?? content) : content;
-}
-
 /** All kinds of objects that can be described. The kind is found by trying to decode each. */
 const KINDS: readonly { readonly kind: string; readonly describe: (encoded: Uint8Array) => Fields }[] = [
   { kind: "certificate", describe: (encoded) => describeCertificate(decodeCertificate(encoded)) },
@@ -228,9 +221,9 @@ const KINDS: readonly { readonly kind: string; readonly describe: (encoded: Uint
   { kind: "committee list", describe: (encoded) => describeCommittee(decodeCommitteeList(encoded)) },
 ];
 
-/** @throws SwarmkeepError `unknown-object` if no kind matches; Refusal for damaged PEM */
+/** @throws SwarmkeepError `unknown-object` if no kind matches; Refusal for a damaged file */
 export function describeObject(content: Uint8Array): { readonly kind: string; readonly fields: Fields } {
-  const encoded = derOf(content);
+  const encoded = mainObjectOf(content)?.der ?? content;
   for (const { kind, describe } of KINDS) {
     try {
       return { kind, fields: describe(encoded) };

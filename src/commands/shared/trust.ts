@@ -28,6 +28,8 @@ export interface TrustOptions {
 
 export interface CommandTrust {
   readonly trust: MeshTrust;
+  /** SHA-256 of the pinned root. */
+  readonly rootFingerprint: Uint8Array;
   readonly checks: SigningChecks;
   readonly memory: HeadMemory;
   /** Index of the device whose folder is used, if any. */
@@ -87,6 +89,7 @@ export async function commandTrust(
   const listed = trust.committee?.members.map(({ endpoint }) => endpoint).filter((endpoint) => endpoint !== "") ?? [];
   return {
     trust,
+    rootFingerprint,
     checks,
     memory: await commandMemory(context, options, trust),
     index: device?.provisioning.index,

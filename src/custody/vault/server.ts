@@ -108,7 +108,7 @@ function unusableTls(problem: string, files: TlsFiles): SwarmkeepError {
   return new SwarmkeepError(`${files.certificate} and ${files.key} cannot serve TLS: ${problem}`, {
     kind: "usage",
     code: "transit-tls",
-    advice: "Name a certificate chain in PEM with --vault-cert, and its unencrypted key with --vault-key.",
+    advice: "Name a certificate chain with --vault-cert, and its unencrypted key with --vault-key.",
     details: { ...files },
   });
 }

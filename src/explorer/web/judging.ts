@@ -1,7 +1,7 @@
 /** Runs the verification in a worker, which is stopped when it takes too long and started again for the next object. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { isPem, parsePem } from "../../base/encoding/pem.js";
+import { mainObjectOf } from "../../base/encoding/files/certificate-file.js";
 import type { Trust } from "../views/certificates/view.js";
 import { decodeText } from "../../base/statements/text.js";
 import { ask } from "./data.js";
@@ -38,11 +38,8 @@ export function hexOf(text: string): string | undefined {
   const digits = compact.replace(/^0x/i, "");
   if (digits.length > 0 && digits.length % 2 === 0 && /^[0-9a-f]+$/i.test(digits)) return digits.toLowerCase();
   try {
-    if (isPem(text)) {
-      // The first certificate of a chain.
-      const der = parsePem(text)[0]?.der;
-      return der && bytesToHex(der);
-    }
+    const main = mainObjectOf(text);
+    if (main !== undefined) return bytesToHex(main.der);
     const base64 = compact.replace(/-/g, "+").replace(/_/g, "/");
     if (base64.length < 8 || !/^[A-Za-z0-9+/]+={0,2}$/.test(base64)) return undefined;
     return bytesToHex(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
@@ -52,9 +49,16 @@ export function hexOf(text: string): string | undefined {
 }
 
 /**
- * Returns a file's content in hex. A file of hex digits, Base64 or PEM is decoded first; any other is taken as binary.
+ * Returns a file's content in hex. A file of hex digits, Base64, PEM or PKCS#7 is decoded first; any other is taken as binary.
  */
 export function hexOfFile(bytes: Uint8Array): string {
+  try {
+    const main = mainObjectOf(bytes);
+    if (main !== undefined) return bytesToHex(main.der);
+  } catch {
+    // The verdict then says that the file cannot be decoded.
+    return bytesToHex(bytes);
+  }
   const text = decodeText(bytes);
-  return (isPem(text) || /^[\t\n\r -~]*$/.test(text) ? hexOf(text) : undefined) ?? bytesToHex(bytes);
+  return (/^[\t\n\r -~]*$/.test(text) ? hexOf(text) : undefined) ?? bytesToHex(bytes);
 }

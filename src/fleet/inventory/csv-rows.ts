@@ -17,7 +17,7 @@ const SEPARATOR_LINE = /^"?sep=(.)"?[,;\t]*\n/i;
 const CODE_FENCE = /^```\w*$/;
 /** Stands for a line break within a PEM block, so that a block is one cell with and without quotation marks. */
 const FOLD = "\v";
-const BLOCK = /-----BEGIN [A-Z0-9 ]+-----[A-Za-z0-9+/=\s]*-----END [A-Z0-9 ]+-----/g;
+const BLOCK = /-----BEGIN [A-Z0-9 #]+-----[A-Za-z0-9+/=\s]*-----END [A-Z0-9 #]+-----/g;
 
 /** Scores how well parsed rows match the expected list. Scores are compared lexicographically. */
 export type RowRating = (rows: readonly Row[]) => readonly number[];

@@ -2,6 +2,7 @@
  * Reads a list of devices, for inventories and for plain lists of keys. Each row becomes a device or is refused by its
  * number; only empty rows, comments, the heading and the titles above it are no devices.
  */
+import { UNPACK } from "../../base/encoding/files/outline.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quotedText } from "../../base/statements/text.js";
 import { MAXIMUM_BATCH } from "../batch-folder.js";
@@ -50,7 +51,8 @@ export class RowLocations {
       (file) => file.first <= device,
     ) as RowLocations["files"][number];
     const line = this.lines[device] as number;
-    const place = format.kind === "pem" ? `block ${device - first + 1} (line ${line})` : lineName(format, line);
+    const block = line === 0 ? `entry ${device - first + 1}` : `block ${device - first + 1} (line ${line})`;
+    const place = format.kind === "pem" ? block : lineName(format, line);
     return withPath ? `${place} of ${path}` : place;
   }
 }
@@ -201,7 +203,7 @@ class DeviceList {
   /** A factory's file of certificates often includes that of its authority, which must not become a device. */
   #expectNoAuthority(issuer: Uint8Array, subject: Uint8Array, number: number): void {
     const { places } = this.#order;
-    const advice = "Remove the certificates of authorities from the list.";
+    const advice = `Remove the certificates of authorities from the list. ${UNPACK}`;
     const issued = places.numbers.get("issuer", subject);
     if (issued !== undefined)
       throw new ListProblem(`is the certificate of the authority that issued ${places.of(issued)}`, advice);

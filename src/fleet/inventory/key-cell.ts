@@ -7,14 +7,29 @@ import { isEd25519Key } from "../../base/crypto/points.js";
 import { type CertifiedKey, expectDeviceKey, isDeviceKey, readTlsOnlyKey } from "../../base/encoding/certified-key.js";
 import type { DeviceKey } from "../../base/encoding/cose-key.js";
 import { DER, DerReader, derOid, readSequence } from "../../base/encoding/der.js";
-import { type PemBlock, parsePem } from "../../base/encoding/pem.js";
+import { noCertificate, objectsOfFile } from "../../base/encoding/files/certificate-file.js";
+import {
+  type FileObject,
+  type ObjectKind,
+  distinctObjects,
+  objectsOfDer,
+} from "../../base/encoding/files/der-objects.js";
+import {
+  type Outline,
+  UNPACK,
+  endOfValidity,
+  leafAmong,
+  outlineOf,
+  serialName,
+  serialsOnCrl,
+} from "../../base/encoding/files/outline.js";
 import { readCertifiedKey } from "../../base/encoding/public-key-info.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import "../../base/runtime/sodium.js";
 import { KEY_TYPE } from "../../base/statements/cose.js";
 import { quotedText } from "../../base/statements/text.js";
-import { REQUEST_LABELS, verifyCertificateRequest } from "../../ca/core/x509/pkcs10.js";
+import { verifyCertificateRequest } from "../../ca/core/x509/pkcs10.js";
 import { deviceKeyOf } from "../../ca/client/provisioning/identity.js";
 import { ListProblem, cleanCell } from "./list-source.js";
 
@@ -35,7 +50,7 @@ const HEX = /^(?:0x)?([0-9a-f]{24,})$/i;
 /** Bytes with colons, as OpenSSL prints them, or digits in groups or lines. */
 const SPACED_HEX = /^[0-9a-f]{2,}[:\s][0-9a-f:\s]{60,}$/i;
 const BASE64 = /^[A-Za-z0-9+/_-]{43,}={0,2}$/;
-const PEM_LABELS = ["PUBLIC KEY", "CERTIFICATE", ...REQUEST_LABELS];
+const WITH_KEY: readonly ObjectKind[] = ["public key", "certificate request", "certificate"];
 const ATTRIBUTES = { serial: derOid("2.5.4.5"), name: derOid("2.5.4.3") } as const;
 const BMP_STRING = 0x1e;
 const ONLY_PUBLIC = "Ask the factory for a list with public keys only.";
@@ -94,9 +109,7 @@ export function readKeyCell(cell: string): FoundKey {
   }
   if (cell.includes("-----BEGIN ")) {
     // Databases write the line breaks of a cell as \n.
-    const blocks = reading(() => parsePem(cell.replace(/\\[rn]/g, "\n")));
-    if (blocks.length === 1) return ofDevice(readKeyBlock(blocks[0] as PemBlock));
-    throw new ListProblem(`has ${blocks.length} PEM blocks in a cell, so it is ambiguous which is the device's`);
+    return keyOfCell(() => objectsOfFile(cell.replace(/\\[rn]/g, "\n")));
   }
   if (ROUNDED.test(cell))
     throw new ListProblem("has a key that a spreadsheet converted to a number: format that column as text");
@@ -128,7 +141,20 @@ function keyOfBytes(bytes: Uint8Array, size: string): FoundKey | undefined {
     const other = bytes.length === 64 ? "; they may be a private and a public key of Ed25519, or on another curve" : "";
     throw new ListProblem(`has ${size} that are not a point of P-256${other}`);
   }
-  return bytes[0] === DER.sequence && bytes.length > 40 ? ofDevice(readKeyObject(bytes)) : undefined;
+  return bytes[0] === DER.sequence && bytes.length > 40 ? keyOfCell(() => objectsOfDer(bytes, "it")) : undefined;
+}
+
+/** A cell has one object, or one device's certificate with those of its CAs. */
+function keyOfCell(read: () => FileObject[]): FoundKey {
+  return reading(() => {
+    const all = distinctObjects(read()).filter((one) => !isEmptyCrl(one));
+    for (const object of all) expectKeyObject(object);
+    const isOfCa = (one: FileObject): boolean => one.kind === "certificate" && outlineOf(one).isAuthority;
+    const [own, other] = all.length === 1 ? all : all.filter((one) => !isOfCa(one));
+    if (own !== undefined && other === undefined) return ofDevice(keyOfObject(own));
+    const unit = all[0]?.isPacked ? "certificates" : "PEM blocks";
+    throw new ListProblem(`has ${all.length} ${unit} in a cell, so it is ambiguous which is the device's`);
+  });
 }
 
 /** Uses OpenSSL, which decompresses a point several times faster than JavaScript. */
@@ -153,34 +179,59 @@ function ofDevice(found: FoundKey): FoundKey {
   throw new ListProblem(`has a ${found.form} whose key is not a point of Ed25519`);
 }
 
-/** Reads the key in a PEM block. Unlike `readKeyCell`, accepts P-384 and RSA in every form. @throws ListProblem */
-export function readKeyBlock({ label, der }: PemBlock): FoundKey {
-  if (PEM_LABELS.includes(label)) return readKeyObject(der);
-  const advice = label.includes("PRIVATE") ? ONLY_PUBLIC : undefined;
-  throw new ListProblem(`is a ${quotedText(label)}; expected PUBLIC KEY, CERTIFICATE REQUEST or CERTIFICATE`, advice);
+export const isEmptyCrl = (object: FileObject): boolean => object.kind === "CRL" && serialsOnCrl(object).length === 0;
+
+/** Refuses a CRL too: ignoring it would admit the devices that it revokes. @throws ListProblem */
+function expectKeyObject(object: FileObject): void {
+  const { kind } = object;
+  if (WITH_KEY.includes(kind)) return;
+  if (kind === "private key") throw new ListProblem("has a private key", ONLY_PUBLIC);
+  throw new ListProblem(
+    `has a ${kind}; expected a public key, a certificate request or a certificate`,
+    kind === "CRL"
+      ? `Move the CRL to the file of --former-ca, which applies it. ${UNPACK}`
+      : noCertificate(object).advice,
+  );
+}
+
+/** Unlike `readKeyCell`, accepts P-384 and RSA in every form. @throws ListProblem */
+export function readKeyObject(object: FileObject): FoundKey {
+  expectKeyObject(object);
+  return keyOfObject(object);
+}
+
+/** Reads the key in one device's file: its first, or that of its chain's leaf. @throws ListProblem; Refusal */
+export function readOwnKey(objects: readonly FileObject[]): FoundKey | undefined {
+  const first = objects.find(({ kind }) => WITH_KEY.includes(kind)) ?? objects[0];
+  const leaf = first?.kind === "certificate" ? leafAmong(objects) : undefined;
+  if (leaf !== undefined) expectUnlisted(leaf, revokedIn(objects));
+  return first && readKeyObject(leaf ?? first);
+}
+
+export const revokedIn = (objects: readonly FileObject[]): ReadonlySet<string> =>
+  new Set(objects.filter(({ kind }) => kind === "CRL").flatMap(serialsOnCrl));
+
+export function expectUnlisted(certificate: Outline, revoked: ReadonlySet<string>): void {
+  if (revoked.size > 0 && revoked.has(serialName(certificate)))
+    throw new ListProblem("is revoked by a CRL in the same file", "Give only certificates that are not revoked.");
 }
 
 /**
  * Verifies a request's signature. A certificate only carries a key and names: its issuer and its dates are not checked.
  */
-function readKeyObject(der: Uint8Array): FoundKey {
+function keyOfObject({ kind, der }: FileObject): FoundKey {
   return reading(() => {
-    const outer = readSequence(der, "DER", "object");
-    if (outer.has(DER.integer)) throw new ListProblem("has a private key", ONLY_PUBLIC);
-    const inner = outer.enter(DER.sequence, "content");
-    if (inner.has(DER.oid)) return { key: publicKeyOf(der), form: "public key" };
-    if (inner.has(DER.context(0))) inner.any();
-    inner.whole(DER.integer);
-    // Tell the two apart by this field: a certificate has its signature algorithm here, and a PKCS#10 request its
-    // subject.
-    if (!inner.enter(DER.sequence, "algorithm").has(DER.oid)) {
+    if (kind === "public key") return { key: publicKeyOf(der), form: "public key" };
+    if (kind === "certificate request") {
       const { key, subject } = verifyCertificateRequest(der, nativeSignatures);
       return { key, subject, form: "request" };
     }
-    const issuer = inner.whole(DER.sequence);
-    const validity = inner.whole(DER.sequence);
-    const subject = inner.whole(DER.sequence);
-    return { key: readCertifiedKey(inner), subject, issuer, der, validity, form: "certificate" };
+    const fields = readSequence(der, "DER", "object").enter(DER.sequence, "content");
+    if (fields.has(DER.context(0))) fields.any();
+    fields.whole(DER.integer);
+    const next = (): Uint8Array => fields.whole(DER.sequence);
+    const [, issuer, validity, subject] = [next(), next(), next(), next()];
+    return { key: readCertifiedKey(fields), subject, issuer, der, validity, form: "certificate" };
   });
 }
 
@@ -203,23 +254,15 @@ function reading<Value>(read: () => Value): Value {
   } catch (error) {
     if (error instanceof ListProblem || !(error instanceof Error)) throw error;
     throw new ListProblem(
-      `has an unusable key: ${error.message}`,
+      `has an unusable key: ${error.message.replace(/^block 1 \(line 1\)/, "it")}`,
       error instanceof SwarmkeepError ? error.advice : undefined,
     );
   }
 }
 
-/** Whether a key came from a certificate that has ended. Unreadable dates, which some factories write, count as valid. */
+/** Whether a key came from a certificate that has ended. */
 export function hasExpired({ validity }: FoundKey, now: number): boolean {
-  if (validity === undefined) return false;
-  try {
-    const times = readSequence(validity, "certificate", "validity");
-    times.any();
-    return times.time() < now;
-  } catch (error) {
-    if (error instanceof SwarmkeepError) return false;
-    throw error;
-  }
+  return validity !== undefined && endOfValidity(validity) < now;
 }
 
 /** Returns the first serialNumber or commonName of a subject; empty if it has none. @throws ListProblem */

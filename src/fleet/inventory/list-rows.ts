@@ -1,6 +1,7 @@
-/** Opens a list of any format as rows: CSV, an xlsx workbook, or PEM. */
+/** Opens a list of any format as rows: CSV, an xlsx workbook, PEM, DER or PKCS#7. */
 import { isPem } from "../../base/encoding/pem.js";
 import { quotedText } from "../../base/statements/text.js";
+import { isContainer, readContainerRows } from "./container-rows.js";
 import { type RowRating, detectDialect, readCsvRows } from "./csv-rows.js";
 import { ListProblem, type ListSource, type Row, firstPiece, patternOf, sizeOf } from "./list-source.js";
 import { ASSUMED_ENCODING, detectEncoding, textOf } from "./list-text.js";
@@ -44,13 +45,16 @@ export const isPlainPem = (text: string): boolean => isPem(text) && !BLOCK_IN_CE
 /** @throws ListProblem; SwarmkeepError if the file cannot be read */
 export async function readRows(source: ListSource, options: RowOptions, reader: RowReader): Promise<void> {
   const size = await sizeOf(source);
-  const magic = Buffer.from((await firstPiece(source)).subarray(0, 4)).toString("latin1");
+  const first = await firstPiece(source);
+  const magic = Buffer.from(first.subarray(0, 4)).toString("latin1");
   if (magic === "PK\x03\x04") return readWorkbook(source, size, options, reader);
   if (magic === "\xd0\xcf\x11\xe0") {
     throw new ListProblem("it is an xls workbook, or has a password", "Save it as xlsx without a password, or as CSV.");
   }
   if (options.sheet !== undefined)
     throw new ListProblem("it is not a workbook, and has no sheets", "Leave out --sheet.");
+  if (isContainer(first))
+    return readContainerRows(source, size, reader.begin({ kind: "pem", description: "DER or PKCS#7" }));
   const encoding = options.encoding ?? (await detectEncoding(source, reader.isAscii));
   let head = "";
   for await (head of textOf(source, encoding, () => undefined)) break;

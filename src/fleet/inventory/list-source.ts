@@ -19,7 +19,7 @@ export interface ListSource {
 }
 
 export interface Row {
-  /** The row's first line in a text file, or its row number in a sheet, starting at 1. */
+  /** The row's first line in a text file, or its row number in a sheet, starting at 1; 0 in a file without rows. */
   readonly line: number;
   readonly cells: readonly string[];
   /** First and last column, from 0, of each cell that is merged across columns. */

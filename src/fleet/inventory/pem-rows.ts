@@ -1,7 +1,9 @@
 /** Reads a text of PEM blocks as rows of one cell. Other text is ignored, as RFC 7468 asks, unless it has keys. */
-import { parsePem } from "../../base/encoding/pem.js";
+import { hasBinaryData, mixedEncodings, noCertificate } from "../../base/encoding/files/certificate-file.js";
+import { type FileObject, objectsOfBlock } from "../../base/encoding/files/der-objects.js";
+import { parsePem, pem } from "../../base/encoding/pem.js";
 import { Refusal } from "../../base/encoding/refusal.js";
-import { keyIn } from "./key-cell.js";
+import { isEmptyCrl, keyIn } from "./key-cell.js";
 import { keyEvidenceOf } from "./key-evidence.js";
 import { ListProblem, MAXIMUM_ROW_LENGTH, type Row } from "./list-source.js";
 import { countOf } from "./list-text.js";
@@ -13,13 +15,27 @@ const MAXIMUM_STRETCH = 16 * MAXIMUM_ROW_LENGTH;
 /** Number of hexadecimal values between blocks that show whether they are keys, or identifiers such as fingerprints. */
 const STRAY_SAMPLE = 32;
 
+/** Returns a cell for each object, except for CRLs that revoke nothing. */
+export function cellsOf(objects: readonly FileObject[]): string[] {
+  return objects
+    .filter((one) => !isEmptyCrl(one))
+    .map((one) => {
+      if (one.kind === "distrusted certificate") throw noCertificate(one);
+      return pem(one.kind.toUpperCase(), one.der).trim();
+    });
+}
+
 export async function readPemRows(texts: AsyncIterable<string>, visit: (row: Row) => void): Promise<void> {
   let [held, lines, blocks] = ["", 0, 0];
   const strays: { readonly line: number; readonly cell: string }[] = [];
   /** Reads text with at most one block, at its end. */
   const read = (text: string): void => {
+    let cells: string[];
     try {
-      parsePem(text);
+      if (hasBinaryData(text)) throw mixedEncodings();
+      const objects = parsePem(text).flatMap(objectsOfBlock);
+      const isPlain = objects.length === 1 && objects[0]?.kind !== "CRL" && !objects[0]?.isPacked;
+      cells = isPlain ? [text.slice(text.indexOf("-----BEGIN "))] : cellsOf(objects);
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       const inFile = (_: string, unit: string, number: string): string =>
@@ -32,10 +48,8 @@ export async function readPemRows(texts: AsyncIterable<string>, visit: (row: Row
       for (const cell of line.split(/[;\t,"]/).map((one) => one.trim()))
         if (strays.length < STRAY_SAMPLE && HEXADECIMAL.test(cell)) strays.push({ line: lines + at + 1, cell });
     }
-    if (begin < text.length) {
-      blocks++;
-      visit({ line: lines + outside.length, cells: [text.slice(begin)] });
-    }
+    if (begin < text.length) blocks++;
+    for (const cell of cells) visit({ line: lines + outside.length, cells: [cell] });
     lines += countOf("\n", text);
   };
   for await (const piece of texts) {

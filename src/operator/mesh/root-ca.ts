@@ -14,13 +14,16 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { DeviceKey } from "../../base/encoding/cose-key.js";
 import { rawSignature } from "../../base/encoding/ecdsa-signature.js";
+import { certificatesOfFile } from "../../base/encoding/files/certificate-file.js";
+import { type Outline, UNPACK, outlineOf } from "../../base/encoding/files/outline.js";
 import { parseSinglePem, pem } from "../../base/encoding/pem.js";
 import { normalizeP256Signature } from "../../base/encoding/public-key-info.js";
 import { Refusal } from "../../base/encoding/refusal.js";
+import { describeName } from "../../base/encoding/x509/x509-directory-names.js";
 import type { X509Certificate } from "../../base/encoding/x509/x509.js";
 import { createRootCertificate, verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";
 import { expectUsableRoot } from "../../base/encoding/x509/x509-root-use.js";
-import { readCompanyCertificate } from "../../ca/core/company/company-path.js";
+import { isSelfIssued, readCompanyCertificate } from "../../ca/core/company/company-path.js";
 import { deviceKeyOf } from "../../ca/client/provisioning/identity.js";
 import type { DigestKey } from "../../ledger/digest-signer.js";
 import {
@@ -316,6 +319,35 @@ export async function reachesRootKey(top: string, certificate: Uint8Array): Prom
 /** Returns the file with the certificate of the last spare key that this root key has named. */
 export function namedSpareFile(top: string, certificate: Uint8Array): string {
   return join(keyFolder(top, rootKey(certificate)), "named-spare.der");
+}
+
+/**
+ * Returns the root in a user's file as PEM: of several certificates of one key, the self-signed one that ends last. It
+ * never chooses among keys, since that could make a stranger in a bundle the mesh's root.
+ * @throws SwarmkeepError `bad-root`
+ */
+export function rootInFile(content: Uint8Array, file: string, now: number): string {
+  try {
+    const all = certificatesOfFile(content, file)
+      .map(outlineOf)
+      .toSorted((a, b) => b.notAfter - a.notAfter);
+    const current = all.filter(({ notAfter }) => notAfter >= now);
+    const root = current.find(isSelfIssued) ?? (all[0] as Outline);
+    const other = current.find(({ keyInfo }) => !equalBytes(keyInfo, root.keyInfo));
+    if (other === undefined) return pem("CERTIFICATE", root.der);
+    const both = [root, other].map(({ subject, name }) => `${describeName(subject)} in ${name}`).join(" and ");
+    throw new Refusal("wrong-kind", `${file} has certificates of several keys: ${both}`, {
+      advice: `Give a file with only the root. ${UNPACK}`,
+    });
+  } catch (cause) {
+    if (!(cause instanceof Refusal)) throw cause;
+    throw new SwarmkeepError(`the root's file cannot be used: ${cause.message}`, {
+      kind: "usage",
+      code: "bad-root",
+      advice: cause.advice,
+      cause,
+    });
+  }
 }
 
 const OTHER_KEYS = { rsa: "RSA", p384: "P-384" } as const;

@@ -1,7 +1,7 @@
 /** Derives from a device and a request how the successor gets its key and enrols. */
 import { existsSync } from "node:fs";
 
-import { parsePem } from "../../base/encoding/pem.js";
+import { objectsOfFile } from "../../base/encoding/files/certificate-file.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { JOIN_METHOD } from "../../base/statements/cose.js";
@@ -11,7 +11,8 @@ import { NO_KEY } from "../../ca/core/first-boot.js";
 import { deliveryPath } from "../../fleet/batch-folder.js";
 import { ERASED_FILE } from "../../fleet/delivered-keys.js";
 import type { DeviceLot } from "../../fleet/factory.js";
-import { type FoundKey, readKeyBlock, readKeyCell } from "../../fleet/inventory/key-cell.js";
+import { isContainer } from "../../fleet/inventory/container-rows.js";
+import { type FoundKey, readKeyCell, readOwnKey } from "../../fleet/inventory/key-cell.js";
 import { isPlainPem } from "../../fleet/inventory/list-rows.js";
 import { ListProblem } from "../../fleet/inventory/list-source.js";
 import { PackedKeys } from "../../fleet/inventory/packed.js";
@@ -87,9 +88,7 @@ function readKey(text: string, isForEst: boolean): FoundKey {
   try {
     if (typeof text !== "string" || text.length > MAXIMUM_KEY_LENGTH)
       throw new ListProblem(`is not a text of at most ${MAXIMUM_KEY_LENGTH} characters`);
-    const [first] = isPlainPem(text) ? parsePem(text) : [];
-    const found = first && readKeyBlock(first);
-    // A factory certificate may be followed by its authorities.
+    const found = readOwnKey(isPlainPem(text) || isContainer(Buffer.from(text)) ? objectsOfFile(text) : []);
     return found !== undefined && (isForEst || found.form === "certificate") ? found : readKeyCell(text.trim());
   } catch (error) {
     if (!(error instanceof ListProblem || error instanceof Refusal)) throw error;

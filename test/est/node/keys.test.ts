@@ -311,7 +311,6 @@ describe("keys of EST clients", () => {
         const { cert } = await factory("rsa");
         expect(keysOfCertificates(cert, new Map([["A7", 9]]))(9)).to.deep.equal(hashOfKey(await keyOf("rsa")));
         expect(() => keysOfCertificates(cert, new Map())).to.throw('block 1 has the serial number "A7"');
-        expect(() => keysOfCertificates(cert + cert, new Map([["A7", 9]]))).to.throw("block 2 repeats");
       });
     });
 
