@@ -105,7 +105,7 @@ describe("mesh init", () => {
     const operator = join(folder, "operator");
     const outcome = await swarmkeepInProcess(["mesh", "init", "--data", operator, "--external-root", pem]);
     expectSentence(outcome, "usage", "bad-root");
-    expect(await readdir(operator)).not.to.contain("account.json");
+    expect(await readdir(operator).catch(() => [])).not.to.contain("account.json");
   });
 });
 
