@@ -96,7 +96,8 @@ async function submit(
   const { grantId } = outcome;
   const done = grantId === undefined ? `transaction ${transaction}` : `grant ${grantId}`;
   const notes = [...(await kind.notes(ledger, statement)), ...(isNodePending ? [NODE_PENDING] : [])];
-  context.print({ ...outcome, transaction, ...listed(notes) }, [description, ...notes, done].join("\n"));
+  const next = kind.command.next === undefined ? [] : [`next: ${kind.command.next}`];
+  context.print({ ...outcome, transaction, ...listed(notes) }, [description, ...notes, done, ...next].join("\n"));
 }
 
 const listed = (notes: readonly string[]) => (notes.length === 0 ? {} : { notes });

@@ -61,6 +61,8 @@ export interface ProposalCommand {
   readonly description: string;
   /** Flags, their description and default. `--out` and `--statement` are added to every kind. */
   readonly options: readonly (readonly [flags: string, description: string, byDefault?: string])[];
+  /** The step that has to follow the submission. */
+  readonly next?: string;
 }
 
 /** Definition of one kind of proposal. */

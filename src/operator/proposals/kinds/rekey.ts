@@ -32,6 +32,7 @@ export const REKEY = new ProposalKind<"Rekey" | "RekeyAfter", RekeyFields, { rea
     name: "rekey",
     description: "propose new group keys; with --statement, collect the committee's signature and start the ceremony",
     options: [LIFETIME],
+    next: "once `swarmkeep mesh status` shows the new generation, the founder runs `swarmkeep mesh certify`, and with a P-256 issuer then `swarmkeep mesh issuer renew`",
   },
   async propose(ledger, options) {
     return {
