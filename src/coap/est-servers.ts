@@ -204,7 +204,10 @@ export class EstServers implements EstUpstream {
     } catch (error) {
       const fields = { validator: formatEndpoint(endpoint), error };
       if (error instanceof SwarmkeepError && error.code === "wrong-mesh") {
-        log.warn(fields, "a bundle was refused; if the mesh was recovered, stop the gateway and run `coap recover`");
+        log.warn(
+          fields,
+          "a bundle was refused; if the mesh was recovered, stop the gateway and run `coap recover --fingerprint HEX --bundle FILE`",
+        );
       } else log.debug(fields, "has no bundle with a later root");
       return false;
     } finally {

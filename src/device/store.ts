@@ -254,7 +254,8 @@ function noDevice(path: string): SwarmkeepError {
   return new SwarmkeepError(`there is no device in ${path}`, {
     kind: "usage",
     code: "no-device",
-    advice: "Run `swarmkeep device join` or `swarmkeep device init` first, or give its folder with --data.",
+    advice:
+      "Run `swarmkeep device join --token-file FILE` or `swarmkeep device init DELIVERY` first, or give its folder with --data.",
     details: { path },
   });
 }

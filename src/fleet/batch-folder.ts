@@ -245,7 +245,7 @@ export function noBatch(path: string, cause?: unknown): SwarmkeepError {
   return new SwarmkeepError(`there is no batch of devices at ${path}`, {
     kind: "usage",
     code: "no-batch",
-    advice: "Run `swarmkeep fleet provision` first, or correct the name of the batch.",
+    advice: "Create the batch with `swarmkeep fleet provision` first, or correct its name.",
     details: { path },
     cause,
   });

@@ -92,7 +92,7 @@ async function expectDevices(
 ): Promise<{ readonly fleetId: number; readonly scope: string; readonly policy: FleetPolicy }> {
   const { registered, base, count } = batch.facts;
   if (registered === undefined) {
-    throw usage("not-registered", "the batch is not registered yet", "Run `swarmkeep fleet register` first.");
+    throw usage("not-registered", "the batch is not registered yet", "Run `swarmkeep fleet register BATCH` first.");
   }
   if (index !== undefined && (index < base || index >= base + count)) {
     const range = `${base} to ${base + count - 1}`;

@@ -67,7 +67,7 @@ export async function expectX509BeforeRegistration(ledger: MeshLedger, policy: F
   throw refused(
     "x509-not-offered",
     `a fleet with a lifetime of ${policy.maximumLifetime} s and a quota of ${policy.quota} would get no X.509 certificates: a revoked device could have ${serialsPerDevice(policy, times)} entries in the revocation list, more than ${MAXIMUM_SERIALS_PER_DEVICE}`,
-    `Nothing was sent. You can ${remedies.join(", or ")}. --compact-only registers the fleet as it is.`,
+    `Nothing was sent. You can ${remedies.join(", or ")}. \`fleet register --compact-only\` registers such a fleet as it is.`,
   );
 }
 

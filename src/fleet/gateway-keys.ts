@@ -30,7 +30,7 @@ export async function gatewayKeys(batch: BatchFolder, order: GatewayKeyOptions):
     throw new SwarmkeepError("the batch is not registered yet, so the indexes of its devices may change", {
       kind: "usage",
       code: "not-registered",
-      advice: "Run `swarmkeep fleet register` first.",
+      advice: "Run `swarmkeep fleet register BATCH` first.",
     });
   }
   const records = await batch.records();

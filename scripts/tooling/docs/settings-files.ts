@@ -289,7 +289,7 @@ export const FILES: readonly SettingsFile[] = [
   },
   {
     title: "member.json",
-    about: "Public; `validator init` writes it, for `--member`.",
+    about: "Public; `validator init` writes it, for `mesh found --member`.",
     rows: {
       account: ["address", REQUIRED, "the validator's account"],
       operator: [HEX, REQUIRED, "keccak256 of the operator's name; a mesh admits one validator for each"],
@@ -303,7 +303,7 @@ export const FILES: readonly SettingsFile[] = [
   },
   {
     title: "initial-grant.json",
-    about: "Public; `fleet init --scope` writes it, for `--initial-grant`.",
+    about: "Public; `fleet init --scope` writes it, for `mesh found --initial-grant`.",
     rows: {
       account: ["address", REQUIRED, "the registrar's account"],
       scopes: [TEXTS, REQUIRED, "1 to 8 scopes for its devices"],

@@ -112,5 +112,9 @@ export function expectCodeKey(
 export function expectCode({ index, ticket = "", enrolment, scope }: EnrolRequest, find: FindCode | undefined): void {
   const code = expectCodeKey(index, ticket, enrolment, find);
   if (scope === code.scope) return;
-  throw refused("scope-not-allowed", `the code of device ${index} is not for ${scope}`, `Give --scope ${code.scope}.`);
+  throw refused(
+    "scope-not-allowed",
+    `the code of device ${index} is not for ${scope}`,
+    `Run \`swarmkeep device enroll --scope ${code.scope}\`.`,
+  );
 }

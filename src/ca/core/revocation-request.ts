@@ -133,7 +133,7 @@ export function expectWithinGrace(certificate: Uint8Array, graceSeconds: number,
   throw refused(
     "grace-over",
     `the certificate expired at ${when(expires)}, more than ${graceSeconds} s ago, and can no longer revoke its device`,
-    "Enrol again and repeat the request, or ask the registrar to run `swarmkeep revoke`.",
+    "Enrol again and repeat the request, or ask the registrar to run `swarmkeep revoke --device DEVICE`.",
     { expired: expires, grace: graceSeconds },
   );
 }

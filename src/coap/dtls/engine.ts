@@ -106,7 +106,8 @@ function failed(program: string, problem: string): SwarmkeepError {
   return new SwarmkeepError(`the DTLS program ${program} failed: ${problem}`, {
     kind: "environment",
     code: "dtls-failed",
-    advice: "Restart the gateway; with --dtls, run `swarmkeep coap build` for the mbed TLS of this machine first.",
+    advice:
+      "Restart the gateway; with --dtls, run `swarmkeep coap build --out FILE` for the mbed TLS of this machine first.",
     details: { program },
   });
 }

@@ -180,7 +180,7 @@ async function judgeRevocation(
   const file = needed(
     options.proof,
     "--proof",
-    "revocation can be checked only with a proof, from `swarmkeep drl proof <index> --out <file>`",
+    "revocation can be checked only with a proof, from `swarmkeep drl proof --device <index> --out <file>`",
     "--no-revocation",
   );
   const proof = decodeDrlProof(await readObject(file));

@@ -58,7 +58,7 @@ export function register(group: Command): void {
         await buildDtlsProgram(out);
         context.print(
           { file: out },
-          `the DTLS program is in ${out}; next: swarmkeep coap run --dtls ${shellWord(out)}`,
+          `the DTLS program is in ${out}; next: swarmkeep coap run --dtls ${shellWord(out)} --listen <host:port> --validator <host:port>`,
         );
       }),
     );

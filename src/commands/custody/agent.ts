@@ -101,7 +101,7 @@ async function watchUntilStopped(access: KeyAccess, log: Logger, learn: () => Pr
     for (const failure of await failedCustodians(access)) {
       log.warn(
         failure,
-        "custodians of this key have failed and are not replaced yet; if that lasts, run `swarmkeep keys rotate --without`, and add `--customer` if the client may be stolen",
+        "custodians of this key have failed and are not replaced yet; if that lasts, run `swarmkeep keys rotate NAME --without PIN`, and add `--customer` if the client may be stolen",
       );
     }
   };

@@ -89,7 +89,7 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
     "Later idempotency keys are missing too: a backend that repeats such a request would register its devices again.",
     "If `swarmkeep shards delegate --replace` was used since, run it again.",
     "If `swarmkeep fleet keys NAME --withhold` was used since, run it again before you start a daemon.",
-    "All tokens of its API have ended, since the backup misses later revocations: run `swarmkeep fleet token create`.",
+    "All tokens of its API have ended, since the backup misses later revocations: run `swarmkeep fleet token create NAME --fleet NUMBER --allow OPERATIONS`.",
   ],
   keys: [
     RECOVERY_FILES,

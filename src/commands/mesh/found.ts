@@ -97,7 +97,7 @@ export function registerFounding(group: Command): void {
   ).action(
     action<DeployOptions>(async (context, options) => {
       const { value, lines } = await deploy(context, options, false);
-      const next = `next         swarmkeep validator run for each validator, then ${context.next("mesh certify")}`;
+      const next = `next         swarmkeep validator run --mesh mesh.json for each validator, then ${context.next("mesh certify")}`;
       context.print(value, [...lines, next].join("\n"));
     }),
   );

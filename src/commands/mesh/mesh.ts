@@ -139,7 +139,7 @@ async function init(context: CommandContext, options: InitOptions, custody: Cust
         `parameters   ${parameters}; edit them before the deployment: afterwards only a move changes them`,
         `times        for ${chain}${options.chain === undefined && chain === DEFAULT_CHAIN ? ", as no --chain was named" : ""}; mesh deploy checks them against the chain`,
         ...proofDepth(chain),
-        `next         swarmkeep validator init${chain === "consortium" ? " --chain-listen HOST:PORT" : ""} for each of ${committeeSize} validators, then ${context.next("mesh found")}`,
+        `next         swarmkeep validator init${chain === "consortium" ? " --chain-listen HOST:PORT" : ""} for each of ${committeeSize} validators, then ${context.next("mesh found")} --member FILES${chain === "consortium" ? "" : " --rpc URLS --chain-id ID"}`,
       ].join("\n"),
     );
   } finally {

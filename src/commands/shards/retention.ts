@@ -28,7 +28,7 @@ export function describeEnding({ fleetId, erasedNow, erasedNext, notBefore, fres
       ? []
       : [`${later} may destroy the last way to open data sealed under ${named(erasedNext)}`]),
   ];
-  const advice = `To keep it, run \`swarmkeep shards delegate --fleet ${fleetId}\` before, or \`device reseal\` on the devices.`;
+  const advice = `To keep it, run \`swarmkeep shards delegate --fleet ${fleetId} --out FILE\` before, or \`device reseal\` on the devices.`;
   return `${lines.map((line) => `warning: ${line}\n`).join("")}  ${advice}`;
 }
 

@@ -20,7 +20,7 @@ interface ReplaceOptions {
 const REGISTERED = "The members refuse the old key once this transaction is final. Start the validator again.";
 const UNREGISTERED = "The old key still works until the validator starts and registers the new one. Start it now.";
 const AFTERWARDS = [
-  "Make a new backup: earlier ones have the old key. If the validator holds shards, have the registrars run `swarmkeep shards generate`.",
+  "Make a new backup: earlier ones have the old key. If the validator holds shards, have the registrars run `swarmkeep shards generate --fleet NUMBER`.",
   "A thief of the whole folder also has the account key: then replace the validator too (docs/operate/thefts.md).",
 ];
 

@@ -185,7 +185,8 @@ function keysOf({ folder }: KeyAccess, all: readonly NamedKey[], id: Uint8Array 
   throw new SwarmkeepError(`${folder.path} does not have the X25519 key of the identity`, {
     kind: "usage",
     code: "age-key",
-    advice: "Set SWARMKEEP_DATA to the folder of the client that has the key, or run `swarmkeep keys add` there.",
+    advice:
+      "Set SWARMKEEP_DATA to the folder of the client that has the key, or run `swarmkeep keys add NAME FILE` there.",
   });
 }
 

@@ -149,7 +149,7 @@ export function requestsFor(
   throw new SwarmkeepError("no user has requested an operation with this content", {
     kind: "usage",
     code: "approval-unknown",
-    advice: "Run `swarmkeep keys approve` without a file to list the pending requests.",
+    advice: "Run `swarmkeep keys approve NAME` without a file to list the pending requests.",
   });
 }
 

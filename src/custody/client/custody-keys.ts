@@ -341,7 +341,7 @@ function nextPlan(
     throw new SwarmkeepError(`custodian ${toHex0x(unknown)} has no share of the key`, {
       kind: "usage",
       code: "custodian-unknown",
-      advice: "Run `swarmkeep keys show` to see the pins of the key's custodians.",
+      advice: "Run `swarmkeep keys show NAME` to see the pins of the key's custodians.",
     });
   }
   const digest = recordDigest(before);

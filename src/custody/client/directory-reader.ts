@@ -174,8 +174,8 @@ export class DirectoryReader {
         kind: "refused",
         code: isOther ? "record-outdated" : "record-unlisted",
         advice: isOther
-          ? "On the client that owns the key, run `swarmkeep keys rotate`. Other clients get the newest record from it (`swarmkeep keys show --out`), and add it with `swarmkeep keys add`."
-          : "Ask the client that owns the key to run `swarmkeep keys rotate`, which lists it, and for the new record.",
+          ? "On the client that owns the key, run `swarmkeep keys rotate NAME`. Other clients get the newest record from it (`swarmkeep keys show --out`), and add it with `swarmkeep keys add`."
+          : "Ask the client that owns the key to run `swarmkeep keys rotate NAME`, which lists it, and for the new record.",
         details: { version: record.plan.version },
       },
     );
@@ -392,7 +392,7 @@ export class DirectoryReader {
     const missing = oldest === undefined ? Number(newest.version) : oldest.version - 1;
     const block = oldest?.previousBlock ?? Number(newest.blockNumber);
     const advice =
-      "Run `swarmkeep keys rotate` on the client that owns the keys, which stores the directory at their custodians, or name a node that has this block in `rpc` of the mesh file.";
+      "Run `swarmkeep keys rotate NAME` on the client that owns the keys, which stores the directory at their custodians, or name a node that has this block in `rpc` of the mesh file.";
     if (missing > 0)
       await expectNotPruned(endpoint, block, `it does not return update ${missing} of the key directory`, advice);
     throw new LedgerError(

@@ -48,6 +48,6 @@ export function expectFirstVote(voters: readonly Caller[], caller: Caller): void
   throw new SwarmkeepError("this client has already made or approved the request as another user", {
     kind: "refused",
     code: "custody-second-vote",
-    advice: "Have an approver with another client run `swarmkeep keys approve`.",
+    advice: "Have an approver with another client run `swarmkeep keys approve NAME`.",
   });
 }

@@ -190,7 +190,7 @@ export function withApproval(
     throw new SwarmkeepError("a user cannot approve its own request", {
       kind: "refused",
       code: "approval-own",
-      advice: "Have another user of the key run `swarmkeep keys approve` on its own machine.",
+      advice: "Have another user of the key run `swarmkeep keys approve NAME` on its own machine.",
     });
   }
   return withRequest(known, subject, nowSeconds, approver.user).map((one) => {

@@ -323,7 +323,7 @@ export function expectRoom(
   throw new SwarmkeepError(`this custodian has ${others.length} versions of the key that are not finished`, {
     kind: "refused",
     code: "custody-versions",
-    advice: "Run `swarmkeep keys rotate` when all custodians can be reached: that erases the others.",
+    advice: "Run `swarmkeep keys rotate NAME` when all custodians can be reached: that erases the others.",
   });
 }
 

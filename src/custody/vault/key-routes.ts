@@ -140,7 +140,7 @@ const configure = route(
     min_decryption_version: integer,
     min_encryption_version: integer,
     auto_rotate_period: rotationPeriod,
-    deletion_allowed: unset("deleting takes approvers and a delay: run `swarmkeep keys delete`"),
+    deletion_allowed: unset("deleting takes approvers and a delay: run `swarmkeep keys delete NAME`"),
     exportable: NEVER_WHOLE,
     allow_plaintext_backup: NEVER_WHOLE,
   },

@@ -360,7 +360,7 @@ export class TransitKeys {
     const { folder } = this.access;
     if (this.#make === undefined) {
       throw new TransitError(
-        "this agent creates no keys: start it with --custodian or --custodians, or run `swarmkeep keys create`",
+        "this agent creates no keys: start it with --custodian or --custodians, or run `swarmkeep keys create NAME`",
         403,
       );
     }

@@ -159,7 +159,8 @@ export class Mesh {
     throw new SwarmkeepError("this device has no trust bundle yet", {
       kind: "usage",
       code: "no-bundle",
-      advice: "Give one with --bundle <file>, or the address of a validator with --validator <host:port>.",
+      advice:
+        "Run `swarmkeep device enroll`, which fetches one. It also takes --bundle <file>, or --validator <host:port>.",
     });
   }
 

@@ -57,7 +57,7 @@ export function noBundleFound(problems: readonly unknown[]): SwarmkeepError {
     kind: "network",
     code: "no-bundle-found",
     advice:
-      "Check that the validators run, or give another with --validator <host:port>. Commands other than `device join` also take a local network with --discover, or a bundle with --bundle.",
+      "Check that the validators run, or give `device join` or `device enroll` another with --validator <host:port>. `device enroll` also takes a local network with --discover, or a bundle with --bundle.",
     ...adviceOfNetwork(problems),
     ...(otherKeys && { advice: otherKeys.advice }),
     details: { reasons },

@@ -235,7 +235,7 @@ function byFactoryKey<Code extends EnrolmentCode>(
     throw refused(
       "statement-unknown",
       `this validator does not have this factory key for device ${index}`,
-      "Try again in a minute, or ask the registrar to run `swarmkeep fleet factory-keys`.",
+      "Try again in a minute, or ask the registrar to run `swarmkeep fleet factory-keys BATCH`.",
     );
   }
   const mayChangeKey = page.certifies === CERTIFIES.anyKey && handshake !== undefined && serverKey !== undefined;

@@ -67,7 +67,7 @@ function tooManyCodes({ expiry, fleetId }: CodeList, code: EnrolmentCode | undef
   return refused(
     "too-many-codes",
     `device ${code?.index} already has ${CODES_PER_DEVICE} codes that expire at ${when(expiry)} or later, or fleet ${fleetId} has no room for more`,
-    "Choose a longer --lifetime, or wait until codes have expired: a device keeps those that expire last.",
+    "Choose a longer lifetime (`fleet code --lifetime`, `fleet add --token-lifetime`), or wait until codes have expired: a device keeps those that expire last.",
   );
 }
 

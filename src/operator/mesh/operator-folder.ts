@@ -211,7 +211,7 @@ async function opened(
       throw new SwarmkeepError(`${folder.path} contains no mesh yet`, {
         kind: "usage",
         code: "no-mesh-file",
-        advice: "Run `swarmkeep mesh found` first.",
+        advice: "Found the mesh with `swarmkeep mesh found` first; `swarmkeep mesh next` shows the next step.",
         details: { path: folder.path },
       });
     },

@@ -13,7 +13,7 @@ import type { Batch, Projection } from "../../ledger/projection.js";
 
 const PATIENCE_MILLISECONDS = 10_000;
 const REMEDY =
-  "A device without a manifest key is stranded unless it renews within a day of the re-key. Its registrar then has to run `swarmkeep fleet add --reissue`, or `fleet code` for an EST client.";
+  "A device without a manifest key is stranded unless it renews within a day of the re-key. Its registrar then has to run `swarmkeep fleet add NAME --reissue DEVICE --out FILE`, or `fleet code` for an EST client.";
 
 const batchesOf = ({ fleets }: Projection): Batch[] => [...fleets.values()].flatMap(({ batches }) => batches);
 

@@ -190,7 +190,7 @@ export async function withNewestBatch(
     kind: "environment",
     code: "batch-missing",
     advice:
-      "Restore the fleet's newer batches. If they are lost, register a batch with `swarmkeep fleet append` to go on without them.",
+      "Restore the fleet's newer batches. If they are lost, provision a batch and run `swarmkeep fleet append BATCH --fleet NUMBER` to go on without them.",
     details: { fleetId, batch },
   });
 }

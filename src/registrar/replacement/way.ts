@@ -108,7 +108,7 @@ function keyNeeded(index: number): SwarmkeepError {
     kind: "usage",
     code: "key-needed",
     advice:
-      "Nothing was changed. Give the new public key, request or factory certificate with --key. To stop the device until you have it, run `swarmkeep revoke` first.",
+      "Nothing was changed. Give the new public key, request or factory certificate with --key. To stop the device until you have it, run `swarmkeep revoke --device DEVICE` first.",
     details: { index },
   });
 }

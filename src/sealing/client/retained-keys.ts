@@ -62,7 +62,7 @@ export function retainedKeys(path: string): RetainedKeys {
         kind: "environment",
         code: "retained-keys-damaged",
         advice:
-          "Get the keys from the registrar (`swarmkeep shards delegate --device`), and run `device restore-keys`.",
+          "Get the keys from the registrar (`swarmkeep shards delegate --device`), and run `device restore-keys FILE`.",
         details: { path },
         cause,
       });

@@ -206,7 +206,7 @@ function unknownDevice(fleetId: number, device: number): SwarmkeepError {
   return new SwarmkeepError(`device ${device} has no shards in fleet ${fleetId}`, {
     kind: "usage",
     code: "unknown-device",
-    advice: "Give the index and the fleet that `swarmkeep device status` prints on the device.",
+    advice: "Give the index and the fleet that `swarmkeep fleet show DEVICE` prints for the registrar.",
     details: { fleetId, device },
   });
 }

@@ -48,7 +48,7 @@ describe("the warning before a re-key", () => {
     await mesh.at(1).request(CA_PATH.firstBootBatches, encodeFirstBootProof({ ...entry, path: tree.path(0) }));
     mesh.world.now += 366 * 86_400;
     await mesh.rotate([5, 6, 7, 8]);
-    expect(await warning()).to.match(/^Warning: 3 devices have no manifest key\.\n.*fleet add --reissue/s);
+    expect(await warning()).to.match(/^Warning: 3 devices have no manifest key\.\n.*fleet add NAME --reissue/s);
     const entries = toBeHex(entry.base / 256, 4) + toBeHex(1, 32).slice(2);
     applierTo(mesh.world.signingStatus.projection)("revocations", "Revoked", { reason: 1n, entries });
     expect(await warning()).to.contain("2 devices have");

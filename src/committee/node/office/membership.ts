@@ -66,7 +66,7 @@ export async function ensureRegistered(options: MembershipOptions): Promise<void
       kind: "refused",
       code: "not-admitted",
       advice:
-        "Add it to the genesis document, have the committee admit it, or run `swarmkeep validator apply` on a gateway.",
+        "Add it to the genesis document, have the committee admit it, or run `swarmkeep validator apply --mesh FILE --device-folder FOLDER` on a gateway.",
       details: { account: sender.address },
     });
   }

@@ -38,6 +38,6 @@ export async function expectApproval(folder: string, digest: Uint8Array, stateme
   throw new SwarmkeepError(`this validator's operator has not approved the ${statement.name} ${bytesToHex(digest)}`, {
     kind: "refused",
     code: "not-approved",
-    advice: "Its operator has to run `swarmkeep validator approve` on the validator's machine.",
+    advice: "Its operator has to run `swarmkeep validator approve --statement FILE` on the validator's machine.",
   });
 }

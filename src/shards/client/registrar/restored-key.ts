@@ -120,7 +120,7 @@ function outdated(fleetId: number, version: number): SwarmkeepError {
     {
       kind: "refused",
       code: "delegated-key-outdated",
-      advice: `Restore a newer backup, or run \`swarmkeep shards delegate --fleet ${fleetId} --replace\` and distribute the new key. If the master was replaced after the backup, run \`swarmkeep shards replace-master\` instead.`,
+      advice: `Restore a newer backup, or run \`swarmkeep shards delegate --fleet ${fleetId} --replace --out FILE\` and distribute the new key. If the master was replaced after the backup, run \`swarmkeep shards replace-master\` instead.`,
       details: { fleetId, version },
     },
   );

@@ -313,7 +313,7 @@ export function noVersion(fleetId: number): SwarmkeepError {
   return new SwarmkeepError(`this data folder has no version of the shards of fleet ${fleetId}`, {
     kind: "usage",
     code: "no-shard-version",
-    advice: "Run `swarmkeep shards generate` first, with this data folder.",
+    advice: "Run `swarmkeep shards generate --fleet NUMBER` first, with this data folder.",
     details: { fleetId },
   });
 }
