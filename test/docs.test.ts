@@ -12,6 +12,7 @@ import { DOMAIN_TYPE, STATEMENTS } from "../src/base/statements/eip712.js";
 import { quorumOf } from "../src/base/statements/quorum.js";
 import { DST, TAG } from "../src/base/statements/tags.js";
 import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
+import { headingsOf } from "./docs/headings.js";
 import { releasedRoutes } from "./docs/released-routes.js";
 import { run } from "./tools.js";
 
@@ -208,13 +209,3 @@ describe("every page", () => {
     });
   }
 });
-
-/** Returns the anchors of a page's headings, like renderers of Markdown. */
-function headingsOf(text: string): string[] {
-  return [...text.matchAll(/^#+ (.+)$/gm)].map(([, title = ""]) =>
-    title
-      .toLowerCase()
-      .replace(/[^a-z0-9 -]/g, "")
-      .replaceAll(" ", "-"),
-  );
-}

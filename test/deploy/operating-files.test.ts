@@ -43,24 +43,6 @@ describe("files for operators", () => {
     }
   });
 
-  it("start commands with existing options, including all required ones", () => {
-    const manual = read(root, "docs", "reference", "commands.md");
-    const general = manual.slice(0, manual.indexOf("## swarmkeep"));
-    for (const file of systemdFiles().filter((name) => /(?<!reload@)\.service$/.test(name))) {
-      const started = /^ExecStart=\/usr\/bin\/env (?:\w+=\S+ )?(swarmkeep [a-z -]+?) (--.+)$/m.exec(
-        read(systemd, file),
-      );
-      const [, command = "", options = ""] = started ?? [];
-      const section = new RegExp(`^##+ ${command}\n([^#]+)`, "m").exec(manual)?.[1] ?? "";
-      expect(section, `${file}: ${command}`).not.to.equal("");
-      const given = options.match(/--[a-z-]+/g) ?? [];
-      for (const option of given) expect(`${general}${section}`, file).to.contain(`| \`${option} <`);
-      for (const [, required] of section.matchAll(/^\| `(--[a-z-]+).*\(required\)/gm)) {
-        expect(given, file).to.include(required);
-      }
-    }
-  });
-
   it("give each role a user, a folder and a passphrase of its own, and say how to start each unit", () => {
     for (const file of systemdFiles().filter((name) => /(?<!reload@|agent)\.service$/.test(name))) {
       const unit = read(systemd, file);

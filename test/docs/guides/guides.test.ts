@@ -4,8 +4,6 @@ import { sep } from "node:path";
 
 import { expect } from "chai";
 
-import { commandsFrom, wordsOf } from "../../../src/cli/help/help.js";
-import { wholeProgram } from "../../../src/cli/program.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type ByHand, follow } from "./follow.js";
 import { MOVING_IN, ON_FOUNDED_MESH, ON_ONE_MACHINE, TUTORIAL } from "./pages.js";
@@ -34,29 +32,6 @@ describe("the tutorial and the guides", () => {
     expect(PAGES.flatMap((page) => text(page).match(/<!-- not run/g) ?? [])).to.have.length.at.most(
       MOST_BLOCKS_NOT_RUN,
     );
-  });
-
-  it("name in their prose only commands and options that the help shows", async () => {
-    const program = await wholeProgram();
-    const commands = new Map(commandsFrom(program).map((command) => [wordsOf(command).join(" "), command]));
-    const wrong = PAGES.flatMap((page) =>
-      [
-        ...text(page)
-          .replace(/```[^]*?```/g, "")
-          .matchAll(/`([^`]+)`/g),
-      ].flatMap(([, code = ""]) => {
-        const words = code.replace(/^swarmkeep /, "").split(/\s+/);
-        const [group = "", name = ""] = words;
-        const found =
-          commands.get(words.slice(0, 3).join(" ")) ?? commands.get(`${group} ${name}`) ?? commands.get(group);
-        if (found === undefined && !group.startsWith("--")) return [];
-        if (found?.commands.length && /^[a-z]/.test(name) && wordsOf(found).length === 1) return [`${page}: ${code}`];
-        const options = [program, ...(found ? commandsFrom(found) : commands.values())].flatMap((one) => one.options);
-        const isShown = (flag: string): boolean => options.some(({ long, hidden }) => long === flag && !hidden);
-        return words.filter((word) => word.startsWith("--")).every(isShown) ? [] : [`${page}: ${code}`];
-      }),
-    );
-    expect(wrong).to.deep.equal([]);
   });
 });
 

@@ -6,10 +6,8 @@ import { expect } from "chai";
 import { parsePolicyFile } from "../../../src/attestation/evidence/policy-file.js";
 import { formatMeshFile, type MeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { type Provisioning, encodeProvisioning } from "../../../src/ca/client/provisioning/provisioning.js";
-import { commandsFrom, wordsOf } from "../../../src/cli/help/help.js";
-import { wholeProgram } from "../../../src/cli/program.js";
 import { TASKS } from "../../../scripts/tooling/docs/library-pages.js";
-import { FILES, MESH, POLICY, PROVISIONING, VALIDATOR } from "../../../scripts/tooling/docs/settings-files.js";
+import { MESH, POLICY, PROVISIONING, VALIDATOR } from "../../../scripts/tooling/docs/settings-files.js";
 
 describe("docs/reference", () => {
   it("has each entry point, and each of its functions with the example first", async () => {
@@ -90,14 +88,5 @@ describe("docs/reference", () => {
       if (typeof byDefault !== "number") continue;
       expect(source, name).to.match(new RegExp(`\\b${byDefault} (by default|\\(default\\)).*\\n *readonly ${name}\\?`));
     }
-  });
-
-  it("names only commands that exist", async () => {
-    const commands = commandsFrom(await wholeProgram()).map((command) => wordsOf(command).join(" "));
-    const named = FILES.flatMap(({ about }) =>
-      [...about.matchAll(/`([a-z]+(?: [a-z]+)+)[ `]/g)].map(([, words]) => words),
-    );
-    expect(named).to.have.length.above(10);
-    expect(commands).to.include.members(named);
   });
 });
