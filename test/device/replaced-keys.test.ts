@@ -14,6 +14,7 @@ import { COMBINED_PEM, keepTlsFolder, writeTlsFolder } from "../../src/device/tl
 import { pkcs12Form } from "../../src/device/tls/tls-pkcs12.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { NOW } from "../ca/core/fixtures.js";
+import { eventually } from "../e2e/waiting.js";
 import { codeOf } from "../errors.js";
 import { type TestDevice, makeDevice, openTestDevice } from "./device-fixture.js";
 import { TestMesh } from "./mesh-fixture.js";
@@ -190,7 +191,12 @@ describe("a device after a change of the group keys", () => {
       pass(HANDOVER_SECONDS);
       const stop = new AbortController();
       const agent = { ...device.agent, renewIfDue: async () => undefined };
-      const clock = { now: mesh.clock.now, sleep: async () => stop.abort() };
+      const told = () =>
+        readFile(join(folder, "told"), "utf8").then(
+          (text) => text || undefined,
+          () => undefined,
+        );
+      const clock = { now: mesh.clock.now, sleep: () => eventually("the hook", told).then(() => stop.abort()) };
       const hook = `node -e "fs.writeFileSync(process.env.SWARMKEEP_FOLDER + '/told', process.env.SWARMKEEP_CHANGED)"`;
       const run = { write: writeTlsFolder, pass: runOnce, loop: keepTlsFolder }[way];
       const options = { ...device, agent, folder, forms, clock, hook, intervalSeconds: 30 };

@@ -1,4 +1,4 @@
-/** Runs other programs on this machine: hooks, and tools that collect evidence. */
+/** Runs other programs on this machine, such as tools that collect evidence. */
 import { type ExecFileException, execFile } from "node:child_process";
 import { promisify } from "node:util";
 
@@ -11,23 +11,22 @@ export interface ProgramOptions {
   readonly cwd?: string;
   /** The program's standard input. Use it for secrets, because other users can read arguments. */
   readonly input?: Uint8Array | string | undefined;
-  /** Whether the program is a command line for /bin/sh, or for cmd.exe on Windows. */
-  readonly shell?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
-/**
- * Runs a program without Swarmkeep's own settings, which include the passphrase, and returns its output. Rejects with the error of
- * `execFile`.
- */
-export async function runProgram(file: string, args: readonly string[], options: ProgramOptions): Promise<Buffer> {
-  const { timeout, env, cwd, input, signal, shell = false } = options;
+/** Returns a child's variables, without Swarmkeep's own settings, which include the passphrase. */
+export function programEnvironment(added?: ProgramOptions["env"]): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("SWARMKEEP_"));
+  return { ...Object.fromEntries(inherited), ...added };
+}
+
+/** Runs a program, and returns its output. Rejects with the error of `execFile`. */
+export async function runProgram(file: string, args: readonly string[], options: ProgramOptions): Promise<Buffer> {
+  const { timeout, env, cwd, input, signal } = options;
   const running = promisify(execFile)(file, args, {
     encoding: "buffer",
-    env: { ...Object.fromEntries(inherited), ...env },
+    env: programEnvironment(env),
     timeout,
-    shell,
     ...(cwd !== undefined && { cwd }),
     ...(signal && { signal }),
   });
@@ -36,19 +35,14 @@ export async function runProgram(file: string, args: readonly string[], options:
   return (await running).stdout;
 }
 
-/** Runs a command of the shell like `runProgram`. */
-export async function runShell(command: string, options: ProgramOptions): Promise<void> {
-  await runProgram(command, [], { ...options, shell: true });
-}
-
 export interface ProgramFailure {
   /** Exit code or signal, with the last line of the standard error. */
   readonly exit: string;
-  /** The whole standard error. */
+  /** The standard error; of `runShell`, its last 64 KiB. */
   readonly said: string;
 }
 
-/** Describes the error of `runProgram`. */
+/** Describes the error of `runProgram` or `runShell`. */
 export function failureOf(error: unknown): ProgramFailure {
   const { code, signal, stderr = "" } = error as ExecFileException;
   const said = stderr.toString().trim();

@@ -33,7 +33,8 @@ import { type Clock, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import type { Agent } from "../agent.js";
 import type { SealedKeystore } from "../../ca/client/provisioning/keystore.js";
-import { failureOf, runShell } from "../../base/runtime/programs.js";
+import { runShell } from "../../base/runtime/shell.js";
+import { failureOf } from "../../base/runtime/programs.js";
 import {
   type IssuerOptions,
   type PartialTlsMaterial,
@@ -49,6 +50,7 @@ import { setAside } from "../../base/runtime/data-folder.js";
 import { hasDeviceExtension } from "../../ca/core/x509/x509-leaf.js";
 import { pem } from "../../base/encoding/pem.js";
 import { isRetiredAuthority } from "../certificates/x509-files.js";
+import { HookRuns } from "./hook-runs.js";
 import { pauseSeconds, quietSeconds, sleepUntilNews, sleepWhileUnchanged, storedState } from "./check-pauses.js";
 
 export const MODES = {
@@ -431,7 +433,8 @@ async function replaceFiles(
 /**
  * Keeps the folder up to date until `signal` is aborted. The hook runs after each change, and once at the start, since
  * an earlier process may have been killed between a change and its hook. A failed hook is reported and repeated with
- * every check until it succeeds. The issuer stays the one of the start, since peers have to change at the same time.
+ * every check until it succeeds. Lists are written while the hook runs, and its runs never overlap.
+ * The issuer stays the one of the start, since peers have to change at the same time.
  * @example
  * ```ts
  * const stop = new AbortController();
@@ -455,19 +458,22 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
   };
   const settled = { ...options, onWarning, issuer: await chosenIssuer(options) };
   warnOfUnkeptCrl(options);
-  let isTold = false;
   let wasListed = false;
   /** Seconds until the next check of the device's standing, after a renewal has interrupted the pause. */
   let left = 0;
   let crlEnds: readonly number[] = [];
-  const untold = new Set<TlsFileName>();
-  const withdrawn = new Set<TlsFileName>();
+  const hookRuns = new HookRuns<TlsFileName>(
+    async (files) => (hook === undefined ? undefined : runHook(hook, folder, files, signal)),
+    (error) => {
+      if (!signal.aborted) onFailed(error);
+    },
+  );
+  let hasWithdrawn = false;
   const withdraw = async (): Promise<void> => {
     const files = await withdrawRetiredAnchor(settled);
     if (files.length > 0) onEvent({ event: "written", files });
-    for (const name of files) withdrawn.add(name);
-    if (withdrawn.size > 0 && hook !== undefined) await runHook(hook, folder, [...withdrawn], signal);
-    withdrawn.clear();
+    hasWithdrawn ||= files.length > 0;
+    if (hasWithdrawn) hookRuns.afterCheck(files);
   };
   const restored = await restoreTlsFolder(settled);
   let news = new AbortController();
@@ -485,17 +491,14 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
       const files = [...new Set([...restored.splice(0), ...written])];
       crlEnds = material.crlEnds;
       if (files.length > 0) onEvent({ event: "written", files });
-      for (const name of files) untold.add(name);
-      if (hook !== undefined && (!isTold || untold.size > 0)) {
-        await runHook(hook, folder, [...untold], signal);
-        isTold = true;
-        untold.clear();
-      }
+      hookRuns.afterCheck(files);
     } catch (error) {
-      if (signal.aborted) return;
+      if (signal.aborted) break;
       onFailed(error);
       await withdraw().catch(onFailed);
     }
+    // Without a list to keep, the next check is hours away unless the hook fails.
+    if (options.crl === false) await hookRuns.settled();
     failures = hasFailed ? failures + 1 : 0;
     // The jitter keeps the devices of a fleet from sending their requests at the same time.
     const jitter = 0.75 + random() / 2;
@@ -506,10 +509,12 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
         : sleepWhileUnchanged({ agent, clock }, state, quiet, signal);
     left = (await paused.catch(() => undefined)) ?? 0;
   }
+  await hookRuns.settled();
 }
 
 /**
- * Runs the user's hook command, passing the folder and the changed files in environment variables.
+ * Runs the user's hook command, passing the folder and the changed files in environment variables. It waits
+ * at most 60 s for the exit of the command, and not for programs that the command leaves in the background.
  * @throws SwarmkeepError `hook-failed`
  * @example
  * ```ts

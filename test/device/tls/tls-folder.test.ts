@@ -1,4 +1,5 @@
 /** The folder that `device run` maintains for other programs: its files, their updates, and notifications. */
+import { execFileSync } from "node:child_process";
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { mkdir, open, readFile, readdir, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -15,6 +16,7 @@ import {
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { eventually } from "../../e2e/waiting.js";
 import { type TestDevice, expectFailure, makeDevice } from "../device-fixture.js";
 import { TestMesh } from "../mesh-fixture.js";
 import { SteppedClock } from "../stepped-clock.js";
@@ -46,7 +48,11 @@ describe("the folder with a device's TLS files", () => {
 
   const file = (name: string): string => join(options.folder, name);
   const text = (name: string): Promise<string> => readFile(file(name), "utf8");
-  const told = async (): Promise<string[]> => (await text("told")).trimEnd().split("\n");
+  const told = (runs = 1): Promise<string[]> =>
+    eventually("the hook", async () => {
+      const lines = (await text("told").catch(() => "")).split("\n").filter(Boolean);
+      return lines.length >= runs ? lines.map((line) => line.trimEnd()) : undefined;
+    });
   const nextCrl = (): void => void (mesh.headNumber += 1);
 
   /** Maintains the folder until the end of the test. */
@@ -131,14 +137,28 @@ describe("the folder with a device's TLS files", () => {
     expect(await told(), "without a change").to.have.length(1);
     nextCrl();
     await clock.step();
-    expect(await told()).to.deep.equal(["[]", "[crl.pem]"]);
+    expect(await told(2)).to.deep.equal(["[]", "[crl.pem]"]);
     expect(events).to.deep.equal([{ event: "written", files: ["crl.pem"] }]);
+  });
+
+  it("writes lists while the hook runs, and then runs the hook once for all changes", async () => {
+    await writeTlsFolder(options);
+    execFileSync("mkfifo", [file("go")]);
+    const { clock, events } = await keep(`${TELL}; read go < "$SWARMKEEP_FOLDER/go"`);
+    nextCrl();
+    await clock.step();
+    await device.agent.renew();
+    await clock.step();
+    expect([events.length, await told()]).to.deep.equal([2, ["[]"]]);
+    await writeFile(file("go"), "\n");
+    expect(await told(2)).to.deep.equal(["[]", "[crl.pem tls.crt]"]);
   });
 
   it("passes folder and changes to its hook, but no secret of the environment", async () => {
     process.env["SWARMKEEP_PASSPHRASE"] = "not for a hook";
     try {
       await keep(`env | grep ^SWARMKEEP_ | cut -d= -f1 | sort | tr '\n' ' ' >> "$SWARMKEEP_FOLDER/told"`);
+      await told();
     } finally {
       delete process.env["SWARMKEEP_PASSPHRASE"];
     }
@@ -148,12 +168,12 @@ describe("the folder with a device's TLS files", () => {
   it("triggers a failed hook again, with all changes, until it succeeds", async () => {
     const { clock, events } = await keep(`test -e "$SWARMKEEP_FOLDER/ok" || { echo not yet >&2; exit 3; }; ${TELL}`);
     const failures = (): unknown[] => events.flatMap((event) => (event.event === "failed" ? [event.error] : []));
-    expect(failures()).to.have.length(1);
+    await eventually("a failure", async () => failures()[0]);
     expect(failures()[0]).to.be.instanceOf(SwarmkeepError).and.to.include({ code: "hook-failed" });
     expect((failures()[0] as Error).message).to.equal("the hook exited with 3: not yet");
     nextCrl();
     await clock.step();
-    expect(failures()).to.have.length(2);
+    await eventually("the second failure", async () => failures()[1]);
     await writeFile(file("ok"), "");
     await clock.step();
     expect(await told()).to.deep.equal([`[${ALL.join(" ")}]`]);

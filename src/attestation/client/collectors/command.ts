@@ -11,7 +11,8 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { readVendorFiles } from "../vendor-folder.js";
 import { type MakeEvidence, withCollateral } from "./collateral.js";
-import { failureOf, runShell } from "../../../base/runtime/programs.js";
+import { runShell } from "../../../base/runtime/shell.js";
+import { failureOf } from "../../../base/runtime/programs.js";
 import type { EvidenceSource } from "../evidence-source.js";
 
 const TIMEOUT_MILLISECONDS = 120_000;
