@@ -47,6 +47,7 @@ import { revokeSelf } from "./revocation/revocation.js";
 import type { SealingShards } from "./sealing.js";
 import { damagedFile } from "./store.js";
 import { followReturn, hasDataAhead } from "./time-return.js";
+import { companyRenewalTime } from "./certificates/company-chain.js";
 import { deviceCredentials, followCompany, keepAuthority, namesIn, storedNames } from "./certificates/x509-files.js";
 import { OfferedNames, obtainWithOwnNames } from "./certificates/offered-names.js";
 import { DefaultIssuer } from "./certificates/default-issuer.js";
@@ -394,7 +395,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const current = await certificate();
       if (current === undefined) return seconds(clock);
       const isOutdated = agent.trust?.committee !== undefined && (await needsAttestation(current));
-      return isOutdated || (await hasLostTwin(current)) ? current.notBefore : dueTime(current, agent.trust, jitter);
+      if (isOutdated || (await hasLostTwin(current))) return current.notBefore;
+      return Math.min(
+        dueTime(current, agent.trust, jitter),
+        agent.trust === undefined ? Infinity : await companyRenewalTime(store, current.notBefore, jitter),
+      );
     },
 
     now: () => seconds(clock),

@@ -14,7 +14,7 @@ import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { rootsOf } from "../ca/client/roots/ledger-roots.js";
 import { chainTrustOf } from "../ca/core/roots/document-kinds.js";
 import { chainKind } from "../issuer/core/chain-kind.js";
-import { fetchCompanyEnd } from "../operator/company/company-report.js";
+import { fetchCompanyHistory } from "../operator/company/company-ends.js";
 import { documentHolders, fetchDocument } from "../operator/issuer/document-holders.js";
 import type { Confined } from "./requests.js";
 import type { RegistrarSession } from "./session.js";
@@ -56,7 +56,8 @@ async function answer<T>(
   const record = openValidatorsRecord(meshLedger, registrar.wallet, ledger, {
     now,
     root: current.notAfter,
-    company: async () => fetchCompanyEnd(trust, await documentHolders(meshLedger, "committee")),
+    earlierRoots: certificates.map(({ notAfter }) => notAfter).filter((end) => end < current.notAfter),
+    company: async () => fetchCompanyHistory(trust, await documentHolders(meshLedger, "committee")),
     issuerChain: async () =>
       (await fetchDocument(kind, await documentHolders(meshLedger, "committee"), "quorum")).newest,
   });

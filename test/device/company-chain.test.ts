@@ -22,6 +22,7 @@ import { signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
 import { decodeDeviceCertificate, deviceCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
 import type { Transport } from "../../src/device/mesh/transport.js";
 import { DeviceTls, type IssuerName } from "../../src/device/tls/tls.js";
+import { companyRenewalTime } from "../../src/device/certificates/company-chain.js";
 import { restoreTlsFolder, writeTlsFolder } from "../../src/device/tls/tls-folder.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { type CompanyTerms, companyHolder, madeCompanyChain } from "../ca/core/company/made-company.js";
@@ -147,6 +148,17 @@ describe("a device of a mesh under a company's root", () => {
     expect(await text("tls.crt")).to.contain(above(chain));
     await writeFile(join(device.path, "company-chain.cbor"), "damaged");
     expect(await write()).to.equal(above(chain));
+  });
+
+  it("renews within 16 hours after the chain was replaced, and only once", async () => {
+    await start();
+    publish(await version());
+    const { notBefore } = await device.agent.enrol();
+    expect(await companyRenewalTime(device.store, notBefore - 60, 0)).to.equal(Infinity);
+    const { time } = publish(await version({ sequence: 2 }));
+    await write();
+    expect(await companyRenewalTime(device.store, notBefore, 0)).to.equal(time + 16 * 3_600);
+    expect(await companyRenewalTime(device.store, time + 1, 0)).to.equal(Infinity);
   });
 
   it("follows a renewal and a removal, also among earlier programs, and takes no replayed or forged chain", async () => {

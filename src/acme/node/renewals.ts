@@ -4,7 +4,9 @@
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { subjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";
 import { HttpError } from "../../base/net/error-body.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { refused } from "../../base/statements/errors.js";
+import { type ServedHistory, earliestEnd } from "../../ca/core/company/company-history.js";
 import { decodeServerCertificate } from "../../ca/core/x509/server-certificate.js";
 import { encodeCertificateRecord } from "../core/records.js";
 import { badRequest } from "./jws.js";
@@ -25,6 +27,7 @@ export interface RenewalOptions {
   readonly isRevoked: (serial: Uint8Array) => boolean;
   /** Returns the generation of the current group keys. */
   readonly generation: () => number | undefined;
+  readonly company: () => ServedHistory | undefined;
 }
 
 export class Renewals {
@@ -60,7 +63,7 @@ export class Renewals {
       certificates.get(id) !== undefined || (await sharing.lookUp(certificates, id, "stranger"))?.isComplete;
     const issued = certificates.get(id);
     if (authority !== Buffer.from(keyId(issued?.index)).toString("base64url")) return due;
-    if (issued !== undefined) return this.#isWithdrawn(issued) ? due : windowOf(issued);
+    if (issued !== undefined) return this.#isWithdrawn(issued) ? due : this.#window(issued);
     if (isComplete !== true) throw tooFew(undefined);
     throw new HttpError("the validators have no record of a valid certificate with this serial", {
       status: 404,
@@ -113,7 +116,7 @@ export class Renewals {
     const { certificates, checks } = this.#options.records;
     return certificates
       .named(seriesOf(firstKey, names))
-      .filter((one) => one.index === index && !this.#isWithdrawn(one) && checks.now < windowOf(one).start)
+      .filter((one) => one.index === index && !this.#isWithdrawn(one) && checks.now < this.#window(one).start)
       .sort((a, b) => b.x509.notAfter - a.x509.notAfter);
   }
 
@@ -121,6 +124,23 @@ export class Renewals {
   currentFor(subscriber: Subscriber, names: readonly string[], key: Uint8Array): Uint8Array | undefined {
     return this.current(subscriber, names).find(({ x509 }) => equalBytes(subjectPublicKeyInfo(x509.key), key))?.x509
       .encoded;
+  }
+
+  /**
+   * Suggests renewal between half and two thirds of the time for which a certificate works with its chain. The rest is a
+   * reserve for clients that were offline.
+   */
+  #window({ x509: { notBefore, notAfter } }: Issued): RenewalWindow {
+    const { served = [], unknownUntil = 0 } = this.#options.company() ?? {};
+    // X.509 certificates are backdated.
+    const issued = notBefore + CLOCK_SKEW_SECONDS;
+    const chainEnd = issued <= unknownUntil ? unknownUntil : earliestEnd(served, issued);
+    // A renewal gains nothing while the same chain is served, and ever shorter windows would use up the quota.
+    const lifetime = (chainEnd === served[0]?.notAfter ? notAfter : Math.min(notAfter, chainEnd)) - notBefore;
+    return {
+      start: Math.min(notBefore + Math.floor(lifetime / 2), chainEnd - 60),
+      end: Math.min(notBefore + Math.floor((2 * lifetime) / 3), chainEnd),
+    };
   }
 
   #isWithdrawn({ x509, index, generation }: Issued): boolean {
@@ -131,12 +151,4 @@ export class Renewals {
       isRevoked(x509.serial)
     );
   }
-}
-
-/**
- * Suggests renewal between half and two thirds of the lifetime. The rest is a reserve for clients that were offline.
- */
-function windowOf({ x509: { notBefore, notAfter } }: Issued): RenewalWindow {
-  const lifetime = notAfter - notBefore;
-  return { start: notBefore + Math.floor(lifetime / 2), end: notBefore + Math.floor((2 * lifetime) / 3) };
 }

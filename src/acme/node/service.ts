@@ -115,6 +115,7 @@ export class AcmeService {
         records,
         isRevoked: (serial) => revoking.revoked.has(serial),
         generation: () => signingStatus.committee?.generation,
+        company: () => this.#options.roots?.companyHistory?.(),
       }),
       ordering: new Ordering({ ...this.#options, proofs: this.proofs }),
     };

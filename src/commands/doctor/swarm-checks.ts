@@ -1,11 +1,19 @@
 /** Checks that query validators instead of the ledger, since devices have no ledger access. */
+import { join } from "node:path";
+
+import { readIfPresent } from "../../base/runtime/atomic-file.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { ifValid } from "../../ca/client/roots/ledger-roots.js";
+import { companyChainKind } from "../../ca/core/company/company-chain.js";
+import { asDeadlines, firstRootDeadlines } from "../../ca/core/roots/document-deadlines.js";
+import { chainTrustOf } from "../../ca/core/roots/document-kinds.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { CLOCK_SKEW_SECONDS, COSE_ALG } from "../../base/statements/cose.js";
 import { deadlineOf } from "../../base/statements/deadlines.js";
 import { quorumOf } from "../../base/statements/quorum.js";
 import { fetchProof } from "../certificates/fetch-proof.js";
 import { readDeviceFiles } from "../../device/store.js";
-import { type MeshTrust, verifyBundle } from "../../ca/core/bundle.js";
+import { type MeshTrust, rootsIn, verifyBundle } from "../../ca/core/bundle.js";
 import { decodeCertificate } from "../../ca/core/certificate.js";
 import { checkNotRevoked, decodeDrlProof } from "../../ca/core/drl.js";
 import { HeadMemory } from "../../ca/core/head-memory.js";
@@ -71,6 +79,17 @@ export async function checkBundle(endpoints: readonly string[], rootFingerprint:
   );
 }
 
+/** Checks the company chain that the device has stored, which may be older than the validators'. */
+async function companyExpiry(path: string, meshId: Uint8Array, bundle: Uint8Array): Promise<Finding[]> {
+  const kind = companyChainKind(chainTrustOf(meshId, rootsIn(bundle)), nativeSignatures);
+  const stored = await readIfPresent(join(path, kind.file));
+  const [company, now] = [stored && ifValid(() => kind.verify(stored)), nowSeconds()];
+  const remedy = "Run `swarmkeep device renew`. If the end stays, the mesh's founder has to renew the chain.";
+  return asDeadlines(firstRootDeadlines({ firstRootCrl: undefined, company }, undefined, now)).map((one) =>
+    expiry(one, now, remedy),
+  );
+}
+
 export async function checkDevice(path: string): Promise<Finding[]> {
   const { provisioning, bundle, certificate } = await readDeviceFiles(path);
   const { rootFingerprint, meshId, index } = provisioning;
@@ -94,6 +113,7 @@ export async function checkDevice(path: string): Promise<Finding[]> {
     const verified = async (): Promise<Finding> =>
       rootExpiry((trust = verifyBundle(bundle, { rootFingerprint, meshId, now: nowSeconds() }, checks)));
     findings.push(...(await attempt("certificate", verified)));
+    if (trust !== undefined) findings.push(...(await companyExpiry(path, meshId, bundle)));
   }
   const members = trust?.committee?.members.map(({ endpoint }) => endpoint);
   const endpoints = (members ?? provisioning.validators).filter((endpoint) => endpoint !== "");

@@ -15,7 +15,8 @@ import {
   acceptCompanyChain,
   removeCompanyChain,
 } from "../../operator/company/company-operator.js";
-import { companyReport, describeCompany } from "../../operator/company/company-report.js";
+import { fetchCompanyHistory, previousEnd } from "../../operator/company/company-ends.js";
+import { companyReport, describeCompany, describePrevious } from "../../operator/company/company-report.js";
 import { createCompanyRequest } from "../../operator/company/company-request.js";
 import { expectInForce } from "../../operator/mesh/root-state.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
@@ -65,16 +66,27 @@ function request(context: CommandContext, { out }: { readonly out: string }): Pr
   });
 }
 
-function printChange(context: CommandContext, { mesh }: CompanyWork, change: CompanyChange, last: string): void {
+async function printChange(
+  context: CommandContext,
+  { mesh, now }: CompanyWork,
+  change: CompanyChange,
+  last: string,
+): Promise<void> {
   const { isChanged, members, failures } = change;
   const company = companyReport(change.company);
+  const history = await fetchCompanyHistory(
+    mesh,
+    mesh.holders.filter(({ isInOffice }) => isInOffice),
+  );
+  const previousNotAfter = previousEnd(history, change.previous, now);
   const lines = [
     ...describeCompany(company),
     `validators   ${members} of ${mesh.quorum.n} in office have it${isChanged ? "" : "; nothing had to be signed"}`,
     ...failures.map((failure) => `not stored   ${failure}`),
     last,
+    ...describePrevious(previousNotAfter, now),
   ];
-  context.print({ company, changed: isChanged, members, failures }, lines.join("\n"));
+  context.print({ company, previousNotAfter, changed: isChanged, members, failures }, lines.join("\n"));
 }
 
 async function accept(context: CommandContext, names: readonly string[]): Promise<void> {
@@ -84,13 +96,13 @@ async function accept(context: CommandContext, names: readonly string[]): Promis
   await withWork(context, async (work) => {
     const clients =
       "clients      agents follow by themselves, ACME clients with their next certificate; EST: /.well-known/est/company/cacerts";
-    printChange(context, work, await acceptCompanyChain(work, files), clients);
+    await printChange(context, work, await acceptCompanyChain(work, files), clients);
   });
 }
 
 function remove(context: CommandContext): Promise<void> {
   return withWork(context, async (work) => {
     const next = "next         have the company revoke its certificate, since copies of the chain stay valid";
-    printChange(context, work, await removeCompanyChain(work), next);
+    await printChange(context, work, await removeCompanyChain(work), next);
   });
 }

@@ -13,6 +13,7 @@ import { decodeBundle, rootsIn } from "../../ca/core/bundle.js";
 import type { CompanyChain } from "../../ca/core/company/company-chain.js";
 import { decodeRootHistory } from "../../ca/core/roots/root-history.js";
 import { GatherError } from "../../committee/core/gather.js";
+import { renewalTime } from "../mesh/backoff.js";
 import type { Mesh } from "../mesh/mesh.js";
 import { askMembers } from "../mesh/public-data.js";
 import type { DeviceStore } from "../store.js";
@@ -24,6 +25,8 @@ export interface CompanyContext {
 }
 
 const FILE = "company-chain.cbor";
+/** Spreads the renewals after a new version like those of one-day certificates. */
+const RENEWAL_SECONDS = 86_400;
 
 /** Loads the code for company chains, which most devices do not need, and binds it to the stored bundle's roots. */
 async function readerOf(store: DeviceStore) {
@@ -62,6 +65,16 @@ async function storedChain(store: DeviceStore) {
 export async function pemAbove(store: DeviceStore, issuer: Uint8Array, now: number): Promise<string> {
   const stored = await storedChain(store);
   return (stored?.reader.above(stored.chain, issuer, now) ?? []).map((one) => pem("CERTIFICATE", one)).join("");
+}
+
+/**
+ * Returns when to renew a certificate from before the stored version; Infinity for any other. Validators do not know
+ * who has fetched a version, so the registrar's reports show the replaced one's end until the device renews.
+ */
+export async function companyRenewalTime(store: DeviceStore, notBefore: number, jitter: number): Promise<number> {
+  const chain = (await storedChain(store))?.chain;
+  if (chain === undefined || chain.sequence === 1 || chain.time < notBefore) return Infinity;
+  return renewalTime({ notBefore: chain.time, expires: chain.time + RENEWAL_SECONDS }, jitter);
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Finds when a certificate stops working: at the earliest end in its chain. */
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import type { ServedHistory } from "../../ca/core/company/company-history.js";
 import type { IssuerChain } from "../../issuer/core/chain.js";
 import { ISSUER_LIFETIME } from "../../issuer/core/issuer-certificate.js";
 import type { IssuedCertificate } from "../record-merging.js";
@@ -11,8 +12,10 @@ export interface ChainEnds {
   readonly now: number;
   /** The notAfter of the first root, with which the group keys' certificate ends. */
   readonly root: number;
-  /** Fetches the last second of the chain to a company's root; Infinity without one. */
-  company?(): Promise<number>;
+  /** The notAfter of the root's earlier certificates. */
+  readonly earlierRoots?: readonly number[];
+  /** Fetches the versions of the chain to a company's root. */
+  company?(): Promise<ServedHistory>;
   /** Fetches the issuer chain. It is called only for a fleet with twins. */
   issuerChain(): Promise<Issuers | undefined>;
 }

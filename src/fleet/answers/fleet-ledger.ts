@@ -84,9 +84,19 @@ export class FleetLedger {
     const event = (kind === "revoked" ? undefined : latest) ?? all[0];
     const reason = kind === "revoked" ? reasonName(this.projection.bitmap.reasonOf(index) ?? 0) : null;
     const block = event?.blockNumber ?? this.#listedSince(index);
+    return { kind, reason, block, time: await this.#blockTime(block) };
+  }
+
+  /** Returns when a cross-certificate was published; undefined if a snapshot has replaced the event. */
+  async certifiedAt(certificate: string): Promise<number | undefined> {
+    const event = this.#events.find((one) => one.name === "KeysCertified" && one.args.certificate === certificate);
+    return event && this.#blockTime(event.blockNumber);
+  }
+
+  async #blockTime(block: number): Promise<number> {
     const time = this.#times.get(block) ?? (await this.#timeOf(block));
     this.#times.set(block, time);
-    return { kind, reason, block, time };
+    return time;
   }
 
   /**

@@ -2,6 +2,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { Account } from "../../ledger/account.js";
+import { type Served, type ServedHistory, earliestEnd } from "../../ca/core/company/company-history.js";
 import type { Clone } from "../../ca/record/clones.js";
 import { isEnrolment } from "../../ca/record/notes.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
@@ -20,6 +21,7 @@ import { type DeviceRecord, NO_RECORD } from "./device-state.js";
 import { type FleetLedger, readFleetLedger } from "./fleet-ledger.js";
 import type { IndexRange, RecordSource } from "./registrar-answers.js";
 import { type ChainEnds, endByIssuer } from "./chain-ends.js";
+import { rootServedUntil } from "./root-ends.js";
 
 export type OpenRecord = Pick<
   FleetRecord,
@@ -35,7 +37,7 @@ export class ValidatorsRecord implements RecordSource {
   readonly #warnings = new Map<string, string>();
   readonly #ends: ChainEnds | undefined;
   #chain: ReturnType<ChainEnds["issuerChain"]> | undefined;
-  #company: Promise<number> | undefined;
+  #company: Promise<ServedHistory> | undefined;
 
   /** @param ends without it, only the ends in the record count */
   constructor(ledger: FleetLedger, open: (fleetId: number) => OpenRecord, ends?: ChainEnds) {
@@ -120,14 +122,41 @@ export class ValidatorsRecord implements RecordSource {
     const ends = this.#ends;
     if (ends === undefined) return () => Infinity;
     const chain = certificates.some(({ hasTwin }) => hasTwin) ? await (this.#chain ??= ends.issuerChain()) : undefined;
-    const company = (certificates.length > 0 ? await (this.#company ??= ends.company?.()) : undefined) ?? Infinity;
+    const company = certificates.length > 0 ? await (this.#company ??= ends.company?.()) : undefined;
+    const { served = [], unknownUntil = 0 } = company ?? {};
+    if (certificates.some(({ notBefore, expires = Infinity }) => notBefore <= unknownUntil && expires > ends.now)) {
+      const warning = `no validator has the company chain from before ${when(unknownUntil)}: certificates from before then may fail earlier than shown, so have their devices renew`;
+      this.#warnings.set("company", warning);
+    }
+    const roots = await this.#earlierRoots(certificates, ends);
+    const all = [...roots, ...served];
+    // A gateway sends no company chain, so its clients have no replaced one.
+    const ofCoap = [...roots, ...served.filter(({ until }) => until === Infinity)];
     return (one) =>
       Math.min(
         ends.root + 1,
-        // A certificate from after that end has never been sent with the company's chain.
-        one.notBefore <= company ? company + 1 : Infinity,
+        earliestEnd(one.way === "coap" ? ofCoap : all, one.notBefore) + 1,
         chain && one.hasTwin ? endByIssuer(chain, one, ends.now) : Infinity,
       );
+  }
+
+  /** Returns the earlier roots that any of these certificates outlasts. */
+  async #earlierRoots(
+    certificates: readonly IssuedCertificate[],
+    { earlierRoots = [], now }: ChainEnds,
+  ): Promise<Served[]> {
+    const served: Served[] = [];
+    for (const notAfter of earlierRoots) {
+      const after = Math.max(notAfter + 1, now);
+      if (!certificates.some(({ notBefore, expires = Infinity }) => notBefore <= notAfter && expires > after)) continue;
+      const until = await rootServedUntil(this.#ledger, notAfter);
+      if (until !== undefined) served.push({ until, notAfter });
+      else {
+        const warning = `a certificate from before the root's renewal fails by ${when(notAfter)}, even if a later end is shown`;
+        this.#warnings.set(warning, warning);
+      }
+    }
+    return served;
   }
 
   #items<Item>({ items, missing, begins }: RecordAnswer<Item>): readonly Item[] {

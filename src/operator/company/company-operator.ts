@@ -46,6 +46,8 @@ export interface CompanyChange extends Published {
   readonly company: CompanyChain;
   /** False if the newest version was only sent again. */
   readonly isChanged: boolean;
+  /** The version that this change has replaced. */
+  readonly previous?: CompanyChain | undefined;
 }
 
 /** A root of the mesh, and the latest end of its link. */
@@ -220,5 +222,5 @@ async function publish(
     ),
   );
   await forgetSignatures(keeper.folder.path);
-  return { company, isChanged: true, ...(await publisher.publish(company)) };
+  return { company, isChanged: true, previous: last, ...(await publisher.publish(company)) };
 }

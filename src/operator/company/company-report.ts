@@ -3,25 +3,11 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { pem } from "../../base/encoding/pem.js";
 import { nameText } from "../../base/encoding/x509/x509-directory-names.js";
-import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { fingerprintOf } from "../../base/runtime/mesh-file.js";
 import { quotedText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { rootsPem } from "../../ca/client/roots/device-roots.js";
-import { type CompanyChain, companyChainKind, companyEnd } from "../../ca/core/company/company-chain.js";
-import type { ChainTrust } from "../../ca/core/roots/document-kinds.js";
-import { type DocumentHolder, fetchDocument } from "../issuer/document-holders.js";
-
-/** Returns the last second in which validators and devices present the company's chain; Infinity if there is none. */
-export async function fetchCompanyEnd(
-  trust: ChainTrust & { readonly overlapUntil: number },
-  holders: readonly DocumentHolder[],
-): Promise<number> {
-  const kind = companyChainKind(trust, nativeSignatures);
-  const { newest } = await fetchDocument(kind, holders, "quorum");
-  if (!newest?.path.length) return Infinity;
-  return Math.min(companyEnd(newest), kind.isReplaced(newest) ? trust.overlapUntil : Infinity);
-}
+import { type CompanyChain, companyEnd } from "../../ca/core/company/company-chain.js";
 
 /** Returns undefined if the mesh has no company chain, or has removed it. */
 export function companyReport(chain: CompanyChain | undefined) {
@@ -41,6 +27,18 @@ export function describeCompany(report: ReturnType<typeof companyReport>): strin
   return [
     `company root ${quotedText(report.root)}, SHA-256 ${bytesToHex(report.rootFingerprint)}`,
     `below it     ${report.linked.map(quotedText).join(", ")}, until ${when(report.notAfter)}`,
+  ];
+}
+
+/** Says who has to act before a replaced version ends. */
+export function describePrevious(notAfter: number | undefined, now: number): string[] {
+  if (notAfter === undefined) return [];
+  const hasEnded = notAfter < now;
+  const filter = hasEnded ? "--overdue" : `--expires-within ${Math.floor((notAfter - now) / 86_400) + 1}d`;
+  return [
+    `old chain    ${hasEnded ? "ended" : "ends"} at ${when(notAfter)}, and with it the files of devices that still present it`,
+    `${hasEnded ? "at once    " : "before then"}  have EST clients renew and fetch their chain again, renew ACME clients that read no renewal information, and run stopped agents`,
+    `find them    each registrar runs \`swarmkeep fleet devices ${filter}\``,
   ];
 }
 

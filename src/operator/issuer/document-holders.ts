@@ -13,12 +13,12 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { MINIMUM_COMMITTEE, quorumOf } from "../../base/statements/quorum.js";
 import { type MeshLedger, VALIDATOR_STATES } from "../../committee/client/ledger.js";
 import { MAXIMUM_BUNDLE_LENGTH } from "../../ca/core/bundle.js";
+import { COMPANY_PATH } from "../../ca/core/company/company-chain.js";
+import { MAXIMUM_HISTORY_LENGTH } from "../../ca/core/company/company-history.js";
 import { hasNoDocument, underRootInForce } from "../../ca/core/roots/document-paths.js";
 import { type DocumentKind, type Signed, orderOf } from "../../ca/core/roots/document-kinds.js";
 
 const TIMEOUT_MILLISECONDS = 5_000;
-/** A trust bundle is the largest answer. */
-const MAXIMUM_ANSWER_BYTES = MAXIMUM_BUNDLE_LENGTH;
 
 export interface DocumentHolder {
   readonly account: string;
@@ -61,7 +61,9 @@ async function requestOnce(
 ): Promise<Uint8Array> {
   const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin } });
   try {
-    const limits = { maximumAnswerBytes: MAXIMUM_ANSWER_BYTES, timeoutMilliseconds: TIMEOUT_MILLISECONDS };
+    // A trust bundle is the largest of the other answers.
+    const maximumAnswerBytes = path === COMPANY_PATH.history ? MAXIMUM_HISTORY_LENGTH : MAXIMUM_BUNDLE_LENGTH;
+    const limits = { maximumAnswerBytes, timeoutMilliseconds: TIMEOUT_MILLISECONDS };
     const request = body === undefined ? { method: "GET" as const } : { method: "POST" as const, body };
     return (await client.request({ path, ...request, ...limits, ...(signal && { signal }) })).body;
   } finally {
@@ -81,24 +83,33 @@ export interface Fetched<T> {
 }
 
 /**
- * Asks each of these validators for its version of the document.
+ * Sends a GET request to each of these validators.
  * @param awaited `quorum` waits only for n - f of a committee, which include an honest holder of a published version
  */
+export function askHolders<T>(
+  holders: readonly DocumentHolder[],
+  path: string,
+  verify: (body: Uint8Array) => T,
+  awaited: "all" | "quorum",
+): Promise<PromiseSettledResult<T>[]> {
+  const stop = new AbortController();
+  setMaxListeners(0, stop.signal);
+  let missing = awaited === "all" ? Infinity : quorumOf(Math.max(holders.length, MINIMUM_COMMITTEE)).a;
+  const count = (): void => void (--missing === 0 && stop.abort());
+  const ask = async (holder: DocumentHolder): Promise<T> => verify(await holder.request(path, undefined, stop.signal));
+  const asked = holders.map(ask);
+  for (const answer of asked) answer.then(count, (error: unknown) => hasNoDocument(error) && count());
+  return Promise.allSettled(asked);
+}
+
+/** Asks each of these validators for its version of the document. @param awaited as for `askHolders` */
 export async function fetchDocument<T extends Signed>(
   kind: DocumentKind<T>,
   holders: readonly DocumentHolder[],
   awaited: "all" | "quorum" = "all",
 ): Promise<Fetched<T>> {
-  const stop = new AbortController();
-  setMaxListeners(0, stop.signal);
-  let missing = awaited === "all" ? Infinity : quorumOf(Math.max(holders.length, MINIMUM_COMMITTEE)).a;
-  const count = (): void => void (--missing === 0 && stop.abort());
-  const ask = async (holder: DocumentHolder): Promise<T> =>
-    kind.verify(await holder.request(underRootInForce(kind.path), undefined, stop.signal));
-  const asked = holders.map(ask);
-  for (const answer of asked) answer.then(count, (error: unknown) => hasNoDocument(error) && count());
-  const answers = await Promise.allSettled(asked);
-  const valid = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value as T] : []));
+  const answers = await askHolders(holders, underRootInForce(kind.path), (body) => kind.verify(body), awaited);
+  const valid = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
   const answering = answers.flatMap((one, i) =>
     one.status === "fulfilled" || hasNoDocument(one.reason) ? [holders[i]] : [],
   );

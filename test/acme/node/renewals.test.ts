@@ -91,6 +91,19 @@ describe("ACME renewals", () => {
     expect(above).to.deep.equal([before[1]?.der, chain.links[0]?.encoded, chain.path[0]?.encoded]);
   });
 
+  it("are due before the end of the company chain that came with the certificate", async () => {
+    const identifier = identifierOf(await user.certificate(NAMES));
+    const windowWith = (until: number, unknownUntil = 0) => {
+      const newer = until < Infinity ? [{ until: Infinity, notAfter: NOW + 9_000 }] : [];
+      mesh.world.roots.companyHistory = () => ({ served: [...newer, { until, notAfter: NOW + 540 }], unknownUntil });
+      return windowAt(1, identifier);
+    };
+    expect(await windowWith(Infinity)).to.deep.equal([480, 540]);
+    expect(await windowWith(NOW)).to.deep.equal([240, 340]);
+    expect(await windowWith(NOW - 1)).to.deep.equal([1_769, 2_379]);
+    expect(await windowWith(NOW - 1, NOW)).to.deep.equal([-60, -20]);
+  });
+
   it("replace a certificate once, at whichever validator", async () => {
     const replaces = identifierOf(await user.certificate(NAMES));
     const stranger = new AcmeUser(mesh.at(2));

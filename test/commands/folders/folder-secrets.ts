@@ -114,7 +114,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
   validator: [
     /^(member|validator)\.json$/,
     /^(authority|crl|crl-delta|root-crl|validator|validator-twin|validator-twin-address)\.der$/,
-    /^(committee-list|company-chain|head|issuer-chain|presence|revocations)\.cbor$/,
+    /^(committee-list|company-chain|company-history|head|issuer-chain|presence|revocations)\.cbor$/,
     /^(acme\/taken-over|inherited|records-term|remembered-mesh\.bin|chain\/node\.json)$/,
     /^(approvals\/(\w+\.json|shard-master-\d+)|crl-twins\/[\w-]+\.crl|(attested|issued|votes)\/\w+\.journal|issued\/issued\.sqlite)$/,
   ],

@@ -1,6 +1,7 @@
 /** Reports of certificates that outlast a CA above them. */
 import { expect } from "chai";
 
+import { toHex0x } from "../../../src/base/encoding/hex.js";
 import { fitsStanding, standingOf } from "../../../src/fleet/answers/device-state.js";
 import { ValidatorsRecord } from "../../../src/fleet/answers/validators-record.js";
 import { certificateEntry, twinEndMark } from "../../../src/ca/record/entries.js";
@@ -17,7 +18,7 @@ const pagesOf = <Item>(...items: Item[]) =>
 describe("the reported end of a year-long certificate", () => {
   async function reported(
     changes: Partial<IssuedCertificate>,
-    { day = 0, companyDays = Infinity, rootDays = 1_000, isRevoked = false, revokedOn = NaN } = {},
+    { day = 0, companyDays = Infinity, rootDays = 1_000, isRevoked = false, revokedOn = NaN, renewed = "" } = {},
   ) {
     const now = NOW + day * DAY;
     const made = await madeChain({ meshId, now: NOW, ...(isRevoked && { keys: [] }) });
@@ -27,14 +28,24 @@ describe("the reported end of a year-long certificate", () => {
       rootCrl: { ...made.chain.rootCrl, entries: Number.isNaN(revokedOn) ? [] : [entry] },
     };
     const one = { index: 0, serial: "01", way: "est", notBefore: NOW, expires: NOW + 365 * DAY, ...changes };
+    const old = { until: NOW + DAY, notAfter: NOW + 30 * DAY };
+    const served = [{ until: Infinity, notAfter: NOW + companyDays * DAY }, ...(renewed === "chain" ? [old] : [])];
+    const projection = { certifications: new Map([[1n, [toHex0x(chain.root.encoded)]]]) };
+    const certifiedAt = async () => (renewed === "root" ? old.until : undefined);
     const record = new ValidatorsRecord(
-      { fleets: [{ fleetId: 1n }], longestFromPeriod: () => 0 } as never,
+      { fleets: [{ fleetId: 1n }], longestFromPeriod: () => 0, projection, certifiedAt } as never,
       () => ({ lastCertificates: pagesOf(one), refusals: pagesOf() }) as never,
-      { now, root: NOW + rootDays * DAY, company: async () => NOW + companyDays * DAY, issuerChain: async () => chain },
+      {
+        now,
+        root: NOW + rootDays * DAY,
+        company: async () => ({ served, unknownUntil: renewed === "unknown chain" ? old.until : 0 }),
+        earlierRoots: renewed.endsWith("root") ? [old.notAfter] : [],
+        issuerChain: async () => chain,
+      },
     );
     const standing = standingOf(undefined, (await record.read(1)).get(0), now);
     const days = Math.round(((standing.certificate?.expires ?? 0) - NOW) / DAY);
-    return [days, standing.state, fitsStanding({ expiresWithin: 100 * DAY }, standing, now)];
+    return [days, standing.state, fitsStanding({ expiresWithin: 100 * DAY }, standing, now), ...record.warnings()];
   }
 
   it("is the earliest end in its chain", async () => {
@@ -45,6 +56,16 @@ describe("the reported end of a year-long certificate", () => {
     expect(await reported({ hasTwin: true })).to.deep.equal([90, "active", true]);
     expect(await reported({ hasTwin: true }, { day: 70 })).to.deep.equal([90, "overdue", true]);
     expect(await reported({ hasTwin: true }, { day: 5, isRevoked: true })).to.deep.equal([5, "expired", false]);
+  });
+
+  it("stays that of a renewed company chain or root until the device renews, or has a warning", async () => {
+    for (const renewed of ["chain", "root"]) {
+      for (const way of ["est", "acme", "own"] as const)
+        expect(await reported({ way }, { renewed, day: 31 })).to.deep.equal([30, "expired", false]);
+      expect(await reported({ notBefore: NOW + 2 * DAY }, { renewed, day: 31 })).to.deep.equal([365, "active", false]);
+      expect((await reported({ way: "coap" }, { renewed }))[0]).to.equal(renewed === "root" ? 30 : 365);
+      expect((await reported({}, { renewed: `unknown ${renewed}` }))[3]).to.contain(renewed);
+    }
   });
 
   it("is the revocation of its twin's issuer, for an agent and for a short twin too", async () => {

@@ -38,7 +38,8 @@ import {
   followCompanyChain,
   removeCompanyChain,
 } from "../../../src/operator/company/company-operator.js";
-import { companyFiles, fetchCompanyEnd } from "../../../src/operator/company/company-report.js";
+import { fetchCompanyHistory } from "../../../src/operator/company/company-ends.js";
+import { companyFiles } from "../../../src/operator/company/company-report.js";
 import { createCompanyRequest } from "../../../src/operator/company/company-request.js";
 import type { DocumentHolder } from "../../../src/operator/issuer/document-holders.js";
 import { IssuerOperator } from "../../../src/operator/issuer/issuer-operator.js";
@@ -69,6 +70,8 @@ const work = (): CompanyWork => ({
   now: Math.max(world.state.now, seconds(systemClock)),
 });
 const served = (): CompanyChain => world.validators[0]?.company.current() as CompanyChain;
+const fetchCompanyEnd = async (...given: Parameters<typeof fetchCompanyHistory>): Promise<number> =>
+  (await fetchCompanyHistory(...given)).served[0]?.notAfter ?? Infinity;
 const request = async ({ keeper, mesh } = work()): Promise<string> =>
   pem("CERTIFICATE REQUEST", await createCompanyRequest(keeper.root, mesh));
 const filesOf = (texts: readonly string[]) =>

@@ -33,13 +33,15 @@ import {
 export const COMPANY_PATH = {
   /** GET: the newest company chain. POST: a company chain; the answer is the newest. */
   chain: "/v1/company-chain",
+  /** GET: the replaced versions. */
+  history: "/v1/company-history",
   /** The CRL that covers the links, DER. */
   crl: "/crl/mesh-company.crl",
 } as const;
 
 /** Both roots, and during an overlap the two that they have replaced. */
 const MAXIMUM_LINKS = 4;
-const MAXIMUM_LENGTH = 32_768;
+export const MAXIMUM_COMPANY_CHAIN_LENGTH = 32_768;
 
 export interface CompanyChainFields {
   /** 32 bytes. */
@@ -118,9 +120,9 @@ export async function createCompanyChain(fields: CompanyChainFields, sign: Signe
 }
 
 const FIELD = "companyChain";
-const LIMITS: CborLimits = { maximumLength: MAXIMUM_LENGTH, maximumDepth: 2 };
+const LIMITS: CborLimits = { maximumLength: MAXIMUM_COMPANY_CHAIN_LENGTH, maximumDepth: 2 };
 const part = bytes(1, MAXIMUM_X509_LENGTH);
-const readSigned = tuple({ body: bytes(1, MAXIMUM_LENGTH), signature: bytes(64) });
+const readSigned = tuple({ body: bytes(1, MAXIMUM_COMPANY_CHAIN_LENGTH), signature: bytes(64) });
 const readBody = tuple({
   meshId: bytes(32),
   sequence: uint(),
@@ -159,7 +161,7 @@ export function companyChainKind(trust: ChainTrust, signatures: DeviceSignatures
     name: "company chain",
     path: COMPANY_PATH.chain,
     file: "company-chain.cbor",
-    maximumLength: MAXIMUM_LENGTH,
+    maximumLength: MAXIMUM_COMPANY_CHAIN_LENGTH,
     command: "swarmkeep mesh company accept",
     ...underAnyRoot(trust, (encoded, rootCertificate) =>
       verifyCompanyChain(encoded, { meshId: trust.meshId, rootCertificate }, signatures),

@@ -20,6 +20,7 @@ import {
   type RootHistoryFields,
 } from "../../core/roots/root-history.js";
 import type { CompanyChain } from "../../core/company/company-chain.js";
+import type { ServedHistory } from "../../core/company/company-history.js";
 import { overlapFor } from "../../client/roots/ledger-overlap.js";
 import { singleFile } from "../replication/record-files.js";
 import { RecordStore } from "../replication/record-store.js";
@@ -33,6 +34,8 @@ export class RootStore {
   readonly first: X509Certificate;
   /** The store of the company chain; set once the validator has opened the root's documents. */
   company: { current(): CompanyChain | undefined } | undefined;
+  /** Set with `company`. */
+  companyHistory: (() => ServedHistory) | undefined;
   readonly #projection: Projection;
   readonly #mesh: RootedMesh;
 

@@ -29,6 +29,7 @@ export const RECORD_PATHS = {
   issuerChain: "issuer-chain.cbor",
   rootCrl: "root-crl.der",
   companyChain: "company-chain.cbor",
+  companyHistory: "company-history.cbor",
 } as const;
 
 /**

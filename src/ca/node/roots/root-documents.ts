@@ -18,6 +18,9 @@ import {
 import { CHAIN_FILE_PATH } from "../../core/roots/document-paths.js";
 import type { RootCrl } from "../../core/roots/root-crl.js";
 import type { IssuingOptions } from "../issuing/issuing.js";
+import { companyHistory } from "../../core/company/company-history.js";
+import { RECORD_PATHS } from "../replication/carrying.js";
+import { openReplacedChains } from "./replaced-chains.js";
 import { entityTag } from "../revocation/x509-files.js";
 import { fileAnswer } from "../revocation/x509-routes.js";
 import { type Admission, RootDocument, type RootInForce, noCompanyChain } from "./root-document.js";
@@ -45,7 +48,7 @@ type Member = Pick<IssuingOptions, "replication" | "nowSeconds">;
 
 /**
  * Loads the first root's CRL and the company chain from the data folder.
- * @throws SwarmkeepError `root-document-damaged`
+ * @throws SwarmkeepError `root-document-damaged`, `record-damaged`
  */
 export async function openRootDocuments(host: Host, member: Member, roots?: RootStore): Promise<RootDocumentsPart> {
   const { folder, mesh } = host;
@@ -77,9 +80,18 @@ export async function openRootDocuments(host: Host, member: Member, roots?: Root
     return RootDocument.open(kind, folder.file(kind.file), inForce, checkOffer, admit);
   };
   const firstRootCrl = await open(firstRootCrlKind(trust, nativeSignatures));
-  const company = await open(companyChainKind(trust, nativeSignatures));
-  replication.add(firstRootCrl.store, company.store);
-  if (roots !== undefined) roots.company = company;
+  const companyKind = companyChainKind(trust, nativeSignatures);
+  const replaced = await openReplacedChains(companyKind, folder.file(RECORD_PATHS.companyHistory), nowSeconds);
+  const company = await open(companyKind, undefined, replaced.keep);
+  replication.add(firstRootCrl.store, company.store, replaced.store);
+  if (roots !== undefined) {
+    roots.company = company;
+    roots.companyHistory = () =>
+      companyHistory(
+        company.store.all()[0]?.record,
+        replaced.store.all().map(({ record }) => record),
+      );
+  }
 
   const crlFile = (path: string, crl: () => RootCrl): FileRoute =>
     documentFile(path, "application/pkix-crl", () => [crl().encoded, crl()]);
@@ -91,7 +103,12 @@ export async function openRootDocuments(host: Host, member: Member, roots?: Root
     trust,
     open,
     files,
-    routes: [...firstRootCrl.routes, ...company.routes, ...files.map((file) => ({ ...file, method: "GET" as const }))],
+    routes: [
+      ...firstRootCrl.routes,
+      ...company.routes,
+      replaced.route,
+      ...files.map((file) => ({ ...file, method: "GET" as const })),
+    ],
     current() {
       const held = company.store.all()[0]?.record;
       return {

@@ -160,6 +160,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "GET /v1/root-crl": ANYONE,
   "POST /v1/company-chain": by("root"),
   "GET /v1/company-chain": ANYONE,
+  "GET /v1/company-history": ANYONE,
   "GET /v1/issuer/acme-place": ANYONE,
   "GET /v1/issuer/records/:number": ANYONE,
   "GET /v1/issuer/term-key/:epoch": ANYONE,
