@@ -14,6 +14,7 @@ import { custodyTargets } from "./custody/core/fuzz-targets.js";
 import { ecdsaTargets } from "./base/crypto/ecdsa/fuzz-targets.js";
 import { replicationTargets } from "./ca/core/replication-targets.js";
 import { fleetIssuerTargets } from "./issuer/core/fleet-issuer-targets.js";
+import { formerCaTargets } from "./fleet/former-ca/fuzz-targets.js";
 import { issuerKeyTargets } from "./issuer/core/key-fuzz-targets.js";
 import { drawBytes, mutate, numbers } from "./fuzz-inputs.js";
 import { type FuzzTarget, errorsWithoutStacks } from "./fuzz-target.js";
@@ -84,6 +85,7 @@ describe("decoders with hostile inputs", () => {
   let targets: readonly FuzzTarget[] = [];
   before(async () => {
     targets = [
+      ...formerCaTargets(),
       ...(await certificateTargets()),
       ...protocolTargets,
       ...apiTargets,

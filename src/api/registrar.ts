@@ -58,6 +58,8 @@ export type {
 } from "../registrar/operations/add-types.js";
 export type { ChangeResult, DevicesRequest, PartRunner, SentTransaction } from "../registrar/operations/changes.js";
 export type { DeviceToken, OnboardRequest, OnboardResult } from "../registrar/operations/onboard-types.js";
+export type { FormerCaFile } from "../fleet/former-ca/authorities.js";
+export type { LeftOut, LeftOutCertificate, LeftOutReason } from "../fleet/former-ca/report.js";
 export type { ProvisionRequest, ProvisionResult } from "../registrar/operations/provision-types.js";
 export type { FleetTerms, KeyUpload, RegisterRequest, RegisterResult } from "../registrar/operations/register-types.js";
 export type { ReplaceRequest, ReplaceResult } from "../registrar/operations/replace-types.js";

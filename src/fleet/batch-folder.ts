@@ -5,6 +5,7 @@
  * batch.json            common properties of the devices, and the batch's place on the ledger
  * devices.bin           a record for each device, in index order: join method 1, key type 1, public key 33, salt 32
  * inventory.bin         serial numbers, names and other columns, if the batch has them (inventory/inventory-file.ts)
+ * former-names.bin      16-byte marks of the devices of a former CA (former-ca/device-names.ts)
  * first-boot-proof.cbor a cache for batches of EST clients (first-boot-proof.ts)
  * psk/<account>.sealed  the channel keys of that validator: 4-byte position | 32-byte key, repeated
  * psk/released-by-<account>, psk/withheld   whether a daemon sends these keys (channel-keys/keyed-batch.ts)
@@ -41,6 +42,7 @@ export const DEVICE_SEAL_FILE = "device-seal.json";
 export const MAXIMUM_LASTING_NAMES = 8;
 /** The provisioning file that all devices of a batch share, if their agents make their keys at first boot. */
 export const FIRST_BOOT_FILE = "first-boot.json";
+export const FORMER_MARKS_FILE = "former-names.bin";
 export const RECORD_LENGTH = 67;
 /** Limit of devices in one batch. A million devices take 67 MB of records and 64 MB of memory for the tree. */
 export const MAXIMUM_BATCH = 4_000_000;
@@ -223,7 +225,8 @@ export async function batchNames(folder: string): Promise<string[]> {
   return names.sort();
 }
 
-function namesIn(folder: string): Promise<string[]> {
+/** Returns no names for a folder that does not exist. */
+export function namesIn(folder: string): Promise<string[]> {
   return readdir(folder).catch((error: unknown) => {
     if (systemCode(error) === "ENOENT" || systemCode(error) === "ENOTDIR") return [];
     throw fileError(folder, error);

@@ -36,6 +36,7 @@ import {
   type BatchFolder,
   DEVICE_SEAL_FILE,
   FIRST_BOOT_FILE,
+  FORMER_MARKS_FILE,
   MAXIMUM_BATCH,
   RECORD_LENGTH,
   channelKeysPath,
@@ -95,6 +96,8 @@ export interface BatchOptions
   readonly deliveries?: number;
   /** Content of the inventory file, with a row for each device. */
   readonly inventory?: Uint8Array | undefined;
+  /** Content of the file by which later imports recognise the devices of a former CA. */
+  readonly formerMarks?: Uint8Array | undefined;
   /** Receives each step's progress, from 0 to 1. */
   readonly onProgress?: ((step: "manifest" | "deliveries", share: number) => void) | undefined;
 }
@@ -143,6 +146,7 @@ export async function provisionBatch(path: string, order: BatchOptions): Promise
   try {
     return await createBatchFolder(path, records, facts, async function* (file) {
       if (order.inventory) yield { folder: file(), files: [{ name: INVENTORY_FILE, content: order.inventory }] };
+      if (order.formerMarks) yield { folder: file(), files: [{ name: FORMER_MARKS_FILE, content: order.formerMarks }] };
       yield* channelKeyFiles(file, order, made.preSharedKeys);
       yield* deliveries(file, order, made, { records, facts, tree });
     });

@@ -50,6 +50,7 @@ import {
 } from "../committee/client/custody-link.js";
 import { type TokenFile, formatTokenFile, parseTokenFile } from "../committee/client/token-file.js";
 import { removeUnfinishedBatches } from "./batch-folder.js";
+import { COMPROMISED_FOLDER } from "./former-ca/compromised-keys.js";
 
 export const REGISTRAR_ROLE = "registrar";
 export const INITIAL_GRANT_FILE = "initial-grant.json";
@@ -161,7 +162,7 @@ export async function copyRegistrarFolder(from: string, path: string, passphrase
     await writeAtomically(folder.file(FILE.seal), seal);
     // Like a backup, the copy misses the versions and delegated keys that the original creates until the transfer.
     await markAsRestored(folder.path, Math.floor(Date.now() / 1_000));
-    for (const name of ["batches", "shards"]) {
+    for (const name of ["batches", "shards", COMPROMISED_FOLDER]) {
       const filter = (one: string): boolean => one !== source.file("shards", "locks");
       await cp(source.file(name), folder.file(name), { recursive: true, filter }).catch((error: unknown) => {
         if (systemCode(error) !== "ENOENT" || (error as { path?: string }).path !== source.file(name)) {
@@ -271,7 +272,9 @@ export async function openPublicFolder(path: string): Promise<DataFolder> {
 
 function isUnderFolderLock([first, second = ""]: readonly string[]): boolean {
   if (first !== "shards")
-    return !["locks", "spending", "payments", "audit", "tokens", REQUESTS_FOLDER].includes(first ?? "");
+    return !["locks", "spending", "payments", "audit", "tokens", REQUESTS_FOLDER, COMPROMISED_FOLDER].includes(
+      first ?? "",
+    );
   return second !== "locks" && fleetOfFile(second) === undefined;
 }
 

@@ -3,6 +3,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { parseEndpoint } from "../base/net/endpoint.js";
 import { during } from "../base/runtime/activity.js";
+import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { checkedScope } from "../base/runtime/option-values.js";
 import { KEY_TYPE, type KeyType } from "../base/statements/cose.js";
 import { scopeContains } from "../base/statements/scope.js";
@@ -11,8 +12,9 @@ import { FIRST_BOOT_CLIENTS, type FirstBootClient, NO_KEY } from "../ca/core/fir
 import { type BatchFolder, MAXIMUM_LASTING_NAMES } from "../fleet/batch-folder.js";
 import { type BatchOptions, type DeviceLot, expectBatchSize, provisionBatch } from "../fleet/factory.js";
 import { readFormerAuthorities } from "../fleet/former-ca/authorities.js";
+import { compromisedKeys, expectSoundLots, rememberCompromised } from "../fleet/former-ca/compromised-keys.js";
 import { earlierDevices, watchMovingIn } from "../fleet/former-ca/earlier-devices.js";
-import { type FormerCa, describeLeftOut } from "../fleet/former-ca/selection.js";
+import type { FormerCa } from "../fleet/former-ca/listed-certificates.js";
 import { grantedScopes } from "../fleet/grants.js";
 import { type ListOptions, RowLocations } from "../fleet/inventory/device-list.js";
 import { importRows } from "../fleet/inventory/given-rows.js";
@@ -31,7 +33,8 @@ import type { RegistrarSession } from "./session.js";
 export const ANY_KEY_WARNING =
   "with --first-boot est, a code enrols any key: the validator that a device contacts, or another that sees the request, could enrol its own key instead. --first-boot agent prevents that";
 
-type Devices = Pick<BatchOptions, "lots" | "inventory">;
+type Devices = Pick<BatchOptions, "lots" | "inventory" | "formerMarks">;
+type PlanRequest = ProvisionRequest & { readonly isDryRun?: boolean | undefined };
 
 /** A checked request, whose lists are read. */
 export interface BatchPlan {
@@ -58,12 +61,13 @@ export interface BatchPlan {
 }
 
 /**
- * @param folder the registrar's, whose devices are left out of a former CA's list
+ * @param folder the registrar's, whose devices are left out of a former CA's list. Except in a dry run, it gets
+ *   the list's compromised keys at once, since a list without new devices makes no batch.
  * @param admits selects the rows of `inventory`
  * @throws SwarmkeepError for every error in the request
  */
 export async function planBatch(
-  request: ProvisionRequest,
+  request: PlanRequest,
   folder?: string,
   admits?: ListOptions["admits"],
 ): Promise<BatchPlan> {
@@ -83,6 +87,7 @@ export async function planBatch(
     devicesOf(request, folder, keyType, { admits, onProgress: (share) => report("", share) }),
   );
   const count = expectBatchSize(devices.lots);
+  if (request.isDryRun && folder !== undefined) await expectSoundLots(folder, devices.lots);
   const isTypeUnused = keyType !== KEY_TYPE.ed25519 && !devices.lots.some((lot) => "keyType" in lot);
   const warnings = [
     ...(isTypeUnused && devices.inventory !== undefined && firstBoot === undefined
@@ -110,6 +115,7 @@ export function provisionPlanned(
   const { name, order } = plan;
   return session.inTurn(async (turn) => {
     await plan.expectCurrent?.();
+    await expectSoundLots(turn.folder, order.lots);
     const { registrar } = turn;
     const master = order.firstBoot ? undefined : await findMaster(registrar);
     const written = turn.connected(async ({ ledger }) => {
@@ -140,6 +146,7 @@ export function describeBatch(
   shardRoots: boolean,
 ): ProvisionResult {
   const { base, count, manifestRoot, scope } = batch.facts;
+  const movingIn = plan.list?.movingIn;
   return {
     batch: plan.name,
     base,
@@ -148,12 +155,13 @@ export function describeBatch(
     folder: batch.path,
     shardRoots,
     isGranted: granted.some((one) => scopeContains(one, scope)),
+    ...(movingIn && { leftOut: movingIn.leftOut, unlistedSerials: movingIn.unlistedSerials }),
     warnings: plan.warnings,
   };
 }
 
-function certificateWarnings({ leftOut, expired, tlsOnlyKeys }: NewList): string[] {
-  if (leftOut !== undefined) return leftOut.map((group) => `left out ${describeLeftOut(group)}`);
+function certificateWarnings({ movingIn, expired, tlsOnlyKeys }: NewList): readonly string[] {
+  if (movingIn !== undefined) return movingIn.warnings;
   if (expired + tlsOnlyKeys === 0) return [];
   const ended = expired === 0 ? "" : `${expired} of the certificates have expired, and `;
   return [
@@ -162,12 +170,18 @@ function certificateWarnings({ leftOut, expired, tlsOnlyKeys }: NewList): string
 }
 
 async function formerCaOf(
-  { formerCa, batch }: ProvisionRequest,
+  { formerCa, batch, isDryRun }: PlanRequest,
   folder: string | undefined,
 ): Promise<FormerCa | undefined> {
   if (formerCa === undefined) return undefined;
   const authorities = readFormerAuthorities(formerCa, Date.now() / 1000);
-  return { authorities, findEarlier: folder === undefined ? () => undefined : await earlierDevices(folder, batch) };
+  if (folder === undefined) return { authorities };
+  return {
+    authorities,
+    earlier: await earlierDevices(folder, batch),
+    compromised: await compromisedKeys(folder),
+    remember: !isDryRun && (await hasDataFolder(folder)) ? (keys) => rememberCompromised(folder, keys) : undefined,
+  };
 }
 
 function expectLastingNames(names: readonly string[]): void {
@@ -180,7 +194,7 @@ function expectLastingNames(names: readonly string[]): void {
 }
 
 async function devicesOf(
-  request: ProvisionRequest,
+  request: PlanRequest,
   folder: string | undefined,
   keyType: KeyType,
   reading: Pick<ListOptions, "admits" | "onProgress">,
@@ -203,7 +217,8 @@ async function devicesOf(
       : firstBootLot(keys, count, firstBoot);
   if (inventory !== undefined) {
     const list = await importInventory(inventory, { ...listOptions, formerCa: await formerCaOf(request, folder) });
-    return { lots: [listedLot(list.keys, list.reading.devices)], inventory: list.inventory, list };
+    const lots = [listedLot(list.keys, list.reading.devices)];
+    return { lots, inventory: list.inventory, formerMarks: list.movingIn?.marks, list };
   }
   if (devices !== undefined && request.columns === undefined) {
     const rows = importRows(devices);

@@ -34,7 +34,7 @@ const RSA_EXPONENT = { least: 65_537n, most: 2n ** 31n - 1n } as const;
 const LEAST_FACTOR = 752n;
 
 const RSA_ALGORITHM = derSequence(derOid("1.2.840.113549.1.1.1"), Uint8Array.of(0x05, 0));
-const P384_ALGORITHM = derSequence(derOid("1.2.840.10045.2.1"), derOid("1.3.132.0.34"));
+export const P384_ALGORITHM = derSequence(derOid("1.2.840.10045.2.1"), derOid("1.3.132.0.34"));
 const P384_UNCOMPRESSED_LENGTH = 97;
 
 export const CERTIFIED_KEYS = "P-256, P-384, Ed25519, or RSA of 2,048 to 4,096 bits";

@@ -10,10 +10,12 @@ import { type BatchFolder, openBatchFolder } from "../../fleet/batch-folder.js";
 import { storeFactoryChoice } from "../../fleet/factory-choice.js";
 import { type FactoryKeyOf, giveFactoryKeys, keysOfCertificates, keysOfManifest } from "../../fleet/factory-keys.js";
 import { expectCsrPermitted, policyOf } from "../../fleet/fleet-policy.js";
+import { soundFactoryKeys } from "../../fleet/former-ca/compromised-keys.js";
 import { openInventory } from "../../fleet/inventory/inventory.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import type { RegisterResult } from "../../registrar/operations/register-types.js";
 import { batchPath } from "../../registrar/batches.js";
+import { warn } from "./named-devices.js";
 
 const MAXIMUM_FILE_BYTES = 256 << 20;
 const NEW_KEYS = {
@@ -70,7 +72,9 @@ async function factoryKeys(context: CommandContext, options: FactoryOptions, nam
       });
     }
     const { anyKey = false, needsLabel = false } = options;
-    const keyOf = await chosenKeys(registrar, batch, fleetId, options);
+    const chosen = await chosenKeys(registrar, batch, fleetId, options);
+    const { keyOf, warnings } = await soundFactoryKeys(registrar.folder.path, batch, chosen);
+    for (const warning of warnings) warn(context, warning);
     const order = { batch, fleetId, keyOf, anyKey, needsLabel };
     const keys = await withLedger(registrar.mesh, async (ledger) => {
       if (options.withdraw !== true) expectCsrPermitted(await policyOf(ledger, fleetId), "factory certificates");

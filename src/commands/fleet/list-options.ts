@@ -77,7 +77,10 @@ export async function listSourceOf(path: string): Promise<ListSource> {
 }
 
 /** Shows which column was taken for what, with the first values of each. */
-export function describeList({ reading, examples }: ImportedList): {
+export function describeList(
+  { reading, examples }: ImportedList,
+  allRows = reading.devices,
+): {
   readonly value: Printable;
   readonly lines: string[];
 } {
@@ -103,7 +106,7 @@ export function describeList({ reading, examples }: ImportedList): {
       ...(unreadSheets.length > 0 && { unreadSheets }),
     },
     lines: [
-      `list         ${reading.devices} ${reading.devices === 1 ? "row" : "rows"} of ${reading.format}`,
+      `list         ${allRows} ${allRows === 1 ? "row" : "rows"} of ${reading.format}`,
       ...unreadSheets.map((name) => `not read     sheet ${quotedText(name)}`),
       ...alignColumns(rows).map((line) => `  ${line}`),
       ...(absent.length === 0 ? [] : [`  no column for: ${absent.map((role) => USES[role]).join(", ")}`]),

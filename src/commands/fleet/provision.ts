@@ -8,7 +8,6 @@ import { collectGarbage } from "../../base/runtime/memory.js";
 import { LIFETIMES, parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { readPassphrase } from "../../base/runtime/passphrase.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
-import { decodeText } from "../../base/statements/text.js";
 import { MAXIMUM_FORMER_CA_BYTES } from "../../fleet/former-ca/authorities.js";
 import { withSession } from "../shared/sessions.js";
 import { JOIN_METHOD_BITS, type JoinMethod } from "../../ca/client/provisioning/provisioning.js";
@@ -41,7 +40,8 @@ export function registerProvision(group: Command): void {
     )
     .option(
       "--former-ca <file>",
-      "certificates and CRLs, in PEM, of the CA that issued those in --inventory: leaves out revoked and expired ones, and keeps common names",
+      "certificates and CRLs of the CA that issued those in --inventory, in PEM, DER or PKCS#7: leaves out revoked and expired ones, and keeps common names; may be repeated",
+      (one, all: string[] = []) => [...all, one],
     )
     .addOption(
       new Option("--join <method>", "how the devices of --inventory join; by default identity-key").choices(
@@ -74,7 +74,7 @@ export function registerProvision(group: Command): void {
 
 interface ProvisionOptions extends ListFlags {
   readonly inventory?: string;
-  readonly formerCa?: string;
+  readonly formerCa?: readonly string[];
   readonly join?: JoinMethod;
   readonly firstBoot?: FirstBootClient;
   readonly identityKeys: string;
@@ -90,16 +90,26 @@ interface ProvisionOptions extends ListFlags {
 }
 
 async function provision(context: CommandContext, options: ProvisionOptions, name = ""): Promise<void> {
-  const ownFolder = options.formerCa === undefined ? undefined : context.dataFolder("registrar");
-  const plan = await planBatch(await requestOf(options, name), ownFolder);
+  const request = { ...(await requestOf(options, name)), isDryRun: options.dryRun };
+  const plan = await planBatch(request, context.dataFolder("registrar"));
   const { count: total, list, order } = plan;
   const { firstBoot, lastingNames } = order;
-  const shown = list && describeList(list);
-  const { leftOut, tlsOnlyKeys = 0 } = list ?? {};
+  const { movingIn, tlsOnlyKeys = 0 } = list ?? {};
+  const { rows, leftOut, unlistedSerials } = movingIn ?? {};
+  const shown = list && describeList(list, rows);
+  const account = { inventory: shown?.value, listedRows: rows, leftOut, unlistedSerials };
   const isGenerated = list !== undefined && !order.lots.some((lot) => "publicKeys" in lot);
   for (const warning of plan.warnings) warn(context, warning);
   const listLines = [
     ...(shown?.lines ?? []),
+    ...(rows && rows > total
+      ? [`left out     ${rows - total} of ${rows} rows; --json lists each with its reason`]
+      : []),
+    ...(unlistedSerials?.length
+      ? [
+          `UNCHECKED    the list lacks ${unlistedSerials.length} of the revoked certificates: read the warning before you register`,
+        ]
+      : []),
     ...(leftOut ? [`keys         ${total} of the former CA's certificates; none is generated`] : []),
     ...(firstBoot ? ["keys         made at first boot; after the registration, `fleet code` issues the codes"] : []),
     ...(isGenerated
@@ -108,7 +118,7 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
   ];
   if (options.dryRun === true) {
     const text = [...listLines, `devices      ${total}; nothing was stored (--dry-run)`].join("\n");
-    return context.print({ batch: name, count: total, inventory: shown?.value, leftOut }, text);
+    return context.print({ batch: name, count: total, ...account }, text);
   }
   // Free the list parser's tables before passphrase hashing allocates its 134 MB.
   if (total > LARGE_BATCH) collectGarbage();
@@ -125,7 +135,7 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
       ? "; the delivery of each device is in devices/<position>"
       : `; ${tlsOnlyKeys} devices have RSA or P-384 keys and need EST, and \`fleet export\` writes deliveries for the others`;
   context.print(
-    { ...result, inventory: shown?.value, leftOut },
+    { ...result, ...account },
     [
       ...listLines,
       `devices      ${base} to ${base + count - 1}`,
@@ -159,7 +169,9 @@ async function requestOf(options: ProvisionOptions, batch: string): Promise<Prov
     keyType: keyTypeOf(options.keyType),
     ...reading,
     ...(options.formerCa !== undefined && {
-      formerCa: decodeText(await readInput(options.formerCa, MAXIMUM_FORMER_CA_BYTES)),
+      formerCa: await Promise.all(
+        options.formerCa.map(async (path) => ({ path, content: await readInput(path, MAXIMUM_FORMER_CA_BYTES) })),
+      ),
     }),
     ...(options.column !== undefined && { columns }),
   };

@@ -131,12 +131,14 @@ async function carryRevocations(folder: string, draft: string): Promise<void> {
   }
 }
 
-/** Keeps registrars from sending channel keys that were withheld after the backup. */
+/** Keeps registrars from using keys that were withheld, or found to be compromised, after the backup. */
 async function keepWithheld(folder: string, draft: string): Promise<void> {
   for (const [inner, role] of await rolesWithin(draft)) {
     if (role !== "registrar") continue;
     const { carryWithholding } = await import("../../fleet/channel-keys/keyed-batch.js");
     await carryWithholding(join(folder, inner, "batches"), join(draft, inner, "batches"));
+    const { carryCompromised } = await import("../../fleet/former-ca/compromised-keys.js");
+    await carryCompromised(join(folder, inner), join(draft, inner));
   }
 }
 

@@ -1,48 +1,51 @@
-/** Reads the certificates and CRLs (RFC 5280, section 5) of a fleet's former CA. OpenSSL verifies their signatures. */
-import { type KeyObject, X509Certificate, constants, verify } from "node:crypto";
+/**
+ * The certificates and CRLs of a fleet's former CA. Any CRL can keep a device out, but only a current and complete one,
+ * signed by a CA in good standing, can admit it. So an unusable entry need not stop the others.
+ */
+import type { KeyObject } from "node:crypto";
 
-import { bytesToNumberBE, hexToNumber } from "@noble/curves/utils.js";
-
-import { equalBytes } from "../../base/crypto/bytes.js";
-import { DER, DerReader, dottedOid, readSequence } from "../../base/encoding/der.js";
-import { type PemBlock, parsePem } from "../../base/encoding/pem.js";
+import { groupedBy } from "../../base/collections/maps.js";
+import { MAXIMUM_FILE_ENTRIES, readCertificateFile } from "../../base/encoding/files/certificate-file.js";
+import { readingObject } from "../../base/encoding/files/der-objects.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { describeName } from "../../base/encoding/x509/x509-directory-names.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { quotedText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
+import { type FormerCertificate, decodeFormerCertificate, issuerName, publicKeyOf } from "./certificate.js";
+import { type FormerCrl, REASON, decodeFormerCrl, isCompromise, isInScope, isSignedBy, stalenessOf } from "./crl.js";
 
-/** Size limit of the file, which has room for about a million revoked certificates. */
+/** Size limit of all files, which has room for about a million revoked certificates. */
 export const MAXIMUM_FORMER_CA_BYTES = 64 << 20;
-/** Limit of its certificates and CRLs together. */
-const MAXIMUM_BLOCKS = 64;
-/** The extensions deltaCRLIndicator and issuingDistributionPoint, which some CAs fail to mark as critical. */
-const LIMITING = ["2.5.29.27", "2.5.29.28"];
-const HASHES = ["sha256", "sha384", "sha512"];
-const PADDINGS = [constants.RSA_PKCS1_PADDING, constants.RSA_PKCS1_PSS_PADDING];
+const UNSIGNED = "a CRL that none of the given CAs has signed with SHA-2 or Ed25519";
 
-export interface FormerAuthority {
-  readonly certificate: X509Certificate;
-  /** The serials of each of its CRLs. */
-  readonly crls: ReadonlySet<bigint>[];
+/** A file with certificates or CRLs, in PEM, DER or PKCS#7. */
+export interface FormerCaFile {
+  /** Its name in messages. */
+  readonly path: string;
+  readonly content: Uint8Array | string;
 }
 
-export const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo) / 1000;
+type Placed<Value> = Value & { readonly place: string };
+type Authority = Placed<FormerCertificate> & { readonly key: KeyObject };
+type KnownCrl = Placed<FormerCrl> & {
+  readonly signers: readonly Authority[];
+  /** Why it is unverified or not current. */
+  readonly doubt: string | undefined;
+};
 
-export function issuerOf(
-  certificate: X509Certificate,
-  authorities: readonly FormerAuthority[],
-): FormerAuthority | undefined {
-  return authorities.find(
-    ({ certificate: issuer }) => certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey),
-  );
+export interface Standing {
+  /** Whether one of the given CAs has signed the certificate. */
+  readonly isSigned: boolean;
+  /** Those of its signers that are neither expired nor revoked. A renewed CA has several certificates. */
+  readonly issuers: readonly Authority[];
+  /** The reasons of its entries in CRLs; empty if it is not revoked. */
+  readonly reasons: readonly number[];
+  /** Whether signatures prove that its key was revoked as compromised. */
+  readonly isProvenCompromised: boolean;
 }
 
-export function isRevokedBy({ crls }: FormerAuthority, { serialNumber }: X509Certificate): boolean {
-  const serial = hexToNumber(serialNumber.replace("-", "")) * (serialNumber.startsWith("-") ? -1n : 1n);
-  return crls.some((serials) => serials.has(serial));
-}
-
-export function badFormerCa(problem: string, advice: string): SwarmkeepError {
-  return new SwarmkeepError(`the former CA's file cannot be used: ${problem}`, {
+function badFormerCa(problem: string, advice: string): SwarmkeepError {
+  return new SwarmkeepError(`the former CA's files cannot be used: ${problem}`, {
     kind: "usage",
     code: "bad-former-ca",
     advice,
@@ -50,106 +53,160 @@ export function badFormerCa(problem: string, advice: string): SwarmkeepError {
 }
 
 /**
- * @param text PEM, in any order
  * @param now seconds since 1970
  * @throws SwarmkeepError `bad-former-ca`
  */
-export function readFormerAuthorities(text: string, now: number): FormerAuthority[] {
-  const content = `Give the certificates of the issuing CAs and their current CRLs in PEM, at most ${MAXIMUM_BLOCKS} in all.`;
-  const reading = <Value>(what: string, read: () => Value): Value => {
-    try {
-      return read();
-    } catch (error) {
-      if (!(error instanceof Error) || (error instanceof SwarmkeepError && error.code === "bad-former-ca")) throw error;
-      throw badFormerCa(`${what} is damaged: ${error.message}`, content);
-    }
-  };
-  if (text.length > MAXIMUM_FORMER_CA_BYTES)
-    throw badFormerCa(`it has more than ${MAXIMUM_FORMER_CA_BYTES} characters`, content);
-  const blocks = reading("it", () => parsePem(text));
-  if (blocks.length === 0 || blocks.length > MAXIMUM_BLOCKS)
-    throw badFormerCa(`it has ${blocks.length} PEM blocks`, content);
-  const named = blocks
-    .filter(({ label }) => label !== "X509 CRL")
-    .map(({ label, der, name }) => {
-      if (label !== "CERTIFICATE") throw badFormerCa(`${name} is a ${quotedText(label)}`, content);
-      const certificate = reading(name, () => new X509Certificate(der));
-      if (!certificate.ca) throw badFormerCa(`${name} is not the certificate of a CA`, content);
-      return { name, certificate, crls: [] as ReadonlySet<bigint>[] };
-    });
-  for (const block of blocks.filter(({ label }) => label === "X509 CRL"))
-    reading(block.name, () => addCrl(block, named, now));
-  for (const { name, certificate } of named) {
-    const remove = "Remove it and its CRL from the file. The certificates that it has issued are then left out.";
-    if (endOf(certificate) < now) throw badFormerCa(`${name} expired at ${when(endOf(certificate))}`, remove);
-    const issuer = issuerOf(certificate, named);
-    if (issuer !== undefined && isRevokedBy(issuer, certificate)) throw badFormerCa(`${name} is revoked`, remove);
+export function readFormerAuthorities(given: string | readonly FormerCaFile[], now: number): FormerAuthorities {
+  const files = typeof given === "string" ? [{ path: "formerCa", content: given }] : given;
+  const fewer = "Give only the certificates of the issuing CAs and their CRLs.";
+  const size = files.reduce((sum, { content }) => sum + content.length, 0);
+  if (size > MAXIMUM_FORMER_CA_BYTES)
+    throw badFormerCa(`they have ${size} bytes, above the limit of ${MAXIMUM_FORMER_CA_BYTES}`, fewer);
+  try {
+    const read = files.map(({ path, content }) => ({ path, ...readCertificateFile(content, path) }));
+    const count = read.reduce((sum, { certificates, crls }) => sum + certificates.length + crls.length, 0);
+    if (count > MAXIMUM_FILE_ENTRIES)
+      throw badFormerCa(`they have ${count} entries, above the limit of ${MAXIMUM_FILE_ENTRIES}`, fewer);
+    const all = <Value>(kind: "certificates" | "crls", decode: (der: Uint8Array) => Value): Placed<Value>[] =>
+      read.flatMap((file) =>
+        file[kind].map(({ der, name }) => {
+          const place = `${name} of ${file.path}`;
+          return { ...readingObject(place, () => decode(der)), place };
+        }),
+      );
+    return new FormerAuthorities(all("certificates", decodeFormerCertificate), all("crls", decodeFormerCrl), now);
+  } catch (error) {
+    throw error instanceof Refusal ? badFormerCa(error.message, error.advice) : error;
   }
-  return named;
 }
 
-/** Gives a CRL to each authority that it names, and whose key has signed it. Several CAs may share a key. */
-function addCrl({ der, name }: PemBlock, authorities: readonly FormerAuthority[], now: number): void {
-  const outer = readSequence(der, "CRL", "list");
-  const signed = outer.whole(DER.sequence);
-  outer.whole(DER.sequence);
-  const signature = outer.bitString();
-  const signers = authorities.filter(({ certificate }) => isSignedBy(certificate.publicKey, signed, signature));
-  if (signers.length === 0) {
+export class FormerAuthorities {
+  /** All given certificates. One that is not a CA's can still show which key a CRL has revoked. */
+  readonly certificates: readonly Placed<FormerCertificate>[];
+  /** Describes the entries that admit no device. */
+  readonly unused: readonly string[];
+  readonly #byName: ReadonlyMap<string, readonly Authority[]>;
+  readonly #crls: readonly KnownCrl[];
+  readonly #unfit = new Map<Authority, string>();
+  readonly #now: number;
+  /** The revoked certificates that `standingOf` has seen, by issuer and serial. */
+  readonly #seen = new Set<string>();
+  /** The CRLs on which `expectCovered` has relied. */
+  readonly #relied = new Set<KnownCrl>();
+
+  constructor(certificates: readonly Placed<FormerCertificate>[], crls: readonly Placed<FormerCrl>[], now: number) {
+    const authorities = certificates.flatMap((one) => {
+      const key = one.x509.ca ? publicKeyOf(one) : undefined;
+      return key === undefined ? [] : [{ ...one, key }];
+    });
+    [this.certificates, this.#now] = [certificates, now];
+    this.#byName = groupedBy(authorities, ({ subject }) => issuerName(subject));
+    this.#crls = crls.map((crl) => {
+      const signers = (this.#byName.get(crl.issuer) ?? []).filter(({ key }) => isSignedBy(crl, key));
+      return { ...crl, signers, doubt: signers.length === 0 ? UNSIGNED : stalenessOf(crl, now) };
+    });
+    this.#markRevoked(authorities);
+    for (const one of authorities) if (one.notAfter < now) this.#unfit.set(one, `expired at ${when(one.notAfter)}`);
+    this.unused = [
+      ...[...this.#unfit].map(([{ place }, problem]) => `${place} ${problem}`),
+      ...certificates.flatMap(({ place, x509 }) => (x509.ca ? [] : `${place} is not the certificate of a CA`)),
+      ...this.#crls.flatMap(({ place, doubt }) => (doubt === undefined ? [] : `${place} is ${doubt}`)),
+    ];
+    if (authorities.length > this.#unfit.size) return;
     throw badFormerCa(
-      `${name} is a CRL that none of the file's certificates has signed with SHA-2 or Ed25519`,
-      "Add the certificate of the CA that issued this CRL.",
+      ["they have no CA in good standing", ...this.unused.slice(0, 10)].join("; "),
+      "Add the current certificate of the CA that issued the devices' certificates.",
     );
   }
-  const fields = new DerReader(signed, "CRL").enter(DER.sequence, "content");
-  if (fields.has(DER.integer)) fields.any();
-  fields.whole(DER.sequence);
-  const issuer = fields.whole(DER.sequence);
-  fields.time();
-  const again = "Export the CA's current, complete CRL.";
-  // RFC 5280, 5.1.2.5, requires the field. Without it, a CRL of any age would pass.
-  if (!fields.has(DER.utcTime) && !fields.has(DER.generalizedTime))
-    throw badFormerCa(`${name} is a CRL without nextUpdate, so it may be outdated`, again);
-  const nextUpdate = fields.time();
-  if (nextUpdate < now) throw badFormerCa(`${name} is a CRL that expired at ${when(nextUpdate)}`, again);
-  const serials = new Set<bigint>();
-  if (fields.has(DER.sequence)) {
-    for (const entries = fields.enter(DER.sequence, "entries"); !entries.done;) {
-      const serial = entries.enter(DER.sequence, "entry").content(DER.integer);
-      serials.add(BigInt.asIntN(8 * serial.length, bytesToNumberBE(serial)));
+
+  /** A compromise also ends other certificates for that key, and any revocation ends the CAs that depend on it. */
+  #markRevoked(authorities: readonly Authority[]): void {
+    for (const one of authorities) {
+      const { reasons } = this.standingOf(one);
+      if (reasons.length === 0) continue;
+      const ended = reasons.some(isCompromise) ? authorities.filter(({ key }) => key.equals(one.key)) : [one];
+      for (const other of ended) this.#unfit.set(other, "is revoked");
+    }
+    const parents = new Map(authorities.map((one) => [one, this.#signersOf(one)]));
+    // The loop also visits the entries that it adds.
+    for (const revoked of this.#unfit.keys()) {
+      for (const [one, signers] of parents) {
+        if (!this.#unfit.has(one) && signers.includes(revoked) && signers.every((signer) => this.#unfit.has(signer)))
+          this.#unfit.set(one, "was issued by a revoked CA");
+      }
     }
   }
-  const partial = fields.done ? undefined : limitingExtension(fields.enter(DER.context(0), "extensions"));
-  if (partial !== undefined)
-    throw badFormerCa(`${name} is a delta or partial CRL, with the extension ${partial}`, again);
-  for (const { certificate, crls } of signers) if (equalBytes(subjectOf(certificate), issuer)) crls.push(serials);
-}
 
-function subjectOf({ raw }: X509Certificate): Uint8Array {
-  const fields = readSequence(raw, "certificate", "certificate").enter(DER.sequence, "content");
-  if (fields.has(DER.context(0))) fields.any();
-  // The serial number, the algorithm, the issuer and the validity.
-  for (let i = 0; i < 4; i++) fields.any();
-  return fields.whole(DER.sequence);
-}
-
-/** Critical extensions limit a CRL to some certificates, or to the changes since another one. */
-function limitingExtension(field: DerReader): string | undefined {
-  for (const extensions = field.enter(DER.sequence, "list"); !extensions.done;) {
-    const extension = extensions.enter(DER.sequence, "extension");
-    const oid = dottedOid(extension.whole(DER.oid));
-    if (extension.isTrue() || LIMITING.includes(oid)) return oid;
+  #signersOf({ x509, issuer }: FormerCertificate): Authority[] {
+    return (this.#byName.get(issuerName(issuer)) ?? []).filter(({ key }) => x509.verify(key));
   }
-  return undefined;
-}
 
-/** Tries each accepted scheme, which saves decoding the parameters of the one that the CRL names. */
-function isSignedBy(key: KeyObject, signed: Uint8Array, signature: Uint8Array): boolean {
-  const type = key.asymmetricKeyType;
-  if (type === "ed25519") return verify(undefined, signed, key, signature);
-  if (type === "ec") return HASHES.some((hash) => verify(hash, signed, key, signature));
-  return (
-    type === "rsa" &&
-    HASHES.some((hash) => PADDINGS.some((padding) => verify(hash, signed, { key, padding }, signature)))
-  );
+  /** A hold ends without a trace, so one in an expired CRL does not count. */
+  #counts(crl: KnownCrl, reason: number | undefined): reason is number {
+    return reason !== undefined && (reason !== REASON.hold || stalenessOf(crl, this.#now) === undefined);
+  }
+
+  /** @throws Refusal `malformed` */
+  hasCrl(der: Uint8Array): boolean {
+    const { signed } = decodeFormerCrl(der);
+    return this.#crls.some((crl) => Buffer.compare(crl.signed, signed) === 0);
+  }
+
+  standingOf(certificate: FormerCertificate): Standing {
+    const [signers, issuer, { serial }] = [this.#signersOf(certificate), issuerName(certificate.issuer), certificate];
+    const entries = this.#crls.flatMap((crl) => {
+      const reason = crl.entries.get(issuer)?.get(serial);
+      return this.#counts(crl, reason) ? [{ reason, isProven: crl.signers.some((one) => signers.includes(one)) }] : [];
+    });
+    if (entries.length > 0 && signers.length > 0) this.#seen.add(`${issuer} ${serial}`);
+    return {
+      isSigned: signers.length > 0,
+      issuers: signers.filter((one) => !this.#unfit.has(one)),
+      reasons: entries.map(({ reason }) => reason),
+      isProvenCompromised: entries.some(({ reason, isProven }) => isProven && isCompromise(reason)),
+    };
+  }
+
+  /** Requires a CRL that would list the certificate if it were revoked. @throws SwarmkeepError `bad-former-ca` */
+  expectCovered(certificate: FormerCertificate, { issuers }: Standing, place: string): void {
+    const gapOf = (crl: KnownCrl): string | undefined =>
+      crl.doubt ??
+      crl.limit ??
+      (crl.signers.some((one) => issuers.includes(one)) ? undefined : "the CRL of another key of that CA") ??
+      (isInScope(certificate, crl) ? undefined : "a partial CRL, for another distribution point");
+    const name = issuerName(certificate.issuer);
+    const named = this.#crls.filter(({ issuer }) => issuer === name);
+    const complete = named.filter((crl) => gapOf(crl) === undefined);
+    for (const crl of complete) this.#relied.add(crl);
+    if (complete.length > 0) return;
+    const gaps = named.slice(0, 10).map((crl) => `; ${crl.place} is ${gapOf(crl)}`);
+    throw badFormerCa(
+      `they have no current, complete CRL of ${describeName(certificate.issuer)}, which issued ${place} of the list${gaps.join("")}`,
+      "Add that CRL, or remove that CA's certificate to leave its devices out. If the CA publishes none, list only devices in good standing, leave out --former-ca, and keep their names with `swarmkeep fleet common-name FLEET --pattern '{name}'`.",
+    );
+  }
+
+  /** Returns the entries of the given CAs whose certificates `standingOf` has not seen, compromised ones first. */
+  unseenRevocations(): { readonly serial: bigint; readonly isCompromised: boolean }[] {
+    const unseen = new Map<string, { serial: bigint; isCompromised: boolean }>();
+    for (const crl of this.#crls) {
+      for (const [issuer, serials] of crl.entries) {
+        for (const [serial, reason] of this.#byName.has(issuer) ? serials : []) {
+          const id = `${issuer} ${serial}`;
+          if (this.#counts(crl, reason) && !this.#seen.has(id) && !unseen.get(id)?.isCompromised)
+            unseen.set(id, { serial, isCompromised: isCompromise(reason) });
+        }
+      }
+    }
+    return [...unseen.values()].sort((one, other) => Number(other.isCompromised) - Number(one.isCompromised));
+  }
+
+  /** Returns the places of the CRLs that have admitted devices, although a delta CRL may have later revocations. */
+  lackingDeltas(): string[] {
+    const updates = ({ base, doubt, signers, number: own = 0n }: KnownCrl, { number = 0n, ...crl }: KnownCrl) =>
+      base !== undefined && doubt === undefined && signers[0] === crl.signers[0] && base <= number && number <= own;
+    return [...this.#relied]
+      .filter((crl) => crl.announcesDeltas && !this.#crls.some((delta) => updates(delta, crl)))
+      .map(({ place }) => place);
+  }
 }

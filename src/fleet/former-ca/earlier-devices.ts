@@ -4,44 +4,52 @@
  */
 import { join } from "node:path";
 
+import { readIfPresent } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { openBatchFolder } from "../batch-folder.js";
-import type { ListedDevice } from "../inventory/device-table.js";
+import { FORMER_MARKS_FILE, openBatchFolder } from "../batch-folder.js";
 import { openInventory } from "../inventory/inventory.js";
 import { FORMER_NAME, comparable } from "../inventory/labels.js";
 import { NumbersByValue, visitKeys } from "../inventory/packed.js";
-import { lookupBytes } from "../tls-only-keys.js";
+import { DIGEST_LENGTH, type DeviceNames, marksOf, probesOf } from "./device-names.js";
 
-/** Returns the batch that has a device's key, or that has moved the device in with another key. */
-export type FindEarlier = (
-  device: ListedDevice,
-  commonName: string,
-) => { readonly batch: string; readonly hasKey: boolean } | undefined;
-
-/** Returns what all certificates of a device have in common; undefined if it has neither label. */
-export function identityOf(serial: string | undefined, commonName: string | undefined): string | undefined {
-  const number = comparable("serial", serial);
-  return number !== undefined ? `serial ${number}` : commonName ? `name ${commonName}` : undefined;
+/** Each method returns the name of a batch. */
+export interface EarlierDevices {
+  /** @param key as `lookupBytes` returns it */
+  byKey(key: Uint8Array): string | undefined;
+  byNames(names: DeviceNames): string | undefined;
+  /** Searches only the batches that have moved in without storing their devices' marks. */
+  byCommonName(commonName: string): string | undefined;
 }
 
 /** @param path the registrar's data folder @param except the new batch */
-export async function earlierDevices(path: string, except: string): Promise<FindEarlier> {
+export async function earlierDevices(path: string, except: string): Promise<EarlierDevices> {
   const inventory = await openInventory(path);
   const batches = inventory.batches.filter(({ name }) => name !== except);
   const known = new NumbersByValue();
-  for (const [number, { name, columns }] of batches.entries()) {
-    await visitKeys(await openBatchFolder(join(path, "batches", name)), (key) => known.claim("key", key, number));
+  for (const [number, { name, columns, facts }] of batches.entries()) {
+    const batch = await openBatchFolder(join(path, "batches", name));
+    await visitKeys(batch, (key) => known.claim("key", key, number));
+    const stored = await readIfPresent(batch.file(FORMER_MARKS_FILE), 3 * DIGEST_LENGTH * facts.count);
+    const marks = Buffer.from(stored ?? []);
+    for (let at = 0; at < marks.length; at += DIGEST_LENGTH)
+      known.claim("mark", marks.toString("latin1", at, at + DIGEST_LENGTH), number);
     if (!columns.includes(FORMER_NAME)) continue;
-    for await (const { serial, columns: cells } of inventory.devices({ batch: name })) {
-      // The name counts too, since a device may have got its serial number after it moved in.
-      for (const identity of [identityOf(serial, undefined), identityOf(undefined, cells[FORMER_NAME])])
-        if (identity !== undefined) known.claim("label", identity, number);
+    for await (const { serial, mac, columns: cells } of inventory.devices({ batch: name })) {
+      // A device may have got its labels after it moved in.
+      for (const mark of marksOf({ subject: "", whole: undefined, serial: comparable("serial", serial), mac }))
+        known.claim("mark", mark, number);
+      if (stored === undefined && facts.replaces === undefined && cells[FORMER_NAME])
+        known.claim("name", cells[FORMER_NAME], number);
     }
   }
-  return ({ found, row: [serial] }, commonName) => {
-    const byKey = found && known.get("key", lookupBytes(found.key));
-    const batch = batches[byKey ?? known.get("label", identityOf(serial, commonName) ?? "") ?? -1];
-    return batch && { batch: batch.name, hasKey: byKey !== undefined };
+  const find = (kind: string, value: string | Uint8Array) => batches[known.get(kind, value) ?? -1]?.name;
+  return {
+    byKey: (key) => find("key", key),
+    byNames: (names) =>
+      probesOf(names)
+        .map((probe) => find("mark", probe))
+        .find(Boolean),
+    byCommonName: (commonName) => find("name", commonName),
   };
 }
 

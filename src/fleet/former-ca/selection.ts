@@ -2,78 +2,47 @@
  * Selects the devices among all certificates that a former CA has issued (docs/protocol/device-lists.md). Its export
  * also has authorities, servers, and several certificates of one device.
  */
-import { X509Certificate, createHash } from "node:crypto";
-
-import { quotedText } from "../../base/statements/text.js";
-import { type ListOptions, readDeviceList } from "../inventory/device-list.js";
+import { groupedBy } from "../../base/collections/maps.js";
+import type { ListOptions } from "../inventory/device-list.js";
 import type { ListedDevice } from "../inventory/device-table.js";
 import type { Role } from "../inventory/headings.js";
-import { subjectLabel } from "../inventory/key-cell.js";
-import { ListProblem, type ListSource, SPLIT } from "../inventory/list-source.js";
-import { type FormerAuthority, badFormerCa, endOf, isRevokedBy, issuerOf } from "./authorities.js";
-import { type FindEarlier, identityOf } from "./earlier-devices.js";
+import { ListProblem, type ListSource } from "../inventory/list-source.js";
+import { digestOf, marksOf, probesOf } from "./device-names.js";
+import type { EarlierDevices } from "./earlier-devices.js";
+import {
+  type CertificateList,
+  type FormerCa,
+  type ListedCertificate,
+  readCertificateList,
+} from "./listed-certificates.js";
+import {
+  LEFT_OUT_REASONS,
+  type LeftOut,
+  type LeftOutCertificate,
+  type LeftOutReason,
+  describeLeftOut,
+  serialText,
+  warningsOf,
+} from "./report.js";
 
-/** Limit of the certificates in one list, of which each takes some 300 bytes of memory. */
-const MAXIMUM_CERTIFICATES = 1_000_000;
-/** Number of certificates that are named for each reason. */
-const MAXIMUM_NAMED = 1_000;
-/** The extended key usages clientAuth and anyExtendedKeyUsage. */
-const FOR_CLIENTS = ["1.3.6.1.5.5.7.3.2", "2.5.29.37.0"];
-
-export const LEFT_OUT_REASONS = {
-  "revoked-after-move": "revoked, but a device here: revoke it here too",
-  revoked: "revoked",
-  expired: "expired",
-  "other-issuer": "not signed by the former CA",
-  superseded: "superseded by a newer certificate",
-  "moved-before": "already in another batch",
-  authority: "of a CA",
-  server: "not for TLS clients",
-} as const;
-export type LeftOutReason = keyof typeof LEFT_OUT_REASONS;
-
-export type LeftOutCertificate = {
-  /** Its block, line or row in the list. */
-  readonly place: string;
-  readonly commonName: string;
-  /** The batch that already has its device. */
-  readonly batch?: string;
-};
-
-export type LeftOut = {
-  readonly reason: LeftOutReason;
-  readonly count: number;
-  /** The first 1,000. */
-  readonly certificates: readonly LeftOutCertificate[];
-};
-
-export interface FormerCa {
-  readonly authorities: readonly FormerAuthority[];
-  readonly findEarlier: FindEarlier;
-}
-
-export interface Selection {
-  /** Whether a row has the certificate of a selected device. It is true once for each. */
-  readonly admits: (device: ListedDevice) => boolean;
+export interface MovingIn {
+  /** Number of all rows: the devices, and those in `leftOut`. */
+  readonly rows: number;
   readonly leftOut: readonly LeftOut[];
+  /** The serials in the CRLs whose certificates the list lacks. */
+  readonly unlistedSerials: readonly string[];
+  readonly warnings: readonly string[];
+  /** The marks of the selected devices, for the batch to store. */
+  readonly marks: Uint8Array;
 }
 
-interface Candidate extends LeftOutCertificate {
-  readonly digest: string;
-  readonly notBefore: number;
-  readonly isRevoked: boolean;
-  /** The digest of its key, if a batch has that key. */
-  readonly keyHere: string | undefined;
+export interface Selection extends MovingIn {
+  /** Whether a row has a selected device. It has to be called for each row, in order. */
+  readonly admits: (device: ListedDevice) => boolean;
 }
-
-export const commonNameOf = ({ found }: ListedDevice): string =>
-  found?.subject === undefined ? "" : subjectLabel(found.subject, "name");
-
-const digestOf = (der: Uint8Array): string => createHash("sha256").update(der).digest("base64");
 
 /**
- * Reads the whole list. A device's newest certificate that has not expired decides: if that one is revoked, the device
- * stays out, since operators often revoke only the certificate in use.
+ * Reads the whole list.
  * @param now seconds since 1970
  * @throws ListProblem; SwarmkeepError `bad-former-ca`
  */
@@ -81,101 +50,128 @@ export async function selectDevices(
   source: ListSource,
   roles: readonly Role[],
   options: ListOptions,
-  { authorities, findEarlier }: FormerCa,
+  formerCa: FormerCa,
   now: number,
 ): Promise<Selection> {
-  const groups = new Map<string, { count: number; certificates: LeftOutCertificate[] }>();
-  const leave = (reason: LeftOutReason, { place, commonName, batch }: LeftOutCertificate): void => {
-    const group = groups.get(reason) ?? { count: 0, certificates: [] };
-    if (group.count++ < MAXIMUM_NAMED) group.certificates.push({ place, commonName, ...(batch && { batch }) });
-    groups.set(reason, group);
-  };
-  const newest = new Map<string, Candidate>();
-  const olderRevoked: [identity: string, Candidate][] = [];
-  let rows = 0;
-  const judge = (device: ListedDevice, place: string): void => {
-    if (++rows > MAXIMUM_CERTIFICATES) throw new ListProblem(`is beyond the limit of ${MAXIMUM_CERTIFICATES}`, SPLIT);
-    const certificate = certificateOf(device);
-    const listed = { place, commonName: commonNameOf(device) };
-    if (certificate.ca) return leave("authority", listed);
-    if (endOf(certificate) < now) return leave("expired", listed);
-    const issuer = issuerOf(certificate, authorities);
-    if (issuer === undefined) return leave("other-issuer", listed);
-    if (certificate.keyUsage?.some((usage) => FOR_CLIENTS.includes(usage)) === false) return leave("server", listed);
-    if (issuer.crls.length === 0) throw lacksCrl(issuer, place);
-    const earlier = findEarlier(device, listed.commonName);
-    const candidate = {
-      ...listed,
-      ...(earlier && { batch: earlier.batch }),
-      keyHere: earlier?.hasKey && device.found ? digestOf(device.found.key.bytes) : undefined,
-      digest: digestOf(certificate.raw),
-      notBefore: Date.parse(certificate.validFrom),
-      isRevoked: isRevokedBy(issuer, certificate),
-    };
-    const identity = identityOf(device.row[0], listed.commonName) ?? candidate.digest;
-    const rival = newest.get(identity);
-    const isNewer = rival === undefined || compareAge(candidate, rival) > 0;
-    if (isNewer) newest.set(identity, candidate);
-    const older = isNewer ? rival : candidate;
-    if (older?.isRevoked) olderRevoked.push([identity, older]);
-    else if (older !== undefined) leave("superseded", older);
-  };
-  const admits = (device: ListedDevice, place: string): boolean => (judge(device, place), false);
-  await readDeviceList(source, roles, { ...options, admits }, () => undefined);
-
-  // After a leak the former CA certifies a new key, while the device here still has the revoked one.
-  for (const [identity, one] of olderRevoked) {
-    const isKeyGivenUp = one.keyHere !== undefined && one.keyHere !== newest.get(identity)?.keyHere;
-    leave(isKeyGivenUp ? "revoked-after-move" : "revoked", one);
-  }
-  const selected = new Set<string>();
-  for (const one of newest.values()) {
-    if (one.batch !== undefined) leave(one.isRevoked ? "revoked-after-move" : "moved-before", one);
-    else if (one.isRevoked) leave("revoked", one);
-    else selected.add(one.digest);
-  }
-  const leftOut = (Object.keys(LEFT_OUT_REASONS) as LeftOutReason[]).flatMap((reason) => {
-    const group = groups.get(reason);
-    return group === undefined ? [] : [{ reason, ...group }];
-  });
-  if (selected.size === 0) {
+  const list = await readCertificateList(source, roles, options, formerCa, now);
+  const { selected, leftOut, merged, newest } = sortOut(list, formerCa.earlier);
+  const byName = groupedBy(newest, ({ commonName }) => commonName);
+  const warnings = [
+    ...leftOut.map((group) => `left out ${describeLeftOut(group)}`),
+    ...warningsOf(formerCa.authorities, {
+      merged,
+      namesakes: selected.filter(({ commonName }) => commonName !== "" && byName.get(commonName)?.length !== 1),
+      unexplained: selected.filter(({ key }) => list.unexplained.has(key)),
+    }),
+  ];
+  const unlistedSerials = formerCa.authorities.unseenRevocations().map(({ serial }) => serialText(serial));
+  if (selected.length === 0) {
+    const lacking =
+      unlistedSerials.length === 0 ? "" : `; it lacks ${unlistedSerials.length} of the revoked certificates`;
     throw new ListProblem(
-      `it has no device to move in; left out: ${leftOut.map((group) => describeLeftOut(group)).join("; ")}`,
+      `it has no device to move in; left out: ${leftOut.map(describeLeftOut).join("; ")}${lacking}`,
       "Check that the list and --former-ca belong to the same CA, and that no other batch has these devices.",
     );
   }
-  return { leftOut, admits: ({ found }) => found?.der !== undefined && selected.delete(digestOf(found.der)) };
+  const digests = new Map(selected.map(({ row, digest }) => [row, digest]));
+  let row = 0;
+  return {
+    rows: leftOut.reduce((sum, { count }) => sum + count, selected.length),
+    leftOut,
+    unlistedSerials,
+    warnings,
+    marks: Buffer.from(selected.flatMap(({ names }) => marksOf(names)).join(""), "latin1"),
+    admits({ found }) {
+      const digest = digests.get(row++);
+      if (digest === undefined || digest === digestOf(found?.der ?? "")) return digest !== undefined;
+      throw new ListProblem("has changed while the list was read", "Wait for the export to end, and try again.");
+    },
+  };
 }
 
-/** Of two certificates from the same second, a revoked one counts as newer, so that the list's order never admits a device. */
-function compareAge(one: Candidate, other: Candidate): number {
-  return one.notBefore - other.notBefore || Number(one.isRevoked) - Number(other.isRevoked);
-}
-
-/** Returns a line with the reason and the first ten certificates. */
-export function describeLeftOut({ reason, count, certificates }: LeftOut): string {
-  const names = certificates
-    .slice(0, 10)
-    .map(
-      ({ place, commonName, batch }) => `${commonName ? quotedText(commonName) : place}${batch ? ` in ${batch}` : ""}`,
-    );
-  return `${count} ${LEFT_OUT_REASONS[reason]} (${names.join(", ")}${count > names.length ? ", ..." : ""})`;
-}
-
-function certificateOf({ found }: ListedDevice): X509Certificate {
-  const advice =
-    "With --former-ca, give each device's certificate. If it is in a table, name it: --column key=HEADING.";
-  if (found?.der === undefined) throw new ListProblem("has no certificate", advice);
-  try {
-    return new X509Certificate(found.der);
-  } catch (error) {
-    throw new ListProblem(`has a damaged certificate: ${(error as Error).message}`, "Export the list again.");
+/** Puts each row either into `selected` or into `leftOut`. */
+function sortOut({ certificates, others, compromised }: CertificateList, earlier: EarlierDevices | undefined) {
+  const isBanned = ({ isRevoked, key }: ListedCertificate): boolean => isRevoked || compromised.has(key);
+  const ofDevices = certificates.filter(({ isOfDevice }) => isOfDevice);
+  const [history, batchOf] = [historyOf(ofDevices, isBanned), batchFinder(ofDevices, earlier)];
+  const groups = new Map<LeftOutReason, LeftOutCertificate[]>([["no-certificate", [...others]]]);
+  const [selected, newest] = [new Array<ListedCertificate>(), new Array<ListedCertificate>()];
+  const merged: LeftOutCertificate[] = [];
+  for (const one of certificates.filter(({ row }) => row >= 0)) {
+    const { place, commonName, key, flaw } = one;
+    const [newer, batch] = one.isOfDevice ? [history.successorOf(one), batchOf(one)] : [undefined, one.keyBatch];
+    const leave = (reason: LeftOutReason, because?: string): LeftOutCertificate => {
+      const entry = { place, commonName, ...(batch && { batch }), ...(because && { because }) };
+      if (groups.get(reason)?.push(entry) === undefined) groups.set(reason, [entry]);
+      return entry;
+    };
+    const isNewest = flaw === undefined && newer === undefined;
+    if (isNewest) newest.push(one);
+    // After a leak the former CA certifies a new key, while the device here still has the revoked one.
+    const isKeyEnded = compromised.has(key) || (one.isRevoked && history.isLastOfKey(one));
+    if ((one.keyBatch && isKeyEnded) || (batch && isNewest && isBanned(one))) leave("revoked-after-move");
+    else if (flaw !== undefined) leave(flaw);
+    else if (one.isRevoked) leave("revoked");
+    else if (compromised.has(key)) leave("compromised-key", compromised.get(key));
+    else if (newer !== undefined) {
+      const entry = leave("superseded", newer.place);
+      if (newer.key !== key || newer.identity !== one.identity) merged.push(entry);
+    } else if (batch !== undefined) leave("moved-before");
+    else selected.push(one);
   }
+  const leftOut = (Object.keys(LEFT_OUT_REASONS) as LeftOutReason[]).flatMap((reason): LeftOut[] => {
+    const group = groups.get(reason) ?? [];
+    return group.length === 0 ? [] : [{ reason, count: group.length, certificates: group }];
+  });
+  return { selected, leftOut, merged, newest };
 }
 
-function lacksCrl({ certificate }: FormerAuthority, place: string): Error {
-  return badFormerCa(
-    `it has no CRL of ${quotedText(certificate.subject)}, which issued ${place} of the list`,
-    "Add that CRL. If the CA publishes none, list only devices in good standing, leave out --former-ca, and keep their names with `swarmkeep fleet common-name FLEET --pattern '{name}'`.",
-  );
+/**
+ * A newer certificate with the same key or identity supersedes one, even if it is revoked: operators often revoke only
+ * the certificate in use. The relation is not transitive, so devices that began with one subject stay separate.
+ */
+function historyOf(certificates: readonly ListedCertificate[], isBanned: (one: ListedCertificate) => boolean) {
+  // Within one second a revoked certificate counts as newer, so that the list's order never admits a revoked device.
+  const compare = (one: ListedCertificate, other: ListedCertificate): number =>
+    one.notBefore - other.notBefore ||
+    Number(isBanned(one)) - Number(isBanned(other)) ||
+    one.notAfter - other.notAfter ||
+    one.row - other.row;
+  const counting = certificates
+    .filter((one) => one.flaw === undefined || one.flaw === "unsupported-key" || isBanned(one))
+    .sort(compare);
+  /** By the digests of keys, identities and marks. */
+  const newest = new Map<string, ListedCertificate>();
+  const linksOf = ({ key, identity }: ListedCertificate): string[] => (identity ? [key, identity] : [key]);
+  for (const one of counting)
+    for (const link of [...linksOf(one), ...(isBanned(one) ? marksOf(one.names) : [])]) newest.set(link, one);
+  return {
+    isLastOfKey: (one: ListedCertificate): boolean => newest.get(one.key) === one,
+    successorOf: (one: ListedCertificate): ListedCertificate | undefined =>
+      [...linksOf(one), ...probesOf(one.names)]
+        .map((link) => newest.get(link))
+        .find((other) => other !== undefined && compare(other, one) > 0),
+  };
+}
+
+/** Returns a function that finds the batch of a certificate's device. */
+function batchFinder(certificates: readonly ListedCertificate[], earlier: EarlierDevices | undefined) {
+  const byKey = certificates.filter(({ keyBatch }) => keyBatch !== undefined).sort((a, b) => a.notBefore - b.notBefore);
+  // A device may have got other names since it moved in, and then another key.
+  const lastOfKeys = new Map(byKey.map((one) => [one.key, one])).values();
+  const identities = new Map([...lastOfKeys].map(({ identity, keyBatch }) => [identity, keyBatch]));
+  identities.delete(undefined);
+  const explained = new Set(byKey.map(({ commonName }) => commonName));
+  const direct = ({ keyBatch, identity, names, commonName }: ListedCertificate): string | undefined =>
+    keyBatch ??
+    identities.get(identity) ??
+    earlier?.byNames(names) ??
+    (names.serial !== undefined || explained.has(commonName) ? undefined : earlier?.byCommonName(commonName));
+  // It may also have got another key first, and then other names.
+  const keys = new Map<string, string>();
+  for (const one of certificates) {
+    const batch = direct(one);
+    if (batch !== undefined) keys.set(one.key, batch);
+  }
+  return ({ key }: ListedCertificate): string | undefined => keys.get(key);
 }

@@ -2,6 +2,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { quotedText } from "../../base/statements/text.js";
+import { hasCertificateSerials } from "../former-ca/export-cells.js";
 import { filled, looksLikeMac, noRoles } from "./heading-row.js";
 import {
   ROLES,
@@ -62,6 +63,7 @@ export function columnName(headings: readonly string[], column: number): string 
  * @param headings empty texts if the table has none
  * @param rows the first devices, none longer than `headings`
  * @param wanted the roles to assign
+ * @param isCaExport whether a column of serial numbers may be that of the certificates
  * @throws ListProblem
  */
 export function chooseColumns(
@@ -70,6 +72,7 @@ export function chooseColumns(
   wanted: readonly Role[],
   choices: ColumnChoices,
   place: (row: Row) => string,
+  isCaExport = false,
 ): Columns {
   const taken = new Set<number>();
   const take = (name: string): number => {
@@ -88,11 +91,21 @@ export function chooseColumns(
   }
   const chosen = [...taken];
   const free = (): number[] => [...headings.keys()].filter((column) => !taken.has(column));
+  const isOfCertificates = (column: number): boolean =>
+    isCaExport &&
+    roles.key !== undefined &&
+    certaintyOf("serial", headings[column] as string) > 0 &&
+    hasCertificateSerials(rows, column, roles.key);
   for (const role of wanted.filter((one) => choices[one] === undefined)) {
     const column =
       role === "key"
         ? keyColumn(headings, rows, free(), wanted.length === 1, place)
-        : labelColumn(role, headings, rows, free());
+        : labelColumn(
+            role,
+            headings,
+            rows,
+            free().filter((one) => !isOfCertificates(one)),
+          );
     if (column !== undefined) taken.add((roles[role] = column));
   }
   if (!wanted.includes("serial")) return { roles, skipped, chosen };

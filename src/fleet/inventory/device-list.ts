@@ -25,6 +25,8 @@ export interface ListOptions extends RowOptions {
   readonly columns?: ColumnChoices | undefined;
   /** Decides whether a valid row becomes a device. The caller reports the others, even if none remains. */
   readonly admits?: ((device: ListedDevice, place: string) => boolean) | undefined;
+  /** Whether a CA has exported the list. `admits` then also gets the rows without a usable key, and must refuse them. */
+  readonly isCaExport?: boolean | undefined;
 }
 
 /** How a list was read. */
@@ -85,6 +87,7 @@ export async function readDeviceList(
         take,
         places,
         admits: options.admits,
+        isCaExport: options.isCaExport,
       }));
       return (row) => begun.add(row);
     },
@@ -92,7 +95,7 @@ export async function readDeviceList(
   return (list as DeviceList).end();
 }
 
-interface ListRequest extends Pick<ListOptions, "admits"> {
+interface ListRequest extends Pick<ListOptions, "admits" | "isCaExport"> {
   readonly path: string;
   readonly format: ListFormat;
   readonly wanted: readonly Role[];
@@ -141,10 +144,9 @@ class DeviceList {
   }
 
   #begin(): DeviceTable {
-    const { format, wanted, choices } = this.#order;
-    const table = (this.#table = new DeviceTable(this.#sample, format, wanted, choices, ({ line }) =>
-      lineName(format, line),
-    ));
+    const { format, wanted, choices, isCaExport } = this.#order;
+    const place = ({ line }: Row): string => lineName(format, line);
+    const table = (this.#table = new DeviceTable(this.#sample, format, wanted, choices, place, isCaExport));
     for (const row of this.#sample.splice(0).slice(table.from)) this.#read(table, row);
     return table;
   }

@@ -1,5 +1,6 @@
 /** Reads the rows of a table as devices, once its heading and columns are known. */
 import { quotedText } from "../../base/statements/text.js";
+import { contentOf } from "../former-ca/export-cells.js";
 import {
   type ColumnChoices,
   type Columns,
@@ -20,6 +21,10 @@ import { ListProblem, MAXIMUM_COLUMNS, NO_RESULT, type Row } from "./list-source
 
 export interface ListedDevice {
   readonly found: FoundKey | undefined;
+  /** In a CA's export, a certificate whose key no device can have. */
+  readonly unsupported?: Uint8Array | undefined;
+  /** In a CA's export, a CRL in place of a certificate. */
+  readonly crl?: Uint8Array | undefined;
   /** Text of the column `index`. */
   readonly index: string | undefined;
   readonly row: InventoryRow;
@@ -59,6 +64,7 @@ export class DeviceTable {
   /** Columns in which a key would contradict the first rows, which have nothing of that form there. */
   readonly #keyless: readonly number[];
   readonly #isKeysOnly: boolean;
+  readonly #isCaExport: boolean;
   /** Whether the user ignores the keys of PEM blocks, which then supply only the names of their subjects. */
   readonly #isSubjectsOnly: boolean;
   readonly #fromSubject = new Set<keyof typeof SUBJECT>();
@@ -70,6 +76,7 @@ export class DeviceTable {
     wanted: readonly Role[],
     choices: ColumnChoices,
     place: (row: Row) => string,
+    isCaExport = false,
   ) {
     const { heading, from } =
       format.kind === "pem"
@@ -88,7 +95,8 @@ export class DeviceTable {
     const sample = devices.filter((row) => !isComment(row, this.#model));
     this.#isSubjectsOnly = format.kind === "pem" && choices.key === NONE;
     const forColumns = this.#isSubjectsOnly ? { ...choices, key: "1" } : choices;
-    this.#columns = chooseColumns(this.#headings, sample, wanted, forColumns, place);
+    this.#columns = chooseColumns(this.#headings, sample, wanted, forColumns, place, isCaExport);
+    this.#isCaExport = isCaExport;
     this.#keyless = [...this.#headings.keys()].filter(
       (column) =>
         choices.key !== NONE &&
@@ -164,7 +172,12 @@ export class DeviceTable {
         "Put quotation marks around a value that contains the separator.",
       );
     }
-    const found = this.hasKeys ? this.#key(cells) : undefined;
+    let found: FoundKey | undefined;
+    try {
+      found = this.hasKeys ? this.#key(cells) : undefined;
+    } catch (error) {
+      return this.#withoutKey(cells, error);
+    }
     if (found === undefined) this.#expectDevice(row);
     this.#expectSeparateCells(row);
     const labels = LABELS.map((label) => this.#label(label, cells, found));
@@ -189,6 +202,16 @@ export class DeviceTable {
       index: index === undefined ? undefined : (cells[index] ?? ""),
       row: [...labels, ...this.#keptColumns.map((column) => cells[column] ?? "")],
     };
+  }
+
+  /** Returns an intact row of a CA's export whose key is missing or unsupported. @throws `error` for any other row */
+  #withoutKey(cells: readonly string[], error: unknown): ListedDevice {
+    const { roles } = this.#columns;
+    const content = this.#isCaExport && error instanceof ListProblem ? contentOf(cells[roles.key ?? -1]) : undefined;
+    // A stray separator must not hide a certificate.
+    if (!content || (!content.certificate && cells.some((cell) => contentOf(cell)?.certificate))) throw error;
+    const row = LABELS.map((label) => cells[roles[label] ?? -1] ?? "");
+    return { found: undefined, unsupported: content.certificate?.x509.raw, crl: content.crl, index: undefined, row };
   }
 
   #expectResults(cells: readonly string[]): void {

@@ -5,14 +5,15 @@ import { writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quotedText } from "../../base/statements/text.js";
 import type { BatchFolder } from "../batch-folder.js";
-import { type FormerCa, type LeftOut, commonNameOf, selectDevices } from "../former-ca/selection.js";
+import type { FormerCa } from "../former-ca/listed-certificates.js";
+import { type MovingIn, selectDevices } from "../former-ca/selection.js";
 import type { SerialNumbers } from "../serial-file.js";
 import { lookupBytes } from "../tls-only-keys.js";
 import { type ListOptions, type ListReading, readDeviceList } from "./device-list.js";
 import type { ListedDevice } from "./device-table.js";
 import { ROLES, type Role, isSameHeading } from "./headings.js";
 import { INVENTORY_FILE, type InventoryRow, InventoryWriter } from "./inventory-file.js";
-import { hasExpired } from "./key-cell.js";
+import { hasExpired, subjectLabel } from "./key-cell.js";
 import { FORMER_NAME, LABELS, comparable } from "./labels.js";
 import { ListProblem, type ListSource } from "./list-source.js";
 import { NumbersByValue, PackedKeys, visitKeys } from "./packed.js";
@@ -36,8 +37,8 @@ export interface NewList extends ImportedList {
   readonly tlsOnlyKeys: number;
   /** Number of devices whose certificates have ended; always 0 with a former CA. */
   readonly expired: number;
-  /** With a former CA, the certificates that have become no devices. */
-  readonly leftOut: readonly LeftOut[] | undefined;
+  /** The account of a former CA's list. */
+  readonly movingIn: MovingIn | undefined;
 }
 
 export interface NewListOptions extends ListOptions {
@@ -56,11 +57,12 @@ export async function importInventory(source: ListSource, options: NewListOption
   const [keys, writer, examples] = [new PackedKeys(), new InventoryWriter(), [] as InventoryRow[]];
   let [tlsOnlyKeys, expired] = [0, 0];
   try {
-    const selection = formerCa && (await selectDevices(source, NEW_BATCH_ROLES, options, formerCa, now));
+    const shared = { ...options, isCaExport: formerCa !== undefined };
+    const selection = formerCa && (await selectDevices(source, NEW_BATCH_ROLES, shared, formerCa, now));
     const reading = await readDeviceList(
       source,
       NEW_BATCH_ROLES,
-      { ...options, admits: selection?.admits ?? options.admits },
+      { ...shared, admits: selection?.admits ?? options.admits },
       (device) => {
         const { found, row } = device;
         if (found !== undefined) {
@@ -74,11 +76,14 @@ export async function importInventory(source: ListSource, options: NewListOption
     );
     const kept = reading.kept.map((heading) => (isSameHeading(heading, FORMER_NAME) ? `${heading} (listed)` : heading));
     const inventory = writer.finish(selection ? [FORMER_NAME, ...kept] : kept);
-    return { reading, examples, keys, inventory, tlsOnlyKeys, expired, leftOut: selection?.leftOut };
+    return { reading, examples, keys, inventory, tlsOnlyKeys, expired, movingIn: selection };
   } catch (error) {
     throw badInventory(source, error);
   }
 }
+
+const commonNameOf = ({ found }: ListedDevice): string =>
+  found?.subject === undefined ? "" : subjectLabel(found.subject, "name");
 
 export interface MatchedList extends ImportedList {
   readonly matchedBy: "key" | "index" | "order";

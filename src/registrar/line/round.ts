@@ -12,6 +12,7 @@ import { type BatchFacts, type BatchFolder, discardBatch, openBatchFolder } from
 import { fatalSettingProblems } from "../../fleet/device-settings.js";
 import { type DeviceLot, provisionBatch } from "../../fleet/factory.js";
 import { expectCsrPermitted, expectTermsFit } from "../../fleet/fleet-policy.js";
+import { compromisedKey, compromisedKeys } from "../../fleet/former-ca/compromised-keys.js";
 import { importRows } from "../../fleet/inventory/given-rows.js";
 import { type Inventory, openInventory } from "../../fleet/inventory/inventory.js";
 import { nextBase } from "../../fleet/registrar.js";
@@ -78,6 +79,7 @@ export class Round {
     let place: readonly [FleetFacts, number] | undefined = [fleet, base];
     for (const { terms, orders: own } of kinds.values()) {
       if (place === undefined) inventory = await openInventory(this.#turn.folder);
+      await this.#refuseCompromised(own);
       const entries = own.flatMap((order) => order.entries);
       await refuseDuplicates(this.#connection.ledger, inventory, fleetId, entries);
       const attempt = async (): Promise<void> => {
@@ -90,6 +92,12 @@ export class Round {
         delayAfter: (error) => (hasCode(error, "base-moved") ? 0 : undefined),
       });
     }
+  }
+
+  async #refuseCompromised(orders: readonly Order[]): Promise<void> {
+    const known = await compromisedKeys(this.#turn.folder);
+    for (const { order, position, key } of orders.flatMap(({ entries }) => entries))
+      if (key !== undefined && known.has(key)) order.refuse(position, compromisedKey(`devices[${position}]`));
   }
 
   #nextPlace(fleetId: number): Promise<[FleetFacts, number]> {

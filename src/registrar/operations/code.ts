@@ -5,6 +5,7 @@ import { checkedScope } from "../../base/runtime/option-values.js";
 import type { FirstBootClient } from "../../ca/core/first-boot.js";
 import { noSuchDevice } from "../../fleet/answers/device-finder.js";
 import { type GivenCode, giveCodes, inLaterSecond } from "../../fleet/enrolment-code.js";
+import { expectSoundKey } from "../../fleet/former-ca/compromised-keys.js";
 import { readKeyToCertify } from "../../fleet/public-keys.js";
 import { authorOf, noteCodes } from "../audit/orders.js";
 import { openBatch } from "../batches.js";
@@ -46,7 +47,7 @@ export type CodeResult = {
 /**
  * Creates one-time codes for enrolment by EST or at first boot, and sends their hashes to the validators.
  * @throws SwarmkeepError `no-batch`, `not-registered`, `no-such-device`, `revoked`, `bad-public-key`, `bad-expiry`,
- *   `too-few-validators`, `folder-locked`
+ *   `compromised-key`, `too-few-validators`, `folder-locked`
  * @example
  * ```ts
  * const { codes } = await code(session, { device: "SN-1", lifetimeSeconds: 3_600 });
@@ -58,6 +59,7 @@ export async function code(session: RegistrarSession, request: CodeRequest): Pro
   if (device === undefined && request.key !== undefined)
     throw conflict("a key needs one device", "Name the device, or leave the key out.");
   const key = typeof request.key === "string" ? await readKeyToCertify(Buffer.from(request.key), "key") : request.key;
+  await expectSoundKey(session.folder, key);
   const author = authorOf(request);
   const order = {
     lifetimeSeconds: expectWhole(lifetimeSeconds, "lifetimeSeconds", undefined, 1),

@@ -1,6 +1,8 @@
 /** The request and the result of `provision`. */
 import type { JoinMethod } from "../../ca/client/provisioning/provisioning.js";
 import type { FirstBootClient } from "../../ca/core/first-boot.js";
+import type { FormerCaFile } from "../../fleet/former-ca/authorities.js";
+import type { LeftOut } from "../../fleet/former-ca/report.js";
 import type { ColumnChoices } from "../../fleet/inventory/columns.js";
 import type { DeviceRow } from "../../fleet/inventory/given-rows.js";
 import type { ListSource } from "../../fleet/inventory/list-source.js";
@@ -20,10 +22,10 @@ export interface ProvisionRequest {
   /** A factory's list, in CSV, xlsx or PEM. */
   readonly inventory?: ListSource | undefined;
   /**
-   * The certificates and CRLs, in PEM, of the CA that issued the certificates in `inventory`. Only devices in good
-   * standing move in, and they keep their common names. Warnings name the others.
+   * The certificates and CRLs of the CA that issued the certificates in `inventory`: a text in PEM, or files. Only
+   * devices in good standing move in, and they keep their common names.
    */
-  readonly formerCa?: string | undefined;
+  readonly formerCa?: string | readonly FormerCaFile[] | undefined;
   /** How the devices of `devices` or `inventory` join; by default `identity-key`. */
   readonly join?: JoinMethod | undefined;
   /** The devices of `devices` or `inventory` make their keys at first boot, and enrol with a code. */
@@ -63,5 +65,9 @@ export type ProvisionResult = {
   readonly shardRoots: boolean;
   /** Whether a grant of the registrar covers the scope. */
   readonly isGranted: boolean;
+  /** With `formerCa`, every row that has not become a device. */
+  readonly leftOut?: readonly LeftOut[];
+  /** With `formerCa`, the revoked serials that the list lacks, in hexadecimal. Their devices may be in the batch. */
+  readonly unlistedSerials?: readonly string[];
   readonly warnings: readonly string[];
 };

@@ -6,7 +6,7 @@ import type { ProvisionRequest, ProvisionResult } from "./provision-types.js";
 /**
  * Creates a batch in the registrar's folder: keys, the manifest, and a delivery for each device. It sends nothing.
  * @throws SwarmkeepError `batch-exists`, `bad-name`, `bad-scope`, `bad-inventory`, `bad-former-ca`, `repeated-public-key`,
- *   `bad-batch-size`, `conflicting-option`, `folder-locked`; errors of the ledger
+ *   `compromised-key`, `bad-batch-size`, `conflicting-option`, `folder-locked`; errors of the ledger
  * @example
  * ```ts
  * const devices = [{ serialNumber: "P-1", name: "pump", columns: { site: "Berlin" } }, { serialNumber: "P-2" }];

@@ -2,6 +2,7 @@
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type BatchFolder, noBatch, openBatchFolder } from "../../fleet/batch-folder.js";
 import { range, rebaseBatch, writeProvisioning } from "../../fleet/factory.js";
+import { expectSoundBatch } from "../../fleet/former-ca/compromised-keys.js";
 import { nextBase, placeOf } from "../../fleet/registrar.js";
 import { batchPath, provisioningContext } from "../batches.js";
 import { appendToFleet, completeRegistration, foundFleet, termsOf } from "../registration.js";
@@ -13,7 +14,7 @@ import type { RegisterRequest, RegisterResult } from "./register-types.js";
  * Registers a batch, completes its deliveries, and sends its keys and names to the validators. A repeated call pays
  * nothing, and completes an interrupted one.
  * @throws SwarmkeepError `no-batch`, `base-moved`, `no-grant`, `grant-used-up`, `no-such-fleet`, `x509-not-offered`,
- *   `option-unused`, `folder-locked`; errors of the ledger
+ *   `option-unused`, `compromised-key`, `folder-locked`; errors of the ledger
  * @example
  * ```ts
  * await provision(session, { batch: "meters", scope: "grp:city", identityKeys: 3 });
@@ -42,6 +43,7 @@ export async function register(session: RegistrarSession, request: RegisterReque
       const known = await placeOf(ledger, found);
       const owner = (known ?? found.facts.registered)?.fleetId;
       if (!isWithin(request, owner)) throw noBatch(path);
+      if (owner === undefined) await expectSoundBatch(turn.folder, found);
       let batch: BatchFolder = found;
       if (request.rebase === true && owner === undefined) {
         const base = await nextBase(ledger);

@@ -29,13 +29,17 @@ const attribute = (oid: string, text: string): Uint8Array =>
   der(DER.set, derSequence(derOid(oid), der(DER.utf8String, Buffer.from(text))));
 
 export interface Fields {
-  readonly key?: KeyObject;
+  /** Bytes are a SubjectPublicKeyInfo. */
+  readonly key?: KeyObject | Uint8Array;
+  readonly unit?: string;
   readonly serialNumber?: string;
   /** Days from `NOW`. */
   readonly from?: number;
   readonly to?: number;
   readonly extensions?: readonly Uint8Array[];
   readonly isRevoked?: boolean;
+  /** Revokes it with this reason code. */
+  readonly reason?: number;
 }
 
 export class MadeCa {
@@ -65,14 +69,19 @@ export class MadeCa {
     // The high bit makes DER add a zero, which OpenSSL does not print.
     const serial = derInteger(Uint8Array.of(0x80, ++this.#issued));
     if (fields.isRevoked) this.#revoked.push(derSequence(serial, derTime(NOW - 1)));
+    if (fields.reason !== undefined) {
+      const reason = extension("2.5.29.21", Uint8Array.of(0x0a, 1, fields.reason));
+      this.#revoked.push(derSequence(serial, derTime(NOW - 1), derSequence(reason)));
+    }
+    const subject = Object.entries({ "2.5.4.11": fields.unit, "2.5.4.3": name, "2.5.4.5": serialNumber });
     const content = derSequence(
       der(DER.context(0), derInteger(Uint8Array.of(2))),
       serial,
       this.#scheme[0],
       this.#name,
       derSequence(derTime(NOW + from * DAY), derTime(NOW + to * DAY)),
-      derSequence(attribute("2.5.4.3", name), ...(serialNumber ? [attribute("2.5.4.5", serialNumber)] : [])),
-      key.export({ format: "der", type: "spki" }),
+      derSequence(...subject.flatMap(([oid, text]) => (text ? [attribute(oid, text)] : []))),
+      key instanceof Uint8Array ? key : key.export({ format: "der", type: "spki" }),
       ...(extensions.length === 0 ? [] : [der(DER.context(3), derSequence(...extensions))]),
     );
     return this.#signed("CERTIFICATE", content);

@@ -42,19 +42,22 @@ describe("the certificates of a former CA", () => {
   async function select(list: readonly string[], file = ca.file()): Promise<NewList> {
     const formerCa = {
       authorities: readFormerAuthorities(file, NOW),
-      findEarlier: await earlierDevices(folder, "new"),
+      earlier: await earlierDevices(folder, "new"),
     };
     return importInventory(sourceOf(list.join("")), { formerCa, now: NOW });
   }
 
   const namesOf = ({ examples }: NewList): unknown[] => examples.map(([, , name]) => name);
-  const leftOutOf = ({ leftOut = [] }: NewList) =>
-    Object.fromEntries(leftOut.map(({ reason, certificates }) => [reason, certificates.map((one) => one.commonName)]));
+  const leftOutOf = ({ movingIn }: NewList) =>
+    Object.fromEntries(
+      (movingIn?.leftOut ?? []).map(({ reason, certificates }) => [reason, certificates.map((one) => one.commonName)]),
+    );
 
-  function provision(name: string, { keys, inventory }: NewList): Promise<BatchFolder> {
+  function provision(name: string, { keys, inventory, movingIn }: NewList): Promise<BatchFolder> {
     const order = { base: 256, deviceClass: 0, scope: "grp:plant", lifetimeSeconds: 60, inventory };
     return provisionBatch(join(folder, "batches", name), {
       ...order,
+      formerMarks: movingIn?.marks,
       lots: [{ join: "identity-key", publicKeys: keys }],
     } as never);
   }
@@ -90,7 +93,7 @@ describe("the certificates of a former CA", () => {
 
   it("are counted if they have expired, also without that CA's file", async () => {
     const list = ca.issue("old", { from: -9, to: -1 }) + ca.issue("new");
-    expect(await importInventory(sourceOf(list), { now: NOW })).to.include({ expired: 1, leftOut: undefined });
+    expect(await importInventory(sourceOf(list), { now: NOW })).to.include({ expired: 1, movingIn: undefined });
   });
 
   it("are left out by name if they are revoked, expired, forged, superseded or of no device", async () => {
@@ -155,22 +158,19 @@ describe("the certificates of a former CA", () => {
   it("are refused with a file that cannot show which of them are revoked", async () => {
     const list = [ca.issue("pump")];
     const delta = extension("2.5.29.27", derInteger(Uint8Array.of(1)), true);
-    const revoked = new MadeCa("Issuing CA", undefined, ca, { isRevoked: true });
     const problems: [string, string][] = [
-      [ca.certificate, 'it has no CRL of "CN=Former CA", which issued block 1'],
-      [ca.certificate + new MadeCa().crl(), "a CRL that none of the file's certificates has signed"],
+      [ca.certificate, 'no current, complete CRL of "CN=Former CA", which issued block 1'],
+      [ca.certificate + new MadeCa().crl(), "a CRL that none of the given CAs has signed"],
       [ca.certificate + ca.crl({ to: -1 }), "a CRL that expired at"],
       [ca.certificate + ca.crl({ to: Infinity }), "a CRL without nextUpdate"],
-      [ca.certificate + ca.crl({ extensions: [delta] }), "a delta or partial CRL"],
-      [ca.certificate + ca.crl({ extensions: [extension("2.5.29.28", derSequence())] }), "a delta or partial CRL"],
+      [ca.certificate + ca.crl({ extensions: [delta] }), "a delta CRL"],
       [ca.certificate + pem("X509 CRL", derSequence()), "is damaged"],
-      [ca.file().slice(0, -40), "is damaged"],
-      [ca.file() + revoked.file(), "is revoked"],
-      [new MadeCa("Old", undefined, undefined, { from: -9, to: -1 }).file(), "block 1 (line 1) expired at"],
-      [ca.file() + list.join(), "is not the certificate of a CA"],
-      [pem("PRIVATE KEY", Uint8Array.of(1)), 'is a "PRIVATE KEY"'],
-      ["", "it has 0 PEM blocks"],
-      [ca.certificate.repeat(65), "it has 65 PEM blocks"],
+      [ca.file().slice(0, -40), "block 2"],
+      [new MadeCa("Old", undefined, undefined, { from: -9, to: -1 }).file(), "block 1 (line 1) of formerCa expired at"],
+      [list.join(), "is not the certificate of a CA"],
+      [pem("PRIVATE KEY", Uint8Array.of(1)), "is a private key"],
+      ["", "it has no certificate"],
+      [ca.certificate.repeat(1_025), "above the limit of 1024"],
     ];
     for (const [file, problem] of problems) {
       const { code, message } = await errorOf(select(list, file));
@@ -179,7 +179,7 @@ describe("the certificates of a former CA", () => {
     }
     const [one, other] = ["One", "Other"].map((name) => new MadeCa(name, pairs[2])) as [MadeCa, MadeCa];
     const ofSharedKey = select([one.issue("stolen", { isRevoked: true })], one.certificate + other.file());
-    expect((await errorOf(ofSharedKey)).message).to.contain('it has no CRL of "CN=One"');
+    expect((await errorOf(ofSharedKey)).message).to.contain('no current, complete CRL of "CN=One"');
     expect((await errorOf(select(["serial\nA-1\n"]))).message).to.contain("line 2 has no certificate");
     expect((await errorOf(select(list, new MadeCa().file()))).message).to.contain(
       'it has no device to move in; left out: 1 not signed by the former CA ("pump")',
@@ -200,10 +200,10 @@ describe("the certificates of a former CA", () => {
     ]);
     expect(namesOf(later)).to.deep.equal(["pump-4"]);
     expect(leftOutOf(later)).to.deep.include({
-      "moved-before": ["pump-1", "pump-2", "renamed"],
+      "moved-before": ["pump-1", "renamed", "pump-2"],
       "revoked-after-move": ["pump-3"],
     });
-    expect(later.leftOut?.[0]?.certificates[0]?.batch).to.equal("first");
+    expect(later.movingIn?.leftOut[0]?.certificates[0]?.batch).to.equal("first");
   });
 
   it("name a device whose key here was revoked and replaced, but not one that was renewed with that key", async () => {
