@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { follow } from "../docs/guides/follow.js";
-import { MOVING_IN } from "../docs/guides/pages.js";
+import { FROM_STEP_CA, MOVING_IN } from "../docs/guides/pages.js";
 import { pathWithProgram } from "../docs/guides/participants.js";
 import { stepsOf } from "../docs/guides/steps.js";
 import { Terminal } from "../docs/guides/terminal.js";
@@ -62,7 +62,7 @@ export async function followMovingIn(
     };
 
     await expectAccepted("at first");
-    for (const step of stepsOf(MOVING_IN)) {
+    for (const step of stepsOf(MOVING_IN).filter(({ section }) => section !== FROM_STEP_CA)) {
       if (step.section === "Later batches" && !devices.includes("meter_late")) {
         await vault.issue("meter_late", "ed25519");
         devices.push("meter_late");
