@@ -24,7 +24,6 @@ import { lookupBytes } from "../tls-only-keys.js";
 export const COMPROMISED_FOLDER = "compromised-keys";
 /** Room for all certificates of the longest list. */
 const MAXIMUM_FILE_BYTES = 128 << 20;
-const NEW_KEY = "Leave that device out, or give it a new key.";
 
 /** Both forms of each key, in hexadecimal. */
 export type CompromisedKeys = ReadonlySet<string>;
@@ -78,14 +77,18 @@ export async function carryCompromised(from: string, to: string): Promise<void> 
   }
 }
 
-export function compromisedKey(holder: string, advice = NEW_KEY): SwarmkeepError {
-  return refused("compromised-key", `${holder} has a key that a former CA has revoked as compromised`, advice);
+export function compromisedKey(holder: string, first = ""): SwarmkeepError {
+  return refused(
+    "compromised-key",
+    `${holder} has a key that a former CA has revoked as compromised`,
+    `${first}Leave that device out, or give it a new key.`,
+  );
 }
 
 /** @throws SwarmkeepError `compromised-key` */
 export async function expectSoundKey(folder: string, key: CertifiedKey | undefined): Promise<void> {
   if (key !== undefined && (await compromisedKeys(folder)).has(bytesToHex(lookupBytes(key))))
-    throw compromisedKey("the request", "Give the device a new key.");
+    throw compromisedKey("the request");
 }
 
 /** @throws SwarmkeepError `compromised-key` */
@@ -126,7 +129,7 @@ export async function expectSoundBatch(folder: string, batch: BatchFolder): Prom
     if (!known.has(bytesToHex(key))) return;
     throw compromisedKey(
       `device number ${position + 1} of the batch (${bytesToHex(key)})`,
-      `Move ${batch.path} out of the registrar's folder, and create the batch again without that device.`,
+      `Move ${batch.path} out of the registrar's folder, and create the batch again. `,
     );
   });
 }
