@@ -84,7 +84,7 @@ export async function provideAcme(
     await untilServed(local, p256Directory, p256Root);
     const client = ["certbot", "certonly", "--standalone", "--server", p256Directory, "-d", `www.${LOCALHOST}`];
     const folder = ["--data", registrar.folder.path, "--passphrase-file", workspace.passphraseFile];
-    const further = ["fleet", "acme", SERVERS_BATCH, "--device", `${batch.facts.base + 1}`, ...folder];
+    const further = ["fleet", "acme", SERVERS_BATCH, "--device", `index:${batch.facts.base + 1}`, ...folder];
     const line = (...words: readonly string[]): string => words.map(shellWord).join(" ");
     const next = [
       `REQUESTS_CA_BUNDLE=${line(p256Root, ...client, "--eab-kid", keyId, "--eab-hmac-key", hmacKey)}`,

@@ -69,7 +69,7 @@ export async function awaitLostRevocations(
   const [revoked, held, withBatch] = [named("revoked"), named("held"), named("withBatch")];
   if (revoked + held + withBatch === "") return;
   if (held !== "") {
-    const command = `${programWords()} revoke --hold --device ${held}`;
+    const command = `${programWords()} revoke --hold --device ${held.replace(/\d+/g, "index:$&")}`;
     progress.say(
       `The chain has lost holds. Nothing is signed until the devices' registrar repeats them:\n\n  ${command}\n`,
     );

@@ -107,7 +107,7 @@ export function registerHolder(group: Command, { name, serves, expect }: HolderK
               `pin          ${toHex0x(pin)}`,
               ...news,
               settings.customers === undefined || settings.customers.length === 0
-                ? `next         the fleet's registrar: swarmkeep shards offer --device <index> --pin ${toHex0x(pin)} --endpoint ${endpoint}`
+                ? `next         the fleet's registrar: swarmkeep shards offer --device index:<index> --pin ${toHex0x(pin)} --endpoint ${endpoint}`
                 : `next         ${context.next("custodian run --mesh <file>")}; then each customer: swarmkeep keys create ... --custodian ${toHex0x(pin)}@${endpoint}`,
             ].join("\n"),
           );

@@ -33,7 +33,8 @@ export async function statementCalls(
     statements.delete(digest);
     // Members confirm what was revoked before the move (confirmations.ts).
     if (missing.length === 0 || seen.blockNumber < (await next.groupKeys.move()).blockNumber) continue;
-    const devices = `${missing.slice(0, NAMED).join(" ")}${missing.length > NAMED ? " ..." : ""}`;
+    const named = missing.slice(0, NAMED).map((index) => `index:${index}`);
+    const devices = `${named.join(" ")}${missing.length > NAMED ? " ..." : ""}`;
     lost.push(
       `a revocation reached the former contracts too late, in transaction ${seen.transactionHash}: its author repeats \`revoke --device ${devices}\``,
     );

@@ -25,7 +25,9 @@ export async function wordCalls(look: Comparison, changes: Changes): Promise<rea
     const missing = isClosed ? 0n : revoked & ~revokedHere;
     const devices = devicesOf(word, holds & ~(missing | revokedHere | (changes.released.get(word) ?? 0n)));
     if (devices.length > 0) {
-      look.lost.push(`holds were not copied: their registrar runs \`revoke --hold --device ${devices.join(" ")}\``);
+      look.lost.push(
+        `holds were not copied: their registrar runs \`revoke --hold --device index:${devices.join(" index:")}\``,
+      );
     }
     return missing !== 0n;
   });

@@ -312,7 +312,7 @@ function notOwnKeys(device: number, cause: unknown): SwarmkeepError {
   return new SwarmkeepError(`these keys were not written for device ${device}, or were modified`, {
     kind: "refused",
     code: "not-own-keys",
-    advice: `Ask the registrar to run \`swarmkeep shards delegate --fleet NUMBER --out FILE --device ${device}\`. To change its root, the device has to reach the holders of a version by that registrar.`,
+    advice: `Ask the registrar to run \`swarmkeep shards delegate --fleet NUMBER --out FILE --device index:${device}\`. To change its root, the device has to reach the holders of a version by that registrar.`,
     details: { device },
     cause,
   });

@@ -217,7 +217,7 @@ describe("the records of a mesh that moves from contracts of release 4", () => {
     await takeOver();
     await revoke(from, [0], [1n << 9n]);
     await from.on.networkHelpers.time.increaseTo(FAR);
-    expect(String((await adoptLate(adoption)).lost)).to.contain("`revoke --device 9`");
+    expect(String((await adoptLate(adoption)).lost)).to.contain("`revoke --device index:9`");
   });
 
   it("continue the numbering of a shard map that was not copied", async () => {
@@ -273,7 +273,7 @@ describe("the records of a mesh that moved to contracts of release 2", () => {
     expect(lost).to.have.length(3);
     expect(said.filter((line) => line.startsWith("lost")).join("\n"))
       .to.contain("devices 1024 to 1030 were registered too late")
-      .and.to.contain("`revoke --hold --device 5 6`")
+      .and.to.contain("`revoke --hold --device index:5 index:6`")
       .and.to.contain("the invalidation of version 3 of the shard map of fleet 1");
 
     await next.revocations.connect(next.registrar).hold(FIRST_BATCH, [0], [0b11n << 5n]);
@@ -294,7 +294,7 @@ describe("the records of a mesh that moved to contracts of release 2", () => {
     await revoke(from, [0], [0b11n << 5n]);
     const { words, lost } = await adoptLate(adoption);
     expect(words).to.equal(0);
-    expect(lost.join()).to.contain("`revoke --hold --device 5`");
+    expect(lost.join()).to.contain("`revoke --hold --device index:5`");
   });
 
   it("are complete for a move once a handover has replaced the members that exit", async () => {

@@ -501,6 +501,6 @@ describe("a validator of a mesh that moves to contracts of release 2", () => {
 
     await watch.step(await follow());
     expect(warnings).to.have.length(1);
-    expect(warnings[0]).to.contain("`revoke --hold --device 6`");
+    expect(warnings[0]).to.contain("`revoke --hold --device index:6`");
   });
 });
