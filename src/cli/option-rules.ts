@@ -42,6 +42,7 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
     harmless(without("key-type", "identity-keys inventory")),
     harmless(beside("key-type device-passphrase-file", "first-boot")),
   ],
+  "fleet replace": [without("spare-mac", "spare-serial")],
   "fleet keys": [harmless(beside("device-passphrase-file", "withhold"))],
   "fleet run": [without("api-cert api-key", "api"), without("api-cert", "api-key"), without("api-key", "api-cert")],
   "fleet metrics": [harmless(without("interval", "listen"))],

@@ -85,6 +85,8 @@ export interface BatchFacts {
   readonly mark?: string;
   /** The index of the device that this batch's only device replaces. */
   readonly replaces?: number;
+  /** Set if the successor is other hardware, with its own serial number. */
+  readonly isSpare?: true;
   /** The fleet and batch numbers on the ledger; undefined until the batch is registered. */
   readonly registered: { readonly fleetId: number; readonly batch: number } | undefined;
 }
@@ -327,6 +329,7 @@ const FACTS = v.looseObject({
   refusedAt: v.exactOptional(v.count),
   mark: v.exactOptional(v.string()),
   replaces: v.exactOptional(v.integer(2 ** 40)),
+  isSpare: v.exactOptional(v.literal(true)),
   registered: v.optional(v.object({ fleetId: v.safeInteger, batch: v.safeInteger })),
 });
 

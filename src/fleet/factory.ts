@@ -68,7 +68,7 @@ type ListedKeys = Pick<readonly DeviceKey[], "length" | "at"> & Partial<Pick<Pac
 
 export interface BatchOptions
   extends
-    Pick<BatchFacts, "lastingNames" | "firstBoot" | "lineFleet" | "fleetName" | "mark" | "replaces">,
+    Pick<BatchFacts, "lastingNames" | "firstBoot" | "lineFleet" | "fleetName" | "mark" | "replaces" | "isSpare">,
     DeliveredTrust {
   readonly mesh: MeshFile;
   /** Fingerprint of the current root certificate, if the mesh's original root key has been replaced. */
@@ -141,6 +141,7 @@ export async function provisionBatch(path: string, order: BatchOptions): Promise
     ...(order.fleetName !== undefined && { fleetName: order.fleetName }),
     ...(order.mark !== undefined && { mark: order.mark }),
     ...(order.replaces !== undefined && { replaces: order.replaces }),
+    ...(order.isSpare && { isSpare: true }),
     registered: undefined,
   };
   try {

@@ -24,7 +24,11 @@ export async function readSerialTable(source: ListSource): Promise<SerialNumbers
   let rows = 0;
   const take = ({ line, cells }: Row): void => {
     const [digits = "", serial = "", ...others] = cells;
-    if (rows++ === 0 && !/[0-9]/.test(digits)) return;
+    if (rows++ === 0 && !/[0-9]/.test(digits)) {
+      // Numeric serial numbers in the first column would pass for indexes.
+      if (!/serial/i.test(digits) && !/index/i.test(serial)) return;
+      throw badSerials(`the columns are ${quotedText(cells.join())}, but the first has to be the index`);
+    }
     if (!isIndex(digits) || others.some((cell) => cell !== "") || (serial !== "" && !isSerialNumber(serial))) {
       throw badSerials(`row ${line} is ${quotedText(cells.join())}`);
     }

@@ -3,7 +3,13 @@ import { SwarmkeepError } from "../base/runtime/errors.js";
 import { MAXIMUM_INDEXES } from "../ca/core/drl-tree.js";
 import { withLedger } from "../committee/client/ledger.js";
 import { readMeshState } from "../committee/client/mesh-state.js";
-import { type FoundDevice, isPadded, noSuchDevice, openDeviceFinder } from "../fleet/answers/device-finder.js";
+import {
+  type FoundDevice,
+  isPadded,
+  noSuchDevice,
+  openDeviceFinder,
+  withoutPrefix,
+} from "../fleet/answers/device-finder.js";
 import { deviceOfCertificate } from "../fleet/answers/validators-record.js";
 import type { RegistrarFolder } from "../fleet/registrar-folder.js";
 import { revokedAlready } from "../fleet/revocation.js";
@@ -24,14 +30,15 @@ export interface NamedDevices {
  * Returns a warning if a padded number such as `002` was read as an index. That happens only in folders without serial
  * numbers, such as those from older versions.
  */
-export function paddingWarnings(text: string, index: number): string[] {
+export function paddingWarnings(name: DeviceName, index: number): string[] {
+  const text = String(name);
   if (!isPadded(text) || Number(text) !== index) return [];
   return [`${text} is read as the index ${index}, since this folder has no serial numbers`];
 }
 
-/** Returns the text with which a `DeviceFinder` finds a device. @throws SwarmkeepError `bad-number` */
-export function textOfName(name: DeviceName): string {
-  return typeof name === "string" ? name : `index:${expectIndex(name)}`;
+/** @throws SwarmkeepError `bad-number` */
+export function checkedName(name: DeviceName): DeviceName {
+  return typeof name === "string" ? name : expectIndex(name);
 }
 
 function expectIndex(index: number): number {
@@ -70,9 +77,11 @@ async function findInFolder(
     withinFleets,
   );
   const [devices, warnings]: [FoundDevice[], string[]] = [[], []];
-  for (const text of names.map(textOfName)) {
-    const found = await finder.find(text, batch);
-    if (found.by === "index") warnings.push(...paddingWarnings(text, found.index));
+  // A confined request comes from a backend, which passes on any serial number, and shows nobody the device first.
+  const isStrict = withinFleets !== undefined;
+  for (const name of names.map(checkedName)) {
+    const found = await finder.find(name, { batch, isStrict });
+    if (found.by === "index") warnings.push(...paddingWarnings(name, found.index));
     devices.push(found);
   }
   return { devices, warnings };
@@ -88,7 +97,11 @@ function noneIfUnreachable(error: unknown): [] {
 function despiteDamage(error: unknown, names: readonly DeviceName[], { withinFleets }: Confined): NamedDevices {
   const isDamage = error instanceof SyntaxError || (error instanceof SwarmkeepError && error.kind === "environment");
   if (!isDamage) throw error;
-  const indexes = names.map((name) => Number(/^index:([0-9]{1,9})$/.exec(textOfName(name))?.[1]));
+  const indexes = names.map(checkedName).map((name) => {
+    if (typeof name === "number") return name;
+    const { only, text } = withoutPrefix(name);
+    return only === "index" && /^[0-9]{1,9}$/.test(text) ? Number(text) : NaN;
+  });
   if (indexes.some(Number.isNaN)) throw error;
   // The error names a file, which may be of another fleet's batch.
   const warning = withinFleets === undefined ? error.message : "a batch in the registrar's folder cannot be read";

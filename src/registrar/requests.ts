@@ -5,7 +5,8 @@ import { quotedText } from "../base/statements/text.js";
 
 /**
  * A number is an index. A text is an index, a serial number, a MAC address, a name or a certificate's serial, and is
- * refused if it fits two devices; a prefix such as `serial:` or `index:` selects one meaning.
+ * refused if it could mean two things; a prefix such as `serial:` or `index:` selects one meaning. An index in a text
+ * needs its prefix if serial numbers or names are numeric, and in a change with `withinFleets` if there are serial numbers.
  */
 export type DeviceName = string | number;
 

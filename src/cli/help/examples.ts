@@ -92,6 +92,7 @@ export const EXAMPLES: readonly string[] = [
   "fleet export lamps --device 0 1",
   "fleet code lamps --device 7 --lifetime 1h",
   "fleet replace SN-0417 --reason keyCompromise",
+  "fleet replace SN-0417 --spare-serial SN-0981 --out tokens.csv",
   "fleet erase-keys --batch lamps",
   "fleet acme servers --device 0",
   "fleet coap sensors --gateway hall --out gateway --gateway-passphrase-file gateway.pass",

@@ -8,6 +8,7 @@ import { when } from "../../base/statements/time.js";
 import { withLedger } from "../../committee/client/ledger.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import { collectAudit } from "../../registrar/audit/collect.js";
+import { historyOf } from "../../registrar/audit/device-history.js";
 import { type AuditEntry, type AuditGap, GAP_REASONS } from "../../registrar/audit/entries.js";
 import { auditEntries, auditGaps } from "../../registrar/audit/read.js";
 import { openAuditSources } from "../../registrar/audit/sources.js";
@@ -43,7 +44,7 @@ export function registerAudit(group: Command): void {
     .command("audit")
     .description("export each issuance, revocation, hold and release, with names, key and who ordered it, and any gaps")
     .option("--fleet <number>", "only entries of this fleet")
-    .option("--device <device>", `only entries of this device: ${DEVICE}`)
+    .option("--device <device>", `only entries of this device and its predecessors: ${DEVICE}`)
     .option("--since <time>", "only entries from this time on: a duration such as 2h, a date, or seconds since 1970")
     .option("--until <date>", "only entries before this time, in any form that --since takes")
     .addOption(
@@ -177,10 +178,11 @@ async function audit(context: CommandContext, options: AuditOptions): Promise<vo
       [...store.progress(), ...store.gaps()].map((one) => one.fleet),
     );
     if (fleet === undefined ? known.length === 0 : !known.includes(fleet)) throw noRecord(fleet);
-    const filter = { fleet, device: device?.index, since, until };
+    const history = device && (await historyOf(folder.path, device));
+    const filter = { fleet, devices: history?.devices, since, until };
     const gaps = await auditGaps(folder, filter, nowSeconds(), options.offline === true ? 0 : undefined);
     await writeAll(auditText(format, gaps, auditEntries(folder, filter)));
-    for (const gap of gaps) warn(context, gapInWords(gap));
+    for (const warning of [...gaps.map(gapInWords), ...(history?.warnings ?? [])]) warn(context, warning);
   });
 }
 

@@ -65,12 +65,13 @@ function certificateLines(certificates: readonly CertificateEntry[], now: number
   return listed;
 }
 
-function relatedLines(name: string, related: RelatedDevice | null, now: number): Line[] {
+function relatedLines(name: string, related: RelatedDevice | null, ownSerial: string | null, now: number): Line[] {
   if (related === null) return [];
-  const { index, state, certificates, revocation } = related;
+  const { index, serialNumber, state, certificates, revocation } = related;
+  const other = serialNumber === null || serialNumber === ownSerial ? "" : ` (${serialNumber})`;
   const standing = revocation === null ? state.replace("-", " ") : revocationInWords(revocation, index, now);
   return [
-    [name, `device ${index}, ${standing}`],
+    [name, `device ${index}${other}, ${standing}`],
     ...certificateLines(certificates, now).map((line): Line => ["", line]),
   ];
 }
@@ -150,8 +151,8 @@ export function deviceScreen(report: DeviceReport, now: number): string {
     ["revocation", revocationInWords(report.revocation, index, now)],
     ["attestation", attestationInWords(report.attestation, now)],
     ["shards", shardsInWords(report.shards, now)],
-    ...relatedLines("replaces", report.predecessor, now),
-    ...relatedLines("replaced by", report.successor, now),
+    ...relatedLines("replaces", report.predecessor, report.serialNumber, now),
+    ...relatedLines("replaced by", report.successor, report.serialNumber, now),
   ];
   return lines.flatMap(([name, text]) => (text ? `${name.padEnd(NAME_WIDTH)}  ${visibleText(text)}` : [])).join("\n");
 }

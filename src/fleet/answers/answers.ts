@@ -125,6 +125,7 @@ export type ShardStanding = {
 /** A device that another one has replaced, or that has replaced another one. */
 export type RelatedDevice = {
   readonly index: number;
+  readonly serialNumber: string | null;
   readonly state: DeviceState;
   /** The certificates that validators still retain, newest first. */
   readonly certificates: readonly CertificateEntry[];

@@ -1,14 +1,16 @@
 /**
- * Finds the device that a person means by a text: an index, a serial number, a MAC address, a name, or the serial of a
- * certificate. A text that fits two devices is refused, since a revocation cannot be undone. A revoked device
- * is found by a label only while no other device has that label.
+ * Decides which device a text means, for commands, the library, the API and the explorer: an index, a serial number, a
+ * MAC address, a name, or the serial of a certificate. A text that could mean two things is refused, since a revocation
+ * cannot be undone (docs/reference/cli-conventions.md).
  */
 import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quotedText, visibleText } from "../../base/statements/text.js";
 import { type Inventory, type InventoryDevice, MAXIMUM_MATCHES, openInventory } from "../inventory/inventory.js";
+import { type LabelKind, isDigits } from "../inventory/label-kinds.js";
 import { LABELS, comparable } from "../inventory/labels.js";
+import { predecessorsOf, successorBatch } from "../inventory/succession.js";
 import { storedSerials } from "../serial-file.js";
 import { MAXIMUM_INDEXES } from "../../ca/core/drl-tree.js";
 
@@ -26,6 +28,8 @@ const WORDS: Readonly<Record<Reading, string>> = {
 const PREFIXED = new RegExp(`^(${READINGS.join("|")}):(.+)$`, "s");
 /** Maximum number of devices listed in an error message. */
 const LISTED = 5;
+/** Labels of one request that are also looked up as certificate serials. Each costs a query of the validators. */
+const CERTIFICATE_CHECKS = 8;
 
 export interface FoundDevice {
   readonly index: number;
@@ -40,12 +44,27 @@ export type CertificateLookup = (serial: Uint8Array) => Promise<number | undefin
 /** Returns those of the devices that are revoked for good. It is called only if a label fits several devices. */
 export type RevocationLookup = (indexes: readonly number[]) => Promise<readonly number[]>;
 
+export interface Search {
+  /**
+   * Searches only this batch, which need not be registered. By default only registered batches are searched, since the
+   * indexes of an unregistered batch may belong to other devices.
+   */
+  readonly batch?: string | undefined;
+  /** Whether an index needs its prefix wherever devices have serial numbers, even if none of them is numeric. */
+  readonly isStrict?: boolean;
+}
+
+/** A device that a text may mean, and the part of the text that fits it. */
+type Meaning = FoundDevice & { readonly text: string };
+
 export class DeviceFinder {
   readonly inventory: Inventory;
   /** Whether any device has a serial number, MAC address or name. If not, digits can only be an index. */
   readonly #hasLabels: boolean;
   readonly #ofCertificate: CertificateLookup;
   readonly #revokedAmong: RevocationLookup;
+  readonly #kinds = new Map<string | undefined, ReadonlySet<LabelKind>>();
+  #certificateChecks = CERTIFICATE_CHECKS;
   /** The fleets to which the inventory is limited. */
   readonly fleets: readonly number[] | undefined;
 
@@ -64,66 +83,128 @@ export class DeviceFinder {
   }
 
   /**
-   * @param batch searches only this batch, which need not be registered. By default only registered batches are
-   *   searched, since the indexes of an unregistered batch may belong to other devices
+   * @param name a number is always an index
    * @throws SwarmkeepError `no-such-device`, `ambiguous-device`; errors of the two lookups
    */
-  async find(given: string, batch?: string): Promise<FoundDevice> {
-    const [, only, text = given.trim()] = PREFIXED.exec(given.trim()) ?? [];
-    const may = (reading: Reading): boolean => only === undefined || only === reading;
-    const isUsable = ({ fleetId }: InventoryDevice): boolean => batch !== undefined || fleetId !== undefined;
-    const at = async (index: number, by: Reading): Promise<FoundDevice> => {
-      const device = await this.inventory.device(index, { batch });
-      return { index, by, device: device && isUsable(device) ? device : undefined };
-    };
+  async find(name: string | number, search: Search = {}): Promise<FoundDevice> {
+    const { batch } = search;
+    if (typeof name === "number") return this.#at(name, "index", batch);
+    const { only, text } = withoutPrefix(name);
+    const labelled = await this.#labelled(text, batch, only);
+    const holders = await this.#holders(labelled, batch);
+    const isNumber = (only ?? "index") === "index" && isDigits(text) && Number(text) < MAXIMUM_INDEXES;
+    const indexed = isNumber ? await this.#at(Number(text), "index", batch) : undefined;
 
-    const labelled = this.#hasLabels && only !== "index" ? await this.#labelled(text, batch, may) : [];
-    const found = await this.#holders(labelled.filter(({ device }) => isUsable(device)));
-    const isDigits = may("index") && /^[0-9]{1,16}$/.test(text);
-    const mayBeSerial = only === undefined && this.#hasLabels && isPadded(text);
-    if (isDigits && !mayBeSerial && Number(text) < MAXIMUM_INDEXES) {
-      const indexed = await at(Number(text), "index");
-      const isRival = indexed.device !== undefined && !found.some(({ index }) => index === indexed.index);
-      if (isRival || labelled.length === 0) found.unshift(indexed);
+    if (indexed !== undefined && only === undefined && holders.length === 0) {
+      if (labelled[0] !== undefined && indexed.device === undefined) throw notRegistered(text, labelled[0].device);
+      const label = await this.#labelLike(text, search);
+      if (label !== undefined) throw unknownNumber(text, label, indexed, this.fleets);
     }
-    if (found.length > 1) throw ambiguous(text, found);
+    const isIndex =
+      indexed !== undefined && (holders.length === 0 || (indexed.device !== undefined && !isPadded(text)));
+    const certified = (only ?? "cert") === "cert" ? await this.#certified(text, batch, labelled.length > 0) : [];
+    const others = [...(isIndex ? [indexed] : []), ...certified];
+    const found = [...without(others, holders), ...holders];
+    // A label may itself begin with a prefix.
+    const whole = only === undefined ? [] : await this.#holders(await this.#labelled(name, batch), batch);
+    const rivals = without(whole, found).map((one) => ({ ...one, text: name.trim() }));
+    if (found.length > 1 || rivals.length > 0) {
+      const meanings = [...found.map((one) => ({ ...one, text })), ...rivals];
+      throw ambiguous(rivals[0]?.text ?? text, meanings, await this.#spellings(meanings, batch));
+    }
     if (found[0] !== undefined) return found[0];
-    if (labelled[0] !== undefined) throw notRegistered(text, labelled[0].device);
-
-    const serial = may("cert") ? certificateSerialOf(text) : undefined;
-    const index = serial && (await this.#ofCertificate(serial));
-    if (index !== undefined) return at(index, "cert");
-    if (isDigits && mayBeSerial) throw padded(text);
-    throw noSuchDevice(given, batch, this.fleets);
+    throw labelled[0] ? notRegistered(text, labelled[0].device) : noSuchDevice(name, batch, this.fleets);
   }
 
-  /** Leaves out the revoked devices. If all are revoked, it keeps those that have not passed their labels on. */
-  async #holders(labelled: readonly FoundDevice[]): Promise<FoundDevice[]> {
-    // A search that has reached its limit may have missed further holders.
-    if (labelled.length < 2 || labelled.length >= MAXIMUM_MATCHES) return [...labelled];
-    const registered = labelled.filter(({ device }) => device?.fleetId !== undefined);
-    const revoked = registered.length === 0 ? [] : await this.#revokedAmong(registered.map(({ index }) => index));
-    const living = labelled.filter(({ index }) => !revoked.includes(index));
-    if (living.length > 0) return living;
-    const successorOf = ({ index }: FoundDevice) =>
-      this.inventory.batches.find(({ facts }) => facts.replaces === index);
-    // An interrupted replacement has to find its device again.
-    const interrupted = labelled.filter((one) => successorOf(one) && successorOf(one)?.facts.registered === undefined);
-    const last = labelled.filter((one) => successorOf(one) === undefined);
-    return [...([interrupted, last].find(({ length }) => length > 0) ?? labelled)];
+  async #at(index: number, by: Reading, batch: string | undefined): Promise<FoundDevice> {
+    const device = await this.inventory.device(index, { batch });
+    return { index, by, device: isUsable(device, batch) ? device : undefined };
   }
 
-  async #labelled(text: string, batch: string | undefined, may: (reading: Reading) => boolean) {
-    const matches = await this.inventory.find(text, { batch });
+  async #labelled(text: string, batch: string | undefined, only?: Reading) {
+    const labels = LABELS.filter((label) => (only ?? label) === label);
+    const matches = this.#hasLabels && labels.length > 0 ? await this.inventory.find(text, { batch }) : [];
     return matches.flatMap(({ device }) => {
-      const by = LABELS.find((label) => {
+      const by = labels.find((label) => {
         const wanted = comparable(label, text);
-        return may(label) && wanted !== undefined && wanted === comparable(label, device[label]);
+        return wanted !== undefined && wanted === comparable(label, device[label]);
       });
       return by === undefined ? [] : [{ index: device.index, by, device }];
     });
   }
+
+  /** Leaves out the devices that have passed the label on, and the revoked ones unless all are revoked. */
+  async #holders(labelled: readonly FoundDevice[], batch: string | undefined): Promise<FoundDevice[]> {
+    const usable = labelled.filter(({ device }) => isUsable(device, batch));
+    // A search that has reached its limit may have missed further holders.
+    if (usable.length < 2 || labelled.length >= MAXIMUM_MATCHES) return usable;
+    const registered = usable.flatMap(({ index, device }) => (device?.fleetId === undefined ? [] : index));
+    const replaced = new Set(registered.flatMap((index) => predecessorsOf(this.inventory, index)));
+    const last = usable.filter(({ index }) => !replaced.has(index));
+    if (last.length === 1 || registered.length === 0) return last;
+    const revoked = await this.#revokedAmong(registered);
+    const living = last.filter(({ index }) => !revoked.includes(index));
+    // An interrupted replacement has to find its device again.
+    const interrupted = last.filter(({ index }) => {
+      const successor = successorBatch(this.inventory, index);
+      return successor !== undefined && successor.facts.registered === undefined;
+    });
+    return [living, interrupted].find(({ length }) => length > 0) ?? last;
+  }
+
+  /** Returns the label that a number may be meant as although no device has it, as after a typing error. */
+  async #labelLike(digits: string, { batch, isStrict }: Search): Promise<"serial" | "name" | undefined> {
+    if (!this.#hasLabels) return undefined;
+    if (isPadded(digits)) return "serial";
+    const kinds = this.#kinds.get(batch) ?? (await this.inventory.labelKinds({ batch }));
+    this.#kinds.set(batch, kinds);
+    if (kinds.has(isStrict ? "serial" : "numeric serial")) return "serial";
+    return kinds.has("numeric name") ? "name" : undefined;
+  }
+
+  /**
+   * Returns the device whose certificate has the text as its serial. That serial is a hash, so a label equals it only
+   * if it was copied. Labels therefore work without the validators, as a hold must.
+   */
+  async #certified(text: string, batch: string | undefined, isLabel: boolean): Promise<FoundDevice[]> {
+    const serial = certificateSerialOf(text);
+    // Shorter labels, such as the 96-bit identifiers of chips, are too unlikely as a hash.
+    if (serial === undefined || (isLabel && (text.length < 30 || this.#certificateChecks-- <= 0))) return [];
+    try {
+      const index = await this.#ofCertificate(serial);
+      return index === undefined ? [] : [await this.#at(index, "cert", batch)];
+    } catch (error) {
+      if (!isLabel || !(error instanceof SwarmkeepError)) throw error;
+      this.#certificateChecks = 0;
+      return [];
+    }
+  }
+
+  /** Returns for each listed meaning a text that has no other. */
+  async #spellings(meanings: readonly Meaning[], batch: string | undefined): Promise<string[]> {
+    const spellings: string[] = [];
+    for (const { index, by, text } of meanings.slice(0, LISTED)) {
+      const isAlone = meanings.filter((other) => other.by === by && other.text === text).length === 1;
+      let spelling = isAlone ? `${by}:${text}` : `index:${index}`;
+      for (let zeros = ""; (await this.#labelled(spelling, batch)).length > 0; zeros += "0")
+        spelling = `index:${zeros}${index}`;
+      spellings.push(spelling);
+    }
+    return spellings;
+  }
 }
+
+/** Splits `serial:002` into the reading that it selects and the rest. */
+export function withoutPrefix(name: string): { readonly only: Reading | undefined; readonly text: string } {
+  const [, only, text = name] = PREFIXED.exec(name.trim()) ?? [];
+  return { only: only as Reading | undefined, text: text.trim() };
+}
+
+const isUsable = (device: InventoryDevice | undefined, batch: string | undefined): boolean =>
+  batch !== undefined || device?.fleetId !== undefined;
+
+const without = (devices: readonly FoundDevice[], others: readonly FoundDevice[]): FoundDevice[] =>
+  devices.filter(({ index }) => !others.some((other) => other.index === index));
 
 /** @param path the registrar's data folder @param fleets searches only these */
 export async function openDeviceFinder(
@@ -157,11 +238,10 @@ export function deviceInWords({ index, device }: Pick<FoundDevice, "index" | "de
   return labels.length === 0 ? `device ${index}` : `device ${index} (${visibleText(labels.join(", "))})`;
 }
 
-function ambiguous(text: string, found: readonly FoundDevice[]): SwarmkeepError {
+function ambiguous(text: string, found: readonly FoundDevice[], choices: readonly string[]): SwarmkeepError {
   const listed = found.slice(0, LISTED).map((one) => `the ${WORDS[one.by]} of ${deviceInWords(one)}`);
   const more = found.length > LISTED ? ["of more"] : [];
-  const isAlone = ({ by }: FoundDevice): boolean => found.filter((other) => other.by === by).length === 1;
-  const choices = found.slice(0, LISTED).map((one) => (isAlone(one) ? `${one.by}:${text}` : `index:${one.index}`));
+  if (found.length === 1) listed.push("begins with a prefix");
   return new SwarmkeepError(`${quotedText(text)} is ${[...listed, ...more].join(", and ")}`, {
     kind: "usage",
     code: "ambiguous-device",
@@ -170,11 +250,20 @@ function ambiguous(text: string, found: readonly FoundDevice[]): SwarmkeepError 
   });
 }
 
-function padded(text: string): SwarmkeepError {
-  return new SwarmkeepError(`${quotedText(text)} looks like a serial number, but no device has it`, {
+function unknownNumber(
+  text: string,
+  label: Reading,
+  indexed: FoundDevice,
+  fleets: readonly number[] | undefined,
+): SwarmkeepError {
+  const index = indexed.device === undefined ? "an index" : `the index of ${deviceInWords(indexed)}`;
+  const holder = fleets === undefined ? "registered device" : "device of the fleet";
+  // A backend gets the same code for every unknown serial number, whether or not it equals an index.
+  const isAmbiguous = fleets === undefined && (indexed.device !== undefined || isPadded(text));
+  return new SwarmkeepError(`${quotedText(text)} may be ${index}, or a ${WORDS[label]} that no ${holder} has`, {
     kind: "usage",
-    code: "ambiguous-device",
-    advice: `For the device with this index write index:${Number(text)}; \`swarmkeep fleet devices --search\` finds serial numbers.`,
+    code: isAmbiguous ? "ambiguous-device" : "no-such-device",
+    advice: `Say which one you mean: index:${indexed.index} or ${label}:${text}. \`swarmkeep fleet devices --search\` finds partial matches.`,
   });
 }
 

@@ -174,8 +174,8 @@ export class RegistrarAnswers implements FleetAnswers {
     return [...new Set(this.#selected(filter).flatMap(({ kept }) => kept?.columns ?? []))];
   }
 
-  async find(text: string): Promise<KnownDevice> {
-    return this.#known((await this.#sources.finder.find(text)).index);
+  async find(name: string | number): Promise<KnownDevice> {
+    return this.#known((await this.#sources.finder.find(name)).index);
   }
 
   async report(index: number): Promise<DeviceReport> {
@@ -214,6 +214,7 @@ export class RegistrarAnswers implements FleetAnswers {
     const { certificates } = records?.get(index) ?? NO_RECORD;
     return {
       index,
+      serialNumber: (await this.#sources.finder.inventory.device(index, { fleetId: fleet }))?.serial ?? null,
       state: this.#standing(records, index).state,
       certificates,
       revocation: await this.revocation(index),

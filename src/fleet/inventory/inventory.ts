@@ -10,6 +10,7 @@ import { type BatchFacts, type BatchFolder, decodeRecord } from "../batch-folder
 import { type SerialNumbers, storedSerials } from "../serial-file.js";
 import { BLOCK_ROWS, INVENTORY_FILE, type InventoryFile, hashOf, openInventoryFile } from "./inventory-file.js";
 import { type KnownBatch, knownBatches } from "./known-batches.js";
+import { type LabelKind, addKinds, kindsOfBatch } from "./label-kinds.js";
 import { LABELS, type Label, comparable } from "./labels.js";
 
 export interface InventoryDevice {
@@ -67,6 +68,8 @@ export interface Inventory {
    * name.
    */
   find(text: string, selection?: BatchSelection): Promise<LabelMatch[]>;
+  /** Returns the kinds of labels in the batches, and among the registered serial numbers of their fleets. */
+  labelKinds(selection?: BatchSelection): Promise<ReadonlySet<LabelKind>>;
 }
 
 export const MAXIMUM_MATCHES = 100;
@@ -146,6 +149,16 @@ class FolderInventory implements Inventory {
       }
     }
     return matches;
+  }
+
+  async labelKinds(selection: BatchSelection = {}): Promise<ReadonlySet<LabelKind>> {
+    const [kinds, tables] = [new Set<LabelKind>(), new Set<SerialNumbers>()];
+    for (const batch of this.#selected(selection)) {
+      for (const kind of await kindsOfBatch(batch.folder)) kinds.add(kind);
+      tables.add(await this.#registered(batch));
+    }
+    for (const table of tables) for (const serial of table.values()) addKinds(kinds, serial);
+    return kinds;
   }
 
   /** @param indexes devices that have the label because it was sent to validators */

@@ -39,3 +39,7 @@ export function comparable(label: Label, text: string | undefined): string | und
   if (label === "mac") return macAddressOf(text);
   return text.normalize("NFC").trim().replace(/\s+/g, " ").toLowerCase() || undefined;
 }
+
+export function isSameLabel(label: Label, one: string | undefined, other: string | undefined): boolean {
+  return comparable(label, one) === comparable(label, other);
+}

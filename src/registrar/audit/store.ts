@@ -70,7 +70,7 @@ export const collectedUntil = ({ certificates, blockTime }: Progress): number =>
 
 export interface AuditFilter {
   readonly fleet?: number | undefined;
-  readonly device?: number | undefined;
+  readonly devices?: readonly number[] | undefined;
   /** Entries from `since` until before `until`, in seconds since 1970. */
   readonly since?: number | undefined;
   readonly until?: number | undefined;
@@ -212,12 +212,11 @@ export class AuditStore {
 
   /** Returns up to `limit` entries that follow one, by time and then by device. */
   page(filter: AuditFilter, after: StoredEntry | undefined, limit: number): StoredEntry[] {
-    const { fleet = null, device, since = 0, until = Number.MAX_SAFE_INTEGER } = filter;
-    const position = device === undefined ? "(time, device, id) > (?, ?, ?)" : "device = ? AND (time, id) > (?, ?)";
-    const sql = `SELECT * FROM entries WHERE ${position} AND time < ? AND (? IS NULL OR fleet = ?)
-      ORDER BY time, device, id LIMIT ?`;
-    const [time, id] = [after?.time ?? since, after?.id ?? ""];
-    const start = device === undefined ? [time, after?.device ?? 0, id] : [device, time, id];
+    const { fleet = null, devices, since = 0, until = Number.MAX_SAFE_INTEGER } = filter;
+    const selection = devices ? `INDEXED BY byDevice WHERE device IN (${devices.map(() => "?").join()}) AND` : "WHERE";
+    const sql = `SELECT * FROM entries ${selection} (time, device, id) > (?, ?, ?) AND time < ?
+      AND (? IS NULL OR fleet = ?) ORDER BY time, device, id LIMIT ?`;
+    const start = [...(devices ?? []), after?.time ?? since, after?.device ?? 0, after?.id ?? ""];
     return this.#all(sql, ...start, until, fleet, fleet, limit).map(
       (row) =>
         ({ ...row, isConfirmed: row["isConfirmed"] === 1, names: listOf(row["names"]) }) as unknown as StoredEntry,

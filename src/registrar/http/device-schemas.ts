@@ -100,7 +100,13 @@ const SHARDS = s.object({
 
 const RELATED = s.named(
   "RelatedDevice",
-  s.object({ index: INDEX, state: STATE, certificates: CERTIFICATES, revocation: s.nullable(REVOCATION) }),
+  s.object({
+    index: INDEX,
+    serialNumber: STATUS_FIELDS.serialNumber,
+    state: STATE,
+    certificates: CERTIFICATES,
+    revocation: s.nullable(REVOCATION),
+  }),
 );
 
 export const DEVICE_REPORT = s.named(

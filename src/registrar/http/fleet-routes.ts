@@ -185,13 +185,15 @@ const REVOKE = route({
 
 const REPLACE = route({
   operation: "replace",
-  summary: "Revoke a device permanently, and add a successor with its names and a new key",
+  summary:
+    "Revoke a device permanently, and add a successor with its names and a new key; a spare keeps its own serial number",
   method: "POST",
   url: "/v1/fleets/:fleet/replace",
   params: IN_FLEET,
   body: s.object(
     { device: DEVICE },
     {
+      spare: s.named("Spare", s.object({ serialNumber: SERIAL_NUMBER }, { mac: ROW.mac })),
       key: KEY,
       credential: s.oneOf("Asks for a one-time code for EST, or an ACME credential", ["code", "acme"]),
       lifetimeSeconds: lifetime("Validity of the credential; by default a day for a code, and 365 days for ACME"),

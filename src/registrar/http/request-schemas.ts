@@ -12,7 +12,7 @@ const LABEL_LENGTH = 256;
 export const FLEET = s.integer("Number of the fleet", 0, 0xffff_ffff);
 export const BATCH = s.text("Name of a batch", 64, "^[A-Za-z0-9][A-Za-z0-9._-]*$");
 export const DEVICE = s.text(
-  "An index, serial number, MAC address, name or certificate serial; a prefix such as `index:` or `serial:` selects one meaning",
+  "A serial number, MAC address, name, certificate serial, or `index:` and an index; a prefix such as `serial:` selects one meaning",
   LABEL_LENGTH,
 );
 export const SCOPE = s.text("A scope, such as grp:plant", MAXIMUM_SCOPE_LENGTH, "^(geo|grp):[a-z0-9/-]+$");

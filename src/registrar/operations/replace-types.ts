@@ -8,6 +8,11 @@ export interface ReplaceRequest extends Confined {
    */
   readonly device: DeviceName;
   /**
+   * Other hardware that takes the device's place: the successor gets this serial number and MAC address instead of the
+   * device's. If the fleet has the spare as a device that has never enrolled, that device is revoked too.
+   */
+  readonly spare?: { readonly serialNumber: string; readonly mac?: string | undefined } | undefined;
+  /**
    * The successor's own public key, PKCS#10 request or factory certificate: up to 65,536 characters of PEM, hexadecimal
    * or base64. It is required if the device had its own key or a factory certificate.
    */

@@ -8,10 +8,12 @@ import type { ReplaceRequest, ReplaceResult } from "./replace-types.js";
 
 /**
  * Revokes a device permanently, and adds a successor with a new index and key to its fleet. The successor has the same
- * inventory row, class, scope, lifetime and way to enrol. A repeated call completes an interrupted one.
+ * inventory row, class, scope, lifetime and way to enrol, except for the labels of a `spare`.
+ * A repeated call completes an interrupted one.
  * @throws SwarmkeepError before the revocation: `no-such-device`, `ambiguous-device`, `no-batch`, `key-needed`,
  *   `same-key`, `bad-public-key`, `conflicting-option`, `already-replaced`, `batch-missing`, `batch-waiting`,
- *   `grant-used-up`, `folder-locked`; errors of the ledger and the validators at any step
+ *   `bad-inventory`, `serial-taken`, `grant-used-up`, `folder-locked`; errors of the ledger and the validators
+ *   at any step
  * @example
  * ```ts
  * const { successor } = await replace(session, { device: "SN-4", reason: "keyCompromise" });

@@ -1,7 +1,7 @@
 /** Reports everything about one device. */
 import type { DeviceReport } from "../../fleet/answers/answers.js";
 import { withAnswers } from "../answers.js";
-import { paddingWarnings, textOfName } from "../devices.js";
+import { checkedName, paddingWarnings } from "../devices.js";
 import type { Confined, DeviceName } from "../requests.js";
 import type { RegistrarSession } from "../session.js";
 
@@ -28,10 +28,10 @@ export type ShowResult = {
  * ```
  */
 export async function show(session: RegistrarSession, request: ShowRequest): Promise<ShowResult> {
-  const text = textOfName(request.device);
+  const name = checkedName(request.device);
   return withAnswers(session, request, async (answers) => {
-    const device = await answers.report((await answers.find(text)).index);
-    const padding = device.serialNumber === null && device.name === null ? paddingWarnings(text, device.index) : [];
+    const device = await answers.report((await answers.find(name)).index);
+    const padding = device.serialNumber === null && device.name === null ? paddingWarnings(name, device.index) : [];
     return { device, now: answers.now, warnings: [...padding, ...answers.warnings()] };
   });
 }

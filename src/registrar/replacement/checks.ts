@@ -16,6 +16,7 @@ import { batchPath } from "../batches.js";
 import type { Confined } from "../requests.js";
 import type { RegistrarSession } from "../session.js";
 import type { Lineage, Predecessor } from "./lineage.js";
+import type { Spare } from "./spare.js";
 import type { Way } from "./way.js";
 
 /** Gas limits for what cannot be estimated: a revocation that is not signed yet, and a batch whose index has moved. */
@@ -45,6 +46,7 @@ export async function expectRegistrable(
   turn: RegistrarSession,
   ledger: MeshLedger,
   lineage: Lineage,
+  spare: Spare | undefined,
   { withinFleets }: Confined,
 ): Promise<string[]> {
   const { device, fleetId } = lineage.predecessor;
@@ -54,7 +56,8 @@ export async function expectRegistrable(
   const { projection } = await readMeshState(ledger, { contracts: ["revocations"] });
   const isRevoked = (index: number): boolean => projection.bitmap.isRevoked(index);
   const base = await nextBase(ledger);
-  await expectFunds(turn, ledger, { fleetId, base, gas: isRevoked(device.index) ? 0n : GAS.revocation });
+  const revocations = BigInt(!isRevoked(device.index)) + BigInt(spare?.unused !== undefined);
+  await expectFunds(turn, ledger, { fleetId, base, gas: revocations * GAS.revocation });
 
   // A folder that was restored from a backup may have lost the batch of an earlier replacement.
   const kept = new Set(lineage.inventory.batches.flatMap(({ facts }) => (facts.registered ? facts.base : [])));

@@ -5,6 +5,8 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type BatchFolder, decodeRecord, openBatchFolder } from "../../fleet/batch-folder.js";
 import { type FactoryChoice, factoryChoiceOf } from "../../fleet/factory-choice.js";
 import { type Inventory, type InventoryDevice, openInventory } from "../../fleet/inventory/inventory.js";
+import { LABELS, isSameLabel } from "../../fleet/inventory/labels.js";
+import { predecessorsOf } from "../../fleet/inventory/succession.js";
 import { revokedAlready } from "../../fleet/revocation.js";
 import { listedKeyHash } from "../../fleet/tls-only-keys.js";
 import { batchPath } from "../batches.js";
@@ -13,6 +15,7 @@ import { findDevices } from "../devices.js";
 import { recordedCertificates } from "../enrolments.js";
 import type { ReplaceRequest } from "../operations/replace-types.js";
 import type { RegistrarSession } from "../session.js";
+import { spareLabels } from "./spare-labels.js";
 
 /** A registered device with the files of its batch. */
 export interface Predecessor {
@@ -34,17 +37,24 @@ export async function lineageOf(
   connection: Connection,
   request: ReplaceRequest,
 ): Promise<Lineage> {
+  const spare = spareLabels(request);
   const { devices, warnings } = await findDevices(turn.registrar, [request.device], request);
   const [{ index, by }] = devices as [(typeof devices)[number]];
   const inventory = await openInventory(turn.folder);
   const named = await predecessorAt(turn, inventory, index);
   const { replaces } = named.batch.facts;
+  const label = LABELS.find((one) => one === by);
+  if (replaces === undefined || label === undefined) return { inventory, predecessor: named, warnings };
+  // The earlier request cannot have named its device by a label that only the spare has.
+  const earlier = await inventory.device(replaces, { fleetId: named.fleetId });
+  const isInherited = earlier === undefined || isSameLabel(label, earlier[label], named.device[label]);
   // In doubt, the name means the successor: a replacement too many costs an index, and one too few leaves a leaked key.
   const isRepeated =
-    replaces !== undefined &&
-    by !== "index" &&
-    (await revokedAlready(connection.ledger, [index])).length === 0 &&
-    (await recordedCertificates(turn, connection, named.fleetId, index))?.length === 0;
+    isInherited &&
+    (spare !== undefined
+      ? isSameLabel("serial", spare.serial, named.device.serial)
+      : (await revokedAlready(connection.ledger, [index])).length === 0 &&
+        (await recordedCertificates(turn, connection, named.fleetId, index))?.length === 0);
   return { inventory, predecessor: isRepeated ? await predecessorAt(turn, inventory, replaces) : named, warnings };
 }
 
@@ -80,8 +90,8 @@ export async function expectNewKey(
   keyHash: string,
 ): Promise<string[]> {
   const warnings: string[] = [];
-  for (let one = predecessor; ;) {
-    const { device, fleetId, batch, factory } = one;
+  for (const index of [predecessor.device.index, ...predecessorsOf(inventory, predecessor.device.index)]) {
+    const { device, fleetId, batch, factory } = await predecessorAt(turn, inventory, index);
     const certificates = await recordedCertificates(turn, connection, fleetId, device.index);
     const used = [await listedHashOf(batch, device.index), factory.keyHash && bytesToHex(factory.keyHash)];
     if ([...used, ...(certificates ?? []).map(({ key }) => key)].includes(keyHash)) throw sameKey(device.index);
@@ -89,11 +99,8 @@ export async function expectNewKey(
       warnings.push(
         `the validators keep no record, so the key was not compared with the certificates of device ${device.index}`,
       );
-    // A successor has the higher index, which also ends a cycle in edited files.
-    const { replaces = Infinity } = batch.facts;
-    if (replaces >= device.index) return warnings;
-    one = await predecessorAt(turn, inventory, replaces);
   }
+  return warnings;
 }
 
 function sameKey(index: number): SwarmkeepError {

@@ -4,11 +4,15 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
 import { retry } from "../../base/runtime/retry.js";
+import { quotedText } from "../../base/statements/text.js";
 import { hashOfKey } from "../../ca/core/enrolment-codes.js";
-import { COMMON_NAMES, pageOf } from "../../ca/core/names/device-page.js";
+import { patternName } from "../../ca/core/names/device-names.js";
+import { COMMON_NAMES, DNS_NAMES, pageOf } from "../../ca/core/names/device-page.js";
 import { type BatchFolder, discardBatch, openBatchFolder } from "../../fleet/batch-folder.js";
 import { checkDeviceSettings } from "../../fleet/device-settings.js";
 import { expectBatchFits, policyOf } from "../../fleet/fleet-policy.js";
+import { openInventory } from "../../fleet/inventory/inventory.js";
+import { isSameLabel } from "../../fleet/inventory/labels.js";
 import { readRevoked, revokedAlready } from "../../fleet/revocation.js";
 import { storedSerials, unsentPages } from "../../fleet/serial-file.js";
 import { SETTINGS } from "../../fleet/setting-kinds.js";
@@ -25,6 +29,7 @@ import { settingsContext } from "../settings.js";
 import { expectRegistrable, expectWayPermitted } from "./checks.js";
 import { NOTHING, deliveryOf, handOut } from "./hand-out.js";
 import { type Lineage, type Predecessor, expectNewKey, lineageOf, listedHashOf } from "./lineage.js";
+import { type Spare, spareOf } from "./spare.js";
 import { begunSuccessor, provisionSuccessor, successorName } from "./successor.js";
 import { type Way, wayOf } from "./way.js";
 
@@ -37,6 +42,7 @@ interface Replacement {
   readonly request: ReplaceRequest;
   readonly lineage: Lineage;
   readonly way: Way;
+  readonly spare: Spare | undefined;
 }
 
 interface Registration {
@@ -53,9 +59,11 @@ export async function carryOut(
   const lineage = await lineageOf(turn, connection, request);
   const { predecessor } = lineage;
   const way = wayOf(predecessor, request);
+  const spare = await spareOf(turn, connection, lineage, request);
   await expectWayPermitted(connection.ledger, predecessor, way);
   const ofKey = way.key ? await expectNewKey(turn, connection, lineage, bytesToHex(hashOfKey(way.key.key))) : [];
-  const { batch, isRepeated, warnings } = await retry(() => exchange({ turn, connection, request, lineage, way }), {
+  const replacement = { turn, connection, request, lineage, way, spare };
+  const { batch, isRepeated, warnings } = await retry(() => exchange(replacement), {
     attempts: ATTEMPTS,
     delayAfter: (error) => (error instanceof SwarmkeepError && error.code === "base-moved" ? 0 : undefined),
   });
@@ -81,6 +89,10 @@ export async function carryOut(
       ...lineage.warnings,
       ...(isRepeated ? [again] : []),
       ...ofKey,
+      ...(spare?.warnings ?? []),
+      ...(spare?.unused
+        ? [`the spare was registered as device ${spare.unused.index}, which is revoked with its token or delivery`]
+        : []),
       ...warnings,
       ...(await nameWarnings(turn, predecessor, successor)),
       ...handed.warnings,
@@ -90,7 +102,7 @@ export async function carryOut(
 
 /** Revokes the predecessor and registers the successor. @throws SwarmkeepError `base-moved` */
 async function exchange(replacement: Replacement): Promise<Registration> {
-  const { turn, connection, request, lineage } = replacement;
+  const { turn, connection, request, lineage, spare } = replacement;
   const { predecessor } = lineage;
   const begun = await begunSuccessor(turn, connection.ledger, predecessor);
   if (begun !== undefined) await expectContinued(replacement, begun);
@@ -98,6 +110,8 @@ async function exchange(replacement: Replacement): Promise<Registration> {
   failpoint("replace.before-revocation");
   await revoke(turn, { devices: [predecessor.device.index], reason: request.reason, orderedBy: request.orderedBy });
   failpoint("replace.after-revocation");
+  if (spare?.unused !== undefined)
+    await revoke(turn, { devices: [spare.unused.index], reason: "superseded", orderedBy: request.orderedBy });
   const registered = await register(turn, { batch: successorName(predecessor), fleet: predecessor.fleetId });
   await expectSettingsSent(turn, registered);
   const ofChannelKeys = registered.uploads.flatMap(({ account, problem }) =>
@@ -119,15 +133,17 @@ async function prepare({
   request,
   lineage,
   way,
+  spare,
 }: Replacement): Promise<Omit<Registration, "isRepeated">> {
   const [{ ledger }, { predecessor }] = [connection, lineage];
   const { fleetId, device } = predecessor;
-  const warnings = await expectRegistrable(turn, ledger, lineage, request);
-  const batch = await provisionSuccessor(turn, predecessor, way, request.devicePassphrase);
+  const warnings = await expectRegistrable(turn, ledger, lineage, spare, request);
+  const batch = await provisionSuccessor(turn, predecessor, way, spare, request.devicePassphrase);
   try {
     await expectBatchFits(batch, await policyOf(ledger, fleetId));
     const wasRevoked = await readRevoked(ledger);
-    const isRevoked = (index: number): boolean => index === device.index || wasRevoked(index);
+    const isRevoked = (index: number): boolean =>
+      index === device.index || index === spare?.unused?.index || wasRevoked(index);
     await checkDeviceSettings(
       { ...settingsContext(ledger, turn.registrar), isRevoked },
       { fleetId, batch: successorName(predecessor) },
@@ -140,22 +156,36 @@ async function prepare({
 }
 
 /** @throws SwarmkeepError `already-replaced` if the request cannot be a repetition of the one that began `batch` */
-async function expectContinued({ connection, lineage, way }: Replacement, batch: BatchFolder): Promise<void> {
-  const [{ index }, { base, firstBoot, registered }] = [lineage.predecessor.device, batch.facts];
-  const isRevoked = registered !== undefined && (await revokedAlready(connection.ledger, [base])).length > 0;
-  const listed = firstBoot === undefined ? way.key?.key : undefined;
-  if (!isRevoked && (listed === undefined || bytesToHex(hashOfKey(listed)) === (await listedHashOf(batch, base))))
-    return;
+async function expectContinued(replacement: Replacement, batch: BatchFolder): Promise<void> {
+  const [{ index }, { base, registered }] = [replacement.lineage.predecessor.device, batch.facts];
+  const difference = await differenceOf(replacement, batch);
+  if (difference === undefined) return;
   const first = registered === undefined ? "Repeat the first request to complete it. Then name" : "Name";
-  throw new SwarmkeepError(
-    `device ${index} has a successor already, device ${base}, which ${isRevoked ? "is revoked" : "has another key"}`,
-    {
-      kind: "refused",
-      code: "already-replaced",
-      advice: `${first} the successor as index:${base} to replace it too.`,
-      details: { index, successor: base },
-    },
-  );
+  throw new SwarmkeepError(`device ${index} has a successor already, device ${base}, which ${difference}`, {
+    kind: "refused",
+    code: "already-replaced",
+    advice: `${first} the successor as index:${base} to replace it too.`,
+    details: { index, successor: base },
+  });
+}
+
+/** Describes how an existing successor differs from the requested one. */
+async function differenceOf(
+  { turn, connection, lineage: { predecessor }, way, spare }: Replacement,
+  batch: BatchFolder,
+): Promise<string | undefined> {
+  const { base, firstBoot, registered } = batch.facts;
+  if (registered !== undefined && (await revokedAlready(connection.ledger, [base])).length > 0) return "is revoked";
+  const listed = firstBoot === undefined ? way.key?.key : undefined;
+  if (listed !== undefined && bytesToHex(hashOfKey(listed)) !== (await listedHashOf(batch, base)))
+    return "has another key";
+  const own = await openInventory(turn.folder, undefined, [successorName(predecessor)]);
+  const { serial, mac } = (await own.device(base)) ?? {};
+  // Otherwise a request for the old hardware would get the spare's credential.
+  const wanted = spare ?? (batch.facts.isSpare ? predecessor.device : { serial });
+  if (!isSameLabel("serial", serial, wanted.serial))
+    return serial === undefined ? "has no serial number" : `has the serial number ${quotedText(serial)}`;
+  return spare?.mac === undefined || spare.mac === mac ? undefined : "has another MAC address";
 }
 
 /** A registration only warns of this, but a successor that enrolled now would lack its names. */
@@ -170,7 +200,7 @@ async function expectSettingsSent(turn: RegistrarSession, { fleet, base, warning
   }
 }
 
-/** A pattern with `{index}` gives the successor another common name. */
+/** A pattern with the index, or with a label that a spare changes, gives the successor another name. */
 async function nameWarnings(
   turn: RegistrarSession,
   { fleetId, device }: Predecessor,
@@ -178,5 +208,19 @@ async function nameWarnings(
 ): Promise<string[]> {
   const { serials: names } = await storedSerials(turn.folder, fleetId, COMMON_NAMES);
   const [before, now = "the default"] = [names.get(device.index), names.get(successor)];
-  return before === undefined || before === now ? [] : [`the common name changes from ${before} to ${now}`];
+  const { serials } = await storedSerials(turn.folder, fleetId);
+  const { serials: listed, hostPatterns = [] } = await storedSerials(turn.folder, fleetId, DNS_NAMES);
+  const hostsOf = (index: number) => [
+    listed.get(index),
+    ...hostPatterns.map((pattern) => patternName(pattern, index, serials.get(index))),
+  ];
+  const hosts = hostsOf(successor);
+  return [
+    ...changed("common name", before, now),
+    ...hostsOf(device.index).flatMap((host, i) => changed("host name", host, hosts[i] ?? "none")),
+  ];
+}
+
+function changed(what: string, before: string | undefined, now: string): string[] {
+  return before === undefined || before === now ? [] : [`the ${what} changes from ${before} to ${now}`];
 }

@@ -16,6 +16,7 @@ import { provisionPlanned } from "../batch-plan.js";
 import { batchPath } from "../batches.js";
 import type { RegistrarSession } from "../session.js";
 import type { Predecessor } from "./lineage.js";
+import type { SpareLabels } from "./spare-labels.js";
 import type { Way } from "./way.js";
 
 export const successorName = ({ device }: Predecessor): string => `replaces-${device.index}`;
@@ -69,14 +70,16 @@ export async function provisionSuccessor(
   turn: RegistrarSession,
   predecessor: Predecessor,
   { lot }: Way,
+  spare: SpareLabels | undefined,
   devicePassphrase: string | undefined,
 ): Promise<BatchFolder> {
   const { device, batch } = predecessor;
   const { deviceClass, scope, lifetimeSeconds, lastingNames, firstBoot } = batch.facts;
   const order = {
     lots: [lot],
-    inventory: inventoryOf(device),
+    inventory: inventoryOf(spare ? { ...device, serial: spare.serial, mac: spare.mac } : device),
     replaces: device.index,
+    ...(spare && { isSpare: true as const }),
     deviceClass,
     scope,
     lifetimeSeconds,

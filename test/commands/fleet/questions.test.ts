@@ -185,13 +185,13 @@ describe("a device on the command line", () => {
     expect(await confirm("SN-0417", "y")).to.deep.equal(["done", asked]);
     expect(await confirm("SN-0417", "")).to.deep.equal(["not-confirmed", asked]);
     expect(await confirm("SN-0417", "", { isAgreed: true })).to.deep.equal(["done", shown]);
-    expect(await confirm("0")).to.deep.equal(["done", shown]);
-    expect(await confirm("512")).to.deep.equal(["done", ""]);
-    expect(await confirm("512", "", { isAgreed: true, json: true })).to.deep.equal(["done", ""]);
-    const [code, question] = await confirm("512", "n");
+    expect(await confirm("index:0")).to.deep.equal(["done", shown]);
+    expect(await confirm("index:512")).to.deep.equal(["done", ""]);
+    expect(await confirm("index:512", "", { isAgreed: true, json: true })).to.deep.equal(["done", ""]);
+    const [code, question] = await confirm("index:512", "n");
     expect(code).to.equal("not-confirmed");
     expect(question).to.contain("about to revoke:\n  device 512");
-    const [, line = ""] = await confirm("0", undefined, { json: true });
+    const [, line = ""] = await confirm("index:0", undefined, { json: true });
     expect(JSON.parse(line)).to.have.nested.property("labels[0].serialNumber", "SN-0417");
   });
 
@@ -221,7 +221,7 @@ describe("a device on the command line", () => {
 
   it("is refused if it is ambiguous, before the ledger is asked", async () => {
     for (const words of [
-      ["revoke", "--device", "0", "4"],
+      ["revoke", "--device", "index:0", "4"],
       ["revoke", "--index", "003"],
       ["revoke", "--hold", "--device", "003"],
       ["shards", "delegate", "--fleet", "1", "--out", join(path, "key"), "--device", "twin"],

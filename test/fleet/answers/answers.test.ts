@@ -54,10 +54,10 @@ describe("a registrar's answers", () => {
 
     it("by index, serial number, name, and MAC address in each spelling", async () => {
       const spellings = ["02:00:5E:00:00:0A", "02-00-5e-00-00-0a", "0200.5e00.000a", "02005E00000A", "2:0:5e:0:0:a"];
-      for (const text of ["0", "SN-0417", " sn-0417 ", "pumpe su\u0308d", ...spellings]) {
+      for (const text of ["index:0", "SN-0417", " sn-0417 ", "pumpe su\u0308d", ...spellings]) {
         expect(await find(text), text).to.equal(0);
       }
-      expect([await find("9000"), await find("5"), await find("513")]).to.deep.equal([4, 5, 513]);
+      expect([await find("9000"), await find("5"), await find("index:513")]).to.deep.equal([4, 5, 513]);
     });
 
     it("by the serial of a certificate, as programs print it", async () => {
@@ -70,7 +70,7 @@ describe("a registrar's answers", () => {
     });
 
     it("and never read digits with leading zeros as an index if there are serial numbers", async () => {
-      expect([await find("002"), await find("2"), await find("index:002")]).to.deep.equal([1, 2, 2]);
+      expect([await find("002"), await find("index:002")]).to.deep.equal([1, 2]);
       const { code, advice } = await errorOf(find("003"));
       expect([code, advice.includes("index:3")]).to.deep.equal(["ambiguous-device", true]);
 
@@ -98,7 +98,7 @@ describe("a registrar's answers", () => {
         (await (await answersOf(folder, { events })).find(text)).index;
       const [first, second] = [listing("Revoked", 1), listing("Revoked", 2)];
       expect([await found("twin", [first]), await found("twin", [second])]).to.deep.equal([2, 1]);
-      expect([await found("1", [first]), await found("002", [first])]).to.deep.equal([1, 1]);
+      expect([await found("index:1", [first]), await found("002", [first])]).to.deep.equal([1, 1]);
       expect(await codeOf(found("twin", [listing("Held", 1)]))).to.equal("ambiguous-device");
       expect(await codeOf(found("twin", [first, second]))).to.equal("ambiguous-device");
 
@@ -110,8 +110,8 @@ describe("a registrar's answers", () => {
     it("but none of a batch that is not registered, whose index is another registrar's", async () => {
       const finder = await finderOf(path);
       expect((await errorOf(finder.find("SN-9999"))).advice).to.contain("fleet register draft");
-      expect(await finder.find("256")).to.include({ device: undefined });
-      expect(await finder.find("twin", "draft")).to.include({ index: 256 });
+      expect(await finder.find("index:256")).to.include({ device: undefined });
+      expect(await finder.find("twin", { batch: "draft" })).to.include({ index: 256 });
       for (const text of ["256", "SN-041", "", "name:SN-0417", "serial:0", "-1", "1e0", "9".repeat(16)]) {
         expect(await codeOf(find(text)), text).to.equal("no-such-device");
       }

@@ -47,7 +47,7 @@ describe("a batch that Swarmkeep 0.2.0 stored", () => {
     expect(code, stderr).to.equal(0);
     expect(JSON.parse(stdout)).to.include({ matchedBy: "key", base: 0, count: 3 });
 
-    const found = await Promise.all(["002", "porch", "1"].map(find));
+    const found = await Promise.all(["002", "porch", "index:1"].map(find));
     expect(found.map(({ index, device }) => [index, device?.fleetId, device?.serial])).to.deep.equal([
       [0, 1, "002"],
       [2, 1, "SN-7"],

@@ -109,7 +109,7 @@ describe("the audit record", () => {
       ["device", "certificate", fingerprint(2), "pump-9"],
       ["device", "manifest-key", fingerprint(1), null],
     ]);
-    expect(await entriesIn(world.folder, { device: 7, since: NOW + 2 })).to.deep.equal(later.slice(0, 1));
+    expect(await entriesIn(world.folder, { devices: [7], since: NOW + 2 })).to.deep.equal(later.slice(0, 1));
     expect(await entriesIn(world.folder, { fleet: 1, until: NOW + 2 })).to.deep.equal([entry]);
     expect(await world.gaps()).to.deep.equal([]);
     expect(await readdir(world.folder.file("audit", "orders"))).to.deep.equal([]);

@@ -157,7 +157,7 @@ export const view: ViewServer = {
     try {
       return [await answered(context, async (answers) => foundOf(await answers.find(text)))];
     } catch (error) {
-      if (isCode(error, "ambiguous-device")) return [list("Inventory: more than one device matches")];
+      if (isCode(error, "ambiguous-device")) return [list("Inventory: this text has more than one meaning")];
       // Fall back to a link to the list, which matches partial names and reports other errors itself.
       return hasOthers ? [] : [list("Inventory: search all columns")];
     }

@@ -1,0 +1,89 @@
+/** A registrar on a ledger in this process. Stubs of the validators sign revocations, and accept all uploads. */
+import { join } from "node:path";
+import { mock } from "node:test";
+
+import { getBytes } from "ethers";
+import { network } from "hardhat";
+
+import { REPORTED } from "../../../src/base/compat/capabilities.js";
+import { encodeCbor } from "../../../src/base/encoding/cbor.js";
+import type { ClientRequest } from "../../../src/base/net/client.js";
+import { writeAccountKeystore } from "../../../src/base/runtime/account-keystore.js";
+import { blstBls } from "../../../src/base/runtime/blst.js";
+import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
+import { refused } from "../../../src/base/statements/errors.js";
+import { quorumOf } from "../../../src/base/statements/quorum.js";
+import type { Validators } from "../../../src/ca/client/swarm-signature.js";
+import { decodeRevokeRequest } from "../../../src/ca/core/messages.js";
+import { CA_PATH } from "../../../src/ca/core/paths.js";
+import { revocationDigest, revocationEntries } from "../../../src/ca/core/revocation.js";
+import { encodePartialAnswer } from "../../../src/committee/core/api.js";
+import { FleetRecord } from "../../../src/fleet/fleet-record.js";
+import { createRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
+import { Connections } from "../../../src/registrar/connections.js";
+import { openRegistrar } from "../../../src/registrar/session.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
+import { PASSPHRASE } from "../../cli/command-line.js";
+import { REGISTRAR } from "../../committee/client/mesh-ledger.js";
+import { GROUP_SECRET } from "../../contracts/mesh.js";
+import { withFleet } from "../../contracts/shard-map-fixture.js";
+import { serve } from "../../ledger/support/serve.js";
+
+export async function openWorld() {
+  const mesh = await withFleet(await network.create(), 3n);
+  const served = await serve({
+    async request(call) {
+      const result = await mesh.on.provider.request(call);
+      // Makes the transaction's block final.
+      if (call.method === "eth_sendRawTransaction")
+        for (let i = 0; i < 4; i++) await mesh.on.provider.request({ method: "evm_mine" });
+      return result;
+    },
+  });
+  const place = { chainId: mesh.chainId, meshId: getBytes(mesh.meshId), anchor: await mesh.anchor.getAddress() };
+  const file = { ...TEST_MESH, ...place, deployedBlock: 0, rpc: [served.url], ownNode: true };
+  const path = join(await scratchFolder(), "registrar");
+  await (await createRegistrarFolder(path, PASSPHRASE, file, LIGHT_KDF)).close();
+  await writeAccountKeystore(join(path, "account.json"), PASSPHRASE, REGISTRAR, LIGHT_KDF);
+  const session = await openRegistrar(path, PASSPHRASE);
+  const domain = await session.connected(async ({ ledger }) => ledger.separator("revocations"));
+  /** The devices that have a certificate, and those whose revocation the committee refuses. */
+  const [enrolled, unsigned] = [new Set<number>(), new Set<number>()];
+
+  async function request(seat: number, { path: route, method, body }: ClientRequest) {
+    if (method === "GET" && !route.startsWith(CA_PATH.tightenedFleets))
+      return { body: encodeCbor(Object.keys(REPORTED)) };
+    if (route !== CA_PATH.revoke) return { body: encodeCbor(route.startsWith(CA_PATH.tightenedFleets) || null) };
+    const asked = decodeRevokeRequest(body as Uint8Array);
+    if (asked.by !== "registrar" || asked.indexes.some((one) => unsigned.has(one)))
+      throw refused("stub", "the stub refuses this request", "Try again in a minute.");
+    const digest = revocationDigest(domain, revocationEntries(asked.indexes), asked.reason, asked.expiry);
+    const partial = blstBls.sign(GROUP_SECRET, digest);
+    return { body: encodePartialAnswer({ seat, partial, evidence: new Uint8Array(64) }) };
+  }
+  const blsKey = blstBls.publicKey(GROUP_SECRET);
+  const seats = await session.connected(({ ledger }) => ledger.contracts.groupKeys.committee());
+  const validators = {
+    trust: { keys: { bls: blsKey } },
+    quorum: quorumOf(seats.length),
+    members: [...seats].map((account, i) => ({ account: getBytes(account), seat: i + 1, endpoint: "stub", blsKey })),
+    client: ({ seat }: { seat: number }) => ({ request: (call: ClientRequest) => request(seat, call) }),
+  } as unknown as Validators;
+  const { use } = Connections.prototype;
+  Connections.prototype.use = function (work) {
+    return use.call(this, ({ ledger }) => work({ ledger, validators: async () => validators })) as never;
+  };
+  const record = mock.method(FleetRecord.prototype, "certificatesOf", async (index: number) => ({
+    items: enrolled.has(index) ? [{ index }] : [],
+  }));
+
+  async function close(): Promise<void> {
+    Connections.prototype.use = use;
+    record.mock.restore();
+    await session.close();
+    await served.close();
+    await removeScratchFolders();
+  }
+  return { mesh, session, enrolled, unsigned, close };
+}
