@@ -8,6 +8,7 @@ import { quotedText } from "../../base/statements/text.js";
 import { hashOfKey } from "../../ca/core/enrolment-codes.js";
 import { patternName } from "../../ca/core/names/device-names.js";
 import { COMMON_NAMES, DNS_NAMES, pageOf } from "../../ca/core/names/device-page.js";
+import { expectSoundKey } from "../../fleet/former-ca/compromised-keys.js";
 import { type BatchFolder, discardBatch, openBatchFolder } from "../../fleet/batch-folder.js";
 import { checkDeviceSettings } from "../../fleet/device-settings.js";
 import { expectBatchFits, policyOf } from "../../fleet/fleet-policy.js";
@@ -59,6 +60,7 @@ export async function carryOut(
   const lineage = await lineageOf(turn, connection, request);
   const { predecessor } = lineage;
   const way = wayOf(predecessor, request);
+  await expectSoundKey(turn.folder, way.key?.key);
   const spare = await spareOf(turn, connection, lineage, request);
   await expectWayPermitted(connection.ledger, predecessor, way);
   const ofKey = way.key ? await expectNewKey(turn, connection, lineage, bytesToHex(hashOfKey(way.key.key))) : [];
