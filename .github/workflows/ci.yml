@@ -58,6 +58,7 @@ jobs:
             /root/.cache/swarmkeep-tests/node-*
             /root/.cache/swarmkeep-tests/release-*
             /root/.cache/swarmkeep-tests/solc
+            /root/.cache/swarmkeep-tests/step-ca-*
           key: tests-${{ matrix.shard }}-${{ hashFiles('.ci/run', 'package-lock.json', 'contracts/**', 'test/e2e/released-program.ts', 'test/node-versions.ts') }}
           restore-keys: tests-${{ matrix.shard }}-
       - run: npm install --global npm@11.19.1
