@@ -129,11 +129,14 @@ function addRoute(
       const key = body && request.headers["idempotency-key"]?.toString();
       const fields = { request: request.id, address: request.ip, token: caller, fleet: fleetOf(request), operation };
       const level = body === undefined ? "debug" : "info";
+      // Without a key, a client could not ask again.
+      const seconds = key === undefined ? undefined : parsePreferredWait(request.headers["prefer"]?.toString());
       const asked: OperationRequest = {
         caller,
         key,
         operation,
         content,
+        isPolling: seconds !== undefined,
         perform: () =>
           route.perform({ ...content, session, caller, idempotencyKey: key, chargeHold: allowances.of(caller) }),
         onUnattended(outcome) {
@@ -143,12 +146,12 @@ function addRoute(
           log[cause ? "error" : "info"]({ ...fields, status, code, ...cause }, "operation failed without a client");
         },
       };
-      // Without a key, a client could not ask again.
-      const seconds = key === undefined ? undefined : parsePreferredWait(request.headers["prefer"]?.toString());
       if (body !== undefined) reply.header("vary", "Prefer");
       const outcome = await whileClientWaits(reply, seconds, options, (signal) => open.outcomeOf(asked, signal));
       if (outcome === undefined) return pending(reply);
       if (outcome.status === "rejected") throw outcome.reason;
+      // A result can have codes, and come long after its token was revoked.
+      if (body !== undefined) await tokenOf(request);
       log[level](fields, "request answered");
       return outcome.value;
     },

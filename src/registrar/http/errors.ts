@@ -5,6 +5,9 @@ import { HttpError } from "../../base/net/error-body.js";
 import { type ErrorFormat, typed } from "../../base/net/server-errors.js";
 import type { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quotedText } from "../../base/statements/text.js";
+import { refusalsIn } from "../../fleet/deliveries.js";
+import { FINALITY_MINUTES } from "../line/completion.js";
+import { WAIT_SECONDS } from "../turns.js";
 import { LIMITS } from "./limits.js";
 import { badUrl } from "./request-text.js";
 import * as s from "./schema.js";
@@ -38,7 +41,7 @@ export const STATUS_MEANINGS = {
   503: "The ledger, the validators or the registrar's folder are unavailable; repeat with the same idempotency key",
 } as const;
 
-/** Codes whose status does not follow from their kind. Clients see their texts. */
+/** Codes whose status does not follow from their kind. */
 const STATUS_OF_CODE: Readonly<Record<string, number>> = {
   "no-such-device": 404,
   "no-batch": 404,
@@ -46,7 +49,6 @@ const STATUS_OF_CODE: Readonly<Record<string, number>> = {
   "no-such-fleet": 404,
   "batch-exists": 409,
   "base-moved": 409,
-  "batch-missing": 409,
   "batch-waiting": 409,
   "too-many-idempotency-keys": 429,
 };
@@ -61,7 +63,8 @@ export function answerTo(raised: unknown, folder: string): HttpError {
   const error = typed(raised, requestError);
   if (error instanceof HttpError && error.name !== "RemoteError") return error;
   const { kind, code } = error;
-  if (kind === "usage" || kind === "refused" || Object.hasOwn(STATUS_OF_CODE, code)) {
+  // No repetition brings back a missing batch.
+  if (kind === "usage" || kind === "refused" || code === "batch-missing") {
     const hide = (text: string): string => text.replaceAll(folder, "…");
     const status = STATUS_OF_CODE[code] ?? (kind === "usage" ? 422 : 409);
     return new HttpError(hide(error.message), { status, kind, code, advice: hide(error.advice) });
@@ -69,12 +72,23 @@ export function answerTo(raised: unknown, folder: string): HttpError {
   const needsRepair = kind === "environment" && code !== "folder-locked";
   const when = needsRepair ? " once the registrar's operator has removed the cause" : "";
   // These texts may name files, other fleets' batches, or the address of a ledger endpoint.
-  return new HttpError("the registrar could not complete the request", {
+  return new HttpError(limitBehind(error) ?? "the registrar could not complete the request", {
     status: kind === "internal" ? 500 : 503,
     kind,
     code,
     advice: `Repeat it with the same idempotency key${when}. The daemon's log has the cause, under the answer's X-Request-Id.`,
   });
+}
+
+/** Names the limit that has ended an operation, without the error's own text. */
+function limitBehind(error: SwarmkeepError): string | undefined {
+  if (error.code === "folder-locked")
+    return `the registrar's folder is busy, and an operation waits at most ${WAIT_SECONDS} s for its turn`;
+  if (error.code === "batch-not-final")
+    return `a batch is not final on the ledger yet, and an operation waits at most ${FINALITY_MINUTES} minutes for that`;
+  if (refusalsIn(error).includes("too-many-requests"))
+    return "the registrar has reached the validators' limit on the rate of its uploads";
+  return undefined;
 }
 
 /** Explains why Fastify or Node has refused a request. Values are not quoted, since they may be misplaced secrets. */

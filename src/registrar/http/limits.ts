@@ -14,7 +14,7 @@ export const LIMITS = {
   revocationsPerToken: 256,
   /** Requests that wait for an operation for which a newer request waits too. */
   repetitions: 256,
-  /** Outcomes that are kept in memory because no client was connected. */
+  /** Failures that are kept in memory because no client was connected. */
   uncollected: 512,
   /** Longest wait before a 202. Many clients and proxies give up after 30 s. */
   answerSeconds: 25,

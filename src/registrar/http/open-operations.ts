@@ -18,6 +18,8 @@ export interface OperationRequest {
   readonly operation: Operation;
   /** Plain data that a repetition has to match. */
   readonly content: unknown;
+  /** Whether the client has asked for 202, and so is often absent when its operation ends. */
+  readonly isPolling: boolean;
   perform(): Promise<unknown>;
   /** Called if the operation that this request has started ends while no request waits. */
   onUnattended(outcome: Outcome): void;
@@ -37,7 +39,7 @@ interface Running {
 
 interface Uncollected {
   readonly fingerprint: string;
-  readonly outcome: Outcome;
+  readonly outcome: PromiseRejectedResult;
   readonly expires: number;
 }
 
@@ -46,8 +48,9 @@ export class OpenOperations {
   /** By token and key; an operation without a key has a symbol. */
   readonly #running = new Map<string | symbol, Running>();
   /**
-   * Outcomes that no client has received. The request log stores no errors, so a client that polls would otherwise
-   * restart a failing operation forever. If an entry is lost, the repetition falls back on that log.
+   * Failures that no client has received. The request log stores no errors, so a client that polls would otherwise
+   * restart a failing operation forever. Any other client's repetition continues the operation, as does one whose entry
+   * is lost. Results are not kept: they have secrets, and that log has them sealed.
    */
   readonly #uncollected = new BoundedMap<string | symbol, Uncollected>(LIMITS.uncollected);
 
@@ -60,11 +63,11 @@ export class OpenOperations {
    * @throws SwarmkeepError `too-many-requests`, `overloaded`, `idempotency-key-reused`
    */
   async outcomeOf(request: OperationRequest, signal: AbortSignal): Promise<Outcome | undefined> {
-    const { caller, key, operation, content } = request;
+    const { caller, key, operation, content, isPolling } = request;
     const id = key === undefined ? Symbol() : `${caller} ${key}`;
     const fingerprint = key === undefined ? "" : fingerprintOf([operation, content]);
     const kept = this.#uncollected.get(id);
-    if (kept?.fingerprint === fingerprint && steadySeconds(this.#clock) < kept.expires) {
+    if (isPolling && kept?.fingerprint === fingerprint && steadySeconds(this.#clock) < kept.expires) {
       if (signal.aborted) return undefined;
       this.#uncollected.delete(id);
       return kept.outcome;
@@ -91,11 +94,13 @@ export class OpenOperations {
     const { caller, key, operation } = request;
     const [isRevocation, waiters] = [operation === "revoke", new Set<Waiter>()];
     this.#expectRoom(caller, isRevocation);
+    this.#uncollected.delete(id);
     const expires = steadySeconds(this.#clock) + IDEMPOTENCY_LIMITS.keptSeconds;
     const ended = Promise.allSettled([request.perform()]).then(([outcome]) => {
       this.#running.delete(id);
       if (waiters.size > 0) return waiters.forEach((waiter) => waiter(outcome));
-      if (key !== undefined) this.#uncollected.set(id, { fingerprint, outcome, expires });
+      if (key !== undefined && outcome.status === "rejected")
+        this.#uncollected.set(id, { fingerprint, outcome, expires });
       request.onUnattended(outcome);
     });
     const running = { caller, isRevocation, fingerprint, waiters, ended };

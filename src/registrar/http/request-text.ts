@@ -8,6 +8,10 @@ import { encodingOf, quotedText } from "../../base/statements/text.js";
 
 /** The Encoding Standard reads these labels as windows-1252. */
 const ASCII = /^((us-)?ascii|ansi_x3\.4-1968)$/i;
+/** HTTP libraries add this label by default, also to UTF-8. */
+const LATIN_1 = /^iso-8859-1$/i;
+/** In Latin-1, such an end of a word and a following sign can form valid UTF-8, as in `CAFÉ®`. */
+const LATIN_1_ENDING = /[A-Za-z][ÉËÑÓÖØÜß]/;
 /** Charsets that write other characters with the bytes of ASCII. */
 const SHIFTING = /utf-?7|2022|^hz/i;
 /** Matches each escape of JSON, and captures a surrogate that is not part of a pair. */
@@ -37,8 +41,7 @@ export function decodeRequestBody(bytes: Uint8Array, headers: IncomingHttpHeader
 function decoded(bytes: Uint8Array, charset: string): string {
   const name = quotedText(charset);
   const unicode = encodingOf(bytes);
-  // Such a body reads the same under any label, also a misspelt one.
-  if (unicode === "utf-8" && isAscii(bytes) && !SHIFTING.test(charset)) return new TextDecoder().decode(bytes);
+  if (unicode === "utf-8" && meansUtf8(bytes, charset)) return new TextDecoder().decode(bytes);
   const decoder = decoderOf(/^utf-16$/i.test(charset) && unicode === "utf-16be" ? unicode : charset);
   const isLegacy = !decoder.encoding.startsWith("utf-");
   const isEvident = unicode !== "utf-8" || (isUtf8(bytes) && !isAscii(bytes));
@@ -49,6 +52,14 @@ function decoded(bytes: Uint8Array, charset: string): string {
   if (text === undefined || ASCII.test(charset) || (isLegacy && /[\x80-\x9f]/.test(text)))
     throw misencoded(`has bytes that are not valid in the charset ${name}`);
   return text;
+}
+
+/** Whether a body is UTF-8, and its label offers no other plausible reading. */
+function meansUtf8(bytes: Uint8Array, charset: string): boolean {
+  if (isAscii(bytes)) return !SHIFTING.test(charset);
+  if (!isUtf8(bytes)) return false;
+  if (LATIN_1.test(charset)) return !LATIN_1_ENDING.test(Buffer.from(bytes).toString("latin1"));
+  return ASCII.test(charset) || /utf.?8/i.test(charset);
 }
 
 function decoderOf(charset: string): TextDecoder {

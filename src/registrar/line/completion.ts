@@ -24,7 +24,7 @@ import type { Order } from "./order.js";
 import type { Mined } from "./round.js";
 
 /** Twice the time that Ethereum takes at most while it finalises. */
-const FINALITY_MINUTES = 40;
+export const FINALITY_MINUTES = 40;
 /** The pause between two looks at the ledger is a tenth of the time waited, within these limits. */
 const LOOK_MILLISECONDS = { least: 100, most: 5_000 } as const;
 

@@ -15,6 +15,7 @@ describe("the API's operations in progress", () => {
     key: undefined,
     operation: "add",
     content: 1,
+    isPolling: true,
     perform: () => new Promise(() => undefined),
     onUnattended: () => undefined,
   };
@@ -38,15 +39,33 @@ describe("the API's operations in progress", () => {
     expect(await repeated[0]).to.have.nested.property("reason.status", 429);
   });
 
-  it("gives an uncollected outcome only to the same token and request, within a day", async () => {
-    for (const key of ["k", "late"]) await abandon({ key, perform: async () => "first" });
+  const again = { key: "k", perform: async () => "second" };
+  async function failUnattended(): Promise<void> {
+    await abandon({ key: "k", perform: () => Promise.reject(new Error("first")) });
     await open.ended();
-    const again = { key: "k", perform: async () => "second" };
-    for (const other of [{ caller: "b" }, { content: 2 }, { operation: "hold" } as const])
-      expect(await wait({ ...again, ...other })).to.include({ value: "second" });
+  }
+
+  it("gives an uncollected failure only to the same token, within a day", async () => {
+    await failUnattended();
+    expect(await wait({ ...again, caller: "b" })).to.include({ value: "second" });
     await abandon(again);
-    expect(await wait(again)).to.include({ value: "first" });
+    expect(await wait(again)).to.have.nested.property("reason.message", "first");
+    await failUnattended();
     await clock.advance(86_400_000);
-    expect(await wait({ ...again, key: "late" })).to.include({ value: "second" });
+    expect(await wait(again)).to.include({ value: "second" });
+  });
+
+  it("forgets a failure when its key comes without the preference, or with another request", async () => {
+    for (const other of [{ isPolling: false }, { content: 2 }, { operation: "hold" } as const]) {
+      await failUnattended();
+      expect(await wait({ ...again, ...other })).to.include({ value: "second" });
+      expect(await wait(again)).to.include({ value: "second" });
+    }
+  });
+
+  it("keeps no result in memory", async () => {
+    await abandon({ key: "k", perform: async () => "a code" });
+    await open.ended();
+    expect(await wait(again)).to.include({ value: "second" });
   });
 });

@@ -25,6 +25,12 @@ describe("the text of a request to the registrar's API", () => {
     expect(read(bytes(escapes), "utf8mb4")).to.equal(escapes);
   });
 
+  it("reads UTF-8 under a library's default label, or a misspelt one", () => {
+    const text = '["Zähler €", "Miloš", "București", "5 kΩ", "счётчик", "電表"]';
+    for (const charset of ["ISO-8859-1", "us-ascii", "utf_8", "utf8mb4", "'utf-8'"])
+      expect(read(Buffer.from(text), charset), charset).to.equal(text);
+  });
+
   it("refuses a body that contradicts its charset, or has half a character", () => {
     const cases: [Buffer, string?][] = [
       [bytes('["\xe4"]')],
@@ -32,7 +38,8 @@ describe("the text of a request to the registrar's API", () => {
       [bytes("[]\xc3")],
       [bytes('["\xe4"]'), "us-ascii"],
       [bytes('["\x81"]'), "latin1"],
-      [Buffer.from(TEXT), "iso-8859-1"],
+      [Buffer.from(TEXT), "windows-1252"],
+      [bytes('["CAFÉ®"]'), "iso-8859-1"],
       [utf16("[]")],
       [utf16(TEXT), "utf-16be"],
       [utf16('["\ud800"]'), "utf-16"],

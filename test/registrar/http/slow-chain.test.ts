@@ -96,6 +96,34 @@ describe("the registrar's API with slow operations", () => {
     expect((await deferred()).status).to.equal(202);
   });
 
+  it("gives no result to a token that was revoked while it waited", async () => {
+    const reply = api.call(HOLD, DEVICES, ASYNC);
+    await api.until(() => api.runs.length === 1);
+    await api.revokeToken();
+    api.runs[0]?.resolve(HELD);
+    expect((await reply).outcome).to.equal("401 bad-token");
+    expect((await api.call(HOLD, DEVICES, ASYNC)).outcome).to.equal("401 bad-token");
+  });
+
+  it("answers 503 if a repetition can help, with the limit but without the error's own text", async () => {
+    const failure = (code: string, cause?: unknown) =>
+      new SwarmkeepError("a private name", { kind: "network", code, advice: "Repeat it.", cause });
+    const cases = {
+      "could not complete": failure("base-moved"),
+      "600 s": failure("folder-locked"),
+      "40 minutes": failure("batch-not-final"),
+      "validators' limit": failure("too-few-validators", new AggregateError([failure("too-many-requests")])),
+    };
+    for (const [expected, error] of Object.entries(cases)) {
+      const reply = api.call(HOLD, DEVICES);
+      await api.until(() => api.runs.length === 1);
+      api.runs.pop()?.reject(error);
+      const { outcome, body } = await reply;
+      expect(outcome).to.equal(`503 ${error.code}`);
+      expect(body.error.message).to.contain(expected).and.not.to.contain("private");
+    }
+  });
+
   for (const waiting of [LIMITS.waiting, 0]) {
     it(`keeps a client without the preference or a key waiting beyond all timeouts, with ${waiting} extra places`, async () => {
       await restartWith({ silenceMilliseconds: 1_500, waiting });

@@ -10,7 +10,7 @@ import { createLogger } from "../../../src/base/runtime/log.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { createRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
 import { startApi } from "../../../src/registrar/http/server.js";
-import { OPERATIONS, createToken } from "../../../src/registrar/http/tokens.js";
+import { OPERATIONS, createToken, revokeToken } from "../../../src/registrar/http/tokens.js";
 import { CONTINUABLE } from "../../../src/registrar/idempotency/continuing.js";
 import { openRegistrar } from "../../../src/registrar/session.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
@@ -54,6 +54,7 @@ export async function startStandIn() {
     runs,
     clock,
     call,
+    revokeToken: () => revokeToken(session.registrar.folder, "backend"),
     address: () => ({ ...LOOPBACK, port: Number(new URL(api.url).port) }),
     hasLogged: (text: string) => lines.some((line) => line.includes(text)),
     async until(condition: () => boolean): Promise<void> {
