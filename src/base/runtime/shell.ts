@@ -8,15 +8,14 @@ import { isatty } from "node:tty";
 import { pause, untilAborted } from "./clock.js";
 import { type ProgramOptions, programEnvironment } from "./programs.js";
 
-/** Bytes kept from the end of each output stream. */
+/** Bytes kept from the end of the standard error. */
 const KEPT_BYTES = 65_536;
 /** A stream that is open for this long after the shell's exit belongs to a background program. */
 const DRAIN_MILLISECONDS = 100;
 /** Time between SIGTERM and SIGKILL. */
 const GRACE_MILLISECONDS = 2_000;
 const IS_WINDOWS = process.platform === "win32";
-/** The second `cat` keeps the pipe open if the reader of the log has gone. */
-const RELAY = IS_WINDOWS ? 'findstr "^"' : "cat || exec cat > /dev/null";
+const READER = IS_WINDOWS ? 'findstr "^"' : "exec cat";
 
 /**
  * Runs a command of /bin/sh or cmd.exe until the shell exits. The time limit and the signal stop it. Rejects with an
@@ -32,10 +31,11 @@ export async function runShell(command: string, options: Omit<ProgramOptions, "i
     cwd,
     env: programEnvironment(env),
     detached: hasGroup,
-    stdio: ["ignore", "pipe", "pipe"],
+    stdio: ["ignore", "ignore", "pipe"],
   });
   await once(shell, "spawn");
-  const [stdout, stderr] = [captured(shell.stdout), captured(shell.stderr)];
+  let stderr = Buffer.alloc(0);
+  shell.stderr.on("data", (chunk: Buffer) => (stderr = Buffer.concat([stderr, chunk]).subarray(-KEPT_BYTES)));
   const [exited, closed] = [new AbortController(), new AbortController()];
   shell.once("exit", () => exited.abort()).once("close", () => closed.abort());
 
@@ -49,18 +49,12 @@ export async function runShell(command: string, options: Omit<ProgramOptions, "i
     await pause(GRACE_MILLISECONDS, exited.signal);
   }
   await pause(DRAIN_MILLISECONDS, closed.signal);
-  // In a busy process the timer can fire before the pipes are read.
+  // In a busy process the timer can fire before the pipe is read.
   await setImmediate();
-  for (const { stream, tail } of [stdout, stderr]) if (stream.readable) relay(stream, tail);
+  if (shell.stderr.readable) discard(shell.stderr);
   if (!isStopped && shell.exitCode === 0) return;
   const code = isStopped ? `${shell.signalCode ?? "SIGTERM"}${limit}` : shell.exitCode;
-  throw Object.assign(new Error("the command failed"), { code, signal: shell.signalCode, stderr: stderr.tail });
-}
-
-function captured(stream: Readable): { readonly stream: Readable; readonly tail: Buffer } {
-  const output = { stream, tail: Buffer.alloc(0) };
-  stream.on("data", (chunk: Buffer) => (output.tail = Buffer.concat([output.tail, chunk]).subarray(-KEPT_BYTES)));
-  return output;
+  throw Object.assign(new Error("the command failed"), { code, signal: shell.signalCode, stderr });
 }
 
 function kill(shell: ChildProcess, hasGroup: boolean, signal: NodeJS.Signals): void {
@@ -73,17 +67,17 @@ function kill(shell: ChildProcess, hasGroup: boolean, signal: NodeJS.Signals): v
 }
 
 /**
- * Hands a pipe to a process that copies it to the standard error, and exits with its last writer. Without a reader that
- * outlives this process, a background program would get SIGPIPE.
+ * Hands a pipe to a process that discards its content, and exits with its last writer. Without a reader that outlives
+ * this process, a background program would get SIGPIPE. Passing on this process's standard error instead would block
+ * a caller that reads it to its end, such as ssh or cron.
  */
-function relay(stream: Readable, alreadyRead: Buffer): void {
-  process.stderr.write(alreadyRead);
-  spawn(RELAY, {
+function discard(stream: Readable): void {
+  spawn(READER, {
     shell: true,
     env: programEnvironment(),
     detached: true,
     windowsHide: true,
-    stdio: [stream, 2, "ignore"],
+    stdio: [stream, "ignore", "ignore"],
   })
     .on("error", () => undefined)
     .unref();
