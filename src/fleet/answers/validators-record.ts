@@ -128,14 +128,12 @@ export class ValidatorsRecord implements RecordSource {
       const warning = `no validator has the company chain from before ${when(unknownUntil)}: certificates from before then may fail earlier than shown, so have their devices renew`;
       this.#warnings.set("company", warning);
     }
-    const roots = await this.#earlierRoots(certificates, ends);
-    const all = [...roots, ...served];
-    // A gateway sends no company chain, so its clients have no replaced one.
-    const ofCoap = [...roots, ...served.filter(({ until }) => until === Infinity)];
+    // CoAP clients get no company chain, but are not exempt: one member can mark any EST certificate as theirs.
+    const all = [...(await this.#earlierRoots(certificates, ends)), ...served];
     return (one) =>
       Math.min(
         ends.root + 1,
-        earliestEnd(one.way === "coap" ? ofCoap : all, one.notBefore) + 1,
+        earliestEnd(all, one.notBefore) + 1,
         chain && one.hasTwin ? endByIssuer(chain, one, ends.now) : Infinity,
       );
   }

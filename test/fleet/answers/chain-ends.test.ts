@@ -60,10 +60,9 @@ describe("the reported end of a year-long certificate", () => {
 
   it("stays that of a renewed company chain or root until the device renews, or has a warning", async () => {
     for (const renewed of ["chain", "root"]) {
-      for (const way of ["est", "acme", "own"] as const)
+      for (const way of ["est", "coap", "acme", "own"] as const)
         expect(await reported({ way }, { renewed, day: 31 })).to.deep.equal([30, "expired", false]);
       expect(await reported({ notBefore: NOW + 2 * DAY }, { renewed, day: 31 })).to.deep.equal([365, "active", false]);
-      expect((await reported({ way: "coap" }, { renewed }))[0]).to.equal(renewed === "root" ? 30 : 365);
       expect((await reported({}, { renewed: `unknown ${renewed}` }))[3]).to.contain(renewed);
     }
   });

@@ -112,6 +112,14 @@ describe("replaced versions of the company chain", () => {
     expect([until(0), until(80), until(80, 5)]).to.deep.equal([2, 32, 5].map(at));
   });
 
+  it("ignores the date of a replaced version that is dated ahead", async () => {
+    await publish(1, 0, 90);
+    await publish(7, 500, 600, -499);
+    await publish(8, 2, 700);
+    expect(await endsFor(1, 3)).to.deep.equal([90, 700]);
+    expect((await fetchCompanyHistory(trust, [holder])).unknownUntil).to.equal(at(2));
+  });
+
   it("reports the time up to which a version is missing", async () => {
     const unknown: number[] = [];
     for (const sequence of [2, 3, 5]) {

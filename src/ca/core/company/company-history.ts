@@ -59,18 +59,16 @@ export function companyHistory(newest: CompanyChain | undefined, replaced: reado
   if (newest === undefined) return { served: [], unknownUntil: 0 };
   const served = [{ until: Infinity, notAfter: companyEnd(newest) }];
   const ordered = replaced.toSorted((a, b) => rankOfChain(b.chain) - rankOfChain(a.chain) || a.until - b.until);
-  let [next, unknownUntil] = [newest, 0];
+  let [next, since, unknownUntil] = [newest, newest.time, 0];
   for (const { chain, until } of ordered) {
     if (rankOfChain(chain) >= rankOfChain(next)) continue;
-    if (chain.sequence < next.sequence - 1) unknownUntil ||= next.time;
+    if (chain.sequence < next.sequence - 1) unknownUntil ||= since;
     // The successor's signed time limits what a dishonest validator can claim.
-    served.push({
-      until: Math.min(Math.max(until, next.time), next.time + PUBLICATION_SECONDS),
-      notAfter: companyEnd(chain),
-    });
-    next = chain;
+    served.push({ until: Math.min(Math.max(until, since), since + PUBLICATION_SECONDS), notAfter: companyEnd(chain) });
+    // A version that a thief of the root key has dated ahead must not affect certificates from after its replacement.
+    [next, since] = [chain, Math.min(chain.time, since)];
   }
-  if (next.sequence > 1) unknownUntil ||= next.time;
+  if (next.sequence > 1) unknownUntil ||= since;
   return { served, unknownUntil };
 }
 
