@@ -398,7 +398,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       if (isOutdated || (await hasLostTwin(current))) return current.notBefore;
       return Math.min(
         dueTime(current, agent.trust, jitter),
-        agent.trust === undefined ? Infinity : await companyRenewalTime(store, current.notBefore, jitter),
+        await companyRenewalTime(store, current.notBefore, jitter),
       );
     },
 

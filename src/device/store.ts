@@ -10,6 +10,7 @@
  * certificate.pem     the same for TLS software (X.509), if the fleet is eligible
  * chain.pem           that certificate and the root's cross-certificate, for TLS servers and clients
  * company-chain.cbor  the certificates up to a company's root, which then follow in chain.pem (company-chain.ts)
+ * company-change.txt  when it last fetched a company chain that calls for a renewal
  * ca.pem              the mesh's own certificate, for software that trusts only this mesh
  * link.pem            the certificate of the previous group key by the next one, from the last re-key
  * root.pem            the root certificate, for software that trusts everything certified by the root

@@ -14,12 +14,14 @@ import { decodeX509Certificate, keyIdentifier } from "../../src/base/encoding/x5
 import { createCrossCertificate } from "../../src/base/encoding/x509/x509-root.js";
 import { decodeError, encodeError } from "../../src/base/net/error-body.js";
 import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
+import { when } from "../../src/base/statements/time.js";
 import { rootsPem } from "../../src/ca/client/roots/device-roots.js";
 import { decodeBundle, encodeBundle } from "../../src/ca/core/bundle.js";
 import { COMPANY_PATH, type CompanyChain } from "../../src/ca/core/company/company-chain.js";
 import { COMPANY_HEADER } from "../../src/ca/core/roots/root-history.js";
 import { signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
 import { decodeDeviceCertificate, deviceCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
+import { companyExpiry } from "../../src/commands/doctor/swarm-checks.js";
 import type { Transport } from "../../src/device/mesh/transport.js";
 import { DeviceTls, type IssuerName } from "../../src/device/tls/tls.js";
 import { companyRenewalTime } from "../../src/device/certificates/company-chain.js";
@@ -28,6 +30,7 @@ import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js"
 import { type CompanyTerms, companyHolder, madeCompanyChain } from "../ca/core/company/made-company.js";
 import { ed25519Holder, NOW, meshId, facts, rootHolder } from "../ca/core/fixtures.js";
 import { step, testRoot } from "../ca/core/roots/root-world.js";
+import { swarmkeepInProcess } from "../cli/in-process.js";
 import { codeOf } from "../errors.js";
 import { type TestDevice, makeDevice, openTestDevice } from "./device-fixture.js";
 import { LeapingClock, TestMesh, refused } from "./mesh-fixture.js";
@@ -150,15 +153,42 @@ describe("a device of a mesh under a company's root", () => {
     expect(await write()).to.equal(above(chain));
   });
 
-  it("renews within 16 hours after the chain was replaced, and only once", async () => {
-    await start();
-    publish(await version());
-    const { notBefore } = await device.agent.enrol();
-    expect(await companyRenewalTime(device.store, notBefore - 60, 0)).to.equal(Infinity);
-    const { time } = publish(await version({ sequence: 2 }));
+  it("renews once, within 16 hours of fetching a chain that extends its files or follows a missed one", async () => {
+    await start(1000 * NOW);
+    const first = { now: now(), lifetime: 900 };
+    publish(await version(first));
+    mesh.maximumLifetime = 5 * 86_400;
+    const { notBefore } = await device.agent.enrol({ lifetimeSeconds: mesh.maximumLifetime });
+    const hoursAfter = async (terms: Partial<CompanyTerms>, begin = notBefore): Promise<number> => {
+      publish(await version(terms));
+      await write();
+      return ((await companyRenewalTime(device.store, begin, 0)) - now()) / 3_600;
+    };
+    expect(await hoursAfter({ ...first, sequence: 2 }), "the same end").to.equal(Infinity);
+    expect(await hoursAfter({ sequence: 3, now: now() - 3 * 86_400 }), "published late").to.equal(16);
+    expect((await device.agent.renewalTime()) - now()).to.be.within(13 * 3_600, 16 * 3_600);
+    expect(await hoursAfter({ sequence: 4 }, now() + 1), "the certificate ends first").to.equal(Infinity);
+    expect(await hoursAfter({ sequence: 6 }), "a missed version").to.equal(16);
+    await writeFile(join(device.path, "company-change.txt"), "damaged");
+    expect(await companyRenewalTime(device.store, notBefore, 0)).to.equal(Infinity);
+  });
+
+  it("shows the end of its stored chain in `device show` and `doctor`", async () => {
+    await start(1000 * NOW);
+    const end = when(publish(await version({ lifetime: 900 })).time + 900);
+    await device.agent.enrol();
+    const shown = async (): Promise<string> =>
+      (await swarmkeepInProcess(["device", "show", "--offline", "--data", device.path])).stdout;
+    publish(await version({ sequence: 2 }));
+    expect(await shown()).to.match(new RegExp(`^chainNotAfter +${end}$`, "m"));
+    const findings = await companyExpiry(device.path, meshId, mesh.bundle);
+    expect(JSON.stringify(findings)).to.contain(end).and.to.contain("swarmkeep device renew");
     await write();
-    expect(await companyRenewalTime(device.store, notBefore, 0)).to.equal(time + 16 * 3_600);
-    expect(await companyRenewalTime(device.store, time + 1, 0)).to.equal(Infinity);
+    expect(await shown())
+      .to.contain("notAfter")
+      .and.not.to.contain("chainNotAfter");
+    await writeFile(join(device.path, "chain.pem"), rootsPem([Uint8Array.of(1)]));
+    expect(await shown()).to.contain("notAfter");
   });
 
   it("follows a renewal and a removal, also among earlier programs, and takes no replayed or forged chain", async () => {

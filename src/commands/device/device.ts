@@ -21,14 +21,14 @@ import { EXCLUSION_FILE, recordedExclusion } from "../../device/shards/shard-exc
 import { currentRoot } from "../../ca/client/roots/device-roots.js";
 import { readDeviceFiles } from "../../device/store.js";
 import type { TlsFolderEvent } from "../../device/tls/tls-folder.js";
-import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { PUBLIC_FILE, readIfPresent } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { limitYoungGeneration } from "../../base/runtime/memory.js";
 import { decodeText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { LIFETIMES, parseCount, parseDuration, checkedScope } from "../../base/runtime/option-values.js";
-import { derOfPem } from "../../device/certificates/x509-files.js";
+import { derOfPem, earlierChainEnd } from "../../device/certificates/x509-files.js";
 import { decodeDrlProof } from "../../ca/core/drl.js";
 import {
   type CommandContext,
@@ -417,6 +417,8 @@ async function show(context: CommandContext, { offline }: { readonly offline?: b
   const folder = context.dataFolder("device");
   const { provisioning, bundle, certificate, x509, proof, pendingRequest } = await readDeviceFiles(folder);
   const standard = x509 === undefined ? undefined : derOfPem(x509);
+  const chain = await readIfPresent(join(folder, "chain.pem"));
+  const chainEnd = chain && earlierChainEnd(chain);
   const { index, meshId, scope, joinMethod, rootFingerprint, enrolment } = provisioning;
   const current = certificate === undefined ? undefined : decodeCertificate(certificate);
   const list = bundle === undefined ? undefined : decodeBundle(bundle).committeeList;
@@ -428,6 +430,7 @@ async function show(context: CommandContext, { offline }: { readonly offline?: b
     folder,
     index,
     state: exclusion === "revoked" ? exclusion : (listed ?? state),
+    chainNotAfter: chainEnd === undefined ? undefined : when(chainEnd),
     revocationChecked: checked === undefined ? "not now" : when(checked),
     exclusion,
     meshId,

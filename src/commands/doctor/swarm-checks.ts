@@ -80,7 +80,7 @@ export async function checkBundle(endpoints: readonly string[], rootFingerprint:
 }
 
 /** Checks the company chain that the device has stored, which may be older than the validators'. */
-async function companyExpiry(path: string, meshId: Uint8Array, bundle: Uint8Array): Promise<Finding[]> {
+export async function companyExpiry(path: string, meshId: Uint8Array, bundle: Uint8Array): Promise<Finding[]> {
   const kind = companyChainKind(chainTrustOf(meshId, rootsIn(bundle)), nativeSignatures);
   const stored = await readIfPresent(join(path, kind.file));
   const [company, now] = [stored && ifValid(() => kind.verify(stored)), nowSeconds()];

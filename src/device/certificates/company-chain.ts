@@ -10,6 +10,7 @@ import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.j
 import { type Clock, seconds } from "../../base/runtime/clock.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { decodeBundle, rootsIn } from "../../ca/core/bundle.js";
+import { decodeCertificate } from "../../ca/core/certificate.js";
 import type { CompanyChain } from "../../ca/core/company/company-chain.js";
 import { decodeRootHistory } from "../../ca/core/roots/root-history.js";
 import { GatherError } from "../../committee/core/gather.js";
@@ -25,6 +26,7 @@ export interface CompanyContext {
 }
 
 const FILE = "company-chain.cbor";
+const CHANGE_FILE = "company-change.txt";
 /** Spreads the renewals after a new version like those of one-day certificates. */
 const RENEWAL_SECONDS = 86_400;
 
@@ -67,14 +69,28 @@ export async function pemAbove(store: DeviceStore, issuer: Uint8Array, now: numb
   return (stored?.reader.above(stored.chain, issuer, now) ?? []).map((one) => pem("CERTIFICATE", one)).join("");
 }
 
-/**
- * Returns when to renew a certificate from before the stored version; Infinity for any other. Validators do not know
- * who has fetched a version, so the registrar's reports show the replaced one's end until the device renews.
- */
+/** Returns when to renew a certificate from before the change that `noteChange` has stored; Infinity for any other. */
 export async function companyRenewalTime(store: DeviceStore, notBefore: number, jitter: number): Promise<number> {
-  const chain = (await storedChain(store))?.chain;
-  if (chain === undefined || chain.sequence === 1 || chain.time < notBefore) return Infinity;
-  return renewalTime({ notBefore: chain.time, expires: chain.time + RENEWAL_SECONDS }, jitter);
+  const stored = await readIfPresent(store.folder.file(CHANGE_FILE));
+  const time = stored === undefined ? NaN : Number(new TextDecoder().decode(stored));
+  return notBefore <= time ? renewalTime({ notBefore: time, expires: time + RENEWAL_SECONDS }, jitter) : Infinity;
+}
+
+/**
+ * Schedules a renewal if the registrar's reports would otherwise show too early an end: validators do not know who has
+ * fetched a version. It counts from now, since a version that was signed days ago would make a whole fleet due at once.
+ */
+async function noteChange(
+  { store, clock }: CompanyContext,
+  previous: CompanyChain | undefined,
+  next: CompanyChain,
+): Promise<void> {
+  const certificate = await store.certificate();
+  if (certificate === undefined) return;
+  const [{ notBefore, expires }, { kind }] = [decodeCertificate(certificate), await readerOf(store)];
+  const isExtended = previous !== undefined && kind.endsAt(previous) < Math.min(kind.endsAt(next), expires);
+  const hasMissedOne = next.sequence > (previous?.sequence ?? 0) + 1 && notBefore <= next.time;
+  if (isExtended || hasMissedOne) await writeAtomically(store.folder.file(CHANGE_FILE), `${seconds(clock)}\n`);
 }
 
 /**
@@ -103,7 +119,10 @@ export async function fetchCompanyChain(
     // Members of earlier versions have none. One valid answer is enough, and a later report repeats the request.
     if (!(error instanceof GatherError)) throw error;
   }
-  if (newest !== undefined && newest !== stored?.chain) await writeAtomically(store.folder.file(FILE), newest.encoded);
+  if (newest !== undefined && newest !== stored?.chain) {
+    await noteChange({ store, mesh, clock }, stored?.chain, newest);
+    await writeAtomically(store.folder.file(FILE), newest.encoded);
+  }
   return newest !== undefined;
 }
 

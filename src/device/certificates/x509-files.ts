@@ -1,4 +1,6 @@
 /** Stores a device's X.509 certificate and the certificates above it, in PEM, for TLS software. */
+import { X509Certificate } from "node:crypto";
+
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { addressText } from "../../base/encoding/ip-address.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
@@ -37,6 +39,19 @@ export function derOfPem(content: Uint8Array): Uint8Array | undefined {
     // A damaged file is replaced like a missing one.
     if (error instanceof SwarmkeepError) return undefined;
     throw error;
+  }
+}
+
+/** Returns the earliest notAfter of the CAs in a PEM chain; undefined if the leaf ends first, or the file is damaged. */
+export function earlierChainEnd(content: Uint8Array): number | undefined {
+  try {
+    const [leaf = 0, ...above] = parsePem(decodeText(content)).map(
+      ({ der }) => Date.parse(new X509Certificate(pem("CERTIFICATE", der)).validTo) / 1000,
+    );
+    return above.some((end) => end < leaf) ? Math.min(...above) : undefined;
+  } catch {
+    // The next renewal replaces a damaged file.
+    return undefined;
   }
 }
 

@@ -132,6 +132,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
   ],
   device: [
     /^(bundle|certificate|commitments|company-chain|issuer-chain|shard-map)\.cbor$/,
+    /^company-change\.txt$/,
     /^(ca|certificate|chain|root|twin|twin-crls)\.pem$/,
     /^(certified|erasure-time|latencies|messages|provisioning)\.json$/,
   ],
