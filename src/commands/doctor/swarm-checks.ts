@@ -123,6 +123,7 @@ export async function checkDevice(path: string): Promise<Finding[]> {
   findings.push(...[clockFinding([...reports.values()].map(({ ahead }) => ahead)) ?? []].flat());
   if (trust === undefined || reports.size === 0) return findings;
   const setting = {
+    rootFingerprint,
     trust,
     checks,
     index,
