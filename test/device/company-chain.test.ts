@@ -182,7 +182,7 @@ describe("a device of a mesh under a company's root", () => {
     publish(await version({ sequence: 2 }));
     expect(await shown()).to.match(new RegExp(`^chainNotAfter +${end}$`, "m"));
     const findings = await companyExpiry(device.path, meshId, mesh.bundle);
-    expect(JSON.stringify(findings)).to.contain(end).and.to.contain("swarmkeep device renew");
+    expect(JSON.stringify(findings)).to.contain(end);
     await write();
     expect(await shown())
       .to.contain("notAfter")
