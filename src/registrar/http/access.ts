@@ -80,7 +80,11 @@ export function expectRight({ name, fleets, operations }: Token, operation: Oper
   const hasFleet = fleets === "all" || fleets.some((one) => one === fleet);
   if (hasFleet && operations.includes(operation)) return;
   const place = fleet === undefined ? "" : " in this fleet";
-  throw new HttpError(`the token ${name} does not permit the operation ${operation}${place}`, {
+  throw notPermitted(name, `the operation ${operation}${place}`);
+}
+
+export function notPermitted(name: string, what: string): HttpError {
+  return new HttpError(`the token ${name} does not permit ${what}`, {
     status: 403,
     kind: "refused",
     code: "not-permitted",

@@ -123,7 +123,7 @@ function addRoute(
     handler: async (request, reply) => {
       if (wasRefused(request.socket)) throw arrivedLate();
       // The token may have been revoked while the body arrived.
-      const { name: caller } = await tokenOf(request);
+      const { name: caller, operations } = await tokenOf(request);
       if (stopping.aborted) throw stopped();
       const content = { params: request.params, query: request.query, body: request.body };
       const key = body && request.headers["idempotency-key"]?.toString();
@@ -138,7 +138,14 @@ function addRoute(
         content,
         isPolling: seconds !== undefined,
         perform: () =>
-          route.perform({ ...content, session, caller, idempotencyKey: key, chargeHold: allowances.of(caller) }),
+          route.perform({
+            ...content,
+            session,
+            caller,
+            operations,
+            idempotencyKey: key,
+            chargeHold: allowances.of(caller),
+          }),
         onUnattended(outcome) {
           if (outcome.status === "fulfilled") return log[level](fields, "operation completed without a client");
           const { status, code } = answerTo(outcome.reason, session.folder);

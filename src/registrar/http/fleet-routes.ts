@@ -3,6 +3,7 @@ import { MAXIMUM_CODE_LIFETIME } from "../../ca/core/enrolment-codes.js";
 import { ADD_LIMITS } from "../line/limits.js";
 import { PAGE_LIMIT, list } from "../operations/list.js";
 import { show } from "../operations/show.js";
+import { notPermitted } from "./access.js";
 import { DEVICE_REPORT, DEVICE_STATUS, INDEX, STATE, WARNINGS } from "./device-schemas.js";
 import { LIMITS } from "./limits.js";
 import {
@@ -186,7 +187,7 @@ const REVOKE = route({
 const REPLACE = route({
   operation: "replace",
   summary:
-    "Revoke a device permanently, and add a successor with its names and a new key; a spare keeps its own serial number",
+    "Revoke a device permanently, and add a successor with its names and a new key; a spare keeps its own serial number, and needs the right add or onboard too",
   method: "POST",
   url: "/v1/fleets/:fleet/replace",
   params: IN_FLEET,
@@ -218,7 +219,12 @@ const REPLACE = route({
     hasFactoryKey: s.boolean("Whether the successor can enrol by EST with its factory certificate"),
     warnings: WARNINGS,
   }),
-  perform: (call) => write(call, "replace", within(call.params, call.body)),
+  async perform(call) {
+    // Patterns turn a serial number into names, and `replace` alone obtains only names that a device has.
+    if (call.body.spare !== undefined && !call.operations.some((one) => one === "add" || one === "onboard"))
+      throw notPermitted(call.caller, "the operation add or onboard, which a spare needs besides replace");
+    return write(call, "replace", within(call.params, call.body));
+  },
 });
 
 export const FLEET_ROUTES: readonly Route[] = [ADD, LIST, SHOW, CODE, HOLD, RELEASE, REVOKE, REPLACE];

@@ -28,6 +28,8 @@ export interface Call<Params, Query, Body> {
   readonly body: Body;
   /** The name of the token. */
   readonly caller: string;
+  /** The operations that the token permits. */
+  readonly operations: readonly string[];
   readonly idempotencyKey: string | undefined;
   /** Charges a transaction of a hold or release to the token. */
   readonly chargeHold: PartRunner;
