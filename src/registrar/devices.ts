@@ -18,6 +18,8 @@ import { type Confined, type DeviceName, expectWhole, isWithin } from "./request
 export interface DeviceSearch extends Confined {
   /** Searches only this batch, which need not be registered. */
   readonly batch?: string | undefined;
+  /** Searches only this fleet, so that the labels of others make no name ambiguous. `withinFleets` overrides it. */
+  readonly fleetId?: number | undefined;
 }
 
 export interface NamedDevices {
@@ -68,13 +70,14 @@ export async function findDevices(
 async function findInFolder(
   registrar: RegistrarFolder,
   names: readonly DeviceName[],
-  { batch, withinFleets }: DeviceSearch,
+  { batch, fleetId, withinFleets }: DeviceSearch,
 ): Promise<NamedDevices> {
+  const fleets = withinFleets ?? (fleetId === undefined ? undefined : [fleetId]);
   const finder = await openDeviceFinder(
     registrar.folder.path,
-    (serial) => deviceOfCertificate(registrar, serial, withinFleets),
+    (serial) => deviceOfCertificate(registrar, serial, fleets),
     (indexes) => withLedger(registrar.mesh, (ledger) => revokedAlready(ledger, indexes)).catch(noneIfUnreachable),
-    withinFleets,
+    fleets,
   );
   const [devices, warnings]: [FoundDevice[], string[]] = [[], []];
   // A confined request comes from a backend, which passes on any serial number, and shows nobody the device first.

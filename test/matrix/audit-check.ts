@@ -22,7 +22,7 @@ export async function checkAudit(device: Device): Promise<AuditEntry[]> {
   await device.byRegistrar(`fleet audit --fleet ${device.fleet}`);
   const folder = { file: (...names: string[]) => device.mesh.path(device.registrar, ...names) };
   const entries: AuditEntry[] = [];
-  for await (const entry of auditEntries(folder, { device: device.index })) entries.push(entry);
+  for await (const entry of auditEntries(folder, { devices: [device.index] })) entries.push(entry);
   expect(await auditGaps(folder, { fleet: device.fleet }, 0), "gaps").to.deep.equal([]);
 
   const own = await device.certificate();

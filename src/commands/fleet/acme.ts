@@ -43,7 +43,7 @@ async function acme(context: CommandContext, options: AcmeOptions, name = ""): P
   await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, async (ledger) => {
       const batch = await openBatchFolder(batchPath(registrar, name));
-      const { index } = await namedDevice(context, registrar, options.device, name);
+      const { index } = await namedDevice(context, registrar, options.device, { batch: name });
       const order = { index, lifetimeSeconds, ...(wanted !== undefined && { scope: wanted }) };
       const made = await makeAcmeCredential(ledger, registrar.wallet, batch, {
         ...order,

@@ -171,7 +171,8 @@ async function audit(context: CommandContext, options: AuditOptions): Promise<vo
   const fleet = options.fleet === undefined ? undefined : parseCount(options.fleet, "--fleet");
   await withSharedRegistrar(context, async (registrar) => {
     const { folder } = registrar;
-    const [device] = options.device === undefined ? [] : await namedDevices(context, registrar, [options.device]);
+    const [device] =
+      options.device === undefined ? [] : await namedDevices(context, registrar, [options.device], { fleetId: fleet });
     // A failed collection is an error, since the record may not even know all fleets.
     if (options.offline !== true) await collect(registrar, { only: fleet }).catch(notCollected);
     const known = await AuditStore.use(folder, (store) =>

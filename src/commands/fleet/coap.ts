@@ -50,7 +50,7 @@ async function coap(context: CommandContext, options: CoapOptions, name = ""): P
     if (passphrase === own || passphrase === devicePassphrase) throw sharedPassphrase();
     const { meshId, rootCertificate } = registrar.mesh;
     const batch = await openBatchFolder(batchPath(registrar, name));
-    const named = options.device && (await namedDevices(context, registrar, options.device, name));
+    const named = options.device && (await namedDevices(context, registrar, options.device, { batch: name }));
     const indexes = named?.map(({ index }) => index);
     const keys = await gatewayKeys(batch, { gateway, meshId, devicePassphrase, indexes });
     try {

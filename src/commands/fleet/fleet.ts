@@ -184,7 +184,9 @@ async function exportDevices(
       const batch = await openBatchFolder(batchPath(registrar, name));
       const { base, count, firstBoot } = batch.facts;
       if (firstBoot === "est") throw needsAgent("provisioning files", `the batch ${name}`);
-      const indexes = (await namedDevices(context, registrar, options.device, name)).map(({ index }) => index);
+      const indexes = (await namedDevices(context, registrar, options.device, { batch: name })).map(
+        ({ index }) => index,
+      );
       const outside = indexes.find((index) => index < base || index >= base + count);
       if (outside !== undefined) {
         throw new SwarmkeepError(`the batch has devices ${base} to ${base + count - 1}, not ${outside}`, {

@@ -6,7 +6,7 @@ import { confirmPermanent, ownTerminal } from "../shared/terminal.js";
 import type { Terminal } from "../../operator/mesh/key-holders.js";
 import { type FoundDevice, deviceInWords } from "../../fleet/answers/device-finder.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
-import { findDevices } from "../../registrar/devices.js";
+import { type DeviceSearch, findDevices } from "../../registrar/devices.js";
 import { safeJson } from "./listing.js";
 
 /** Help text that lists the ways to name a device. */
@@ -21,16 +21,15 @@ export function warn({ globals }: CommandContext, warning: string): void {
 
 /**
  * Returns the device for each text.
- * @param batch only devices of this batch
  * @throws SwarmkeepError `no-such-device`, `ambiguous-device`
  */
 export async function namedDevices(
   context: CommandContext,
   registrar: RegistrarFolder,
   texts: readonly string[],
-  batch?: string,
+  search?: DeviceSearch,
 ): Promise<FoundDevice[]> {
-  const { devices, warnings } = await findDevices(registrar, texts, { batch });
+  const { devices, warnings } = await findDevices(registrar, texts, search);
   for (const warning of warnings) warn(context, warning);
   return [...devices];
 }
@@ -40,14 +39,14 @@ export async function namedDevice(
   context: CommandContext,
   registrar: RegistrarFolder,
   text: string,
-  batch?: string,
+  search?: DeviceSearch,
 ): Promise<FoundDevice> {
-  return (await namedDevices(context, registrar, [text], batch))[0] as FoundDevice;
+  return (await namedDevices(context, registrar, [text], search))[0] as FoundDevice;
 }
 
 /** Opens the registrar's folder, and returns the index of the named device. */
-export async function indexOfNamed(context: CommandContext, text: string): Promise<number> {
-  return (await withSharedRegistrar(context, (registrar) => namedDevice(context, registrar, text))).index;
+export async function indexOfNamed(context: CommandContext, text: string, search?: DeviceSearch): Promise<number> {
+  return (await withSharedRegistrar(context, (registrar) => namedDevice(context, registrar, text, search))).index;
 }
 
 /**

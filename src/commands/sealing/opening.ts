@@ -115,7 +115,7 @@ async function delegate(context: CommandContext, options: DelegateOptions): Prom
       advice: "Give one of them.",
     });
   }
-  const device = options.device === undefined ? undefined : await indexOfNamed(context, options.device);
+  const device = options.device === undefined ? undefined : await indexOfNamed(context, options.device, { fleetId });
   const { content, versions } = await withMaster(context, (master) =>
     device === undefined ? master.delegate(fleetId, { replace }) : master.keysOfDevice(fleetId, device, { anotherKey }),
   );

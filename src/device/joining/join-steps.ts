@@ -73,7 +73,7 @@ async function enrol(
  */
 function refusalOf({ code, serialNumber }: JoinToken, error: unknown, now: number): SwarmkeepError | undefined {
   const serial = quotedText(serialNumber);
-  const reissue = `\`swarmkeep fleet add <name> --reissue ${shellWord(serialNumber)} --out <file>\``;
+  const reissue = `\`swarmkeep fleet add <name> --reissue serial:${shellWord(serialNumber)} --out <file>\``;
   if (hasCode(error, "code-used")) {
     return refused(
       "join-token-used",

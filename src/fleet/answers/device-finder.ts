@@ -96,7 +96,8 @@ export class DeviceFinder {
     const indexed = isNumber ? await this.#at(Number(text), "index", batch) : undefined;
 
     if (indexed !== undefined && only === undefined && holders.length === 0) {
-      if (labelled[0] !== undefined && indexed.device === undefined) throw notRegistered(text, labelled[0].device);
+      if (labelled[0] !== undefined && indexed.device === undefined)
+        throw notRegistered(text, labelled[0].device, this.inventory);
       const label = await this.#labelLike(text, search);
       if (label !== undefined) throw unknownNumber(text, label, indexed, this.fleets);
     }
@@ -113,7 +114,9 @@ export class DeviceFinder {
       throw ambiguous(rivals[0]?.text ?? text, meanings, await this.#spellings(meanings, batch));
     }
     if (found[0] !== undefined) return found[0];
-    throw labelled[0] ? notRegistered(text, labelled[0].device) : noSuchDevice(name, batch, this.fleets);
+    throw labelled[0]
+      ? notRegistered(text, labelled[0].device, this.inventory)
+      : noSuchDevice(name, batch, this.fleets);
   }
 
   async #at(index: number, by: Reading, batch: string | undefined): Promise<FoundDevice> {
@@ -267,11 +270,16 @@ function unknownNumber(
   });
 }
 
-function notRegistered(text: string, { batch }: InventoryDevice): SwarmkeepError {
+function notRegistered(text: string, { batch }: InventoryDevice, { batches }: Inventory): SwarmkeepError {
+  // A registration would put a successor into a new fleet, and might leave its predecessor valid.
+  const replaces = batches.find(({ name }) => name === batch)?.facts.replaces;
   return new SwarmkeepError(`${quotedText(text)} is a device of the batch ${batch}, which is not registered`, {
     kind: "usage",
     code: "no-such-device",
-    advice: `Run \`swarmkeep fleet register ${batch}\` first.`,
+    advice:
+      replaces === undefined
+        ? `Run \`swarmkeep fleet register ${batch}\` first.`
+        : `Repeat \`swarmkeep fleet replace index:${replaces}\` with its options, since it was interrupted.`,
     details: { batch },
   });
 }

@@ -31,4 +31,4 @@ export async function historyOf(folder: string, { index, device }: FoundDevice):
 }
 
 const unknownPast = (index: number): string =>
-  `the batch of device ${index} is missing or unreadable, so any predecessors of that device are left out`;
+  `the batch of device ${index} is missing, unreadable or in another fleet, so any predecessors are left out`;

@@ -5,6 +5,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { JOIN_METHOD } from "../../base/statements/cose.js";
 import { quotedText } from "../../base/statements/text.js";
 import { isTokenSerial } from "../../ca/client/provisioning/join-token.js";
+import { noSuchDevice } from "../../fleet/answers/device-finder.js";
 import type { BatchFolder } from "../../fleet/batch-folder.js";
 import type { InventoryDevice } from "../../fleet/inventory/inventory.js";
 import { revokedAlready } from "../../fleet/revocation.js";
@@ -91,8 +92,9 @@ async function namedDevices(
   names: readonly DeviceName[],
 ): Promise<Map<number, InventoryDevice>> {
   const named = new Map<number, InventoryDevice>();
-  for (const { index, device } of (await findDevices(turn.registrar, names, { withinFleets: [fleetId] })).devices) {
-    if (device === undefined || !canJoin(device))
+  for (const { index, device } of (await findDevices(turn.registrar, names, { fleetId })).devices) {
+    if (device === undefined) throw noSuchDevice(`index:${index}`, undefined, [fleetId]);
+    if (!canJoin(device))
       throw conflict(
         `device ${index} has no serial number in this folder, or a pre-shared key`,
         "Use its delivery instead of a token.",

@@ -1,11 +1,24 @@
 /** Replacement by a spare, the audit of a replaced device, and numbers as names in the API. */
+import { generateKeyPairSync } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { type RegistrarSession, hold, onboard, replace, revoke } from "../../../src/api/registrar.js";
+import {
+  type RegistrarSession,
+  hold,
+  onboard,
+  provision,
+  register,
+  replace,
+  revoke,
+} from "../../../src/api/registrar.js";
 import { createLogger } from "../../../src/base/runtime/log.js";
+import { DNS_NAMES } from "../../../src/ca/core/names/device-page.js";
+import { rememberCompromised } from "../../../src/fleet/former-ca/compromised-keys.js";
+import { readKeyCell } from "../../../src/fleet/inventory/key-cell.js";
+import { storeSerials } from "../../../src/fleet/serial-file.js";
 import { BLANK } from "../../../src/registrar/audit/entries.js";
 import { AuditStore } from "../../../src/registrar/audit/store.js";
 import { findDevices } from "../../../src/registrar/devices.js";
@@ -92,7 +105,10 @@ describe("a device's identity through replacements", () => {
   });
 
   it("takes a registered spare that has never enrolled, also after an interruption", async () => {
-    world.unsigned.add(base + 3);
+    world.unsigned.add(base + 2).add(base + 3);
+    await errorOf(swap("pump-2", "N-2"));
+    expect((await errorOf(find("N-2"))).advice).to.contain(`fleet replace index:${base + 2}`);
+    world.unsigned.delete(base + 2);
     await errorOf(swap("pump-2", "S-3"));
     world.unsigned.clear();
     expect([await isBarred(2), await isBarred(3)]).to.deep.equal([true, false]);
@@ -112,6 +128,19 @@ describe("a device's identity through replacements", () => {
       expect(await codeOf(swap("S-4", serial))).to.equal("bad-inventory");
     expect(await codeOf(swap("S-4", "N-4", "02:00"))).to.equal("bad-inventory");
     expect([await isBarred(4), await isBarred(5)]).to.deep.equal([false, false]);
+  });
+
+  it("lets a token choose a spare's serial number only if it may add devices", async () => {
+    const outcomes = [];
+    for (const right of ["revoke", "add", "onboard"]) {
+      const token = await createToken(session.registrar.folder, right, {
+        fleets: "all",
+        operations: ["replace", right],
+      });
+      const request = { device: "absent", spare: { serialNumber: "www" } };
+      outcomes.push((await callerOf(api.url, token)(`POST /v1/fleets/${fleet}/replace`, request)).outcome);
+    }
+    expect(outcomes).to.deep.equal(["403 not-permitted", "404 no-such-device", "404 no-such-device"]);
   });
 
   it("exports the entries of all predecessors in a device's audit", async () => {
@@ -140,5 +169,44 @@ describe("a device's identity through replacements", () => {
     const { stdout, stderr } = await run("fleet audit --offline --device S-7");
     expect(devicesIn(stdout)).to.deep.equal(line.slice(0, 2));
     expect(stderr).to.contain(`has replaced this device; --device index:${third.successor}`);
+  });
+
+  it("completes a replacement that stopped after both revocations, and warns of the spare's host name", async () => {
+    const rule = { issued: 1, serials: new Map(), hostPatterns: ["d{index}.example.com"] };
+    await storeSerials(session.folder, fleet, rule, DNS_NAMES);
+    world.unsigned.add(base + 9);
+    await errorOf(swap("pump-8", "S-9"));
+    world.unsigned.clear();
+    await revoke(session, { devices: ["S-9"] });
+    // Takes the successor's index.
+    await onboard(session, { name: "pumps", devices: [{ serialNumber: "S-10" }] });
+    const { successor, warnings } = await swap("pump-8", "S-9");
+    expect(warnings).to.include(`the host name changes from d${base + 8}.example.com to d${successor}.example.com`);
+    expect(await find("pump-8")).to.include({ index: successor, serial: "S-9", mac: "02:00:5e:00:00:09" });
+  });
+
+  describe("beside a fleet of EST clients with numeric serial numbers", () => {
+    let meter: number;
+    before(async () => {
+      const devices = [{ serialNumber: "9000" }];
+      await provision(session, { batch: "meters", scope: "grp:city", firstBoot: "est", devices });
+      ({ base: meter } = await register(session, { batch: "meters" }));
+    });
+
+    it("takes a bare index in a command that names another fleet", async () => {
+      const audit = `fleet audit --offline --device ${base}`;
+      expect((await run(audit)).stderr).to.contain("Say which one");
+      expect((await run(`${audit} --fleet ${fleet}`)).stderr).not.to.contain("Say which one");
+      const reissue = (index: number) => onboard(session, { name: "pumps", reissue: [String(index)] });
+      expect((await reissue(base)).tokens[0]).to.include({ serialNumber: "S-0", isNew: true });
+      expect(await codeOf(reissue(meter))).to.equal("no-such-device");
+    });
+
+    it("refuses a successor's key that a former CA has revoked as compromised", async () => {
+      const key = generateKeyPairSync("ed25519").publicKey.export({ type: "spki", format: "der" }).toString("base64");
+      await rememberCompromised(session.folder, [readKeyCell(key).key]);
+      expect(await codeOf(replace(session, { device: meter, key }))).to.equal("compromised-key");
+      expect(await world.mesh.revocations.isRevoked(meter)).to.equal(false);
+    });
   });
 });
