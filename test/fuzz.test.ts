@@ -57,7 +57,7 @@ function exportedDecoders(): string[] {
     .filter((name) => name.endsWith(".ts") && !/(^|\/)(cli|commands|terminal|demo|local)[/.]/.test(name))
     .flatMap((name) => [
       ...readFileSync(join(source, name), "utf8").matchAll(
-        /^export (?:async )?(?:function|const) ((?:decode|parse)\w*)/gm,
+        /^export (?:async )?(?:function|const) ((?:decode|parse)\w*|readCertificateFile)/gm,
       ),
     ])
     .map((match) => match[1] as string);

@@ -29,19 +29,21 @@ import { evidenceFromFiles } from "../../../src/attestation/evidence/vendor-file
 import { pem } from "../../../src/base/encoding/pem.js";
 import { decodeEvidenceSettings } from "../../../src/attestation/client/collectors/settings.js";
 import { bootTargets, innerBootTargets } from "./boot-fuzz-targets.js";
+import { certified, crlOf } from "../../base/encoding/files/made-files.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
 import { bootedMachine, intelMachine, snpMachine, tpmMachine } from "./made-evidence.js";
 import { NOW, issue } from "./test-vendor.js";
 import { innerVendorTargets, vendorTargets } from "./vendor-fuzz-targets.js";
 
+const CRL = Buffer.from(await crlOf("ca")).toString("hex");
 const COLLATERAL = {
   tcb_info: "{}",
   tcb_info_signature: "ab".repeat(64),
   qe_identity: "{}",
   qe_identity_signature: "cd".repeat(64),
-  tcb_info_issuer_chain: pem("CERTIFICATE", new Uint8Array(90)),
-  root_ca_crl: "3000",
-  pck_crl: "3000",
+  tcb_info_issuer_chain: pem("CERTIFICATE", await certified("ca", "ca", 1)),
+  root_ca_crl: CRL,
+  pck_crl: CRL,
 };
 
 /** TPMS_ATTEST of type TPM_ST_ATTEST_CERTIFY: two names, qualifying data, clock, version, and two names of the certified key. */
