@@ -20,6 +20,9 @@ export type CompanyPath = [CompanyCertificate, ...CompanyCertificate[]];
 
 export const isEquivalentName = (a: Uint8Array, b: Uint8Array): boolean => isWithinName(a, b) && isWithinName(b, a);
 
+const isSameCa = (a: Outline, b: Outline): boolean =>
+  equalBytes(a.keyInfo, b.keyInfo) && equalBytes(a.subject, b.subject);
+
 /**
  * Yields paths that still have to be verified, beginning with the certificates that end last. A dead end is yielded
  * as its reason, or as a path whose verification gives that. Only certificates with a fitting name are decoded.
@@ -31,7 +34,9 @@ export function* pathsAmong(given: readonly Outline[], key: CertifiedKey): Gener
 
   function* above(path: CompanyPath, last: CompanyCertificate): Generator<CompanyPath | Refusal> {
     if (isSelfIssued(last)) return yield path;
-    const unused = all.filter(({ der }) => !path.some(({ encoded }) => encoded === der));
+    // A path that returns to a CA, by any of its certificates, is a loop.
+    const used = all.filter(({ der }) => path.some(({ encoded }) => encoded === der));
+    const unused = all.filter((one) => !used.some((other) => isSameCa(one, other)));
     const named = unused.filter(({ subject }) => equalBytes(subject, last.issuer)).map(decoded);
     if ((tries += named.length) > MAXIMUM_TRIES) {
       throw new Refusal("wrong-kind", `no usable path was found within ${MAXIMUM_TRIES} tries`, {

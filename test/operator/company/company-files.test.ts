@@ -63,12 +63,21 @@ describe("the files of a company's CA", () => {
     expect(() => pathIn(content)).to.throw(/"CN=middle" .* is revoked/);
   });
 
-  it("ends the search among CAs that certify each other", async () => {
+  it("finds the root among CAs that certify each other", async () => {
     const ring = [3, 4, 5, 6, 7].flatMap((length) => [
-      certified("middle", "top", length),
-      certified("top", "middle", length),
+      certified("middle", "top", length, LATER),
+      certified("top", "middle", length, LATER),
     ]);
-    const all = await Promise.all(ring);
+    const path = pathIn(own, top, ...(await Promise.all(ring)));
+    expect(path.slice(2)).to.deep.equal([top]);
+  });
+
+  it("ends the search among too many paths", async () => {
+    const twins = Array.from({ length: 16 }, (_, at) => [
+      certified("middle", "top", at),
+      certified("top", "absent", at),
+    ]);
+    const all = await Promise.all(twins.flat());
     expect(() => pathIn(own, ...all)).to.throw("within 256 tries");
   });
 });
