@@ -7,6 +7,7 @@ import { Refusal } from "../refusal.js";
 /** Limit of indefinite lengths within each other. PKCS#7 needs six. */
 const MAXIMUM_DEPTH = 16;
 const INDEFINITE = 0x80;
+const LONG_TAG = 0x1f;
 
 export interface BerElement {
   readonly tag: number;
@@ -18,6 +19,8 @@ export interface BerElement {
 export function firstElement(bytes: Uint8Array, depth = 0): BerElement {
   const [tag, first] = [bytes[0], bytes[1]];
   if (tag === undefined || first === undefined) throw new Refusal("malformed", "it is truncated");
+  // Its second byte would pass for a length, and this reader would see other fields than TLS software does.
+  if ((tag & LONG_TAG) === LONG_TAG) throw new Refusal("malformed", "it has a tag of several bytes");
   if (first === INDEFINITE) {
     if (depth === MAXIMUM_DEPTH) throw new Refusal("malformed", `it has more than ${MAXIMUM_DEPTH} levels`);
     let end = 2;
