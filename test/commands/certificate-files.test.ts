@@ -1,5 +1,5 @@
 /** Each option that takes certificates reads every form, and selects what it needs. */
-import { generateKeyPairSync } from "node:crypto";
+import { X509Certificate, generateKeyPairSync } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -7,6 +7,8 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
 import { derObjectsIn } from "../../src/attestation/evidence/vendor-objects.js";
+import { derSequence } from "../../src/base/encoding/der.js";
+import { elementsIn, firstElement } from "../../src/base/encoding/files/ber.js";
 import { pem } from "../../src/base/encoding/pem.js";
 import { readTlsFiles } from "../../src/base/net/tls-files.js";
 import { deviceKeyOf } from "../../src/ca/client/provisioning/identity.js";
@@ -14,6 +16,7 @@ import { hashOfKey } from "../../src/ca/core/enrolment-codes.js";
 import { evidenceSettings } from "../../src/commands/attestation/evidence-options.js";
 import { certificateToVerify } from "../../src/commands/certificates/given-certificate.js";
 import { keysOfCertificates } from "../../src/fleet/factory-keys.js";
+import { readDeviceList } from "../../src/fleet/inventory/device-list.js";
 import { keyFileText, readKeyToCertify, readPublicKeys } from "../../src/fleet/public-keys.js";
 import { rootInFile } from "../../src/operator/mesh/root-ca.js";
 import { EXPIRED, blocks, certified, crlOf, formsOf, joined, pkcs7 } from "../base/encoding/files/made-files.js";
@@ -52,6 +55,19 @@ describe("options that take certificates", () => {
     expect(await problemOf(readPublicKeys(joined(blocks([a]), b), "mixed"))).to.contain("binary data");
   });
 
+  it("leaves out the CAs of a bundle of devices, and says so", async () => {
+    for (const [path, content] of formsOf([stranger, a, ca, b, old, ca])) {
+      expect(await readPublicKeys(content, path), path).to.deep.equal([A, B]);
+      const { format } = await readDeviceList({ path, content }, ["key"], {}, () => undefined);
+      expect(format).to.contain("without 4 certificates of CAs");
+    }
+    expect(await problemOf(readPublicKeys(pkcs7([ca, a, a]), "list"))).to.contain("entry 3 of list has the same key");
+  });
+
+  it("keeps a device with CA:TRUE in a list without issuers", async () => {
+    expect(await readPublicKeys(joined(blocks([a, await certified("b", "b", 0)])), "list")).to.deep.equal([A, B]);
+  });
+
   it("takes no device's key from a file whose CRL revokes it", async () => {
     const content = pkcs7([a], [await crlOf("ca", "a")]);
     expect(await problemOf(readPublicKeys(content, "list"))).to.contain("entry 2 has a CRL");
@@ -80,7 +96,8 @@ describe("options that take certificates", () => {
   });
 
   it("takes an external root beside its expired twin, but never chooses among keys", () => {
-    for (const [form, content] of formsOf([old, ca, ca])) expect(rootInFile(content, form, NOW)).to.equal(blocks([ca]));
+    for (const [form, content] of formsOf([a, old, ca, ca]))
+      expect(rootInFile(content, form, NOW)).to.equal(blocks([ca]));
     expect(() => rootInFile(joined(stranger, ca), "given", NOW)).to.throw("several keys");
   });
 
@@ -93,6 +110,17 @@ describe("options that take certificates", () => {
       const { cert } = await readTlsFiles({ certificate: await fileWith(content), key }, (text) => new Error(text));
       expect(cert, form).to.equal(blocks([own, ca]));
     }
+  });
+
+  it("does not pass over a peer's certificate whose BER imitates a CRL", () => {
+    // To OpenSSL, 9f 1f is the tag of the algorithm's parameter, and the name and time of a CRL are within its value.
+    const value = joined(new Uint8Array(32), Buffer.from("3000170004", "hex"), "\x02");
+    const algorithm = joined(Buffer.from("308006032b65709f1f", "hex"), Uint8Array.of(value.length), value, "\0\0");
+    const [signed, ...signature] = elementsIn(firstElement(b).content);
+    const fields = [...elementsIn(signed?.content)].map(({ whole }) => whole).with(2, algorithm);
+    const peer = new X509Certificate(derSequence(derSequence(...fields), ...signature.map(({ whole }) => whole)));
+    const mesh = { rootFingerprint: sha256(ca), trust: facts };
+    expect(() => certificateToVerify(joined(peer.toString(), blocks([a])), mesh)).to.throw("a tag of several bytes");
   });
 
   it("verifies no device's certificate that a peer has appended to its own", async () => {

@@ -35,7 +35,7 @@ export function registerProvision(group: Command): void {
     .addOption(
       new Option(
         "--inventory <file>",
-        "the list of the devices, with or without their public keys or certificates: CSV, xlsx or PEM",
+        "the list of the devices, with or without their public keys or certificates: CSV, xlsx, PEM, DER or PKCS#7",
       ).conflicts(["identityKeys", "preSharedKeys", "publicKeys", "csr"]),
     )
     .option(

@@ -1,6 +1,6 @@
 /**
  * Reads a list of devices, for inventories and for plain lists of keys. Each row becomes a device or is refused by its
- * number; only empty rows, comments, the heading and the titles above it are no devices.
+ * number; only empty rows, comments, the heading, the titles above it and the CAs of a bundle are no devices.
  */
 import { UNPACK } from "../../base/encoding/files/outline.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -78,6 +78,7 @@ export async function readDeviceList(
   await readRows(source, options, {
     rate: (rows) => rateAsDevices(rows, givenHeadings(choices)),
     isAscii: wanted.length === 1,
+    skipsAuthorities: !options.isCaExport,
     begin(format) {
       const begun = (list = new DeviceList({
         path: source.path,
@@ -110,6 +111,7 @@ class DeviceList {
   readonly #problems: ListProblem[] = [];
   readonly #keys: Partial<Record<FoundKey["form"], number>> = {};
   #table: DeviceTable | undefined;
+  #rows = 0;
   #devices = 0;
   #leftOut = 0;
   #characters = 0;
@@ -157,6 +159,7 @@ class DeviceList {
     // Count empty cells too: they take no bytes in a workbook, so the file size does not limit them.
     for (const cell of row.cells) this.#characters += cell.length + 1;
     if (this.#characters > MAXIMUM_LIST) throw new ListProblem(`it has more than ${MAXIMUM_LIST} characters`, SPLIT);
+    if (this.#order.format.authorities?.has(this.#rows++)) return;
     try {
       const device = table.read(row);
       if (device === undefined) return void places.lines.pop();

@@ -1,6 +1,7 @@
 /** Opens a list of any format as rows: CSV, an xlsx workbook, PEM, DER or PKCS#7. */
 import { isPem } from "../../base/encoding/pem.js";
 import { quotedText } from "../../base/statements/text.js";
+import { type BlockReader, bundledAuthorities } from "./bundled-authorities.js";
 import { isContainer, readContainerRows } from "./container-rows.js";
 import { type RowRating, detectDialect, readCsvRows } from "./csv-rows.js";
 import { ListProblem, type ListSource, type Row, firstPiece, patternOf, sizeOf } from "./list-source.js";
@@ -23,6 +24,8 @@ export interface ListFormat {
   readonly description: string;
   /** Names of the other sheets of a workbook. */
   readonly unreadSheets?: readonly string[];
+  /** Positions of the rows, from 0, that are CAs and not devices. */
+  readonly authorities?: ReadonlySet<number>;
 }
 
 export interface RowReader {
@@ -30,6 +33,8 @@ export interface RowReader {
   readonly rate: RowRating;
   /** Whether the reader uses only ASCII cells, so that the exact single-byte encoding is irrelevant. */
   readonly isAscii: boolean;
+  /** Whether the reader needs `authorities`, for which a list of certificates is read twice. */
+  readonly skipsAuthorities?: boolean;
   /** Returns the receiver of the rows. */
   begin(format: ListFormat): (row: Row) => void;
 }
@@ -53,18 +58,30 @@ export async function readRows(source: ListSource, options: RowOptions, reader: 
   }
   if (options.sheet !== undefined)
     throw new ListProblem("it is not a workbook, and has no sheets", "Leave out --sheet.");
-  if (isContainer(first))
-    return readContainerRows(source, size, reader.begin({ kind: "pem", description: "DER or PKCS#7" }));
+  if (isContainer(first)) {
+    const read: BlockReader = (visit) => readContainerRows(source, size, visit);
+    return read(await beginBlocks("DER or PKCS#7", read, reader));
+  }
   const encoding = options.encoding ?? (await detectEncoding(source, reader.isAscii));
   let head = "";
   for await (head of textOf(source, encoding, () => undefined)) break;
   const texts = textOf(source, encoding, (bytes) => options.onProgress?.(bytes / size));
-  if (isPlainPem(head)) return readPemRows(texts, reader.begin({ kind: "pem", description: "PEM" }));
+  if (isPlainPem(head)) {
+    const withoutProgress = textOf(source, encoding, () => undefined);
+    return readPemRows(texts, await beginBlocks("PEM", (visit) => readPemRows(withoutProgress, visit), reader));
+  }
   const dialect = await detectDialect(head, reader.rate);
   const assumed =
     options.encoding === undefined && encoding === ASSUMED_ENCODING ? " (assumed; --encoding names another)" : "";
   const description = `CSV with ${SEPARATORS[dialect.delimiter] ?? quotedText(dialect.delimiter)}, in ${encoding}${assumed}`;
   return readCsvRows(texts, dialect, reader.begin({ kind: "csv", description }));
+}
+
+async function beginBlocks(form: string, read: BlockReader, reader: RowReader): Promise<(row: Row) => void> {
+  const authorities = reader.skipsAuthorities ? await bundledAuthorities(read) : new Set<number>();
+  const { size } = authorities;
+  const rest = size === 0 ? "" : `, without ${size} ${size === 1 ? "certificate of a CA" : "certificates of CAs"}`;
+  return reader.begin({ kind: "pem", description: form + rest, authorities });
 }
 
 async function readWorkbook(source: ListSource, size: number, options: RowOptions, reader: RowReader): Promise<void> {

@@ -331,7 +331,7 @@ export function rootInFile(content: Uint8Array, file: string, now: number): stri
     const all = certificatesOfFile(content, file)
       .map(outlineOf)
       .toSorted((a, b) => b.notAfter - a.notAfter);
-    const current = all.filter(({ notAfter }) => notAfter >= now);
+    const current = all.filter((one) => one.notAfter >= now && (one.isAuthority || isSelfIssued(one)));
     const root = current.find(isSelfIssued) ?? (all[0] as Outline);
     const other = current.find(({ keyInfo }) => !equalBytes(keyInfo, root.keyInfo));
     if (other === undefined) return pem("CERTIFICATE", root.der);

@@ -88,7 +88,7 @@ function unusableTls(problem: string, files: TlsFiles): SwarmkeepError {
   return new SwarmkeepError(`${files.certificate} and ${files.key} cannot serve TLS: ${problem}`, {
     kind: "usage",
     code: "api-tls",
-    advice: "Name a certificate chain in PEM with --api-cert, and its unencrypted key with --api-key.",
+    advice: "Name a certificate chain with --api-cert, and its unencrypted key with --api-key.",
     details: { ...files },
   });
 }

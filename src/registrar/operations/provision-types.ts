@@ -19,7 +19,7 @@ export interface ProvisionRequest {
   readonly deviceClass?: number | undefined;
   /** Up to 100,000 devices, which get their indexes in this order. Either all have a key, or none has. */
   readonly devices?: readonly DeviceRow[] | undefined;
-  /** A factory's list, in CSV, xlsx or PEM. */
+  /** A factory's list, in CSV, xlsx, PEM, DER or PKCS#7. */
   readonly inventory?: ListSource | undefined;
   /**
    * The certificates and CRLs of the CA that issued the certificates in `inventory`: a text in PEM, or files. Only
