@@ -4,46 +4,34 @@ import { ECDH, type KeyObject, X509Certificate, createPublicKey } from "node:cry
 import { bytesToNumberBE } from "@noble/curves/utils.js";
 
 import { type CertifiedKey, P384_ALGORITHM } from "../../base/encoding/certified-key.js";
-import { DER, type DerReader, derBitString, derSequence, dottedOid, readSequence } from "../../base/encoding/der.js";
+import { DER, DerReader, derBitString, derOid, derSequence, readSequence } from "../../base/encoding/der.js";
+import { type Outline, extensionIn, outlineOf } from "../../base/encoding/files/outline.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { nameText } from "../../base/encoding/x509/x509-directory-names.js";
 import { KEY_TYPE } from "../../base/statements/cose.js";
 
-export type Extensions = ReadonlyMap<string, { readonly isCritical: boolean; readonly value: Uint8Array }>;
-
-export interface FormerCertificate {
+export interface FormerCertificate extends Pick<Outline, "issuer" | "subject" | "keyInfo" | "extensions"> {
   readonly x509: X509Certificate;
   readonly serial: bigint;
-  /** Names, DER. */
-  readonly issuer: Uint8Array;
-  readonly subject: Uint8Array;
   /** Seconds since 1970. */
   readonly notBefore: number;
   readonly notAfter: number;
-  /** SubjectPublicKeyInfo, DER. */
-  readonly keyInfo: Uint8Array;
-  readonly extensions: Extensions;
 }
 
 /** @throws Refusal `malformed` */
 export function decodeFormerCertificate(der: Uint8Array): FormerCertificate {
-  const fields = readSequence(der, "certificate", "certificate").enter(DER.sequence, "content");
-  if (fields.has(DER.context(0))) fields.any();
-  const serial = readNumber(fields);
-  const next = (): Uint8Array => fields.whole(DER.sequence);
-  const [, issuer, , subject, keyInfo] = [next(), next(), next(), next(), next()];
-  while (!fields.done && !fields.has(DER.context(3))) fields.any();
-  const extensions = extensionsIn(fields.done ? fields : fields.enter(DER.context(3), "extensions"));
   let x509: X509Certificate;
   try {
     x509 = new X509Certificate(der);
   } catch (error) {
     throw malformed("certificate", `cannot be read: ${(error as Error).message}`);
   }
+  const outline = outlineOf({ kind: "certificate", der, name: "certificate" });
+  const serial = readNumber(new DerReader(outline.serial, "serial"));
   // A certificate with unreadable dates counts as old and expired.
   const seconds = (date: string): number => Date.parse(date) / 1000 || 0;
   const [notBefore, notAfter] = [seconds(x509.validFrom), seconds(x509.validTo)];
-  return { x509, serial, issuer, subject, notBefore, notAfter, keyInfo, extensions };
+  return { ...outline, x509, serial, notBefore, notAfter };
 }
 
 /** Reads an INTEGER with its sign: some CAs issue negative serials. */
@@ -52,15 +40,10 @@ export function readNumber(fields: DerReader): bigint {
   return BigInt.asIntN(8 * digits.length, bytesToNumberBE(digits));
 }
 
-/** Reads the optional extensions of a certificate, a CRL or its entry, by their dotted identifiers. */
-export function extensionsIn(parent: DerReader): Extensions {
-  const found = new Map<string, { isCritical: boolean; value: Uint8Array }>();
-  if (parent.done) return found;
-  for (const list = parent.enter(DER.sequence, "list"); !list.done;) {
-    const item = list.enter(DER.sequence, "extension");
-    found.set(dottedOid(item.whole(DER.oid)), { isCritical: item.isTrue(), value: item.content(DER.octetString) });
-  }
-  return found;
+/** Returns the elements of an extension that is a SEQUENCE. @throws Refusal `malformed` */
+export function listIn({ extensions }: FormerCertificate, oid: string): DerReader | undefined {
+  const content = extensionIn(extensions, derOid(oid));
+  return content && new DerReader(content, `extension ${oid}`);
 }
 
 /** Returns the form in which the names of CAs are compared. */

@@ -1,16 +1,9 @@
 /** Decodes a former CA's CRL, and decides for which certificates it is complete (RFC 5280, sections 5 and 6.3.3). */
 import { type KeyObject, constants, verify } from "node:crypto";
 
-import { DER, DerReader, readSequence } from "../../base/encoding/der.js";
+import { DER, DerReader, dottedOid, readSequence } from "../../base/encoding/der.js";
 import { when } from "../../base/statements/time.js";
-import {
-  type Extensions,
-  type FormerCertificate,
-  elementsOf,
-  extensionsIn,
-  issuerName,
-  readNumber,
-} from "./certificate.js";
+import { type FormerCertificate, elementsOf, issuerName, listIn, readNumber } from "./certificate.js";
 
 const OID = {
   number: "2.5.29.20",
@@ -32,6 +25,8 @@ const PADDINGS = [constants.RSA_PKCS1_PADDING, constants.RSA_PKCS1_PSS_PADDING];
 export const REASON = { unspecified: 0, hold: 6, removeFromCrl: 8 } as const;
 /** keyCompromise, cACompromise and aACompromise. */
 export const isCompromise = (reason: number): boolean => reason === 1 || reason === 2 || reason === 10;
+
+type Extensions = ReadonlyMap<string, { readonly isCritical: boolean; readonly value: Uint8Array }>;
 
 export interface FormerCrl {
   /** As `issuerName` returns it. */
@@ -73,6 +68,17 @@ export function decodeFormerCrl(der: Uint8Array): FormerCrl {
   const limit = base === undefined ? (ofScope ?? unknownAmong(extensions) ?? ofEntries) : "a delta CRL";
   const [announcesDeltas, signature] = [extensions.has(OID.freshest), outer.bitString()];
   return { issuer, nextUpdate, entries, limit, point, number, base, announcesDeltas, signed, signature };
+}
+
+/** Reads the optional extensions of a CRL or its entry, by their dotted identifiers. */
+function extensionsIn(parent: DerReader): Extensions {
+  const found = new Map<string, { isCritical: boolean; value: Uint8Array }>();
+  if (parent.done) return found;
+  for (const list = parent.enter(DER.sequence, "list"); !list.done;) {
+    const item = list.enter(DER.sequence, "extension");
+    found.set(dottedOid(item.whole(DER.oid)), { isCritical: item.isTrue(), value: item.content(DER.octetString) });
+  }
+  return found;
 }
 
 function valueOf(extensions: Extensions, oid: string): DerReader | undefined {
@@ -141,8 +147,8 @@ export function stalenessOf({ nextUpdate }: FormerCrl, now: number): string | un
  * to any: step-ca names a point in its only CRL, but none in its certificates.
  * @throws Refusal `malformed`
  */
-export function isInScope({ extensions }: FormerCertificate, { point }: FormerCrl): boolean {
-  const list = point.length === 0 ? undefined : valueOf(extensions, OID.points)?.enter(DER.sequence, "points");
+export function isInScope(certificate: FormerCertificate, { point }: FormerCrl): boolean {
+  const list = point.length === 0 ? undefined : listIn(certificate, OID.points);
   if (list === undefined) return true;
   while (!list.done) {
     const fields = list.enter(DER.sequence, "point");

@@ -1,10 +1,9 @@
 /** The names by which certificates with different keys are recognised as those of one device. */
 import { createHash } from "node:crypto";
 
-import { readSequence } from "../../base/encoding/der.js";
 import type { InventoryRow } from "../inventory/inventory-file.js";
 import { comparable } from "../inventory/labels.js";
-import { type FormerCertificate, elementsOf } from "./certificate.js";
+import { type FormerCertificate, elementsOf, listIn } from "./certificate.js";
 
 const ALTERNATIVE_NAMES = "2.5.29.17";
 export const DIGEST_LENGTH = 16;
@@ -24,13 +23,14 @@ export const digestOf = (value: Uint8Array | string): string =>
   createHash("sha256").update(value).digest().toString("latin1", 0, DIGEST_LENGTH);
 
 /** @throws Refusal `malformed` */
-export function namesOf({ x509, extensions }: FormerCertificate, [serial, mac]: InventoryRow): DeviceNames {
+export function namesOf(certificate: FormerCertificate, [serial, mac]: InventoryRow): DeviceNames {
+  const { x509 } = certificate;
   // OpenSSL's text is the same for all string types. Case matters, as it does for a broker, except in serial numbers.
   const subject = (x509.subject ? x509.subject.normalize("NFC").split("\n") : []).map((part) =>
     part.startsWith("serialNumber=") ? part.toLowerCase() : part,
   );
-  const value = extensions.get(ALTERNATIVE_NAMES)?.value;
-  const others = value === undefined ? [] : elementsOf(readSequence(value, "certificate", "subjectAltName")).sort();
+  const list = listIn(certificate, ALTERNATIVE_NAMES);
+  const others = list === undefined ? [] : elementsOf(list).sort();
   return {
     subject: digestOf(JSON.stringify(subject)),
     whole: subject.length + others.length === 0 ? undefined : digestOf(JSON.stringify([subject, others])),

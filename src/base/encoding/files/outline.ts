@@ -22,6 +22,7 @@ export interface Outline extends FileObject {
   /** Seconds since 1970. */
   readonly notAfter: number;
   readonly isAuthority: boolean;
+  readonly extensions: BerElement | undefined;
 }
 
 const signedFields = (der: Uint8Array): BerElement[] => [
@@ -43,6 +44,7 @@ export function outlineOf(certificate: FileObject): Outline {
       keyInfo: field(5),
       notAfter: endOfValidity(field(3)),
       isAuthority: flag?.tag === DER.boolean && flag.content[0] !== 0,
+      extensions,
     };
   });
 }
@@ -60,7 +62,7 @@ export function endOfValidity(validity: Uint8Array): number {
 }
 
 /** Returns the content of an extension's value. */
-function extensionIn(extensions: BerElement | undefined, oid: Uint8Array): Uint8Array | undefined {
+export function extensionIn(extensions: BerElement | undefined, oid: Uint8Array): Uint8Array | undefined {
   for (const { content } of elementsIn(extensions?.content)) {
     const [type, second, value = second] = elementsIn(content);
     if (type && value && equalBytes(type.whole, oid)) return firstElement(value.content).content;
