@@ -95,9 +95,9 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
   const { count: total, list, order } = plan;
   const { firstBoot, lastingNames } = order;
   const { movingIn, tlsOnlyKeys = 0 } = list ?? {};
-  const { rows, leftOut, unlistedSerials } = movingIn ?? {};
+  const { rows, leftOut, unlistedSerials, rekeyed } = movingIn ?? {};
   const shown = list && describeList(list, rows);
-  const account = { inventory: shown?.value, listedRows: rows, leftOut, unlistedSerials };
+  const account = { inventory: shown?.value, listedRows: rows, leftOut, unlistedSerials, rekeyed };
   const isGenerated = list !== undefined && !order.lots.some((lot) => "publicKeys" in lot);
   for (const warning of plan.warnings) warn(context, warning);
   const listLines = [

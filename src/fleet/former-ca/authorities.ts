@@ -44,6 +44,10 @@ export interface Standing {
   readonly isProvenCompromised: boolean;
 }
 
+/** Whether a CRL is verified and current, and its CA has issued it no earlier than another. */
+const follows = ({ doubt, signers, number = 0n }: KnownCrl, other: KnownCrl): boolean =>
+  doubt === undefined && signers[0] === other.signers[0] && number >= (other.number ?? 0n);
+
 function badFormerCa(problem: string, advice: string): SwarmkeepError {
   return new SwarmkeepError(`the former CA's files cannot be used: ${problem}`, {
     kind: "usage",
@@ -141,9 +145,21 @@ export class FormerAuthorities {
     return (this.#byName.get(issuerName(issuer)) ?? []).filter(({ key }) => x509.verify(key));
   }
 
-  /** A hold ends without a trace, so one in an expired CRL does not count. */
-  #counts(crl: KnownCrl, reason: number | undefined): reason is number {
-    return reason !== undefined && (reason !== REASON.hold || stalenessOf(crl, this.#now) === undefined);
+  /** Returns the reason of a CRL's entry, if that is in force. */
+  #reasonIn(crl: KnownCrl, issuer: string, serial: bigint): number | undefined {
+    const entryOf = ({ entries }: KnownCrl) => entries.get(issuer)?.get(serial);
+    const reason = entryOf(crl);
+    if (reason !== REASON.hold) return reason === REASON.removeFromCrl ? undefined : reason;
+    // A hold ends with removeFromCRL in a delta, and without a trace in a base CRL, which outlasts its later deltas.
+    const isStale = stalenessOf(crl, this.#now) !== undefined;
+    const ends = (other: KnownCrl): boolean =>
+      follows(other, crl) && (entryOf(other) === REASON.removeFromCrl || (isStale && other.limit === undefined));
+    return (isStale && crl.base === undefined) || this.#crls.some(ends) ? undefined : reason;
+  }
+
+  /** Whether `standingOf` has seen a revoked certificate with this issuer and serial, and verified its signature. */
+  hasSeen({ issuer, serial }: Pick<FormerCertificate, "issuer" | "serial">): boolean {
+    return this.#seen.has(`${issuerName(issuer)} ${serial}`);
   }
 
   /** @throws Refusal `malformed` */
@@ -155,8 +171,8 @@ export class FormerAuthorities {
   standingOf(certificate: FormerCertificate): Standing {
     const [signers, issuer, { serial }] = [this.#signersOf(certificate), issuerName(certificate.issuer), certificate];
     const entries = this.#crls.flatMap((crl) => {
-      const reason = crl.entries.get(issuer)?.get(serial);
-      return this.#counts(crl, reason) ? [{ reason, isProven: crl.signers.some((one) => signers.includes(one)) }] : [];
+      const reason = this.#reasonIn(crl, issuer, serial);
+      return reason === undefined ? [] : [{ reason, isProven: crl.signers.some((one) => signers.includes(one)) }];
     });
     if (entries.length > 0 && signers.length > 0) this.#seen.add(`${issuer} ${serial}`);
     return {
@@ -191,9 +207,9 @@ export class FormerAuthorities {
     const unseen = new Map<string, { serial: bigint; isCompromised: boolean }>();
     for (const crl of this.#crls) {
       for (const [issuer, serials] of crl.entries) {
-        for (const [serial, reason] of this.#byName.has(issuer) ? serials : []) {
-          const id = `${issuer} ${serial}`;
-          if (this.#counts(crl, reason) && !this.#seen.has(id) && !unseen.get(id)?.isCompromised)
+        for (const serial of this.#byName.has(issuer) ? serials.keys() : []) {
+          const [id, reason] = [`${issuer} ${serial}`, this.#reasonIn(crl, issuer, serial)];
+          if (reason !== undefined && !this.#seen.has(id) && !unseen.get(id)?.isCompromised)
             unseen.set(id, { serial, isCompromised: isCompromise(reason) });
         }
       }
@@ -203,8 +219,8 @@ export class FormerAuthorities {
 
   /** Returns the places of the CRLs that have admitted devices, although a delta CRL may have later revocations. */
   lackingDeltas(): string[] {
-    const updates = ({ base, doubt, signers, number: own = 0n }: KnownCrl, { number = 0n, ...crl }: KnownCrl) =>
-      base !== undefined && doubt === undefined && signers[0] === crl.signers[0] && base <= number && number <= own;
+    const updates = (delta: KnownCrl, crl: KnownCrl): boolean =>
+      delta.base !== undefined && delta.base <= (crl.number ?? 0n) && follows(delta, crl);
     return [...this.#relied]
       .filter((crl) => crl.announcesDeltas && !this.#crls.some((delta) => updates(delta, crl)))
       .map(({ place }) => place);

@@ -110,7 +110,7 @@ function readEntries(fields: DerReader, ownIssuer: string): Pick<FormerCrl, "ent
     }
     const reason = valueOf(extensions, OID.reason)?.content(ENUMERATED).at(-1) ?? REASON.unspecified;
     const serials = entries.get(issuer) ?? new Map<bigint, number>();
-    if (reason !== REASON.removeFromCrl && (!serials.has(serial) || isCompromise(reason)))
+    if ((serials.get(serial) ?? REASON.removeFromCrl) === REASON.removeFromCrl || isCompromise(reason))
       entries.set(issuer, serials.set(serial, reason));
   }
   return { entries, limit };
@@ -162,7 +162,9 @@ export function isInScope(certificate: FormerCertificate, { point }: FormerCrl):
 export function isSignedBy({ signed, signature }: FormerCrl, key: KeyObject): boolean {
   const type = key.asymmetricKeyType;
   if (type === "ed25519") return verify(undefined, signed, key, signature);
-  if (type === "ec") return HASHES.some((hash) => verify(hash, signed, key, signature));
+  // OpenSSL throws if a key for PSS is restricted to another hash.
+  const permitted = HASHES.filter((hash) => hash === (key.asymmetricKeyDetails?.hashAlgorithm ?? hash));
+  if (type === "ec" || type === "rsa-pss") return permitted.some((hash) => verify(hash, signed, key, signature));
   return (
     type === "rsa" &&
     HASHES.some((hash) => PADDINGS.some((padding) => verify(hash, signed, { key, padding }, signature)))

@@ -12,13 +12,15 @@ import { FORMER_NAME, comparable } from "../inventory/labels.js";
 import { NumbersByValue, visitKeys } from "../inventory/packed.js";
 import { DIGEST_LENGTH, type DeviceNames, marksOf, probesOf } from "./device-names.js";
 
-/** Each method returns the name of a batch. */
+/** Each method `by…` returns the name of a batch. */
 export interface EarlierDevices {
   /** @param key as `lookupBytes` returns it */
   byKey(key: Uint8Array): string | undefined;
   byNames(names: DeviceNames): string | undefined;
   /** Searches only the batches that have moved in without storing their devices' marks. */
   byCommonName(commonName: string): string | undefined;
+  /** Whether any device has moved in with this name. */
+  hasCommonName(commonName: string): boolean;
 }
 
 /** @param path the registrar's data folder @param except the new batch */
@@ -38,8 +40,8 @@ export async function earlierDevices(path: string, except: string): Promise<Earl
       // A device may have got its labels after it moved in.
       for (const mark of marksOf({ subject: "", whole: undefined, serial: comparable("serial", serial), mac }))
         known.claim("mark", mark, number);
-      if (stored === undefined && facts.replaces === undefined && cells[FORMER_NAME])
-        known.claim("name", cells[FORMER_NAME], number);
+      if (facts.replaces === undefined && cells[FORMER_NAME])
+        known.claim(stored === undefined ? "name" : "marked name", cells[FORMER_NAME], number);
     }
   }
   const find = (kind: string, value: string | Uint8Array) => batches[known.get(kind, value) ?? -1]?.name;
@@ -50,6 +52,7 @@ export async function earlierDevices(path: string, except: string): Promise<Earl
         .map((probe) => find("mark", probe))
         .find(Boolean),
     byCommonName: (commonName) => find("name", commonName),
+    hasCommonName: (commonName) => (find("name", commonName) ?? find("marked name", commonName)) !== undefined,
   };
 }
 

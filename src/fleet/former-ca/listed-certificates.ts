@@ -73,6 +73,7 @@ export async function readCertificateList(
   const [certificates, others] = [new Array<ListedCertificate>(), new Array<LeftOutCertificate>()];
   const [compromised, unexplained] = [new Map<string, string>(), new Set<string>()];
   const proven = new Map<string, CertifiedKey>();
+  const unverified: { issuer: Uint8Array; serial: bigint; key: string; place: string }[] = [];
   const add = (certificate: FormerCertificate, place: string, row: number, device?: ListedDevice): void => {
     const standing = authorities.standingOf(certificate);
     const isRevoked = standing.reasons.length > 0;
@@ -83,7 +84,10 @@ export async function readCertificateList(
     const key = digestOf(bytes);
     if (known?.has(bytesToHex(bytes))) compromised.set(key, "an earlier import");
     else if (standing.isProvenCompromised && usual !== undefined) proven.set(key, usual);
-    if (standing.reasons.some(isCompromise)) compromised.set(key, place);
+    if (standing.reasons.some(isCompromise)) {
+      if (standing.isSigned) compromised.set(key, place);
+      else unverified.push({ issuer: certificate.issuer, serial: certificate.serial, key, place });
+    }
     if (standing.reasons.includes(REASON.unspecified)) unexplained.add(key);
     const flaw = flawOf(certificate, standing, now) ?? (supported || isRevoked ? undefined : "unsupported-key");
     if (flaw === undefined && !isRevoked) authorities.expectCovered(certificate, standing, place);
@@ -129,6 +133,8 @@ export async function readCertificateList(
     );
   }
   for (const one of authorities.certificates) add(one, one.place, -1);
+  // Anybody can put an honest key under a revoked serial, so the certificate that the CA has signed takes precedence.
+  for (const one of unverified) if (!authorities.hasSeen(one)) compromised.set(one.key, one.place);
   await remember?.([...proven.values()]);
   return { certificates, others, compromised, unexplained };
 }

@@ -42,10 +42,12 @@ export type LeftOut = {
 export interface Doubts {
   /** Superseded by a certificate that has either the same key or the same names, but not both. */
   readonly merged: readonly LeftOutCertificate[];
-  /** Admitted, although another row has their common name and another key. */
+  /** Admitted, although another row or a moved device has their common name and another key. */
   readonly namesakes: readonly LeftOutCertificate[];
   /** Admitted, although a certificate for their key was revoked without a reason. */
   readonly unexplained: readonly LeftOutCertificate[];
+  /** Admitted, although another key of their device is compromised. */
+  readonly rekeyed: readonly LeftOutCertificate[];
 }
 
 function some<Item>(items: readonly Item[], word: (item: Item) => string, separator = ", "): string {
@@ -71,7 +73,8 @@ export function serialText(serial: bigint): string {
 }
 
 /** Returns the warnings beside those of `describeLeftOut`, with the most serious one last. */
-export function warningsOf(authorities: FormerAuthorities, { merged, namesakes, unexplained }: Doubts): string[] {
+export function warningsOf(authorities: FormerAuthorities, doubts: Doubts): string[] {
+  const { merged, namesakes, unexplained, rekeyed } = doubts;
   const [{ unused }, bases, unseen] = [authorities, authorities.lackingDeltas(), authorities.unseenRevocations()];
   const compromised = unseen.filter(({ isCompromised }) => isCompromised).length;
   const warnings: [concerned: readonly unknown[], text: string][] = [
@@ -82,7 +85,7 @@ export function warningsOf(authorities: FormerAuthorities, { merged, namesakes, 
     ],
     [
       namesakes,
-      `${namesakes.length} of the devices counted as separate despite a shared common name, which only one can keep: ${some(namesakes, placeOf)}. Remove any row that is an earlier certificate of another`,
+      `${namesakes.length} of the devices counted as separate despite a shared common name, which only one can keep: ${some(namesakes, placeOf)}. Remove any row that is a further certificate of a device in this batch or an earlier one`,
     ],
     [
       unexplained,
@@ -91,6 +94,10 @@ export function warningsOf(authorities: FormerAuthorities, { merged, namesakes, 
     [
       bases,
       `the latest revocations may be missing, since no current delta CRL was given for ${some(bases, String)}. Add it with another --former-ca, or have the CA publish a new base CRL`,
+    ],
+    [
+      rekeyed,
+      `A THIEF MAY MOVE IN: ${rekeyed.length} of the devices had another key that is compromised, with which a thief could have got the new certificate: ${some(rekeyed, placeOf)}. Before you register, compare each new key with that on the device. If it differs, revoke that certificate in the former CA, delete this batch's folder if it was stored, and export again`,
     ],
     [
       unseen,

@@ -31,6 +31,8 @@ export interface MovingIn {
   readonly leftOut: readonly LeftOut[];
   /** The serials in the CRLs whose certificates the list lacks. */
   readonly unlistedSerials: readonly string[];
+  /** The selected devices of which another key is compromised. */
+  readonly rekeyed: readonly LeftOutCertificate[];
   readonly warnings: readonly string[];
   /** The marks of the selected devices, for the batch to store. */
   readonly marks: Uint8Array;
@@ -56,12 +58,16 @@ export async function selectDevices(
   const list = await readCertificateList(source, roles, options, formerCa, now);
   const { selected, leftOut, merged, newest } = sortOut(list, formerCa.earlier);
   const byName = groupedBy(newest, ({ commonName }) => commonName);
+  const isShared = (name: string) => byName.get(name)?.length !== 1 || formerCa.earlier?.hasCommonName(name);
+  const rekeyed = rekeyedAmong(selected, list);
+  const rows = leftOut.reduce((sum, { count }) => sum + count, selected.length);
   const warnings = [
     ...leftOut.map((group) => `left out ${describeLeftOut(group)}`),
     ...warningsOf(formerCa.authorities, {
       merged,
-      namesakes: selected.filter(({ commonName }) => commonName !== "" && byName.get(commonName)?.length !== 1),
+      namesakes: selected.filter(({ commonName }) => commonName !== "" && isShared(commonName)),
       unexplained: selected.filter(({ key }) => list.unexplained.has(key)),
+      rekeyed,
     }),
   ];
   const unlistedSerials = formerCa.authorities.unseenRevocations().map(({ serial }) => serialText(serial));
@@ -71,14 +77,16 @@ export async function selectDevices(
     throw new ListProblem(
       `it has no device to move in; left out: ${leftOut.map(describeLeftOut).join("; ")}${lacking}`,
       "Check that the list and --former-ca belong to the same CA, and that no other batch has these devices.",
+      { listedRows: rows, leftOut, unlistedSerials },
     );
   }
   const digests = new Map(selected.map(({ row, digest }) => [row, digest]));
   let row = 0;
   return {
-    rows: leftOut.reduce((sum, { count }) => sum + count, selected.length),
+    rows,
     leftOut,
     unlistedSerials,
+    rekeyed,
     warnings,
     marks: Buffer.from(selected.flatMap(({ names }) => marksOf(names)).join(""), "latin1"),
     admits({ found }) {
@@ -87,6 +95,22 @@ export async function selectDevices(
       throw new ListProblem("has changed while the list was read", "Wait for the export to end, and try again.");
     },
   };
+}
+
+/**
+ * Many CAs certify a new key for whoever holds the old one, and a revocation does not end that successor. Dates cannot
+ * tell it from the owner's repair, since the thief can go on renewing.
+ */
+function rekeyedAmong(selected: readonly ListedCertificate[], list: CertificateList): LeftOutCertificate[] {
+  const stolen = new Map<string, string>();
+  for (const { isOfDevice, key, names, place } of list.certificates)
+    if (isOfDevice && list.compromised.has(key)) for (const mark of marksOf(names)) stolen.set(mark, place);
+  return selected.flatMap(({ place, commonName, names }) => {
+    const because = probesOf(names)
+      .map((probe) => stolen.get(probe))
+      .find(Boolean);
+    return because === undefined ? [] : { place, commonName, because };
+  });
 }
 
 /** Puts each row either into `selected` or into `leftOut`. */

@@ -81,7 +81,7 @@ export class DeviceTable {
     const { heading, from } =
       format.kind === "pem"
         ? { heading: undefined, from: 0 }
-        : findStart(rows, givenHeadings(choices), numberedLabel(choices), place);
+        : findStart(rows, givenHeadings(choices), numberedLabel(choices), place, isCaExport);
     const devices = rows.slice(from);
     this.#model = devices.find(({ cells }) => cells.some(looksLikeKey)) ?? heading ?? (rows[0] as Row);
     // In CSV, an extra cell may come from a stray separator, so the heading or a typical row sets the table's width. In

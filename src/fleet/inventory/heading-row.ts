@@ -68,6 +68,7 @@ export function rateAsDevices(rows: readonly Row[], given: readonly string[]): n
 /**
  * @param rows the first rows of a table
  * @param numbered the column that the user has chosen for a label by its number
+ * @param isCaExport whether denied requests may stand between the heading and the first certificate
  * @throws ListProblem if it is unclear whether the first row is a device
  */
 export function findStart(
@@ -75,6 +76,7 @@ export function findStart(
   given: readonly string[],
   numbered: number | undefined,
   place: (row: Row) => string,
+  isCaExport = false,
 ): TableStart {
   const named = namedHeading(rows, given);
   const heading = rows[named.at];
@@ -86,7 +88,7 @@ export function findStart(
   ) {
     return { heading, from: named.at + 1 };
   }
-  if (first !== undefined) return startAbove(rows.slice(0, at), first, column);
+  if (first !== undefined) return startAbove(rows.slice(0, at), first, column, isCaExport);
   const device = rows.findIndex((row) => looksLikeDevice(row) || row.cells.some(looksDamaged));
   const above = rows[device - 1];
   if (device === 0) return { heading: undefined, from: 0 };
@@ -158,7 +160,7 @@ export function looksLikeHeading([first, ...others]: readonly Row[], column: num
 }
 
 /** Finds the first device from the rows above the first key, for tables whose headings are not recognised. */
-function startAbove(above: readonly Row[], first: Row, column: number): TableStart {
+function startAbove(above: readonly Row[], first: Row, column: number, isCaExport: boolean): TableStart {
   const rows = above.filter((row) => !isComment(row, first));
   const start = (heading: Row | undefined, device: Row | undefined): TableStart => ({
     heading,
@@ -169,7 +171,8 @@ function startAbove(above: readonly Row[], first: Row, column: number): TableSta
   // A serial number or address has digits, and the name of its column has none.
   const numbered = first.cells.flatMap((cell, i) => (i !== column && /\d/.test(cell) ? [i] : []));
   const namesNumbers = ({ cells }: Row): boolean => numbered.every((i) => !/\d/.test(cells[i] ?? ""));
-  const isHeading = (row: Row): boolean => isName(row) && mentionsKey(row.cells[column] ?? "") && namesNumbers(row);
+  const namesKey = (cell: string): boolean => mentionsKey(cell) || (isCaExport && /[cz]ert/i.test(cell));
+  const isHeading = (row: Row): boolean => isName(row) && namesKey(row.cells[column] ?? "") && namesNumbers(row);
   const damaged = rows.findIndex(({ cells }) => cells.some(looksDamaged));
   const heading = rows.findIndex((row) => !isTitle(row) && isHeading(row));
   if (heading !== -1 && (damaged === -1 || heading < damaged)) return start(rows[heading], rows[heading + 1]);

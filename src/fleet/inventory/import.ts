@@ -175,6 +175,6 @@ function badInventory({ path }: ListSource, error: unknown): unknown {
     advice:
       error.advice ??
       "Correct the row, or choose other columns, such as --column key=3 or key=none. docs/protocol/device-lists.md lists the accepted forms.",
-    details: { path },
+    details: { path, ...error.details },
   });
 }

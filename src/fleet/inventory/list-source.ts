@@ -2,7 +2,7 @@
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 
-import { fileError } from "../../base/runtime/errors.js";
+import { type SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 
 /** Maximum size of a list in bytes, also after decompression: a million rows with a certificate each. */
 export const MAXIMUM_LIST = 2 ** 31;
@@ -35,10 +35,12 @@ export const patternOf = (cell = ""): string => cell.replace(/\d+/g, "0");
 /** An error in a list. The message begins with the location; the caller adds the file name and error code. */
 export class ListProblem extends Error {
   readonly advice: string | undefined;
+  readonly details: SwarmkeepError["details"];
 
-  constructor(message: string, advice?: string) {
+  constructor(message: string, advice?: string, details: SwarmkeepError["details"] = {}) {
     super(message);
     this.advice = advice;
+    this.details = details;
   }
 }
 

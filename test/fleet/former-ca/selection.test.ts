@@ -1,4 +1,4 @@
-import { ECDH, X509Certificate, generateKeyPairSync } from "node:crypto";
+import { ECDH, X509Certificate, generateKeyPairSync, sign } from "node:crypto";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -15,6 +15,7 @@ import {
 import { parseSinglePem } from "../../../src/base/encoding/pem.js";
 import { provisionBatch } from "../../../src/fleet/factory.js";
 import { type FormerCaFile, readFormerAuthorities } from "../../../src/fleet/former-ca/authorities.js";
+import { decodeFormerCrl, isSignedBy } from "../../../src/fleet/former-ca/crl.js";
 import { earlierDevices } from "../../../src/fleet/former-ca/earlier-devices.js";
 import { importInventory } from "../../../src/fleet/inventory/import.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
@@ -29,6 +30,7 @@ const named = (...names: string[]) => ({ extensions: [extension("2.5.29.17", der
 const point = (text: string): Uint8Array => der(DER.context(0), der(DER.context(0), uri(text)));
 const scope = (...fields: Uint8Array[]) => ({ extensions: [extension("2.5.29.28", derSequence(...fields), true)] });
 const flag = (number: number): Uint8Array => Uint8Array.of(0x80 + number, 1, 0xff);
+const number = (oid: string, value: number) => extension(oid, derInteger(Uint8Array.of(value)));
 const macOf = (_: string, i: number): string => `02:00:5e:00:00:0${i}`;
 
 describe("an import from a former CA", () => {
@@ -107,6 +109,20 @@ describe("an import from a former CA", () => {
     expect(await countsOf(table("Serial Number", list, (_, i) => `S-${i}`))).to.deep.equal({ devices: 2 });
   });
 
+  it("keeps the heading and all rows of a table that begins with denied requests", async () => {
+    const rows = table("Serial Number", ["EMPTY", "EMPTY", ca.issue("pump"), ca.issue("pump")], (_, i) => `S-${i}`);
+    expect(await countsOf(rows)).to.deep.equal({ devices: 2, "no-certificate": 2 });
+  });
+
+  it("verifies the CRL of a CA whose key is only for PSS", () => {
+    const crl = decodeFormerCrl(parseSinglePem(ca.crl(), "X509 CRL"));
+    for (const limit of [{}, { hashAlgorithm: "sha384" }]) {
+      const { publicKey, privateKey } = generateKeyPairSync("rsa-pss", { modulusLength: 1_024, ...limit });
+      const signed = { ...crl, signature: sign("sha384", crl.signed, privateKey) };
+      expect([signed, crl].map((one) => isSignedBy(one, publicKey))).to.deep.equal([true, false]);
+    }
+  });
+
   it("admits no compromised key, whichever of its certificates was revoked", async () => {
     const [ended, unknown] = [new MadeCa("Ended", undefined, undefined, EXPIRED), new MadeCa("Unknown")];
     const server = { extensions: [extension("2.5.29.37", derSequence(derOid("1.3.6.1.5.5.7.3.1")))] };
@@ -154,6 +170,47 @@ describe("an import from a former CA", () => {
     const key = newKey();
     const { said } = await select([ca.issue("pump", { ...key, ...OLDER, isRevoked: true }), ca.issue("pump", key)]);
     expect(said).to.contain("revoked without a reason: block 2");
+  });
+
+  it("warns of a new key of a compromised device, which a thief may have asked for", async () => {
+    const list = [ca.issue("pump", { ...OLDER, ...STOLEN }), ca.issue("pump"), ca.issue("good")];
+    const { said, rekeyed } = await select(list);
+    expect(said).to.match(/A THIEF MAY MOVE IN: 1 of .* block 2 \(line \d+\) because of block 1 /);
+    expect(rekeyed.map(({ commonName }) => commonName)).to.deep.equal(["pump"]);
+  });
+
+  it("bans no key for a forged certificate with the serial of a revoked one", async () => {
+    const key = newKey();
+    const list = [ca.issue("stolen", STOLEN), new MadeCa().issue("pump", key), ca.issue("pump", key)];
+    for (const order of [list, list.toReversed()])
+      expect(await countsOf(order)).to.deep.equal({ devices: 1, revoked: 1, "other-issuer": 1 });
+  });
+
+  it("accounts for every row in the error if no device remains", async () => {
+    const { details } = await errorOf(select(Array.from({ length: 11 }, (_, i) => ca.issue(`pump-${i}`, STOLEN))));
+    expect(details).to.nested.include({ listedRows: 11, "leftOut[0].certificates[10].commonName": "pump-10" });
+  });
+
+  it("ends a hold only by a later CRL of its CA", async () => {
+    const keys = KEY_PAIRS.p256();
+    const [before, holding, releasing] = [1, 2, 3].map(() => new MadeCa(undefined, keys)) as [MadeCa, MadeCa, MadeCa];
+    const list = [holding.issue("held", HELD), holding.issue("stolen", STOLEN), holding.issue("good")];
+    for (const one of [releasing, releasing, ca]) one.issue("", { reason: 8 });
+    const base = (own: number) => ({ extensions: [number("2.5.29.20", own)] });
+    const delta = (own: number, to = 1) => ({ to, extensions: [number("2.5.29.20", own), number("2.5.29.27", 3)] });
+    for (const [crls, devices] of [
+      [holding.crl(base(5)) + releasing.crl(delta(6)), 2],
+      [holding.crl(base(5)) + releasing.crl(delta(4)), 1],
+      [holding.crl(base(5)) + ca.crl(delta(6)), 1],
+      [before.crl(base(5)) + holding.crl(delta(6, -1)), 1],
+      [before.crl(base(7)) + holding.crl(delta(6, -1)), 2],
+    ] as const)
+      expect(await countsOf(list, holding.certificate + crls)).to.include({ devices });
+  });
+
+  it("warns of a moved device's common name with another key and other names", async () => {
+    await moveIn([ca.issue("pump", named("a"))]);
+    expect((await select([ca.issue("pump", named("b"))])).said).to.contain("1 of the devices counted as separate");
   });
 
   it("continues past unrelated and expired entries, and admits no device by them", async () => {
@@ -207,7 +264,6 @@ describe("an import from a former CA", () => {
   });
 
   it("applies a delta CRL, and warns if a base CRL lacks its delta", async () => {
-    const number = (oid: string, value: number) => extension(oid, derInteger(Uint8Array.of(value)));
     const freshest = extension("2.5.29.46", derSequence(derSequence(point("delta"))));
     const base =
       ca.certificate + ca.crl({ extensions: [number("2.5.29.20", 5), number("1.3.6.1.4.1.311.21.1", 0), freshest] });
