@@ -34,11 +34,13 @@ export function describeCompany(report: ReturnType<typeof companyReport>): strin
 export function describePrevious(notAfter: number | undefined, now: number): string[] {
   if (notAfter === undefined) return [];
   const hasEnded = notAfter < now;
-  const filter = hasEnded ? "--overdue" : `--expires-within ${Math.floor((notAfter - now) / 86_400) + 1}d`;
+  const command = hasEnded
+    ? "swarmkeep fleet devices --overdue"
+    : `swarmkeep fleet devices --expires-within ${Math.floor((notAfter - now) / 86_400) + 1}d`;
   return [
     `old chain    ${hasEnded ? "ended" : "ends"} at ${when(notAfter)}, and with it the files of devices that still present it`,
     `${hasEnded ? "at once    " : "before then"}  have EST clients renew and fetch their chain again, renew ACME clients that read no renewal information, and run stopped agents`,
-    `find them    each registrar runs \`swarmkeep fleet devices ${filter}\``,
+    `find them    each registrar runs \`${command}\``,
   ];
 }
 

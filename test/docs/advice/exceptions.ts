@@ -41,7 +41,6 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "src/chain/roster.ts": "replacement",
 
   // A former spelling, and options of a command that the text does not name.
-  "docs/protocol/device-lists.md": "--index",
   "docs/internals/common-changes.md": "--collect",
   "src/operator/mesh/founding-steps.ts": "--member",
   "src/registrar/replacement/checks.ts": "--rebase",
