@@ -266,7 +266,7 @@ function unknownNumber(
   return new SwarmkeepError(`${quotedText(text)} may be ${index}, or a ${WORDS[label]} that no ${holder} has`, {
     kind: "usage",
     code: isAmbiguous ? "ambiguous-device" : "no-such-device",
-    advice: `Say which one you mean: index:${indexed.index} or ${label}:${text}. \`swarmkeep fleet devices --search\` finds partial matches.`,
+    advice: `Check the number for a typing error: \`swarmkeep fleet devices --search\` finds partial matches. Say which one you mean: index:${indexed.index} or ${label}:${text}.`,
   });
 }
 
