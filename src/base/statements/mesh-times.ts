@@ -117,6 +117,55 @@ export function fittingTimes<T extends MeshTimes>(times: T, pace: ChainPace): T 
   }
 }
 
+/** The parameters that divide a list's lifetime into the freshness limit and the outage budget. */
+export type ListTimes = Readonly<Record<"phaseSeconds" | "headSeconds" | "headLifetimeSeconds", number | bigint>>;
+
+/** Lifetimes of a list in the presets: on a local chain, on a fast chain, and on the slowest one. */
+const PRESET_LIFETIMES = { local: 40, fast: 1_800, slowest: 4_900 } as const;
+
+/**
+ * Returns whether a lifetime has no budget in any mesh. The contracts have no parameter for the budget, and `up` and
+ * other trial meshes have round lifetimes of many heads, which their validators use in full.
+ */
+function isPlain(lifetime: number): boolean {
+  return lifetime <= PRESET_LIFETIMES.slowest && lifetime % 10 === 0;
+}
+
+/** Returns the lifetime that lists need without an outage. It inverts `fittingTimes`, so each preset gets its own. */
+function neededLifetime(times: ListTimes): number {
+  const [head, answer] = [Number(times.headSeconds), Number(times.phaseSeconds) / 2.5];
+  return Math.max(PRESET_LIFETIMES.local, 3 * head, roundedUp(2 * (head + answer)));
+}
+
+/**
+ * Returns the freshness limit: the greatest age of a list, or of a view of the ledger, while the mesh works. Every wait
+ * and tolerance that must not grow with the outage budget takes this time.
+ */
+export function freshnessSeconds(times: ListTimes): number {
+  const lifetime = Number(times.headLifetimeSeconds);
+  return isPlain(lifetime) ? lifetime : Math.min(lifetime, neededLifetime(times));
+}
+
+/** Returns the outage budget: the time that a list has left at the freshness limit. The presets have 0. */
+export function outageBudgetSeconds(times: ListTimes): number {
+  return Number(times.headLifetimeSeconds) - freshnessSeconds(times);
+}
+
+/** Estimates the freshness limit from a list alone, for programs that do not read the ledger. It errs on the short side. */
+export function freshnessOfList({ issued, expires }: { readonly issued: number; readonly expires: number }): number {
+  const { local, fast } = PRESET_LIFETIMES;
+  const lifetime = expires - issued;
+  return isPlain(lifetime) ? lifetime : Math.min(lifetime, lifetime > fast ? fast : local);
+}
+
+/** Returns the parameters with this outage budget, or a second more. Unbonding grows as much as the lists' lifetime. */
+export function withOutageBudget<T extends MeshTimes>(times: T, budgetSeconds: number): T {
+  const least = neededLifetime(times) + budgetSeconds;
+  const headLifetimeSeconds = isPlain(least) ? least + 1 : least;
+  const growth = Math.max(0, headLifetimeSeconds - times.headLifetimeSeconds);
+  return { ...times, headLifetimeSeconds, unbondingSeconds: times.unbondingSeconds + growth };
+}
+
 type IdleTimes = Readonly<
   Record<
     "finalityBlocks" | "tickSeconds" | "phaseSeconds" | "recoverySeconds" | "headSeconds" | "headLifetimeSeconds",
