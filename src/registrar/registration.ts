@@ -26,6 +26,8 @@ import type { FleetTerms, KeyUpload, RegisterResult } from "./operations/registe
 import { expectLifetime, expectWhole } from "./requests.js";
 import type { RegistrarSession } from "./session.js";
 import { settingWarnings, settingsContext } from "./settings.js";
+import { DEFAULT_QUOTA, shortfallOf } from "../ca/core/outage-budget.js";
+import { outageBudgetSeconds } from "../base/statements/mesh-times.js";
 
 const DAY = 86_400;
 /** The largest batch whose factory keys are sent automatically. Larger batches take minutes, and much validator memory. */
@@ -61,7 +63,7 @@ export async function foundFleet(step: RegistrationStep, terms: FleetTerms): Pro
   const { ledger } = connection;
   const { scope, lifetimeSeconds, firstBoot } = batch.facts;
   const policy: FleetPolicy = {
-    quota: terms.quota ?? 4,
+    quota: terms.quota ?? DEFAULT_QUOTA,
     joinMethods: Object.values(JOIN_METHOD_BITS)
       .filter((bit) => terms.csr !== false || bit !== JOIN_METHOD_BITS.csr)
       .reduce((all, bit) => all | bit, 0),
@@ -94,11 +96,18 @@ export async function foundFleet(step: RegistrationStep, terms: FleetTerms): Pro
   return withSettings(step, registered);
 }
 
+async function outageWarnings({ connection, name, batch }: RegistrationStep): Promise<string[]> {
+  const budget = outageBudgetSeconds(await connection.ledger.contracts.anchor.parameters());
+  const shortfall = shortfallOf(batch.facts.lifetimeSeconds, budget);
+  return shortfall === undefined ? [] : [`certificates of ${name} ${shortfall}`];
+}
+
 /** Sends the settings of a registered batch's devices. A new fleet has only the names from a former CA. */
-async function withSettings({ turn, connection, name }: RegistrationStep, registered: Registered): Promise<Outcome> {
+async function withSettings(step: RegistrationStep, registered: Registered): Promise<Outcome> {
+  const { turn, connection, name } = step;
   const settings = settingsContext(connection.ledger, turn.registrar);
   const report = await updateDeviceSettings(settings, { fleetId: registered.fleetId, batch: name });
-  return { registered, warnings: settingWarnings(report) };
+  return { registered, warnings: [...settingWarnings(report), ...(await outageWarnings(step))] };
 }
 
 /** A repeated registration only completes the first one. @throws SwarmkeepError `option-unused` */

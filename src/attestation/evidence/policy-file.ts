@@ -16,6 +16,7 @@ import type { EvidenceKind } from "./evidence.js";
 import { EVIDENCE_KINDS } from "./kinds.js";
 import { type AttestationPolicy, type KindPolicy, RECORD_AGE, decodePolicy, encodePolicy, isUnset } from "./policy.js";
 import { type Refuse, digestsAt, expectKnown, flagAt, listOf, objectAt } from "./policy-fields.js";
+import { durationText } from "../../base/statements/time.js";
 
 const FIELDS = ["maximumAge", "evidence"];
 const KIND_FIELDS = ["measurements", "minimumVersions", "acceptStatus", "acceptDebug"];
@@ -124,17 +125,6 @@ function ageOf(value: unknown, refuse: Refuse): number {
   } catch (error) {
     throw refuse("maximumAge", (error as Error).message.replace(/^maximumAge /, ""));
   }
-}
-
-/** Formats seconds in the largest unit that divides them. */
-function durationText(seconds: number): string {
-  const units = [
-    [86_400, "d"],
-    [3_600, "h"],
-    [60, "m"],
-  ] as const;
-  const [size, unit] = units.find(([size]) => seconds % size === 0) ?? [1, "s"];
-  return `${seconds / size}${unit}`;
 }
 
 /** Returns a policy as the JSON of its file. */

@@ -5,3 +5,14 @@ export function when(seconds: number): string {
   const time = new Date(1_000 * seconds);
   return Number.isNaN(time.getTime()) ? String(seconds) : time.toISOString().replace(".000Z", "Z");
 }
+
+/** Formats seconds in the largest unit that divides them, as options take them. */
+export function durationText(seconds: number): string {
+  const units = [
+    [86_400, "d"],
+    [3_600, "h"],
+    [60, "m"],
+  ] as const;
+  const [size, unit] = units.find(([size]) => seconds % size === 0) ?? [1, "s"];
+  return `${seconds / size}${unit}`;
+}

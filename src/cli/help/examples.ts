@@ -10,7 +10,7 @@ export const EXAMPLES: readonly string[] = [
   "up --validators 7 --scope grp:plant --acme",
   "explorer run --mesh mesh.json",
 
-  'mesh init --name "Plant root CA" --chain sepolia --seats 4',
+  'mesh init --name "Plant root CA" --chain sepolia --seats 4 --survive-outage 24h',
   "mesh found --rpc http://127.0.0.1:8545 --own-node --chain-id 31337 --member *.json --fund 0.5ETH",
   "mesh deploy --rpc http://127.0.0.1:8545 --own-node --chain-id 31337 --member a.json b.json c.json d.json",
   "mesh next",

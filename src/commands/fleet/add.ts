@@ -44,7 +44,10 @@ export function registerAdd(group: Command): void {
     )
     .option("--token-lifetime <time>", "validity of new tokens, from 1m to 30d", "24h")
     .option("--scope <scope>", "scope of the new devices' certificates; by default the fleet's, at first the grant's")
-    .option("--lifetime <time>", "lifetime of the new devices' certificates; by default the fleet's, at first 24h")
+    .option(
+      "--lifetime <time>",
+      "lifetime of the new devices' certificates; by default the fleet's, at first 24h, or as the mesh's outage budget needs",
+    )
     .addOption(classOption())
     .addOption(lastingNameOption())
     .option("--grant <number>", "for a new fleet: the grant to use, if there are several")

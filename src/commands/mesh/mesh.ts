@@ -28,6 +28,9 @@ import { registerNext } from "./next.js";
 import { registerStatus } from "./status.js";
 import { registerRecover } from "./recover.js";
 import { ROOT_LIFETIME, registerRoot, rootLifetimeOf } from "./root.js";
+import { presetWithBudget } from "../../ca/core/outage-budget.js";
+import { describeOutage } from "../../operator/mesh/outage-summary.js";
+import { type OutageOption, budgetOf, outageOption } from "./outage-option.js";
 
 const ROLE = "operator";
 /** The number of blocks whose state geth proves by default. */
@@ -50,6 +53,7 @@ export function register(group: Command): void {
         "--seats <number>",
         `size of the committee, ${MINIMUM_COMMITTEE} to ${MAXIMUM_COMMITTEE} (default: 7; 4 for consortium)`,
       )
+      .addOption(outageOption())
       .option("--local", "same as --chain local: parameters for a chain on this machine"),
   )
     .option(
@@ -83,7 +87,7 @@ export function register(group: Command): void {
   registerClaim(group);
 }
 
-interface InitOptions extends KeystoreOptions, CustodyOptions {
+interface InitOptions extends KeystoreOptions, CustodyOptions, OutageOption {
   readonly name: string;
   readonly rootLifetime?: string;
   readonly externalRoot?: string;
@@ -117,13 +121,15 @@ async function init(context: CommandContext, options: InitOptions, custody: Cust
   const chain = chainNamed(options);
   const { seats = String(CHAIN_PARAMETERS[chain].committeeSize) } = options;
   const committeeSize = parseCount(seats, "--seats", MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE);
+  const [preset, budget] = [{ ...CHAIN_PARAMETERS[chain], committeeSize }, budgetOf(options)];
+  const chosen = budget === undefined ? preset : presetWithBudget(preset, budget);
   const externalRoot = await readExternalRoot(options.externalRoot);
   const passphrase = await context.passphrase();
   const operator = await createOperatorFolder(context.dataFolder(ROLE), passphrase, {
     rootName: options.name,
     rootLifetime: rootLifetimeOf(options.rootLifetime, "--root-lifetime"),
     externalRoot,
-    parameters: { ...CHAIN_PARAMETERS[chain], committeeSize },
+    parameters: chosen,
     now: Math.floor(Date.now() / 1000),
     cost: keystoreCost(options),
     inCustody: { custody, ...custodyLocations(options) },
@@ -138,6 +144,7 @@ async function init(context: CommandContext, options: InitOptions, custody: Cust
         `account      ${operator.address}; ${chain === "consortium" ? "the ledger's genesis will fund it" : "fund it: it pays for the deployment"}`,
         `parameters   ${parameters}; edit them before the deployment: afterwards only a move changes them`,
         `times        for ${chain}${options.chain === undefined && chain === DEFAULT_CHAIN ? ", as no --chain was named" : ""}; mesh deploy checks them against the chain`,
+        ...describeOutage(chosen),
         ...proofDepth(chain),
         `next         swarmkeep validator init${chain === "consortium" ? " --chain-listen HOST:PORT" : ""} for each of ${committeeSize} validators, then ${context.next("mesh found")} --member FILES${chain === "consortium" ? "" : " --rpc URLS --chain-id ID"}`,
       ].join("\n"),

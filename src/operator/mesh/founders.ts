@@ -14,6 +14,7 @@ import { when } from "../../base/statements/time.js";
 import { nameSpaceOfScope } from "../../ca/core/names/name-grants.js";
 import { type MeshLedger, VALIDATOR_STATES } from "../../committee/client/ledger.js";
 import { type GenesisDocument, type GenesisMember, GENESIS_MEMBER } from "./genesis.js";
+import { describeOutage } from "./outage-summary.js";
 
 export type GenesisPlan = Pick<GenesisDocument, "members" | "registrars" | "parameters">;
 
@@ -99,6 +100,7 @@ export function describeGenesis(plan: GenesisPlan, gas: bigint | undefined, cost
     ...(parameters.epochSeconds === 0
       ? ["rotation     none, since epochSeconds is 0: a member is replaced only after a move to other contracts"]
       : []),
+    ...describeOutage(parameters),
     ...(gas === undefined
       ? []
       : [

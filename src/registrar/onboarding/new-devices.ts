@@ -26,6 +26,7 @@ import type { RegistrarSession } from "../session.js";
 import { type NamedFleet, devicesBySerial, namedFleet } from "./named-fleet.js";
 import { type OnboardPlan, serialKey } from "./plan.js";
 import { hasTokens } from "./token-store.js";
+import { lifetimeForBudget } from "../../ca/core/outage-budget.js";
 
 /** How often a batch is renumbered because another registrar has taken its indexes. */
 const BASE_ATTEMPTS = 10;
@@ -78,7 +79,10 @@ async function provisionNew(
       devices: request.devices?.filter(({ serialNumber }) => isNew(serialNumber)),
       firstBoot: [...listed.values()].every(({ key }) => key === undefined) ? "agent" : undefined,
       scope: first ? (request.scope ?? first.scope) : await firstScope(ledger, turn.account, request),
-      lifetimeSeconds: request.lifetimeSeconds ?? first?.lifetimeSeconds,
+      lifetimeSeconds:
+        request.lifetimeSeconds ??
+        first?.lifetimeSeconds ??
+        lifetimeForBudget(await ledger.contracts.anchor.parameters()),
       deviceClass: request.deviceClass ?? first?.deviceClass,
       lastingNames: request.lastingNames ?? first?.lastingNames,
     },

@@ -1,0 +1,88 @@
+/** Fits certificates and CRLs to a mesh's outage budget (docs/protocol/times.md). */
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import {
+  type ListTimes,
+  type MeshTimes,
+  outageBudgetSeconds,
+  withOutageBudget,
+} from "../../base/statements/mesh-times.js";
+import { durationText } from "../../base/statements/time.js";
+import { isX509Offered, keepsSerials } from "./crl.js";
+import type { CrlTimes, Lifetimes } from "./periods.js";
+
+const [MINUTE, HOUR, DAY] = [60, 3_600, 86_400];
+/**
+ * The P-256 issuer is renewed 30 days before its end at the latest. Those days have to cover an external root's
+ * signature, one budget until the next issuer signs, and another one for the outage.
+ */
+const LONGEST_BUDGET_SECONDS = 7 * DAY;
+/** Certificates and the roots' CRLs are renewed when a third of their lifetime is left. */
+const RENEWAL_DIVISOR = 3;
+/** Certificates for a device in each period, unless its registrar chooses another number. */
+export const DEFAULT_QUOTA = 4;
+
+/** Returns the default lifetime of certificates. Their last third covers the budget, and a renewal that is late. */
+export function lifetimeForBudget(times: ListTimes): number {
+  if (outageBudgetSeconds(times) === 0) return DAY;
+  return Math.max(DAY, HOUR * Math.ceil((RENEWAL_DIVISOR * Number(times.headLifetimeSeconds)) / HOUR));
+}
+
+/** Returns a clause about certificates or CRLs of this lifetime if they can expire within the budget. */
+export function shortfallOf(lifetimeSeconds: number, budgetSeconds: number): string | undefined {
+  const left = Math.floor(lifetimeSeconds / RENEWAL_DIVISOR);
+  if (left >= budgetSeconds) return undefined;
+  return `last ${durationText(lifetimeSeconds)}, so they can expire ${durationText(left)} into an outage, but the mesh is meant to survive ${durationText(budgetSeconds)}`;
+}
+
+/** The state of a mesh that limits its budget. Longer lists keep serials for longer, and their number is limited. */
+export interface ListedFleets {
+  readonly secondListFormat: boolean;
+  readonly fleets: readonly (Lifetimes & { readonly fleetId: bigint })[];
+}
+
+type Times = MeshTimes & CrlTimes;
+
+/** Returns why the CRLs under `next` would not cover the certificates of an existing fleet. */
+export function whySerialsLost(current: CrlTimes, next: CrlTimes, mesh: ListedFleets): string | undefined {
+  const { secondListFormat, fleets } = mesh;
+  const [before, after] = [
+    { ...current, secondListFormat },
+    { ...next, secondListFormat },
+  ];
+  const lost = fleets.find((fleet) => !keepsSerials(fleet, before, after));
+  return lost && `CRLs would omit revoked certificates of fleet ${lost.fleetId}`;
+}
+
+function obstacleTo(budget: number, times: Times, mesh: ListedFleets): string | undefined {
+  if (budget > LONGEST_BUDGET_SECONDS) return "a P-256 issuer could expire during such an outage";
+  const next = { ...withOutageBudget(times, budget), secondListFormat: mesh.secondListFormat };
+  const isOffered = (maximumLifetime: number): boolean =>
+    isX509Offered({ maximumLifetime, quota: DEFAULT_QUOTA }, next);
+  if ([DAY, lifetimeForBudget(next)].every(isOffered)) return whySerialsLost(times, next, mesh);
+  return `with periods of ${durationText(times.certificatePeriodSeconds)}, a revoked device of a new fleet would need too many CRL entries`;
+}
+
+/** Returns a mesh's parameters with this budget. @throws SwarmkeepError `budget-too-long`, with the largest that fits */
+export function fittedToBudget<T extends Times>(times: T, budgetSeconds: number, mesh: ListedFleets): T {
+  const obstacle = obstacleTo(budgetSeconds, times, mesh);
+  if (obstacle === undefined) return withOutageBudget(times, budgetSeconds);
+  // No bisection: a longer lifetime can fit again, since it gets longer periods.
+  let largest = Math.min(LONGEST_BUDGET_SECONDS, budgetSeconds - (budgetSeconds % MINUTE));
+  while (largest > 0 && obstacleTo(largest, times, mesh) !== undefined) largest -= MINUTE;
+  throw new SwarmkeepError(`an outage budget of ${durationText(budgetSeconds)} does not fit: ${obstacle}`, {
+    kind: "usage",
+    code: "budget-too-long",
+    advice:
+      largest === 0
+        ? "No shorter budget fits either: keep the mesh's present times."
+        : `The largest that fits is --survive-outage ${durationText(largest)}.`,
+    details: { budgetSeconds, largestSeconds: largest },
+  });
+}
+
+/** Returns a preset with this budget, and with periods of a day if its own are too short. @throws as `fittedToBudget` */
+export function presetWithBudget<T extends Times>(preset: T, budgetSeconds: number): T {
+  const mesh = { secondListFormat: true, fleets: [] };
+  const fits = obstacleTo(budgetSeconds, preset, mesh) === undefined;
+  return fittedToBudget(fits ? preset : { ...preset, certificatePeriodSeconds: DAY }, budgetSeconds, mesh);
+}

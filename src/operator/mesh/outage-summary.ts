@@ -1,0 +1,28 @@
+/** States the outage that a mesh's parameters survive, and its price. */
+import { type MeshTimes, outageBudgetSeconds } from "../../base/statements/mesh-times.js";
+import { durationText } from "../../base/statements/time.js";
+import { lifetimeForBudget } from "../../ca/core/outage-budget.js";
+
+export function describeOutage(times: MeshTimes): string[] {
+  const [budget, lifetime] = [outageBudgetSeconds(times), times.headLifetimeSeconds];
+  const outage =
+    budget === 0
+      ? [
+          `outage       without validators or chain, devices can refuse each other within ${durationText(lifetime - times.headSeconds)}`,
+          "             `swarmkeep mesh init --survive-outage 24h` founds a mesh that lasts a day",
+        ]
+      : [
+          `outage       without validators and chain, devices authenticate each other for ${durationText(budget)}, except in the day after a re-key`,
+          `             certificates of \`fleet add\` last ${durationText(lifetimeForBudget(times))} by default`,
+        ];
+  return [
+    ...outage,
+    "revocation   reaches connected verifiers within seconds of its block becoming final",
+    `             a verifier that is cut off accepts a revoked device for up to ${roundedUp(lifetime)}`,
+  ];
+}
+
+/** Few readers would recognise 1470m as a day. */
+function roundedUp(seconds: number): string {
+  return durationText(seconds > 7_200 ? 3_600 * Math.ceil(seconds / 3_600) : seconds);
+}
