@@ -2,6 +2,7 @@
 import type { Metrics } from "../base/runtime/metrics.js";
 import { marginOf } from "../committee/core/margin.js";
 import type { SigningStatus } from "../committee/node/signing-status.js";
+import { outageBudgetSeconds } from "../base/statements/mesh-times.js";
 
 export interface StateSources {
   readonly status: Pick<SigningStatus, "condition" | "projection" | "nodes" | "spareMembers">;
@@ -16,11 +17,11 @@ interface HeadTimes {
 }
 
 /**
- * Returns the time at which to warn that a head has not been replaced: halfway between the next scheduled head and this
- * head's expiry. The first half of that interval allows for the chain's finality delay.
+ * Returns the time at which to warn that a head has not been replaced: halfway between the next scheduled head and the
+ * freshness limit. The first half of that interval allows for the chain's finality delay.
  */
-export function headWarningTime({ issued, expires }: HeadTimes, headSeconds: number): number {
-  return Math.floor((issued + headSeconds + expires) / 2);
+export function headWarningTime({ issued, expires }: HeadTimes, headSeconds: number, budgetSeconds = 0): number {
+  return Math.floor((issued + headSeconds + expires - budgetSeconds) / 2);
 }
 
 /** Returns the mesh's margin as this validator sees it; undefined without a share, since it then polls no members. */
@@ -79,8 +80,9 @@ export function reportState(metrics: Metrics, { status, head, health }: StateSou
       if (field.endsWith("Warning")) warnings.set({ field }, value === null ? 0 : 1);
     endpoints.reset();
     for (const one of (fields["endpoints"] ?? []) as readonly { state: string }[]) endpoints.inc({ state: one.state });
-    const headSeconds = Number(status.projection.genesis?.parameters.headSeconds ?? 0n);
+    const times = status.projection.genesis?.parameters;
+    const [headSeconds, budget] = times ? [Number(times.headSeconds), outageBudgetSeconds(times)] : [0, 0];
     expiry.set(newest?.expires ?? 0);
-    overdue.set(newest === undefined ? 0 : headWarningTime(newest, headSeconds));
+    overdue.set(newest === undefined ? 0 : headWarningTime(newest, headSeconds, budget));
   });
 }
