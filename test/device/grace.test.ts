@@ -66,6 +66,15 @@ describe("--grace", () => {
     }
   });
 
+  it("refuses a head that is older than --max-list-age", async () => {
+    for (const words of [...Object.values(verifiers()), newestHead()]) {
+      const verdicts: unknown[] = [];
+      for (const age of ["1h", "0", "3h"])
+        verdicts.push(await verdict([...words, ...GRACE, "--max-list-age", age], "ages"));
+      expect(verdicts, words[0]).to.deep.equal(["head-stale", "bad-duration", 10_800]);
+    }
+  });
+
   it("does not accept it once the verifier has seen a newer head", async () => {
     tls.mesh.headNumber++;
     tls.mesh.lastHeadTime = Math.floor(Date.now() / 1_000) - 3_600;

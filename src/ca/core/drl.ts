@@ -17,6 +17,7 @@ import { type GroupKeys, type SignatureChecks, verifyByGroup } from "../../base/
 import { when } from "../../base/statements/time.js";
 import { type FormerKeys, isHandover } from "../../committee/core/succession.js";
 import { type GraceUsed, checkedGrace, graceUsed } from "./grace.js";
+import { checkListAge } from "./list-age.js";
 
 export { WORD_BITS, drlPosition, isListed };
 
@@ -271,6 +272,8 @@ export interface ProofVerifier {
   readonly checks: SignatureChecks;
   /** Seconds for which an expired head is accepted; 0 by default, at most a day. */
   readonly graceSeconds?: number | undefined;
+  /** Refuses a revocation head that is older, even if it has not expired or is within the grace. */
+  readonly maximumListAgeSeconds?: number | undefined;
   /** The time of receipt, if the proof came in a signed message. */
   readonly receivedAt?: number | undefined;
 }
@@ -307,6 +310,7 @@ function checkTimes(head: DrlHead, verifier: ProofVerifier): GraceUsed | undefin
   if (!(now < head.expires + graceSeconds)) {
     throw new Refusal("head-stale", `the head expired at ${when(head.expires)}, and the current time is ${when(now)}`);
   }
+  checkListAge(head.issued, now, verifier.maximumListAgeSeconds);
   if (clock !== undefined && !(head.issued <= clock + CLOCK_SKEW_SECONDS)) {
     throw new Refusal(
       "head-future",

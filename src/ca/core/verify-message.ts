@@ -56,6 +56,8 @@ export interface MessageVerification extends ScopeRequirement {
    * 0 by default. Revocations since that head are not seen. Certificates get no grace.
    */
   readonly graceSeconds?: number | undefined;
+  /** Refuses a revocation head that is older at the receipt, even if it has not expired or is within the grace. */
+  readonly maximumListAgeSeconds?: number | undefined;
   /**
    * The verifier's memory of heads, the same as for presentations. Without it, a device is accepted under its own
    * unexpired proof even if the verifier has seen its revocation.
@@ -172,7 +174,7 @@ function checkRevocation(
   encoded: Uint8Array | undefined,
   index: number,
   receivedAt: number,
-  { trust, now, memory, checks, graceSeconds }: MessageVerification,
+  { trust, now, memory, checks, graceSeconds, maximumListAgeSeconds }: MessageVerification,
 ): Pick<Accepted, "head" | "grace"> {
   if (encoded === undefined) throw new Refusal("proof-missing", `there is no revocation proof for device ${index}`);
   const proof = decodeDrlProof(encoded);
@@ -188,6 +190,11 @@ function checkRevocation(
   const verifier = { trust, now: time, memory: memory ?? new HeadMemory(undefined, () => undefined), checks };
   // A head from after `now` shows that the clock is behind, and so is the time of receipt.
   const lag = Math.max(0, (memory?.mark?.issued ?? now) - now);
-  const grace = verifyDrlProof(proof, index, { ...verifier, graceSeconds, receivedAt: receivedAt + lag });
+  const grace = verifyDrlProof(proof, index, {
+    ...verifier,
+    graceSeconds,
+    maximumListAgeSeconds,
+    receivedAt: receivedAt + lag,
+  });
   return { head: proof.head, ...(grace && { grace }) };
 }

@@ -46,6 +46,8 @@ export interface VerificationRequest extends ScopeRequirement {
    * day. Revocations since that head are not seen. Certificates get no grace.
    */
   readonly graceSeconds?: number | undefined;
+  /** Refuses a revocation head that is older, even if it has not expired or is within the grace. */
+  readonly maximumListAgeSeconds?: number | undefined;
   readonly memory: HeadMemory;
   readonly checks: SignatureChecks;
 }
@@ -66,7 +68,7 @@ export interface Refused {
 
 /**
  * Verifies a presentation with at most three signature checks. Any input gives either the device's data or a refusal.
- * @throws only `bad-grace`, and errors of `memory` when it cannot store a newer head
+ * @throws only `bad-grace`, `bad-list-age`, and errors of `memory` when it cannot store a newer head
  * @example
  * ```ts
  * const memory = new HeadMemory(undefined, () => undefined);
@@ -84,7 +86,7 @@ export function verifyPresentation(request: VerificationRequest): Accepted | Ref
 }
 
 function judge(request: VerificationRequest): Accepted {
-  const { trust, memory, checks, now } = request;
+  const { trust, memory, checks, now, graceSeconds, maximumListAgeSeconds } = request;
   const presentation = decodePresentation(request.presentation);
   const certificate = decodeCertificate(presentation.certificate);
   const proof = decodeDrlProof(presentation.drlProof);
@@ -95,7 +97,7 @@ function judge(request: VerificationRequest): Accepted {
   const keys = keysOf(certificate.generation, trust, time);
   if (now !== undefined) checkValidity(certificate, now);
   checkScope(certificate.scope, request);
-  const verifier = { trust, now, memory, checks, graceSeconds: request.graceSeconds };
+  const verifier = { trust, now, memory, checks, graceSeconds, maximumListAgeSeconds };
   if (showsListed(proof, certificate.index)) refuseListed(proof, certificate.index, verifier);
 
   checkAnswerSignature(answer, certificate.key, trust.externalAad, checks.device);

@@ -27,8 +27,9 @@ import {
 import { checkStoredCrl } from "../shared/verifier-memory.js";
 import { certificateToVerify } from "./given-certificate.js";
 import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
+import { type ListAgeOption, listAgeOf, listAgeOption } from "./list-age-option.js";
 
-interface VerifyOptions extends TrustOptions, GraceOption {
+interface VerifyOptions extends TrustOptions, GraceOption, ListAgeOption {
   readonly challenge?: string;
   readonly audience?: string;
   readonly scope?: string;
@@ -62,6 +63,7 @@ export function register(group: Command): void {
     .option("--proof <file>", "revocation proof of a certificate; a presentation contains its own")
     .option("--no-revocation", "verify a certificate without a revocation proof: a revoked one is accepted")
     .addOption(graceOption())
+    .addOption(listAgeOption())
     .action(
       action<VerifyOptions>(async (context, options, file) => {
         const encoded = await readObject(file as string);
@@ -137,6 +139,7 @@ async function judgePresentation(
     scopeRule: options.exactScope === true ? "equal" : "overlap",
     now: nowSeconds(),
     graceSeconds: graceOf(options),
+    maximumListAgeSeconds: listAgeOf(options),
     memory,
     checks,
   });
@@ -190,6 +193,7 @@ async function judgeRevocation(
     memory,
     checks,
     graceSeconds: graceOf(options),
+    maximumListAgeSeconds: listAgeOf(options),
   });
   await checkStoredCrl(context, trust, { index, serial, head: proof.head });
   return { head: describeHead(proof.head), ...describeGrace(grace), possession: "not proven" };

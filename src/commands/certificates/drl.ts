@@ -17,6 +17,8 @@ import { collectValidator, parseAlgorithm } from "../shared/options.js";
 import { type TrustOptions, commandTrust, fetchFromAny, nowSeconds, readObject } from "../shared/trust.js";
 import { fetchNewestProof, fetchProof } from "./fetch-proof.js";
 import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
+import { type ListAgeOption, listAgeOf, listAgeOption } from "./list-age-option.js";
+import { checkListAge } from "../../ca/core/list-age.js";
 
 interface ProofOptions extends TrustOptions, GraceOption {
   readonly device?: string;
@@ -41,15 +43,17 @@ export function register(group: Command): void {
     .description("show the newest head of the revocation list, or the one in a file")
     .argument("[file]", "a head as a validator returns it; - is the standard input")
     .addOption(graceOption())
+    .addOption(listAgeOption())
     .action(
-      action<TrustOptions & GraceOption>(async (context, options, file) => {
+      action<TrustOptions & GraceOption & ListAgeOption>(async (context, options, file) => {
         const setting = await commandTrust(context, options);
         const { trust, checks, memory } = setting;
-        const graceSeconds = graceOf(options);
+        const [graceSeconds, listAge] = [graceOf(options), listAgeOf(options)];
         const read = (body: Uint8Array) => {
           const signed = decodeSignedDrlHead(body);
           const bls = { head: signed.head, algorithm: COSE_ALG.bls, signature: signed.bls };
           const grace = verifyDrlHead(bls, trust, nowSeconds(), memory, checks, graceSeconds);
+          checkListAge(signed.head.issued, nowSeconds(), listAge);
           if (file === undefined) memory.checkOrder(signed.head);
           return { head: signed.head, grace };
         };

@@ -22,6 +22,7 @@ import { withTrustOptions } from "./drl.js";
 import { fetchNewestProof } from "./fetch-proof.js";
 import { checkStoredCrl } from "../shared/verifier-memory.js";
 import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
+import { type ListAgeOption, listAgeOf, listAgeOption } from "./list-age-option.js";
 
 interface SignOptions extends DiscoverOptions, GraceOption {
   readonly audience: string;
@@ -29,7 +30,7 @@ interface SignOptions extends DiscoverOptions, GraceOption {
   readonly out?: string;
 }
 
-interface VerifyOptions extends TrustOptions, GraceOption {
+interface VerifyOptions extends TrustOptions, GraceOption, ListAgeOption {
   readonly audience: string;
   readonly scope: string;
   readonly exactScope?: boolean;
@@ -64,6 +65,7 @@ export function register(group: Command): void {
     .option("--max-age <time>", "longest time from signing to receipt", "24h")
     .option("--proof <file>", "revocation proof of the device, in place of that in the message")
     .addOption(graceOption())
+    .addOption(listAgeOption())
     .option("--out <file>", "write the content of an accepted message to this file")
     .action(action(verify));
 }
@@ -97,6 +99,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file: str
     receivedAt: options.receivedAt === undefined ? undefined : timeOfReceipt(options.receivedAt),
     maximumAgeSeconds: parseDuration(options.maxAge, "--max-age"),
     graceSeconds: graceOf(options),
+    maximumListAgeSeconds: listAgeOf(options),
   } as const;
   const message = await readObject(file, MAXIMUM_MESSAGE_FILE);
   const setting = await commandTrust(context, options);
