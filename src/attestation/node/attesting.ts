@@ -23,6 +23,7 @@ import type { PendingRecords } from "./pending-records.js";
 import type { LastClaims } from "./policy-trials.js";
 import { verifyRequester } from "./requester.js";
 import type { VerdictChecks } from "./verdict-checks.js";
+import { checkListAge } from "../../ca/core/list-age.js";
 
 export interface AttestingOptions extends Pick<
   IssuingOptions,
@@ -77,6 +78,8 @@ export async function coSignAttestation(
   const signedHead = { head: head.head, algorithm: COSE_ALG.bls, signature: head.bls };
   // Use an empty head memory: any currently valid head is accepted, even if another request had a newer head.
   verifyDrlHead(signedHead, trust, now, new HeadMemory(undefined, () => undefined), checks);
+  // The head is the nonce of the evidence, which must not get older with the outage budget.
+  checkListAge(head.head.issued, now, ledger.freshnessSeconds);
 
   const { policy, evidence } = request;
   const activations = { externalAad, generation, groupKey: keys.bls, bls: checks.bls };

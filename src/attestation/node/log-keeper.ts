@@ -54,6 +54,7 @@ import { leafOf, rootOf } from "./record-summary.js";
 import { cleaned, recoveryUpTo, withHeldWords } from "./recovered-deadlines.js";
 import { discardHopeless, recordsToPropose } from "./waiting-records.js";
 import type { Witnesses } from "./witnesses.js";
+import { freshnessSeconds } from "../../base/statements/mesh-times.js";
 
 export interface LogKeeperOptions extends ErasingOptions, ConfirmerOptions {
   readonly context: MeshContext;
@@ -357,8 +358,7 @@ export class LogKeeper {
 
   /** Returns the time of the oldest revocation head on which a request may still be based. */
   #oldestHead(now: number): number {
-    const lifetime = this.#options.signingStatus.projection.genesis?.parameters.headLifetimeSeconds ?? 0n;
-    return now - Number(lifetime) - CLOCK_SKEW_SECONDS;
+    return now - freshnessSeconds(this.#options.signingStatus.projection.genesis?.parameters) - CLOCK_SKEW_SECONDS;
   }
 
   /** @returns whether nothing is left to do in this interval */

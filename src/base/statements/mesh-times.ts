@@ -139,9 +139,10 @@ function neededLifetime(times: ListTimes): number {
 
 /**
  * Returns the freshness limit: the greatest age of a list, or of a view of the ledger, while the mesh works. Every wait
- * and tolerance that must not grow with the outage budget takes this time.
+ * and tolerance that must not grow with the outage budget takes this time. It is 0 before the genesis is known.
  */
-export function freshnessSeconds(times: ListTimes): number {
+export function freshnessSeconds(times: ListTimes | undefined): number {
+  if (times === undefined) return 0;
   const lifetime = Number(times.headLifetimeSeconds);
   return isPlain(lifetime) ? lifetime : Math.min(lifetime, neededLifetime(times));
 }
@@ -151,11 +152,18 @@ export function outageBudgetSeconds(times: ListTimes): number {
   return Number(times.headLifetimeSeconds) - freshnessSeconds(times);
 }
 
-/** Estimates the freshness limit from a list alone, for programs that do not read the ledger. It errs on the short side. */
+/** Estimates the freshness limit from a list alone, for programs that do not read the ledger. */
 export function freshnessOfList({ issued, expires }: { readonly issued: number; readonly expires: number }): number {
   const { local, fast } = PRESET_LIFETIMES;
   const lifetime = expires - issued;
-  return isPlain(lifetime) ? lifetime : Math.min(lifetime, lifetime > fast ? fast : local);
+  return isPlain(lifetime)
+    ? lifetime
+    : Math.min(lifetime, lifetime > fast ? fast : Math.max(local, Math.floor(lifetime / 4)));
+}
+
+/** Returns whether a list is meant to be used through an outage. */
+export function hasOutageBudget(list: Parameters<typeof freshnessOfList>[0]): boolean {
+  return freshnessOfList(list) < list.expires - list.issued;
 }
 
 /** Returns the parameters with this outage budget, or a second more. Unbonding grows as much as the lists' lifetime. */
@@ -180,7 +188,7 @@ const IDLE_TICK_SECONDS = 10;
 /** Returns whether a mesh's parameters, if known, let a consortium's ledger wait between empty blocks. */
 export function suitsIdleChain(times: IdleTimes | undefined): boolean {
   if (times === undefined || Number(times.finalityBlocks) > 0 || times.tickSeconds > IDLE_TICK_SECONDS) return false;
-  const headOverlap = Number(times.headLifetimeSeconds) - Number(times.headSeconds);
+  const headOverlap = freshnessSeconds(times) - Number(times.headSeconds);
   return [times.phaseSeconds, times.recoverySeconds, headOverlap].every((time) => time >= IDLE_DEADLINE_SECONDS);
 }
 

@@ -64,6 +64,8 @@ export interface IssuanceTimes {
 
 /** Data of the finalised ledger for issuance. */
 export interface IssuanceLedger extends IssuanceTimes, CrlTimes {
+  /** The greatest age of the head in an attestation record. */
+  readonly freshnessSeconds: number;
   /** Undefined for an index without a batch. */
   deviceAt(index: number): RegisteredDevice | undefined;
   /** Whether the device is revoked or held. */
@@ -202,7 +204,7 @@ export function checkAttestation(
   if (record.generation !== generation) throw attestationNeeded("has a record by replaced group keys", appraisal);
   const { index, key, policy, reason, detail, issued, expires } = record;
   if (!equalBytes(policy, appraisal)) throw attestationNeeded("has a record under another policy", appraisal);
-  if (now >= issued + ledger.headLifetimeSeconds + CLOCK_SKEW_SECONDS) {
+  if (now >= issued + ledger.freshnessSeconds + CLOCK_SKEW_SECONDS) {
     throw attestationNeeded(`has a record of ${when(issued)}, which is too old`, appraisal);
   }
   if (index !== request.index || !isSameKey(key, request.key)) {

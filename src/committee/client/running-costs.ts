@@ -4,6 +4,7 @@ import type { Endpoint } from "../../ledger/endpoint.js";
 import { DEADLINES } from "../../base/statements/deadlines.js";
 import { formatEther } from "../../base/statements/ether.js";
 import { chainOf } from "./chains.js";
+import { type ListTimes, freshnessSeconds } from "../../base/statements/mesh-times.js";
 
 const DAY = 86_400;
 /** Gas for each operation. Rotation and measurement are totals for the committee. A test checks these figures. */
@@ -27,8 +28,7 @@ export const LOW_FUNDS_DAYS = DEADLINES["validator-funds"].warningSeconds / 86_4
 /** Every n-th scheduled head is posted, or none with 0. `auto`: the heads that the ledger needs. */
 export type PostEvery = number | "auto";
 
-type Parameter =
-  "tickSeconds" | "headSeconds" | "headLifetimeSeconds" | "finalityBlocks" | "epochSeconds" | "probesPerEpoch";
+type Parameter = "tickSeconds" | keyof ListTimes | "finalityBlocks" | "epochSeconds" | "probesPerEpoch";
 
 export interface RunningMesh {
   readonly chainId: bigint;
@@ -44,9 +44,9 @@ export function postingOn(chainId: bigint, postEvery: PostEvery): PostEvery {
 /** Returns the seconds that a head may take from its tick to the ledger, if only the last member in turn posts it. */
 export function postingDelay({ chainId, seats, parameters }: RunningMesh): number {
   const pace = Number(parameters.finalityBlocks) === 0 ? chainOf(chainId)?.pace : undefined;
-  // The chain's finality delay is unknown. Half a head's lifetime is an upper estimate, because `mesh init` proposes
-  // lifetimes of more than twice that delay.
-  if (pace === undefined) return Number(parameters.headLifetimeSeconds) / 2;
+  // The chain's finality delay is unknown. Half the freshness limit is an upper estimate, because `mesh init` proposes
+  // limits of more than twice that delay.
+  if (pace === undefined) return freshnessSeconds(parameters) / 2;
   const turn = Math.max(POSTING_TURN.seconds, POSTING_TURN.blocks * pace.blockSeconds);
   return pace.finalitySeconds + Number(parameters.tickSeconds) + seats * turn;
 }
@@ -55,8 +55,8 @@ export function postingDelay({ chainId, seats, parameters }: RunningMesh): numbe
 export function postingInterval(mesh: RunningMesh, postEvery: PostEvery): number {
   const setting = postingOn(mesh.chainId, postEvery);
   if (setting !== "auto") return setting;
-  const { headLifetimeSeconds, headSeconds } = mesh.parameters;
-  return Math.max(1, Math.floor((Number(headLifetimeSeconds) - postingDelay(mesh)) / Number(headSeconds)));
+  const { parameters } = mesh;
+  return Math.max(1, Math.floor((freshnessSeconds(parameters) - postingDelay(mesh)) / Number(parameters.headSeconds)));
 }
 
 /** Returns the committee's total daily gas, excluding revocations and attestation. */

@@ -406,10 +406,11 @@ export class IssuerOperator {
         : await rootList(second, root, { number: sequence, time, entries, lifetime });
 
       // Delay the new issuer's first leaf until verifiers have refreshed their CRLs and so have the new issuer's CRL.
+      // A verifier may be cut off for the outage budget.
       const isSlow = [keeper.root, second].some(({ keptIn }) => keptIn === "elsewhere");
       // `time` dates from the first attempt, which may have failed days ago, for example because of a wrong PIN.
       const published = isSlow ? time + DRAFT_SECONDS : now();
-      const leavesFrom = kept.length === 0 ? time : published + 2 * mesh.crlLifetime;
+      const leavesFrom = kept.length === 0 ? time : published + 2 * mesh.freshnessSeconds + mesh.outageBudgetSeconds;
       const issuers = [...kept, { number, generation, leavesFrom, certificate }];
       return { ...chain, rootCrl, wanted: undefined, issuers };
     });

@@ -22,6 +22,7 @@ import type { RootAuthority } from "../mesh/root-ca.js";
 import { readCertifiedState, readRoots } from "../mesh/root-state.js";
 import { trustedRoots } from "../../ca/core/roots/root-history.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
+import { freshnessSeconds, outageBudgetSeconds } from "../../base/statements/mesh-times.js";
 
 /** A generation of group keys, as the root has certified it. */
 export interface CertifiedKeys extends RecordTrust {
@@ -42,8 +43,9 @@ export interface OperatedMesh extends ChainTrust {
   readonly wasRootStolen?: boolean;
   /** End of that replacement's overlap, in seconds since 1970; 0 for none. */
   readonly overlapUntil?: number;
-  /** Lifetime of the committee's CRLs in seconds. */
-  readonly crlLifetime: number;
+  /** The two parts of the lifetime of the committee's CRLs. */
+  readonly freshnessSeconds: number;
+  readonly outageBudgetSeconds: number;
   readonly holders: readonly DocumentHolder[];
   /** Reads the list of validators from the ledger again, since the committee may have changed. */
   currentHolders(): Promise<readonly DocumentHolder[]>;
@@ -90,7 +92,8 @@ export async function readOperatedMesh(ledger: MeshLedger): Promise<OperatedMesh
     quorum: quorumOf(office.committee.length || Number(parameters.committeeSize)),
     generation,
     hasOpenAdmission: Number(parameters.admission) === OPEN_ADMISSION,
-    crlLifetime: Number(parameters.headLifetimeSeconds),
+    freshnessSeconds: freshnessSeconds(parameters),
+    outageBudgetSeconds: outageBudgetSeconds(parameters),
     holders,
     currentHolders: () => documentHolders(ledger, "all"),
     crossCertificates,

@@ -20,6 +20,7 @@ import { IssuerOperator } from "../issuer/issuer-operator.js";
 import { operatedMesh } from "../issuer/operated-mesh.js";
 import { renewFirstRootCrl } from "../issuer/root-lists.js";
 import type { RootOwner } from "../issuer/second-root.js";
+import { freshnessSeconds } from "../../base/statements/mesh-times.js";
 
 const POLL_MILLISECONDS = 1_000;
 const SHORTEST_PATIENCE_SECONDS = 120;
@@ -45,10 +46,7 @@ export async function untilRootServed(ledger: MeshLedger): Promise<void> {
       advice: "Start the validators, which then serve it by themselves. After a replacement, run this command again.",
     });
   };
-  const patience = Math.max(
-    SHORTEST_PATIENCE_SECONDS,
-    Number((await ledger.contracts.anchor.parameters()).headLifetimeSeconds),
-  );
+  const patience = Math.max(SHORTEST_PATIENCE_SECONDS, freshnessSeconds(await ledger.contracts.anchor.parameters()));
   const deadline = performance.now() + 1_000 * patience;
   await retry(look, {
     attempts: patience,

@@ -12,11 +12,13 @@ import type { MemberHost, MeshContext, SigningStatus } from "../../../committee/
 import type { IssuanceQueue } from "./queue.js";
 import type { WordProver } from "./word-prover.js";
 import { crlTimesOf } from "./fleet-periods.js";
+import { freshnessSeconds } from "../../../base/statements/mesh-times.js";
 
 /** Returns the state of the projection at its last block, as input for the issuance rules. */
 export function issuanceLedger(projection: Projection, block: { number: number; timestamp: number }): IssuanceLedger {
   return {
     ...crlTimesOf(projection),
+    freshnessSeconds: freshnessSeconds(projection.genesis?.parameters),
     blockTime: block.timestamp,
     deviceAt(index) {
       const device = registeredDevice(projection, index);

@@ -10,6 +10,7 @@ import type { VerifiedHeader } from "../../../ledger/state-proof.js";
 import { loadWasmKeccak } from "../../../base/runtime/wasm-keccak.js";
 import { deviceRevoked } from "../../../base/statements/errors.js";
 import type { SigningStatus } from "../../../committee/node/published.js";
+import { freshnessSeconds } from "../../../base/statements/mesh-times.js";
 
 /** A proven word (the revocation bits of 256 devices) is reused for this many blocks. */
 const FRESH_BLOCKS = 4;
@@ -88,12 +89,8 @@ export class WordProver {
     return effective;
   }
 
-  /**
-   * Returns whether a cached word may be used while the ledger is unavailable. It may for the lifetime of a revocation
-   * head, since verifiers accept revocation data of that age too.
-   */
+  /** Returns whether a cached word may be used while the ledger is unavailable. */
   #mayStand({ timestamp }: Known): boolean {
-    const lifetime = Number(this.#signingStatus.projection.genesis?.parameters.headLifetimeSeconds ?? 0n);
-    return this.#nowSeconds() <= timestamp + lifetime;
+    return this.#nowSeconds() <= timestamp + freshnessSeconds(this.#signingStatus.projection.genesis?.parameters);
   }
 }

@@ -2,13 +2,14 @@
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { type RunningMesh, postingDelay } from "../../../committee/client/running-costs.js";
 import type { DrlHead } from "../../core/drl.js";
+import { outageBudgetSeconds } from "../../../base/statements/mesh-times.js";
 
 const CHECKPOINT_SECONDS = 86_400;
 
 /**
- * Returns whether the ledger needs a head: if the list has changed, or if the head there would expire before the next
- * scheduled one arrives. The comparison with the ledger also makes up for a head that was replaced before it was
- * posted.
+ * Returns whether the ledger needs a head: if the list has changed, or if the head there would pass the freshness
+ * limit before the next scheduled one arrives. The comparison with the ledger also makes up for a head that was
+ * replaced before it was posted.
  * @param posted the head in the newest block, final or not: by final blocks, each change would be posted several times
  * @param age seconds from the head's tick until it was signed, which exceed the usual delay while finality is slow
  */
@@ -21,7 +22,8 @@ export function isHeadNeeded(
   if (head.words !== posted.words || !equalBytes(head.root, posted.root)) return true;
   const headSeconds = Number(mesh.parameters.headSeconds);
   const next = head.issued + headSeconds - ((head.issued - mesh.start) % headSeconds);
-  return posted.expires < next + Math.max(postingDelay(mesh), age + Number(mesh.parameters.tickSeconds));
+  const freshUntil = posted.expires - outageBudgetSeconds(mesh.parameters);
+  return freshUntil < next + Math.max(postingDelay(mesh), age + Number(mesh.parameters.tickSeconds));
 }
 
 /** Returns whether a checkpoint is the first of its day. Checkpoints never expire. */

@@ -7,6 +7,7 @@ import type { FollowerHealth } from "../../../ledger/follower.js";
 import type { Projection } from "../../../ledger/projection.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
+import { freshnessSeconds } from "../../../base/statements/mesh-times.js";
 
 /** Milliseconds between two comparisons of the clock, each of which takes a request to the node. */
 const COMPARISON_INTERVAL = 10_000;
@@ -92,12 +93,12 @@ export class LedgerWatch {
     const { genesis } = this.#projection;
     // Nothing is signed before the genesis was read.
     if (genesis === undefined || finalised === undefined) return undefined;
-    // Tolerate a stale view for one head lifetime, since verifiers accept revocation data of that age too.
-    const lifetime = Number(genesis.parameters.headLifetimeSeconds);
-    if (now > this.#lastGoodLook + 1000 * lifetime) return error?.message ?? "the ledger does not respond";
-    if (now > this.#newest.since + 1000 * lifetime) return "the ledger produces no blocks";
+    // Tolerate a stale view up to the freshness limit, since verifiers accept revocation data of that age too.
+    const limit = freshnessSeconds(genesis.parameters);
+    if (now > this.#lastGoodLook + 1000 * limit) return error?.message ?? "the ledger does not respond";
+    if (now > this.#newest.since + 1000 * limit) return "the ledger produces no blocks";
     const age = now / 1000 - finalised.timestamp;
-    if (age > lifetime + CLOCK_SKEW_SECONDS) return clockAheadOf("the newest final block", age);
+    if (age > limit + CLOCK_SKEW_SECONDS) return clockAheadOf("the newest final block", age);
     const ahead = Math.min(age, this.#clockAhead ?? age);
     return ahead < -CLOCK_SKEW_SECONDS ? clockBehind(-ahead) : undefined;
   }

@@ -9,6 +9,7 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { SigningStatus } from "../signing-status.js";
+import { freshnessSeconds } from "../../../base/statements/mesh-times.js";
 
 export type Caller =
   | { readonly kind: "anyone" }
@@ -90,12 +91,12 @@ export function expectCertifiedDevice(caller: Caller): CertifiedDevice {
 }
 
 /**
- * Checks that the revocation list by which devices are identified is no older than a valid head. Call it before a device
+ * Checks that the revocation list by which devices are identified is within the freshness limit. Call it before a device
  * gets a secret, or the use of a key, from a process that goes on serving while it cannot read the ledger.
  * @throws SwarmkeepError `ledger-away`
  */
 export function expectRecentRevocations({ ledger: { finalised, projection }, nowSeconds }: CallerOptions): void {
-  const limit = Number(projection.genesis?.parameters.headLifetimeSeconds ?? Infinity) + CLOCK_SKEW_SECONDS;
+  const limit = (projection.genesis ? freshnessSeconds(projection.genesis.parameters) : Infinity) + CLOCK_SKEW_SECONDS;
   const age = nowSeconds() - (finalised?.timestamp ?? 0);
   if (age <= limit) return;
   throw new SwarmkeepError(`this server's revocation list is ${age} s old, but the limit is ${limit} s`, {

@@ -154,6 +154,7 @@ export function factsOf(context: ViewContext): Facts {
     parameters: {
       tickSeconds: parameter("tickSeconds"),
       headSeconds,
+      phaseSeconds: parameter("phaseSeconds"),
       headLifetimeSeconds: parameter("headLifetimeSeconds"),
       finalityBlocks: parameter("finalityBlocks"),
       epochSeconds: parameter("epochSeconds"),
