@@ -56,6 +56,7 @@ import type { Agent, AgentOptions, CertificateOptions } from "./agent-interface.
 import { authorityFollower, dropRetiredAuthority, readTlsFiles } from "./certificates/trust-anchors.js";
 import { ListSource } from "./revocation/list-source.js";
 import { splitList } from "../ca/core/x509/list-changes.js";
+import { freshnessOfList, hasOutageBudget } from "../base/statements/mesh-times.js";
 
 export type * from "./agent-interface.js";
 
@@ -72,6 +73,8 @@ const TO_BE_JUDGED: ReadonlySet<string> = new Set(["attestation-needed", "on-hol
 const PROOF_MARGIN_SECONDS = 30;
 const quarterOfLifetime = ({ issued, expires }: DrlHead): number => (expires - issued) / 4;
 const proofMargin = (head: DrlHead): number => Math.min(PROOF_MARGIN_SECONDS, quarterOfLifetime(head));
+/** The remaining validity at which a stored proof is replaced: the outage budget, and a quarter of the freshness limit. */
+const renewalMargin = (head: DrlHead): number => head.expires - head.issued - (3 * freshnessOfList(head)) / 4;
 
 /**
  * Creates an agent from a store, a keystore and a transport.
@@ -211,7 +214,24 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       (graceSeconds) => agent.drlProof({ algorithm, graceSeconds, ...(signal && { signal }) }),
       (graceSeconds) => storedProof(algorithm, () => -graceSeconds),
       signal,
-    );
+    ).catch(async (error: unknown) => {
+      const isOutage = error instanceof SwarmkeepError && error.kind === "network" && signal?.aborted !== true;
+      const margin = (head: DrlHead): number => (hasOutageBudget(head) ? 0 : Infinity);
+      return (isOutage ? await reusableProof(algorithm, margin) : undefined) ?? Promise.reject(error);
+    });
+  /** Set by the first presentation or message. Devices that use only TLS cause no requests for proofs. */
+  let usesProofs = false;
+  let proofAskedAt = 0;
+  /** Keeps the stored proof so new that it outlasts the outage budget. */
+  const keepProof = async (signal: AbortSignal): Promise<void> => {
+    const stored = usesProofs ? await store.proof() : undefined;
+    if (stored === undefined) return;
+    const [{ head, algorithm }, now] = [decodeDrlProof(stored), seconds(clock)];
+    const isDue = hasOutageBudget(head) && now >= head.expires - renewalMargin(head);
+    if (!isDue || Math.abs(now - proofAskedAt) < freshnessOfList(head) / 8) return;
+    proofAskedAt = now;
+    await agent.drlProof({ algorithm, signal });
+  };
   const common = ({ algorithm, lifetimeSeconds, scope, attempts, signal }: CertificateOptions, was?: Certificate) => ({
     algorithm: algorithm ?? was?.algorithm ?? COSE_ALG.bls,
     lifetimeSeconds: lifetimeSeconds ?? (was && was.expires - was.notBefore) ?? provisioning.lifetimeSeconds,
@@ -403,7 +423,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     },
 
     now: () => seconds(clock),
-    ...renewalSchedule(() => agent, clock, { byQuorum, byNews, news }, usesX509),
+    ...renewalSchedule(() => agent, clock, { byQuorum, byNews, news }, usesX509, keepProof),
 
     async revoke(nameOrNumber, given = {}) {
       const reason = revocationReason(nameOrNumber);
@@ -477,6 +497,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     drlProof: (given) => fetchProof(given),
 
     async prove(challenge, { audience, fresh = true, graceSeconds, signal } = {}) {
+      usesProofs = true;
       const { encoded, key, algorithm } = await validCertificate();
       const drlProof =
         (fresh ? undefined : await storedProof(algorithm, proofMargin)) ??
@@ -494,10 +515,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     },
 
     async signMessage(content, { audience, offline = false, graceSeconds = 0, signal }) {
+      usesProofs = true;
       const { encoded, key, algorithm } = await validCertificate();
       const drlProof = offline
         ? await storedProof(algorithm, () => -graceSeconds)
-        : ((await reusableProof(algorithm, quarterOfLifetime)) ?? (await ownProof(algorithm, graceSeconds, signal)));
+        : ((await reusableProof(algorithm, renewalMargin)) ?? (await ownProof(algorithm, graceSeconds, signal)));
       const holder = await keystore.find(key);
       return signMessage({
         content,

@@ -56,6 +56,7 @@ export function renewalSchedule(
   clock: MeshClock,
   { byQuorum, byNews, news }: ClockChecks,
   usesX509: () => Promise<boolean>,
+  keepProof: (signal: AbortSignal) => Promise<void>,
 ): Pick<Agent, "renewIfDue" | "keepCertified" | "newsTime"> {
   let unchecked = { from: 0, until: 0, isAnswered: false };
 
@@ -108,6 +109,8 @@ export function renewalSchedule(
           retry = Math.min(RETRY_SECONDS + added, REVOKED_RETRY.longestSeconds);
           onEvent({ event: "failed", error, nextTry: seconds(clock) + retry });
         }
+        // After a failure, the stored proof stays in use.
+        await keepProof(signal).catch(() => signal.throwIfAborted());
         const due = (await agent().renewalTime()) - seconds(clock);
         // In short steps, since a device's clock may be set, or stop while it sleeps.
         const pause = retry ?? Math.min(due, RETRY_SECONDS);

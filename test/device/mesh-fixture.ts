@@ -456,6 +456,8 @@ export class TestMesh {
   #link: Uint8Array | undefined;
   /** Seconds since 1970 of the last head while the chain is away; otherwise each head is of the present. */
   lastHeadTime: number | undefined;
+  /** The lifetime of heads and CRLs. */
+  listSeconds = HEAD_SECONDS;
   /** Seats of all requests in order, with or without a response. */
   readonly asked: number[] = [];
   #ownCertificate: { readonly bundle: Uint8Array; readonly certificate: Uint8Array } | undefined;
@@ -743,7 +745,7 @@ export class TestMesh {
       root: tree.root(),
       words: tree.words,
       issued,
-      expires: issued + HEAD_SECONDS,
+      expires: issued + this.listSeconds,
       blockNumber: 7,
     };
     return { head, signature: this.groupSign(drlHeadToSign(COSE_ALG.bls, head, { revocations, externalAad })), tree };
@@ -783,7 +785,7 @@ export class TestMesh {
   deltaCrl(): Uint8Array {
     const issued = Math.floor(this.clock.now() / 1000);
     const number = this.headNumber;
-    const fields = { number, base: number - 1, thisUpdate: issued, nextUpdate: issued + HEAD_SECONDS, entries: [] };
+    const fields = { number, base: number - 1, thisUpdate: issued, nextUpdate: issued + this.listSeconds, entries: [] };
     const tbs = crlToSign(fields, meshAuthority(this.authority));
     return signedBySwarm(tbs, this.signByEd25519(tbs));
   }
@@ -808,7 +810,12 @@ export class TestMesh {
         quota: QUOTA,
       }));
     const entries = crlEntries(meshId, listed, issued, times);
-    const fields = { number: this.headNumber, base: undefined, thisUpdate: issued, nextUpdate: issued + HEAD_SECONDS };
+    const fields = {
+      number: this.headNumber,
+      base: undefined,
+      thisUpdate: issued,
+      nextUpdate: issued + this.listSeconds,
+    };
     const tbs = crlToSign({ ...fields, entries }, meshAuthority(this.authority));
     const list = signedBySwarm(tbs, this.signByEd25519(tbs));
     this.#crls.set(this.headNumber, list);

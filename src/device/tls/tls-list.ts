@@ -13,6 +13,7 @@ import { decodeX509Certificate, keyIdentifier } from "../../base/encoding/x509/x
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { type CrlFrame, decodeCrl, readCrlFrame } from "../../ca/core/x509/x509-crl.js";
 import { isMemberCertificate, surroundings } from "../../ca/core/x509/x509-leaf.js";
+import { checkListAge } from "../../ca/core/list-age.js";
 
 /** Codes and messages of OpenSSL for the same refusals, on which programs may rely. */
 const REFUSALS = {
@@ -86,6 +87,7 @@ export class TlsList {
   readonly encoded: Uint8Array;
   readonly #ca: string;
   #serials: ReadonlySet<string> | undefined;
+  #issued: number | undefined;
   #verified: VerifiedList | undefined;
 
   /** @param encoded an Ed25519 list that the agent has verified, DER. @param ca trust anchors of handshakes, PEM */
@@ -97,6 +99,17 @@ export class TlsList {
   has(serial: Uint8Array): boolean {
     this.#serials ??= new Set(decodeCrl(this.encoded).entries.map((entry) => nameOf(entry.serial)));
     return this.#serials.has(nameOf(serial));
+  }
+
+  /** Refuses every peer while the list is older than a verifier's own limit. */
+  ageRefusal(now: number, limitSeconds: number | undefined): PeerRefusal | undefined {
+    if (limitSeconds === undefined) return undefined;
+    try {
+      checkListAge((this.#issued ??= readCrlFrame(this.encoded).thisUpdate), now, limitSeconds);
+      return undefined;
+    } catch (error) {
+      return refusal("CRL_HAS_EXPIRED", error);
+    }
   }
 
   /** Checks only the serial, for a P-256 twin whose own CRLs OpenSSL has checked. Twins have their originals' serials. */

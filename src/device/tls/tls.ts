@@ -36,8 +36,12 @@ import {
   chosenIssuer,
   completeTlsMaterial,
   partialTlsMaterial,
+  storedTlsMaterial,
 } from "./tls-material.js";
 import { judgedCertificate } from "../../ca/core/x509/twin-original.js";
+import { hasOutageBudget } from "../../base/statements/mesh-times.js";
+import { expectAgeLimit } from "../../ca/core/list-age.js";
+import { splitList } from "../../ca/core/x509/list-changes.js";
 
 export type { IssuerName } from "../../ca/core/issuer-name.js";
 export type { DeviceTlsEvent, IssuerOptions, PeerLapse, TlsMaterial };
@@ -73,6 +77,11 @@ export interface DeviceTlsOptions extends IssuerOptions {
   readonly clock?: Clock;
   /** `TLSv1.3` if not given. mbed TLS 2 and BearSSL need `TLSv1.2`. */
   readonly minVersion?: "TLSv1.2" | "TLSv1.3";
+  /**
+   * Refuses new connections while the revocation list is older, even if it has not expired. It needs `protect` and
+   * `connect`, since OpenSSL has no such limit.
+   */
+  readonly maximumListAgeSeconds?: number;
   /** Called with errors of updates; the current data remains in use while it is valid, and its keys are accepted. */
   readonly onError?: (error: unknown) => void;
   /**
@@ -108,6 +117,7 @@ export class DeviceTls {
   private constructor(options: DeviceTlsOptions, material: TlsMaterial, list: Uint8Array) {
     const { agent, clock = systemClock, closeWhen = ["revoked"], onEvent = ignore, onError = ignore } = options;
     expectLapses(closeWhen);
+    expectAgeLimit(options.maximumListAgeSeconds);
     this.#options = options;
     this.#list = new TlsList(list, material.ca);
     this.#connections = new TlsConnections({ agent, clock, closeWhen, onEvent, onError }, this.#list);
@@ -116,17 +126,26 @@ export class DeviceTls {
   }
 
   /**
-   * Obtains the device's TLS material and creates an instance.
-   * @throws as `tlsMaterial`; SwarmkeepError `close-reason-unknown`
+   * Obtains the device's TLS material and creates an instance. Within the mesh's outage budget, stored material is enough.
+   * @throws as `tlsMaterial`; SwarmkeepError `close-reason-unknown`, `bad-list-age`
    */
   static async open(given: DeviceTlsOptions): Promise<DeviceTls> {
     const options = { ...given, issuer: await chosenIssuer(given), onWarning: given.onWarning ?? given.onError };
-    const material = completeTlsMaterial(await partialTlsMaterial(options));
-    return new DeviceTls(options, material, await listOf(options, material));
+    try {
+      const material = completeTlsMaterial(await partialTlsMaterial(options));
+      return new DeviceTls(options, material, await listOf(options, material));
+    } catch (error) {
+      const list = await listForOutage(options.agent, error);
+      const tls = new DeviceTls(options, completeTlsMaterial(await storedTlsMaterial(options)), list);
+      tls.#withdrawRetiredAnchor();
+      options.onError?.(error);
+      return tls;
+    }
   }
 
   /** The current context. Connections keep the one with which they were opened. */
   get context(): SecureContext {
+    expectNoAgeLimit(this.#options);
     return (this.#context ??= clientContext(contextOptions(this.#material, this.#options)));
   }
 
@@ -165,6 +184,7 @@ export class DeviceTls {
    * whole list; `protect` is faster. Options cannot refuse a validator's certificate, so call `peerDevice`, which does.
    */
   serverOptions(): TlsOptions {
+    expectNoAgeLimit(this.#options);
     return { ...contextOptions(this.#material, this.#options), requestCert: true, rejectUnauthorized: true };
   }
 
@@ -279,7 +299,9 @@ export class DeviceTls {
 
   /** Looks up a peer in the CRL. With `p256`, OpenSSL has checked the CRLs' twins, but those may be older. */
   readonly #refusalOf = (certificate: Uint8Array): PeerRefusal | undefined => {
-    const { issuer, clock = systemClock } = this.#options;
+    const { issuer, clock = systemClock, maximumListAgeSeconds } = this.#options;
+    const tooOld = this.#list.ageRefusal(seconds(clock), maximumListAgeSeconds);
+    if (tooOld !== undefined) return tooOld;
     return issuer === "p256" ? this.#list.listingOf(certificate) : this.#list.refusalOf(certificate, seconds(clock));
   };
 
@@ -299,6 +321,24 @@ export class DeviceTls {
 }
 
 function ignore(): void {}
+
+/** Returns the stored CRL in place of one that could not be fetched. @throws `error`, except within an outage budget */
+async function listForOutage(agent: Agent, error: unknown): Promise<Uint8Array> {
+  const list = error instanceof SwarmkeepError && error.kind === "network" ? await agent.storedCrl() : undefined;
+  if (list === undefined) throw error;
+  const dates = splitList(list);
+  if (hasOutageBudget(dates) && agent.now() < dates.expires) return list;
+  throw error;
+}
+
+function expectNoAgeLimit({ maximumListAgeSeconds }: DeviceTlsOptions): void {
+  if (maximumListAgeSeconds === undefined) return;
+  throw new SwarmkeepError("plain TLS options and contexts cannot enforce maximumListAgeSeconds", {
+    kind: "usage",
+    code: "bad-list-age",
+    advice: "Use `protect` for servers, and `connect` for clients.",
+  });
+}
 
 /** Refuses a misspelt reason, which would leave connections open without notice. */
 function expectLapses(lapses: readonly string[]): void {

@@ -1,0 +1,134 @@
+/** A device in a mesh whose lists outlast an outage. */
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import { createServer } from "node:tls";
+
+import { expect } from "chai";
+
+import { decodeDrlProof, decodePresentation, decodeSignedMessage } from "../../src/api/verify.js";
+import { type Clock, FakeClock } from "../../src/base/runtime/clock.js";
+import { DeviceTls } from "../../src/device/tls/tls.js";
+import { removeScratchFolders } from "../base/runtime/scratch.js";
+import { codeOf } from "../errors.js";
+import { type TestDevice, makeDevice } from "./device-fixture.js";
+import { TestMesh } from "./mesh-fixture.js";
+import { RealClock } from "./tls-mesh.js";
+import { softwareSource } from "../../src/attestation/client/collectors/software.js";
+import { SOFTWARE } from "../../src/attestation/evidence/kinds/software.js";
+import { formatPolicyFile } from "../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../src/attestation/evidence/policy-making.js";
+import { letMembersAttest } from "../attestation/evidence/attesting-members.js";
+
+const CHALLENGE = new Uint8Array(16);
+
+describe("a device under an outage budget", () => {
+  let mesh: TestMesh;
+  let device: TestDevice;
+
+  async function enrol(listSeconds = 88_200, clock?: RealClock): Promise<void> {
+    mesh = Object.assign(await TestMesh.create(4, clock), { listSeconds });
+    device = await makeDevice(mesh);
+    await device.agent.adoptBundle(mesh.bundle);
+    await device.agent.enrol();
+  }
+  const stopAll = (): void => mesh.validators.forEach((one) => (one.misbehaviour = "dead"));
+  const ageOf = (proof: Uint8Array | undefined): number =>
+    device.agent.now() - decodeDrlProof(proof as Uint8Array).head.issued;
+  const presented = async (): Promise<number> =>
+    ageOf(decodePresentation(await device.agent.prove(CHALLENGE)).drlProof);
+  const signed = async (): Promise<number> =>
+    ageOf(decodeSignedMessage(await device.agent.signMessage("1", { audience: "a" })).drlProof);
+  const open = (more = {}): Promise<DeviceTls> =>
+    DeviceTls.open({ agent: device.agent, keystore: device.keystore, ...more });
+
+  afterEach(() => device.agent.close());
+  after(removeScratchFolders);
+
+  it("replaces the proof in its messages as early as without a budget", async () => {
+    await enrol();
+    await signed();
+    mesh.clock.milliseconds += 1_350_000;
+    mesh.nextHead();
+    expect(await signed()).to.equal(0);
+  });
+
+  it("presents, signs and starts TLS with stored data while no validator answers", async () => {
+    await enrol();
+    await Promise.all([presented(), open()]);
+    stopAll();
+    mesh.clock.milliseconds += 2_000_000;
+    expect(Math.min(await presented(), await signed())).to.be.at.least(2_000);
+    expect((await open()).serverOptions().crl).to.include("X509 CRL");
+  });
+
+  for (const [what, lifetime] of [
+    ["has no budget", 900],
+    ["has expired", 161],
+  ] as const) {
+    it(`does not fall back on a list that ${what}`, async () => {
+      await enrol(lifetime);
+      await Promise.all([presented(), open()]);
+      stopAll();
+      mesh.clock.milliseconds += 200_000;
+      expect([await codeOf(presented), await codeOf(open)]).to.deep.equal(["too-few-validators", "too-few-validators"]);
+    });
+  }
+
+  it("does not fall back once it has learnt of its revocation", async () => {
+    await enrol();
+    await presented();
+    mesh.revoked.add(257);
+    mesh.nextHead();
+    expect(await codeOf(presented)).to.equal("revoked");
+    stopAll();
+    expect(await codeOf(presented)).to.equal("too-few-validators");
+  });
+
+  it("keeps its proof within the freshness limit between presentations", async () => {
+    await enrol();
+    await presented();
+    mesh.clock.milliseconds += 1_350_000;
+    mesh.nextHead();
+    const stop = new AbortController();
+    await device.agent.keepCertified(stop.signal, () => stop.abort());
+    stopAll();
+    expect(await presented()).to.be.below(1_800);
+  });
+
+  it("gets no attestation record for a valid head beyond the freshness limit", async () => {
+    await enrol();
+    letMembersAttest(mesh);
+    const source = softwareSource([import.meta.filename], device.keystore.identity);
+    const claims = SOFTWARE.verify((await source(new Uint8Array(32))).evidence, device.agent.now());
+    const policy = Buffer.from(formatPolicyFile(policyFor(SOFTWARE, claims, 3_600)));
+    mesh.lastHeadTime = device.agent.now();
+    await device.agent.attest(source, { policy });
+    mesh.clock.milliseconds += 901_000;
+    expect(await codeOf(() => device.agent.attest(source, { policy }))).to.equal("head-stale");
+  });
+
+  it("refuses TLS peers while its list is older than its own limit", async () => {
+    await enrol(undefined, new RealClock());
+    const server = (await open()).protect(createServer((socket) => socket.on("error", () => undefined).end()));
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const clock: Clock = new FakeClock(Date.now() + 600_000);
+    const outcome = async (maximumListAgeSeconds: number): Promise<string> => {
+      const tls = await open({ clock, maximumListAgeSeconds });
+      expect(() => tls.serverOptions()).to.throw("cannot enforce");
+      expect(() => tls.clientOptions()).to.throw("cannot enforce");
+      const socket = tls.connect({ host: "127.0.0.1", port: (server.address() as AddressInfo).port });
+      return once(socket, "secureConnect")
+        .then(
+          () => "connected",
+          (error: { code: string }) => error.code,
+        )
+        .finally(() => socket.destroy());
+    };
+    try {
+      expect([await outcome(300), await outcome(1_800)]).to.deep.equal(["CRL_HAS_EXPIRED", "connected"]);
+      for (const bad of [0, NaN, 1.5]) expect(await codeOf(() => outcome(bad))).to.equal("bad-list-age");
+    } finally {
+      server.close();
+    }
+  });
+});
