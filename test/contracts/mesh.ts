@@ -247,9 +247,14 @@ export function officeOf(mesh: Mesh, epoch = 1n, generation = 1n, secret = GROUP
 }
 
 /** A mesh with a genesis and a committee in office. */
-export async function openMesh(on: Connection, nonce?: bigint, deployment?: Deployment): Promise<Mesh> {
+export async function openMesh(
+  on: Connection,
+  nonce?: bigint,
+  deployment?: Deployment,
+  parameters?: Partial<typeof PARAMETERS>,
+): Promise<Mesh> {
   const mesh = await deployMesh(on, nonce, deployment);
-  await submit(mesh, await genesisOf(mesh));
+  await submit(mesh, await genesisOf(mesh, parameters));
   await mesh.ceremony.install(officeOf(mesh));
   return mesh;
 }

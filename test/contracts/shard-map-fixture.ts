@@ -36,8 +36,12 @@ export function mapHash(map: MapStruct, holders: BytesLike): string {
 }
 
 /** A mesh whose registrar has fleet 1. */
-export async function withFleet(on: Connection, count = BATCH.count): Promise<Mesh> {
-  const mesh = await openMesh(on);
+export async function withFleet(
+  on: Connection,
+  count = BATCH.count,
+  parameters?: Parameters<typeof openMesh>[3],
+): Promise<Mesh> {
+  const mesh = await openMesh(on, undefined, undefined, parameters);
   const fleets = mesh.fleets.connect(mesh.registrar);
   await fleets.registerFleet(1, SCOPES, POLICY, BATCH.manifestRoot, BATCH.base, count);
   return mesh;

@@ -32,6 +32,7 @@ export const REPORTED = {
   "new-key": { since: "0.3.0", what: "a renewal by EST with a new key" },
   "single-revocation": { since: "0.3.0", what: "the revocation of one certificate" },
   "tightened-fleets": { since: "0.6.0", what: "tightened fleets" },
+  "outage-budget": { since: "0.6.0", what: "an outage budget" },
   "second-appraisal-rules": { since: "0.3.0", what: "revision 2 of the appraisal rules", revision: 2 },
 } as const satisfies Record<string, ReportedRow>;
 

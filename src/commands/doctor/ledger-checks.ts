@@ -35,6 +35,7 @@ import { checkAuthorship, checkLeftOut, checkRootKey } from "./root-checks.js";
 import { SYNCHRONISE, checkBundle, clockFinding, reportsOf } from "./swarm-checks.js";
 import { checkTightenedFleets } from "./tightened-fleets.js";
 import { checkUpgrades } from "./upgrade-checks.js";
+import { checkLifetimes } from "./short-lifetimes.js";
 
 /** A node is considered behind if its newest block is older than this (ten Ethereum slots). */
 const STALE_SECONDS = 120;
@@ -216,10 +217,14 @@ async function checkMember({ path, role }: Examined, ledger: MeshLedger, status:
   const batches = role === "registrar" ? await attempt("batches", () => checkBatches(ledger, account, path)) : [];
   const budgets = role === "registrar" ? await attempt("deadline", () => checkBudgets(ledger, account)) : [];
   const fleets = role === "registrar" ? await attempt("fleets", () => checkTightenedFleets(ledger, account, path)) : [];
+  const lifetimes = ["registrar", "operator"].includes(role)
+    ? await attempt("fleets", () => checkLifetimes(ledger, role === "registrar" ? { account, path } : undefined))
+    : [];
   return [
     ...history,
     ...balance,
     ...fleets,
+    ...lifetimes,
     ...batches,
     ...budgets,
     ...keys,

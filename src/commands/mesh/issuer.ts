@@ -34,6 +34,7 @@ import { asDeadlines } from "../../ca/core/roots/document-deadlines.js";
 import { ISSUER_LIFETIMES } from "../../issuer/core/issuer-certificate.js";
 import { readExternalRoot } from "./external-root.js";
 import { EST_CLIENTS, ROOT_LIFETIME, rootLifetimeOf } from "./root.js";
+import { shortfallOf } from "../../ca/core/outage-budget.js";
 
 const LIFETIME = "lifetime of the CRL, 1d to 365d (default: the previous CRL's lifetime, or else 365d)";
 const KEY_LIFETIME =
@@ -123,12 +124,15 @@ function issuerOperator(keeper: RootOwner, mesh: OperatedMesh, lifetime?: number
 
 function printChange(
   context: CommandContext,
-  { generation, quorum }: OperatedMesh,
+  { generation, quorum, outageBudgetSeconds }: OperatedMesh,
   documents: Partial<RootDocuments>,
   { isChanged, members, failures }: Published & { readonly isChanged: boolean },
   ...further: string[]
 ): void {
   const report = issuerReport({ chain: undefined, firstRootCrl: undefined, ...documents }, generation, now());
+  const list = documents.firstRootCrl ?? documents.chain?.rootCrl;
+  const shortfall = list && shortfallOf(list.nextUpdate - list.thisUpdate, outageBudgetSeconds);
+  if (shortfall !== undefined) report.warnings.push(`this root's CRLs ${shortfall}: sign one with a longer lifetime`);
   const lines = [
     ...describeIssuer(report, now()),
     `validators   ${members} of ${quorum.n} in office have it${isChanged ? "" : "; nothing had to be signed"}`,

@@ -8,8 +8,10 @@ import { ShardMapState } from "../../shards/ledger/shard-map-state.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { text, withOperator } from "../shared/sessions.js";
 import { approvalHint } from "./approval-hint.js";
+import { type OutageOption, budgetOf, outageOption } from "./outage-option.js";
 
-interface MigrateOptions {
+interface MigrateOptions extends OutageOption {
+  readonly force?: boolean;
   readonly parameters?: string;
   readonly abandon?: boolean;
   readonly out: string;
@@ -26,6 +28,8 @@ export function registerMigrate(group: Command): void {
       "move the mesh with all its records to the contracts of this version; repeat the command after an interruption",
     )
     .option("--parameters <file>", "new parameters of the mesh; by default the current ones")
+    .addOption(outageOption())
+    .option("--force", "lengthen the outage budget although some validators cannot be asked for their version")
     .option("--abandon", "give up the move: have the committee withdraw the naming of its successor")
     .option("--out <file>", "file for the proposal that validators' operators approve", "successor.json")
     .option("--wait <time>", "how long to wait for other parties before the command exits; it can be repeated", "1h")
@@ -34,7 +38,8 @@ export function registerMigrate(group: Command): void {
 }
 
 async function migrate(context: CommandContext, options: MigrateOptions): Promise<void> {
-  const { parameters: path, out, wait } = options;
+  const { parameters: path, out, wait, force } = options;
+  const budgetSeconds = budgetOf(options);
   const parameters =
     path === undefined ? undefined : { values: parseParameters(text(await readInput(path, 65_536)), path), path };
   const waitSeconds = parseDuration(wait, "--wait", WAIT);
@@ -51,7 +56,7 @@ async function migrate(context: CommandContext, options: MigrateOptions): Promis
         `abandoned    the move to the trust anchor ${abandoned}\nstake        ${stake}`,
       );
     }
-    const moved = await migrateMesh(operator, { ...common, parameters, confirmations });
+    const moved = await migrateMesh(operator, { ...common, parameters, budgetSeconds, force, confirmations });
     context.print({ ...moved }, describe(moved));
   });
 }

@@ -39,10 +39,16 @@ import { swarmSignature } from "../proposals/proposal-kind.js";
 import { lossesBy, parametersInForce, reviewSuccessor } from "./successor-review.js";
 import { withSigners } from "../../ca/client/signers.js";
 import type { Signers } from "../../ca/client/swarm-signature.js";
+import { listedFleets } from "./budget-move.js";
+import { fittedToBudget } from "../../ca/core/outage-budget.js";
 
 export interface MigrationOptions extends AdoptionOptions {
   /** New parameters; by default those of the mesh. */
   readonly parameters?: { readonly values: MeshParameters; readonly path: string } | undefined;
+  /** A new outage budget for the mesh's present parameters, in place of `parameters`. */
+  readonly budgetSeconds?: number | undefined;
+  /** Whether to lengthen the budget although some validators do not report their version. */
+  readonly force?: boolean | undefined;
   /** File of the proposal for the validators' operators. */
   readonly proposalPath: string;
   /** Called when that file is written, before the wait for approvals. */
@@ -124,14 +130,19 @@ async function migrate(
   sender: TransactionSender,
   options: MigrationOptions,
 ): Promise<Migrated> {
-  const { say, parameters } = options;
+  const { say, budgetSeconds } = options;
   await expectGoverning(ledger);
   const release = await ledger.release();
   const former = await parametersInForce(ledger);
+  const parameters =
+    budgetSeconds === undefined
+      ? options.parameters
+      : { values: fittedToBudget(former, budgetSeconds, await listedFleets(ledger)), path: "--survive-outage" };
   const hasMoved = ledger.places.all.length > 1;
   // Detect a rerun of the command, with the same options, after a completed move.
   const isSame =
-    parameters === undefined || (hasMoved && formatParameters(parameters.values) === formatParameters(former));
+    parameters === undefined ||
+    ((hasMoved || budgetSeconds !== undefined) && formatParameters(parameters.values) === formatParameters(former));
   // Copy any changes that reached the former contracts after the previous move. This is the last chance, since the next
   // move copies only from the current contracts.
   if (hasMoved) await adoptLate(adoptionOf(formerLedger(ledger), ledger.addresses, sender, options));
@@ -140,13 +151,23 @@ async function migrate(
     isSame &&
     (ledger.places.next === undefined || ledger.places.next.obstacle?.kind === "false")
   ) {
-    throw new SwarmkeepError(`the mesh already has the contracts of release ${release}`, {
+    throw new SwarmkeepError(
+      `the mesh already has the contracts of release ${release}${budgetSeconds === undefined ? "" : ", and this outage budget"}`,
+      {
+        kind: "usage",
+        code: "nothing-to-migrate",
+        advice: "Use --parameters to move it to contracts with other parameters.",
+      },
+    );
+  }
+  const place = await prepareMoveTarget(operator, ledger, { ...options, parameters });
+  if (budgetSeconds !== undefined && place.parameters.headLifetimeSeconds !== parameters?.values.headLifetimeSeconds) {
+    throw new SwarmkeepError("the committee has already named contracts with another outage budget", {
       kind: "usage",
-      code: "nothing-to-migrate",
-      advice: "Use --parameters to move it to contracts with other parameters.",
+      code: "move-begun",
+      advice: "Omit --survive-outage to complete that move, or give it up with --abandon.",
     });
   }
-  const place = await prepareMoveTarget(operator, ledger, options);
   const adoption = adoptionOf(ledger, place.addresses, sender, options);
   for (const loss of await lossesBy(ledger, place.addresses.anchor)) say(loss);
   await nameSuccessor(adoption, place, options);

@@ -28,9 +28,7 @@ import { parametersInForce, whyOutdated } from "./successor-review.js";
 import { expectFitChain } from "../../ledger/chain-trial.js";
 import { rootCoordinates } from "../../ca/core/roots/root-steps.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
-import { keepsSerials } from "../../ca/core/crl.js";
-import { hasSecondListFormat } from "../../ca/core/x509/list-format.js";
-import { readMeshState } from "../../committee/client/mesh-state.js";
+import { reviewListLifetime } from "./budget-move.js";
 
 export interface MoveTarget {
   readonly addresses: MeshAddresses;
@@ -40,6 +38,7 @@ export interface MoveTarget {
 export interface MoveTargetOptions {
   readonly parameters?: { readonly values: MeshParameters; readonly path: string } | undefined;
   readonly confirmations?: number | undefined;
+  readonly force?: boolean | undefined;
   readonly say: (text: string) => void;
 }
 
@@ -133,7 +132,7 @@ async function whyReplaced(ledger: MeshLedger, kept: MeshAddresses): Promise<str
 async function decided(
   operator: OperatorFolder,
   ledger: MeshLedger,
-  { parameters: given, say }: MoveTargetOptions,
+  { parameters: given, force, say }: MoveTargetOptions,
 ): Promise<MoveState> {
   const path = operator.folder.file(STATE_FILE);
   const { anchor: from } = ledger.addresses;
@@ -147,7 +146,7 @@ async function decided(
     throw new SwarmkeepError("this move began with other parameters", {
       kind: "usage",
       code: "move-begun",
-      advice: `Omit --parameters to continue with them, or remove ${path} to deploy other contracts.`,
+      advice: `Omit --parameters and --survive-outage to continue with them, or remove ${path} to deploy other contracts.`,
     });
   }
   const current = await parametersInForce(ledger);
@@ -163,37 +162,13 @@ async function decided(
       details: { parameter: changed },
     });
   }
-  if (parameters.headLifetimeSeconds !== current.headLifetimeSeconds)
-    await expectSerialsKept(ledger, current, parameters);
+  await reviewListLifetime(ledger, current, parameters, { force, say });
   // Recheck the chain only if the finality rule changes. The running mesh shows that it meets the other requirements.
   if (parameters.finalityBlocks !== current.finalityBlocks) {
     await expectFitChain(ledger.endpoint, parameters.finalityBlocks);
   }
   await expectDeployable(ledger.endpoint, { parameters, path: given?.path ?? "the mesh's parameters", onWait: say });
   return keep(operator, { from, parameters, attempt: randomUUID() });
-}
-
-/**
- * Rejects a new head lifetime that would drop revoked certificates from CRLs. The head lifetime determines a fleet's
- * certificate periods, and whether the fleet appears on CRLs.
- * @throws SwarmkeepError `bad-parameters`
- */
-async function expectSerialsKept(ledger: MeshLedger, current: MeshParameters, next: MeshParameters): Promise<void> {
-  const { projection } = await readMeshState(ledger);
-  const secondListFormat = hasSecondListFormat(projection.certifications);
-  for (const { fleetId, policy } of [...projection.fleets.values(), ...projection.uncopiedFleets()]) {
-    const limits = { maximumLifetime: Number(policy.maximumLifetime), quota: Number(policy.quota) };
-    if (keepsSerials(limits, { ...current, secondListFormat }, { ...next, secondListFormat })) continue;
-    throw new SwarmkeepError(
-      `with a headLifetimeSeconds of ${next.headLifetimeSeconds}, CRLs would omit revoked certificates of fleet ${fleetId}`,
-      {
-        kind: "usage",
-        code: "bad-parameters",
-        advice: `Choose a value closer to the present ${current.headLifetimeSeconds}.`,
-        details: { parameter: "headLifetimeSeconds" },
-      },
-    );
-  }
 }
 
 async function deploy(

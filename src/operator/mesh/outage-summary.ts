@@ -8,7 +8,7 @@ export function describeOutage(times: MeshTimes): string[] {
   const outage =
     budget === 0
       ? [
-          `outage       without validators or chain, devices can refuse each other within ${durationText(lifetime - times.headSeconds)}`,
+          `outage       without validators or chain, devices can refuse each other after ${durationText(lifetime - times.headSeconds)} or less`,
           "             `swarmkeep mesh init --survive-outage 24h` founds a mesh that lasts a day",
         ]
       : [

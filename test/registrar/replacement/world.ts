@@ -30,8 +30,8 @@ import { GROUP_SECRET } from "../../contracts/mesh.js";
 import { withFleet } from "../../contracts/shard-map-fixture.js";
 import { serve } from "../../ledger/support/serve.js";
 
-export async function openWorld() {
-  const mesh = await withFleet(await network.create(), 3n);
+export async function openWorld(parameters?: Parameters<typeof withFleet>[2]) {
+  const mesh = await withFleet(await network.create(), 3n, parameters);
   const served = await serve({
     async request(call) {
       const result = await mesh.on.provider.request(call);

@@ -1,0 +1,98 @@
+/** `--survive-outage`, and the fleets of a mesh that has a budget. */
+import { existsSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { onboard } from "../../../src/api/registrar.js";
+import { withOutageBudget } from "../../../src/base/statements/mesh-times.js";
+import { checkLifetimes } from "../../../src/commands/doctor/short-lifetimes.js";
+import { parametersAt, parseParameters } from "../../../src/committee/client/parameters.js";
+import { policyOf } from "../../../src/fleet/fleet-policy.js";
+import { reviewListLifetime } from "../../../src/operator/mesh/budget-move.js";
+import { describeGenesis } from "../../../src/operator/mesh/founders.js";
+import { migrateMesh } from "../../../src/operator/mesh/migration.js";
+import { ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";
+import { scratchFolder } from "../../base/runtime/scratch.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { REGISTRAR } from "../../committee/client/mesh-ledger.js";
+import { codeOf } from "../../errors.js";
+import { openWorld } from "../../registrar/replacement/world.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
+
+const DAY = 86_400;
+
+describe("a mesh that survives an outage of a day", () => {
+  withoutDiskSynchronisation();
+  let world: Awaited<ReturnType<typeof openWorld>>;
+  before(async () => (world = await openWorld({ headLifetimeSeconds: DAY + 1_800, unbondingSeconds: 8 * DAY })));
+  after(() => world.close());
+
+  async function init(budget: string) {
+    const folder = join(await scratchFolder(), "operator");
+    const words = ["mesh", "init", "--chain", "consortium", "--fast-keystore", "--survive-outage", budget];
+    return { folder, ...(await swarmkeepInProcess(["--data", folder, ...words])) };
+  }
+
+  it("states the budget and its price at `mesh init` and before the genesis", async () => {
+    const { folder, stdout } = await init("24h");
+    const parameters = parseParameters(await readFile(join(folder, "mesh-parameters.json"), "utf8"), "");
+    expect(parameters).to.include({ headLifetimeSeconds: DAY + 1_800, unbondingSeconds: 8 * DAY });
+    for (const text of [stdout, describeGenesis({ members: [], registrars: [], parameters }, undefined, "")])
+      expect(text).to.include("each other for 1d").and.to.include("revoked device for up to 25h");
+  });
+
+  it("creates no folder for a budget that is refused", async () => {
+    for (const [budget, advice] of Object.entries({
+      "30d": "--survive-outage 7d",
+      "24": "at least 1m",
+      "1.5h": "such as",
+    })) {
+      const { folder, code, stderr } = await init(budget);
+      expect(stderr).to.include(advice);
+      expect([code, existsSync(folder)]).to.deep.equal([2, false]);
+    }
+  });
+
+  it("gives new fleets certificates that outlast it, and names fleets that fall short", async () => {
+    const { session } = world;
+    const add = (serialNumber: string, lifetimeSeconds?: number) =>
+      onboard(session, { name: "gateways", scope: "grp:city", devices: [{ serialNumber }], lifetimeSeconds });
+    const named = async (): Promise<string> => {
+      const own = { account: session.account, path: session.folder };
+      return JSON.stringify(await session.connected(({ ledger }) => checkLifetimes(ledger, own)));
+    };
+    const { fleet, warnings } = await add("A");
+    const policy = await session.connected(({ ledger }) => policyOf(ledger, fleet));
+    expect([policy.maximumLifetime, warnings]).to.deep.equal([74 * 3_600, []]);
+    expect(await named())
+      .to.include("fleet 1 ")
+      .and.not.to.include(`fleet ${fleet} `);
+    expect((await add("B", DAY)).warnings.join()).to.include("can expire 8h into an outage");
+    expect(await named()).to.include(`fleet ${fleet} last 1d`);
+  });
+
+  it("begins no move to the same budget, or to one that does not fit", async () => {
+    const operator = { wallet: REGISTRAR, meshFile: async () => world.session.registrar.mesh } as never;
+    const options = { proposalPath: "", waitSeconds: 1, say: () => undefined, Shards: ShardMapState };
+    const move = (budgetSeconds: number) => codeOf(() => migrateMesh(operator, { ...options, budgetSeconds }));
+    expect([await move(DAY), await move(8 * DAY)]).to.deep.equal(["nothing-to-migrate", "budget-too-long"]);
+  });
+
+  it("lengthens the budget only if validators report support, and warns of agents and fleets", async () => {
+    await world.session.connected(async ({ ledger }) => {
+      const [current, said] = [await parametersAt(ledger.contracts.anchor), [] as string[]];
+      const review = (budget: number, force = false) =>
+        reviewListLifetime(ledger, current, withOutageBudget(current, budget), {
+          force,
+          say: (line) => void said.push(line),
+        });
+      await review(3_600);
+      // The members have registered no address.
+      expect(await codeOf(() => review(2 * DAY))).to.equal("validators-outdated");
+      await review(2 * DAY, true);
+      expect(said.join()).to.include("update agents before 0.6.0").and.to.include("certificates of fleet 1 ");
+    });
+  });
+});
