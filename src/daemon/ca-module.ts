@@ -48,7 +48,8 @@ export interface CaParts {
   readonly signal: AbortSignal;
 }
 
-export interface CaModule extends ValidatorModule, Pick<CaTerm, "takeSignature" | "lists"> {
+export interface CaModule
+  extends ValidatorModule, Pick<CaTerm, "takeSignature" | "followLists" | "followRemembered" | "lists"> {
   readonly est: EstService;
   readonly acme: AcmeService;
   readonly agentProofs: AgentProofs;
@@ -161,6 +162,8 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     fleetIssuers,
     files: [...revocationRoutes(stores), plainBundleRoute(issuing, stores)],
     takeSignature: inTerm.takeSignature,
+    followLists: inTerm.followLists,
+    followRemembered: inTerm.followRemembered,
     lists: inTerm.lists,
     termHooks: {
       ...inTerm.hooks,

@@ -198,6 +198,7 @@ class Validator implements RunningValidator {
     if (pending !== undefined) {
       await remembered.restore(projection);
       parts.own.advance(undefined, signal);
+      ca.followRemembered();
     }
     watchMember(parts, {
       folder,

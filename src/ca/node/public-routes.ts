@@ -15,6 +15,7 @@ import { CA_PATH } from "../core/paths.js";
 import { getsRootHistory } from "./compat/first-root.js";
 import { currentBundle } from "./issuing/bundle.js";
 import type { IssuingHost } from "./issuing/issuing.js";
+import { expectUnexpiredList } from "./revocation/list-expiry.js";
 import { ListWaits } from "./revocation/list-waits.js";
 import { cacheableAnswer, fileRoutes } from "./revocation/x509-routes.js";
 import { rootHeaders } from "./root-news.js";
@@ -28,7 +29,7 @@ const CRL_WAIT = { steps: 60, milliseconds: 250 } as const;
 
 /**
  * Delays a response while the CRL has expired but a valid head exists. After an outage the new CRL follows the first
- * head within seconds, and clients would fail on the expired one.
+ * head within seconds, and clients would otherwise get an error.
  */
 async function awaitDueCrl({ heads, files }: Pick<Stores, "heads" | "files">, clock: Clock): Promise<void> {
   const isDue = (now: number): boolean =>
@@ -62,9 +63,11 @@ export function revocationRoutes(
   return [head, ...fileRoutes(files)].map((route) => ({
     ...route,
     async handle(request) {
+      if (route.path === CA_PATH.deltaCrl) expectUnexpiredList(files.get("deltaCrl"), clock);
       if (route.path === CA_PATH.crl) {
         await awaitDueCrl({ heads, files }, clock);
         await waits.untilNews(request);
+        expectUnexpiredList(files.get("crl"), clock);
       }
       const answer = await route.handle(request);
       return { ...answer, headers: { ...answer.headers, ...rootHeaders(roots) } };

@@ -1,6 +1,6 @@
 /**
  * The CA in a term of office. A member takes over the records of the previous committee and makes the heads of the
- * revocation list; other validators fetch them.
+ * revocation list; every validator fetches those that it lacks.
  */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { blockTime } from "../../ledger/block-time.js";
@@ -8,16 +8,21 @@ import type { PostEvery } from "../../committee/client/running-costs.js";
 import { type FrostResult, decodeFrostResult } from "../../committee/core/member-messages.js";
 import {
   type CalledRoute,
+  type Committee,
   type DaemonHost,
   type FinalisedBlock,
   type FrostTopics,
   type MemberHost,
   type TermHooks,
   expectValidator,
+  registeredPeers,
+  seatOf,
 } from "../../committee/node/published.js";
+import { groupKeysOf } from "../client/roots/ledger-roots.js";
 import { CA_PATH } from "../core/paths.js";
 import type { Inheritance } from "./issuing/inheritance.js";
-import { Following } from "./revocation/follower.js";
+import { type ListsToFollow, meshLists } from "./revocation/followed-lists.js";
+import { Following, type FollowingOptions } from "./revocation/follower.js";
 import { HeadMaker } from "./revocation/heads.js";
 import type { RevokedStore } from "./revocation/revoked-store.js";
 import type { Replication, TermStart } from "./replication/replication.js";
@@ -42,6 +47,10 @@ export interface CaTerm {
   readonly routes: readonly CalledRoute[];
   /** Stores a signature that another member has collected. @throws as `expectOffice` and `FrostObjects.take` */
   takeSignature(result: FrostResult): Promise<void>;
+  /** Adds another issuer's CRLs to those that this validator fetches. */
+  followLists(lists: ListsToFollow): void;
+  /** Fetches lists from the committee of the stored ledger state until a term begins, for a start without a ledger. */
+  followRemembered(): void;
   /** Executes the steps of a block. */
   advance(finalised: FinalisedBlock): Promise<void>;
 }
@@ -64,12 +73,36 @@ export function caTerm(
   let times: { readonly start: number; readonly since: number };
   let maker: HeadMaker | undefined;
   let following: Following | undefined;
+  // A new entry may be that of a single certificate, whose record this validator needs for the CRLs that it will sign.
+  const lists = [meshLists(files, () => void replication.refresh())];
+  function startFollowing(
+    committee: FollowingOptions["committee"] & Pick<Committee, "accounts">,
+    isInOffice: boolean,
+    origin = times.start,
+  ): void {
+    const peers = registeredPeers(projection, committee.accounts, seatOf(committee.accounts, member.account), channel);
+    following = new Following({ ...common, committee, lists, isInOffice, peers, clock, start: origin });
+    void following.run();
+  }
   async function takeSignature(result: FrostResult): Promise<void> {
     term().expectOffice();
     await maker?.frost.take(result);
   }
   return {
     takeSignature,
+    followLists: (more) => void lists.push(more),
+    followRemembered() {
+      const { office, genesis } = projection;
+      const keys = office && groupKeysOf(projection, Number(office.generation));
+      if (office === undefined || genesis === undefined || keys === undefined) return;
+      const { anchor: externalAad, revocations } = context.separators;
+      // The stored state may have keys that were replaced, whose lists must not displace the stored ones.
+      const head = heads.newestBy({ externalAad, revocations, keys }, checks)?.head;
+      if (head === undefined) return;
+      const accounts = new Map(office.committee.map((account, i) => [i + 1, account]));
+      const committee = { generation: Number(office.generation), epoch: Number(office.epoch), keys, accounts };
+      startFollowing(committee, false, head.issued - head.number * Number(genesis.parameters.tickSeconds));
+    },
     lists: {
       get warning() {
         return maker?.frost.warning;
@@ -100,11 +133,12 @@ export function caTerm(
           clock,
           postEvery,
         });
+        startFollowing(seat.committee, true);
         return { ...maker.frost.topics, ...topics };
       },
       follow(committee) {
         replication.begin(start);
-        following = new Following({ ...common, committee, channel, start: times.start });
+        startFollowing(committee, false);
       },
       leave() {
         maker?.close();

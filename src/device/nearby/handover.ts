@@ -13,7 +13,7 @@ import { datesOf } from "./dates.js";
 import type { FetchLimits } from "./nearby.js";
 import { noUplink } from "./relay.js";
 import { fromMembers } from "../mesh/public-data.js";
-import { listQuestion } from "../revocation/list-question.js";
+import { listQuestion } from "../../ca/client/list-question.js";
 
 const MAXIMUM_ITEMS = 1_024;
 /** Seconds for which an item is handed over without asking validators for a newer one. */

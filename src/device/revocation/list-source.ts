@@ -11,7 +11,7 @@ import type { Mesh } from "../mesh/mesh.js";
 import { askMembers, fromMembers } from "../mesh/public-data.js";
 import type { Question } from "../mesh/transport.js";
 import { type FetchLimits, firstOf, orFromNearby } from "../nearby/nearby.js";
-import { type Verify, listQuestion } from "./list-question.js";
+import { type Verify, listQuestion } from "../../ca/client/list-question.js";
 import { type Found, ListWatch } from "./list-watch.js";
 
 /**

@@ -13,7 +13,7 @@ import { backoff } from "../../base/runtime/retry.js";
 import { WAIT, splitList } from "../../ca/core/x509/list-changes.js";
 import type { Mesh } from "../mesh/mesh.js";
 import type { FetchLimits } from "../nearby/nearby.js";
-import { type Verify, listQuestion } from "./list-question.js";
+import { type Verify, listQuestion } from "../../ca/client/list-question.js";
 
 /** The longest wait is shorter than the five minutes after which many proxies close a silent connection. */
 const WAIT_SECONDS = 270;

@@ -24,6 +24,7 @@ export interface IssuerHost extends IssuingHost {
   readonly ca: {
     readonly fleetIssuers: TwinsOptions["fleets"];
     readonly takeSignature: TwinsOptions["takeOriginal"];
+    readonly followLists: (lists: TwinsPart["followed"]) => void;
     readonly est: TwinConsumer;
     readonly acme: TwinConsumer & TwinsOptions["acme"];
   };
@@ -55,6 +56,7 @@ export async function openIssuer(host: DaemonHost<IssuerHost>, documents: RootDo
     own,
     acme: ca.acme,
   });
+  ca.followLists(twins.followed);
   const isDefault = (index: number): boolean => ca.fleetIssuers.ofDevice(index)?.issuer === "p256";
   for (const service of [ca.est, ca.acme]) service.offerTwins({ source: twins.source, isDefault });
   return {

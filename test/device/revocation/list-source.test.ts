@@ -90,7 +90,10 @@ describe("following the revocation list", () => {
     for (let index = 0; index < 50; index++) mesh.revoked.add(index);
     await revoke(50);
     routes = [
-      ...revocationRoutes({ files, heads: { newest: decodeSignedDrlHead(mesh.signedHead()) }, roots: {} } as never),
+      ...revocationRoutes(
+        { files, heads: { newest: decodeSignedDrlHead(mesh.signedHead()) }, roots: {} } as never,
+        mesh.clock,
+      ),
       { path: CA_PATH.bundle, handle: ({ conditions }) => cacheableAnswer(mesh.bundle, conditions) },
     ];
     const counted = routes.map((route): FileRoute => ({

@@ -24,10 +24,8 @@ import { replicationRoutes } from "./serving.js";
 import { Source } from "./source.js";
 
 const MILLISECONDS = {
-  /** Interval at which a member syncs with the current and the previous committee. */
-  member: 60_000,
-  /** Sync interval of a validator without a seat. */
-  candidate: 300_000,
+  /** Interval between syncs, also without a seat: the records include the root's CRLs, which every validator serves. */
+  regular: 60_000,
   /** How long a request waits for the handover or for `refresh`; shorter than the client's timeout. */
   request: 2_000,
   afterDiskError: 5_000,
@@ -176,7 +174,7 @@ export class Replication {
       log,
       signal,
     };
-    const regular = isMember ? MILLISECONDS.member : MILLISECONDS.candidate;
+    const { regular } = MILLISECONDS;
     for (const [seat, account] of bySeat) {
       const isRecent = [current, previous].some((term) => term?.accounts.includes(account));
       sources.set(account, new Source({ ...common, seat, account, interval: isRecent ? regular : Infinity }));

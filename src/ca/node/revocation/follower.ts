@@ -1,107 +1,157 @@
 /**
- * Keeps the newest committee list and revocation head while this validator is not in office, verified with the group
- * keys. A device whose outdated list still names this validator can thus find the current committee. The validator also
- * knows the newest head and list when it is drawn into office.
+ * Fetches the newest revocation head and CRLs from members, verified with the group keys, so that no port of this
+ * validator serves superseded ones. Members do so too, since they can miss a signature or lose their ledger node.
+ * A validator out of office also fetches the committee list, by which a device with an outdated list finds the members.
  */
 import { decodeBundle } from "../../core/bundle.js";
 import { decodeCommitteeList, verifyCommitteeList } from "../../core/committee-list.js";
-import { type HeadTrust, decodeSignedDrlHead, drlHeadToSign } from "../../core/drl.js";
+import { type DrlHead, type HeadTrust, decodeSignedDrlHead, drlHeadToSign } from "../../core/drl.js";
 import { type SignatureChecks, verifyByGroup } from "../../../base/encoding/signatures.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { tickAt } from "../../../ledger/ticks.js";
 import { CA_PATH } from "../../core/paths.js";
+import { meshAuthority } from "../../core/x509/x509-authority.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { Logger } from "../../../base/runtime/log.js";
-import { COSE_ALG } from "../../../base/statements/cose.js";
+import { type Clock, pause, seconds, steadySeconds } from "../../../base/runtime/clock.js";
+import { WorkQueue } from "../../../base/runtime/work-queue.js";
+import { CLOCK_SKEW_SECONDS, COSE_ALG } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import {
-  type Committee,
-  type FinalisedBlock,
-  type MemberChannel,
-  type MeshContext,
-  type Peers,
-  registeredPeers,
-} from "../../../committee/node/published.js";
+import type { Committee, FinalisedBlock, MeshContext, Peers } from "../../../committee/node/published.js";
+import { type ListTrust, type ListsToFollow, fetchLists } from "./followed-lists.js";
 import type { HeadStore } from "./head-store.js";
+import { CRL_DOWNLOAD } from "./x509-files.js";
 
 export interface FollowingOptions {
   readonly context: MeshContext;
   readonly projection: Projection;
-  readonly committee: Committee;
+  readonly committee: Pick<Committee, "generation" | "epoch"> & Pick<HeadTrust, "keys">;
   readonly heads: HeadStore;
   /** File of the signed committee list. */
   readonly listPath: string;
   readonly checks: SignatureChecks;
-  readonly channel: MemberChannel;
+  readonly lists: readonly ListsToFollow[];
+  readonly isInOffice: boolean;
+  /** The other members. `close` closes them. */
+  readonly peers: Pick<Peers, "seats" | "get" | "close">;
+  readonly clock: Clock;
   readonly log: Logger;
   /** The time from which ticks are counted, in seconds since 1970. */
   readonly start: number;
 }
 
 const MAXIMUM_BUNDLE_BYTES = 100_000;
+const SECONDS = {
+  /** Between two requests if no change is expected. */
+  calm: 10,
+  /** Between two requests after a failure, or while a change is expected. */
+  urgent: 2,
+  /** For which a change is expected after its tick. */
+  expected: 60,
+  /** The wait for a member before the next one is asked too. */
+  patience: 5,
+} as const;
+/** Limit for the members that are read at once, since each can send a CRL of 64 MiB. */
+const AT_ONCE = 3;
 
 export class Following {
   readonly #options: FollowingOptions;
-  readonly #peers: Peers;
+  readonly #tickSeconds: number;
   readonly #stop = new AbortController();
-  /** Ledger time of the next request. */
-  #next = 0;
-  #looking = false;
+  readonly #listWrites = new WorkQueue();
+  /** The seats that are being read. */
+  readonly #reading = new Set<number>();
+  #finalised: FinalisedBlock | undefined;
+  /** In steady seconds. */
+  #urgentUntil = -Infinity;
+  /** The tick of the last committee list that was fetched. */
+  #listTick = -1;
 
   constructor(options: FollowingOptions) {
     this.#options = options;
-    this.#peers = registeredPeers(options.projection, options.committee.accounts, undefined, options.channel);
+    this.#tickSeconds = Number(options.projection.genesis?.parameters.tickSeconds ?? 1n);
   }
 
-  /** Fetches the committee list and head in the background, at most once per head interval. */
+  /** Asks the members in turn until `close`. It follows the clock, since this validator may get no more blocks. */
+  async run(): Promise<void> {
+    const [{ peers, clock }, { signal }] = [this.#options, this.#stop];
+    this.#expectChange();
+    // Start at a random member to spread the load.
+    for (let turn = Math.floor(Math.random() * peers.seats.length); !signal.aborted; turn++) {
+      const hasAnswered = await this.#ask(peers.seats[turn % peers.seats.length]);
+      const next = steadySeconds(clock) + (hasAnswered ? SECONDS.calm : 0);
+      do await pause(1_000 * SECONDS.urgent, signal, clock);
+      while (!signal.aborted && steadySeconds(clock) < next && steadySeconds(clock) >= this.#urgentUntil);
+    }
+  }
+
+  /** Asks more often after a revocation on the ledger, since devices may be waiting for it at this validator. */
   advance(finalised: FinalisedBlock): void {
-    if (this.#looking || finalised.timestamp < this.#next) return;
-    this.#next = finalised.timestamp + Number(this.#options.projection.genesis?.parameters.headSeconds ?? 0n);
-    this.#looking = true;
-    this.#look(this.#lastTick(finalised))
-      .catch((error: unknown) => this.#options.log.debug({ error }, "no new committee list"))
-      .finally(() => (this.#looking = false));
+    const before = this.#finalised;
+    this.#finalised = finalised;
+    if (before !== undefined && this.#options.projection.listDiffers(before.number, finalised.number))
+      this.#expectChange();
   }
 
   close(): void {
-    this.#stop.abort(new Error("the validator takes office or stops"));
-    this.#peers.close();
+    this.#stop.abort(new Error("the term ends or the validator stops"));
+    this.#options.peers.close();
   }
 
-  /**
-   * Returns the highest tick that an honest committee can have signed. Its view of the ledger may be ahead of this
-   * validator's, by up to a head's lifetime.
-   */
-  #lastTick({ timestamp }: FinalisedBlock): number {
-    const { projection, start } = this.#options;
-    const parameters = projection.genesis?.parameters;
-    if (parameters === undefined) return 0;
-    const clock = { start, tickSeconds: Number(parameters.tickSeconds) };
-    return tickAt(clock, timestamp + Number(parameters.headLifetimeSeconds));
+  #expectChange(): void {
+    const { isInOffice, clock } = this.#options;
+    if (!isInOffice) this.#urgentUntil = steadySeconds(clock) + this.#tickSeconds + SECONDS.expected;
   }
 
-  /** Asks members until one returns both committee list and head. Starts at a random member to spread the load. */
-  async #look(lastTick: number): Promise<void> {
-    const { seats } = this.#peers;
-    const first = Math.floor(Math.random() * seats.length);
-    let last: unknown;
-    for (let i = 0; i < seats.length && !this.#stop.signal.aborted; i++) {
-      const seat = seats[(first + i) % seats.length] as number;
-      try {
-        await this.#takeList(seat, lastTick);
-        await this.#takeHead(seat, lastTick);
-        return;
-      } catch (error) {
-        last = error;
-      }
-    }
-    throw last;
+  /** Returns the highest tick that an honest committee can have signed. Either the ledger or the clock may be behind. */
+  #lastTick(): number {
+    const { start, clock } = this.#options;
+    const now = Math.max(this.#finalised?.timestamp ?? 0, seconds(clock));
+    return tickAt({ start, tickSeconds: this.#tickSeconds }, now + CLOCK_SKEW_SECONDS);
   }
 
-  async #takeList(seat: number, lastTick: number): Promise<void> {
-    const { context, committee, listPath, checks } = this.#options;
+  /** Returns whether a member has answered in time. A slow one is read on in the background. */
+  async #ask(seat: number | undefined): Promise<boolean> {
+    if (seat === undefined || this.#reading.has(seat) || this.#reading.size >= AT_ONCE) return false;
+    const over = new AbortController();
+    let hasAnswered = false;
+    this.#reading.add(seat);
+    void this.#read(seat)
+      .then(() => (hasAnswered = true), this.#logFailure)
+      .finally(() => {
+        this.#reading.delete(seat);
+        over.abort();
+      });
+    await pause(1_000 * SECONDS.patience, over.signal, this.#options.clock);
+    return hasAnswered;
+  }
+
+  readonly #logFailure = (error: unknown): void => this.#options.log.debug({ error }, "no newer list from a member");
+
+  async #read(seat: number): Promise<void> {
+    const { context, committee, lists, isInOffice, peers, checks, clock } = this.#options;
+    const [{ generation, keys }, { signal }] = [committee, this.#stop];
+    const { number, expires } = await this.#takeHead(seat);
+    if (!isInOffice && this.#listTick < number) await this.#takeList(seat).catch(this.#logFailure);
+    if (expires <= seconds(clock)) return;
+    const trust: ListTrust = {
+      generation,
+      authority: meshAuthority({ meshId: context.meshId, keys, crlUrl: undefined }),
+      groupKey: keys.ed25519,
+      signatures: checks.device,
+      nowSeconds: () => seconds(clock),
+    };
+    // After the term, a CRL of its keys must not replace one of the next keys.
+    const get = (path: string) =>
+      peers.get(seat, path, { ...CRL_DOWNLOAD, signal }).finally(() => signal.throwIfAborted());
+    for (const ofIssuer of lists.flatMap((of) => of(trust)))
+      await fetchLists(ofIssuer, number, get).catch(this.#logFailure);
+  }
+
+  async #takeList(seat: number): Promise<void> {
+    const { context, committee, listPath, peers, checks } = this.#options;
     const { signal } = this.#stop;
-    const answer = await this.#peers.get(seat, CA_PATH.bundle, { signal, maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES });
+    const answer = await peers.get(seat, CA_PATH.bundle, { signal, maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES });
     const { committeeList } = decodeBundle(answer);
     const { generation, keys } = committee;
     const trust = { externalAad: context.separators.anchor, meshId: context.meshId, generation, keys };
@@ -113,41 +163,49 @@ export class Following {
         advice: "No action is needed: the request is repeated.",
       });
     }
+    const lastTick = this.#lastTick();
     if (list.tick > lastTick) throw tickAhead(seat, "committee list", list.tick, lastTick);
-    const stored = await readIfPresent(listPath, 32_768);
-    const known = stored && decodeCommitteeList(stored);
-    // A list of other group keys may be a thief's, so its tick does not count.
-    if (known?.generation === generation && known.tick >= list.tick) return;
-    if (!signal.aborted) await writeAtomically(listPath, committeeList);
+    await this.#listWrites.run(async () => {
+      const stored = await readIfPresent(listPath, 32_768);
+      const known = stored && decodeCommitteeList(stored);
+      // A list of other group keys may be a thief's, so its tick does not count.
+      if (known?.generation === generation && known.tick >= list.tick) return;
+      if (!signal.aborted) await writeAtomically(listPath, committeeList);
+    });
+    this.#listTick = list.tick;
   }
 
-  async #takeHead(seat: number, lastTick: number): Promise<void> {
-    const { context, committee, heads, checks } = this.#options;
-    const signed = decodeSignedDrlHead(await this.#peers.get(seat, CA_PATH.drlHead, { signal: this.#stop.signal }));
+  /** Returns the member's head. It is verified only if it is newer than the stored one. */
+  async #takeHead(seat: number): Promise<DrlHead> {
+    const { context, committee, heads, peers, checks } = this.#options;
+    const signed = decodeSignedDrlHead(await peers.get(seat, CA_PATH.drlHead, { signal: this.#stop.signal }));
     const { head, bls, ed25519 } = signed;
     const { anchor, revocations } = context.separators;
     const trust: HeadTrust = { revocations, externalAad: anchor, keys: committee.keys };
-    if (!verifyByGroup(COSE_ALG.bls, committee.keys, drlHeadToSign(COSE_ALG.bls, head, trust), bls, checks)) {
+    const isNew = head.number > (heads.newestBy(trust, checks)?.head.number ?? -1);
+    if (isNew && !verifyByGroup(COSE_ALG.bls, committee.keys, drlHeadToSign(COSE_ALG.bls, head, trust), bls, checks)) {
       throw new SwarmkeepError(`seat ${seat} returned a head that the committee did not sign`, {
         kind: "refused",
         code: "bad-head-signature",
         advice: "No action is needed: another member is asked.",
       });
     }
+    const lastTick = this.#lastTick();
     if (head.number > lastTick) throw tickAhead(seat, "head", head.number, lastTick);
-    if (this.#stop.signal.aborted) return;
-    await heads.put({ head, bls, ed25519: null }, trust, checks);
+    this.#stop.signal.throwIfAborted();
+    if (isNew) await heads.put({ head, bls, ed25519: null }, trust, checks);
     if (ed25519 !== null) await heads.putSignature(head.number, ed25519, trust, checks);
+    return head;
   }
 }
 
 function tickAhead(seat: number, what: string, tick: number, lastTick: number): SwarmkeepError {
   return new SwarmkeepError(
-    `seat ${seat} returned a ${what} of tick ${tick}, but the ledger allows at most ${lastTick}`,
+    `seat ${seat} returned a ${what} of tick ${tick}, but the time allows at most ${lastTick}`,
     {
       kind: "refused",
       code: "head-future",
-      advice: "Check that this validator keeps up with the ledger. If it does, the group keys are stolen.",
+      advice: "Check this validator's clock. If it is right, the group keys are stolen.",
     },
   );
 }

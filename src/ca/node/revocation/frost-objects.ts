@@ -40,7 +40,7 @@ import type { RevokedStore } from "./revoked-store.js";
 import { type Selection, SerialAgreement, type SerialAgreementOptions } from "./serial-agreement.js";
 import type { HeadStore } from "./head-store.js";
 import type { ListKind, RevocationFiles } from "./revocation-files.js";
-import { CRL_DOWNLOAD, type FileName, type PublishedFile, type X509Files } from "./x509-files.js";
+import { CRL_DOWNLOAD, type FileName, type PublishedFile, type X509Files, isSignedBy } from "./x509-files.js";
 import type { RootStore } from "../issuing/root-store.js";
 
 type ResultKind = FrostResult["kind"];
@@ -90,8 +90,6 @@ export class FrostObjects {
   /** The number of running calls of `sign` and `complete`. */
   #running = 0;
   readonly #downloads = new WorkQueue(1, () => overloaded(1));
-  /** The results of `#isOwn`. */
-  readonly #verdicts = new WeakMap<PublishedFile, boolean>();
 
   constructor(options: FrostObjectsOptions) {
     this.#options = { ...options, previous: new PreviousSerials(options.context.meshId, options.clock) };
@@ -264,13 +262,10 @@ export class FrostObjects {
     return file && (this.#isOwn(file) ? file.number : 0);
   }
 
-  /** Whether this committee's group key has signed a CRL, which ends with its Ed25519 signature. */
+  /** Whether this committee's group key has signed a CRL. */
   #isOwn(file: PublishedFile): boolean {
     const { trust, checks } = this.#options;
-    const isOwn =
-      this.#verdicts.get(file) ?? checks.device.verifyEd25519(trust.keys.ed25519, file.tbs, file.content.subarray(-64));
-    this.#verdicts.set(file, isOwn);
-    return isOwn;
+    return isSignedBy(file, trust.keys.ed25519, checks.device);
   }
 
   async #signList(kind: ListKind, head: DrlHead, signal: AbortSignal, isNewer: () => boolean): Promise<void> {

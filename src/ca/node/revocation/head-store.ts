@@ -16,6 +16,7 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
+import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { COSE_ALG, type GroupAlgorithm } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 
@@ -84,6 +85,8 @@ class Proving {
 export class HeadStore {
   readonly #path: string;
   readonly #projection: Projection;
+  /** A member stores both the heads that it signs and those that it fetches. */
+  readonly #writes = new WorkQueue();
   #newest: Proving | undefined;
   /** The newest head with an Ed25519 signature. It can lag, since that signature is made after the BLS signature. */
   #newestEd25519: Proving | undefined;
@@ -134,10 +137,12 @@ export class HeadStore {
 
   /** Stores a verified head, unless the same group keys have signed the stored one and that is at least as new. */
   async put(signed: SignedDrlHead, trust: HeadTrust, checks: SignatureChecks): Promise<void> {
-    if (signed.head.number <= (this.newestBy(trust, checks)?.head.number ?? -1)) return;
-    await writeAtomically(this.#path, encodeSignedDrlHead(signed));
-    this.#verdict = { bls: signed.bls, key: trust.keys.bls, isSigned: true };
-    this.#take(signed);
+    await this.#writes.run(async () => {
+      if (signed.head.number <= (this.newestBy(trust, checks)?.head.number ?? -1)) return;
+      await writeAtomically(this.#path, encodeSignedDrlHead(signed));
+      this.#verdict = { bls: signed.bls, key: trust.keys.bls, isSigned: true };
+      this.#take(signed);
+    });
   }
 
   /**
@@ -156,8 +161,11 @@ export class HeadStore {
       });
     }
     const signed = { ...newest, ed25519: signature };
-    await writeAtomically(this.#path, encodeSignedDrlHead(signed));
-    if (this.newest === newest) this.#take(signed);
+    await this.#writes.run(async () => {
+      if (this.newest !== newest) return;
+      await writeAtomically(this.#path, encodeSignedDrlHead(signed));
+      this.#take(signed);
+    });
   }
 
   /** Returns a revocation proof for a device under the newest head. @throws SwarmkeepError `no-head` or `not-listed` */

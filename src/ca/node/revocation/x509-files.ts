@@ -4,6 +4,7 @@
  */
 import { createHash } from "node:crypto";
 
+import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { MAXIMUM_CRL_LENGTH, readCrlFrame } from "../../core/x509/x509-crl.js";
 import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
@@ -46,6 +47,18 @@ const isAuthority = (name: FileName): boolean => name !== "crl" && name !== "del
 /** Returns the `etag` of a file. */
 export function entityTag(content: Uint8Array): string {
   return `"${createHash("sha256").update(content).digest("base64url").slice(0, 22)}"`;
+}
+
+/** The last result of `isSignedBy` for each file, since a CRL can have many megabytes. */
+const verdicts = new WeakMap<PublishedFile, { readonly key: Uint8Array; readonly isSigned: boolean }>();
+
+/** Returns whether an Ed25519 group key has signed a file, which ends with its signature. */
+export function isSignedBy(file: PublishedFile, key: Uint8Array, signatures: DeviceSignatures): boolean {
+  const known = verdicts.get(file);
+  if (known?.key === key) return known.isSigned;
+  const isSigned = signatures.verifyEd25519(key, file.tbs, file.content.subarray(-64));
+  verdicts.set(file, { key, isSigned });
+  return isSigned;
 }
 
 /**

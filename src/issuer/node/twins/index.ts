@@ -11,10 +11,12 @@ import { NO_CHOICE } from "../../core/fleet-issuer.js";
 import { MAXIMUM_TWIN_MESSAGE_LENGTH, TWIN_PATH, decodeTwinRequest, encodeTwinAnswer } from "../../core/twin-api.js";
 import type { IssuingHost } from "../../../ca/node/issuing/issuing.js";
 import type { MemberCertificates } from "../../../ca/node/issuing/member-certificates.js";
+import type { ListsToFollow } from "../../../ca/node/revocation/followed-lists.js";
 import type { X509Files } from "../../../ca/node/revocation/x509-files.js";
 import type { ChainStore } from "../chain-store.js";
 import type { FleetIssuers } from "../fleet-issuers.js";
 import type { IssuerSigning } from "../signing.js";
+import { followedTwins } from "./followed-twins.js";
 import { LeafTwins } from "./leaf-twins.js";
 import { ListFiles } from "./list-files.js";
 import { ListTwins, type ListTwinsOptions } from "./list-twins.js";
@@ -37,6 +39,7 @@ export interface TwinsOptions extends Pick<ListTwinsOptions, "takeOriginal"> {
 
 export interface TwinsPart {
   readonly source: TwinSource;
+  readonly followed: ListsToFollow;
   /** Routes for the validator's main port, including `files` and `open`. */
   readonly routes: readonly CalledRoute[];
   /** Unauthenticated routes that are also served on the EST port, the only port that CoAP gateways know. */
@@ -64,7 +67,7 @@ export async function openTwins(host: DaemonHost, member: IssuingHost, parts: Tw
     return updated === signing;
   };
   const leaves = new LeafTwins({ ...common, canShorten });
-  const twins = await ListFiles.open(folder.file("crl-twins"), parts.chain);
+  const twins = await ListFiles.open(folder.file("crl-twins"), parts.chain, clock);
   const lists = new ListTwins({ ...common, twins, peers: () => member.term().expectOffice().peers });
   parts.originals.onChange(() => lists.advance());
   let own: OwnTwins | undefined;
@@ -90,6 +93,7 @@ export async function openTwins(host: DaemonHost, member: IssuingHost, parts: Tw
   const open = [twinRoute, choiceRoute, ...twins.routes.map((file): OpenRoute => ({ ...file, method: "GET" }))];
   return {
     source: leaves,
+    followed: followedTwins(twins, parts.chain),
     open,
     files: twins.routes,
     routes: [

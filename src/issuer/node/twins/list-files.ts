@@ -9,6 +9,7 @@ import { Refusal } from "../../../base/encoding/refusal.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import type { FileRoute } from "../../../base/net/plain-server.js";
 import { PUBLIC_FILE, makeFolder, readLimited, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { type Clock, seconds, systemClock } from "../../../base/runtime/clock.js";
 import { systemCode } from "../../../base/runtime/errors.js";
 import { Pace } from "../../../base/runtime/pace.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
@@ -16,6 +17,7 @@ import type { IssuerChain } from "../../core/chain.js";
 import { MAXIMUM_CRL_TWIN_LENGTH, decodeCrlTwin } from "../../core/crl-twin.js";
 import { TWIN_PATH } from "../../core/twin-api.js";
 import { type PublishedFile, entityTag } from "../../../ca/node/revocation/x509-files.js";
+import { expectUnexpiredList } from "../../../ca/node/revocation/list-expiry.js";
 import { historyOf } from "../../../ca/node/revocation/list-history.js";
 import { fileAnswer, fileOrChanges } from "../../../ca/node/revocation/x509-routes.js";
 import type { ChainStore } from "../chain-store.js";
@@ -52,13 +54,15 @@ async function inPem(lists: readonly Uint8Array[], { modified, until }: Publishe
 export class ListFiles {
   readonly #folder: string;
   readonly #chain: Pick<ChainStore, "current">;
+  readonly #clock: Clock;
   /** The published CRLs, keyed by file name. */
   readonly #files = new Map<string, PublishedFile>();
   readonly #writes = new WorkQueue();
-  /** The cached PEM file with all CRLs. It is rebuilt when a CRL or the issuer chain changes. */
-  #all: { readonly chain: IssuerChain; readonly file: Promise<ServedFile> } | undefined;
+  /** The cached PEM file with all CRLs. It is rebuilt when a CRL or the issuer chain changes, or a CRL expires. */
+  #all: { readonly chain: IssuerChain; readonly count: number; readonly file: Promise<ServedFile> } | undefined;
 
-  private constructor(folder: string, chain: Pick<ChainStore, "current">) {
+  private constructor(folder: string, chain: Pick<ChainStore, "current">, clock: Clock) {
+    this.#clock = clock;
     this.#folder = folder;
     this.#chain = chain;
   }
@@ -67,8 +71,8 @@ export class ListFiles {
    * Loads the stored CRLs. A damaged file is ignored, and is replaced with the next revocation head.
    * @param folder is created when the first CRL is stored
    */
-  static async open(folder: string, chain: Pick<ChainStore, "current">): Promise<ListFiles> {
-    const lists = new ListFiles(folder, chain);
+  static async open(folder: string, chain: Pick<ChainStore, "current">, clock = systemClock): Promise<ListFiles> {
+    const lists = new ListFiles(folder, chain, clock);
     const names = await readdir(folder).catch((error: unknown) => {
       if (systemCode(error) === "ENOENT") return [];
       throw error;
@@ -83,9 +87,13 @@ export class ListFiles {
     return lists;
   }
 
+  get(name: ListName): PublishedFile | undefined {
+    return this.#files.get(fileName(name));
+  }
+
   /** Returns the number of the stored list; 0 for none. */
   numberOf(name: ListName): number {
-    return this.#files.get(fileName(name))?.number ?? 0;
+    return this.get(name)?.number ?? 0;
   }
 
   /** Stores a verified twin unless it is not newer, and removes the lists of issuers that have left the chain. */
@@ -128,7 +136,7 @@ export class ListFiles {
 
   /**
    * Returns the CRL twin with this file name.
-   * @throws HttpError `issuer-unknown` (404), `no-crl-twin` (503)
+   * @throws HttpError `issuer-unknown` (404), `no-crl-twin` and `head-stale` (503)
    */
   #expect(name: string): PublishedFile {
     if (!this.#isInChain(name)) {
@@ -140,25 +148,28 @@ export class ListFiles {
       });
     }
     const file = this.#files.get(name);
+    expectUnexpiredList(file, this.#clock);
     if (file !== undefined) return file;
     throw noList(`list ${name} of the P-256 issuer`);
   }
 
   /**
-   * Returns the complete CRLs of all issuers and of the root in one PEM file. An issuer without a CRL is omitted, so
+   * Returns the complete CRLs of all issuers and of the root in one PEM file. An issuer without a valid CRL is omitted, so
    * that it does not block the CRLs of the others.
    */
   #allLists(): Promise<ServedFile> {
     const chain = this.#chain.current();
-    if (this.#all !== undefined && this.#all.chain === chain) return this.#all.file;
-    const lists = (chain?.issuers ?? []).flatMap(
+    const stored = (chain?.issuers ?? []).flatMap(
       ({ number }) => this.#files.get(fileName({ issuer: number, isDelta: false })) ?? [],
     );
+    const lists = stored.filter(({ until }) => seconds(this.#clock) < until);
+    if (lists.length === 0) expectUnexpiredList(stored.at(-1), this.#clock);
     if (chain === undefined || lists.length === 0) throw noList("list of a P-256 issuer");
+    if (this.#all?.chain === chain && this.#all.count === lists.length) return this.#all.file;
     const ofRoots = [chain.rootCrl, chain.overlap?.rootCrl].flatMap((list) => (list ? [list.encoded] : []));
     const parts = [...lists.toReversed().map((list) => list.content), ...ofRoots];
     const newest = lists.reduce((one, other) => (one.number > other.number ? one : other));
-    this.#all = { chain, file: inPem(parts, newest) };
+    this.#all = { chain, count: lists.length, file: inPem(parts, newest) };
     return this.#all.file;
   }
 }

@@ -41,13 +41,12 @@ describe("replication of records", () => {
   const SIGNED = KIND_NAMES.filter((kind) => kind !== "use");
 
   describe("within a term", () => {
-    it("reaches a member within a minute and a candidate within five, and then costs one request to each member", async () => {
+    it("reaches a member and a candidate within a minute, and then costs one request to each member", async () => {
       await mesh.follow(5);
       const records = await oneOfEach([1, 2, 3], SIGNED);
       expect(await missing(mesh, records, [4, 5])).to.have.length(2 * SIGNED.length);
       await mesh.pass(60);
       expect(await missing(mesh, records)).to.deep.equal([]);
-      await mesh.pass(240);
       expect(await missing(mesh, records, [5])).to.deep.equal([]);
       const asked: number[] = [];
       mesh.network = ({ from, to, answer }) => (from === 1 && asked.push(to), answer());

@@ -6,6 +6,8 @@ import { hexlify } from "ethers";
 
 import { Projection } from "../../../../src/ledger/projection.js";
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
+import { FakeClock } from "../../../../src/base/runtime/clock.js";
+import { registeredPeers } from "../../../../src/committee/node/published.js";
 import { COSE_ALG } from "../../../../src/base/statements/cose.js";
 import { encodeBundle } from "../../../../src/ca/core/bundle.js";
 import {
@@ -34,7 +36,7 @@ import {
   trust,
 } from "../../core/fixtures.js";
 
-/** The ledger is at tick 7, and a head lasts for 9 ticks. */
+/** The last tick within the tolerated clock skew. */
 const LAST_TICK = 16;
 
 function signedList(tick: number, generation = 1): Uint8Array {
@@ -90,19 +92,21 @@ async function follow(head: Uint8Array, list = signedList(1), known?: Uint8Array
     const following = new Following({
       context: { meshId, separators: { anchor: externalAad, revocations } },
       projection,
-      committee: { generation: 1, epoch: 1, keys: trust.keys, accounts: new Map([[1, account]]) },
-      heads: { put: resolve },
+      committee: { generation: 1, epoch: 1, keys: trust.keys },
+      heads: { put: () => undefined, newestBy: () => undefined },
+      lists: [() => (resolve(undefined), [])],
+      clock: new FakeClock(1_000 * NOW),
       listPath,
-      start: NOW - 700,
+      start: NOW - 1_540,
       checks,
-      channel: {
+      peers: registeredPeers(projection, new Map([[1, account]]), undefined, {
         credentials: () => ({ key: identity.key, chain: [identity.certificate] }),
         servers: { judgeOf: () => () => undefined },
-      },
+      }),
       log: { debug: ({ error }: { error: Error }) => reject(error) },
     } as unknown as FollowingOptions);
     onClose(() => following.close());
-    following.advance({ timestamp: NOW } as never);
+    void following.run();
   });
   return decodeCommitteeList(await readFile(listPath)).tick;
 }
@@ -118,7 +122,7 @@ describe("a validator out of office", () => {
     expect(await codeOf(follow(forged))).to.equal("bad-head-signature");
   });
 
-  it("stores no head or list that is more than a head's lifetime ahead of its ledger", async () => {
+  it("stores no head or list that is ahead of both its ledger and its clock", async () => {
     const head = (number: number): Uint8Array => encodeSignedDrlHead(signedHead(number));
     expect(await follow(head(LAST_TICK), signedList(LAST_TICK))).to.equal(LAST_TICK);
     for (const tick of [LAST_TICK + 1, Number.MAX_SAFE_INTEGER]) {

@@ -1,14 +1,17 @@
 /** The request for the changes of a CRL (docs/protocol/agent.md, section 3). */
 import { DER } from "../../base/encoding/der.js";
 import { nativeSha256 } from "../../base/runtime/sha256.js";
-import { SINCE, applyListChanges, listName, splitList } from "../../ca/core/x509/list-changes.js";
-import type { Question } from "../mesh/transport.js";
+import { SINCE, applyListChanges, listName, splitList } from "../core/x509/list-changes.js";
 
-/** Throws a Refusal for a list that is invalid, expired, or older than one that the device has seen. */
+/** Throws a Refusal for a list that is invalid, expired, or older than one that the client has seen. */
 export type Verify = (list: Uint8Array) => unknown;
 
 /** Asks for the changes since `known`, and for the whole list if the server does not have them. */
-export function listQuestion(path: string, known: Uint8Array | undefined, verify: Verify): Question<Uint8Array> {
+export function listQuestion(
+  path: string,
+  known: Uint8Array | undefined,
+  verify: Verify,
+): (get: (path: string) => Promise<Uint8Array>) => Promise<Uint8Array> {
   const verified = (list: Uint8Array): Uint8Array => (verify(list), list);
   return async (get) => {
     if (known === undefined) return verified(await get(path));
