@@ -32,6 +32,7 @@ import type { SlowNetwork } from "./network/slow-network.js";
 import { forgetPid, succeed, watchPid } from "./processes.js";
 import { finalisePromptly } from "./prompt-finality.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
+import { expectNewestLists } from "./newest-lists.js";
 import { ValidatorProcess } from "./validator-process.js";
 
 /** A chain that mines each transaction at once, and saves its megabytes of state only when it is stopped. */
@@ -273,6 +274,15 @@ export class ScenarioMesh {
     });
   }
 
+  /** Checks the running validators, unless some may be of a released version, which fetches no CRLs. */
+  async expectNewestLists(): Promise<void> {
+    if (this.released !== undefined) return;
+    const running = this.validators.filter(({ isUp, place }) => isUp && place.host === undefined);
+    await expectNewestLists(
+      running.map((one) => ({ port: one.place.port, isWorking: async () => (await one.health()).ok })),
+    );
+  }
+
   /** Sets all clocks to the second after a time of the ledger, unless that has passed. Requires `skipsWaits`. */
   async skipPast(time: number): Promise<void> {
     if (this.clock === undefined) throw new Error("the mesh was founded without skipsWaits");
@@ -391,11 +401,13 @@ export function sharedMesh(name: keyof typeof SHARED = "seven"): Promise<Scenari
   return mesh;
 }
 
-/** Adds the validators' last log lines to the message of a failed test. */
+/** Adds the validators' last log lines to the message of a failed test. After a passed one, checks their lists. */
 export function tellLogsOnFailure(mesh: () => ScenarioMesh | undefined): void {
   afterEach(async function () {
     const { currentTest: test } = this;
     const local = mesh();
+    this.timeout(600_000);
+    if (test?.state === "passed") await local?.expectNewestLists();
     if (test?.state !== "failed" || local === undefined) return;
     await local.keepLogs(test.title.replace(/[^a-z0-9]+/gi, "-").slice(0, 80));
     if (test.err !== undefined) test.err.message += `\n${await local.logs()}`;

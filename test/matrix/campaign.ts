@@ -116,6 +116,7 @@ export class Campaign {
     const report = ({ setup }: Device, failure: string | null) => this.#report(titleOf({ ...setup, event }), failure);
     const each = (step: (device: Device) => Promise<unknown>): Promise<void> => sift(sound, step, report);
     await EVENTS[event].happen({ mesh, verifier, devices, each });
+    await mesh.expectNewestLists();
     await verifier.look();
     await each(async (device) => {
       const part = PARTS[device.setup.part];

@@ -21,6 +21,7 @@ import { LOCAL_CHAIN_ID, startLocalNode } from "../../src/ledger/local-node.js";
 import { readRoots } from "../../src/operator/mesh/root-state.js";
 import { ON_DEMAND } from "../e2e/epochs.js";
 import { type NameServer, startNameServer } from "../e2e/name-server.js";
+import { expectNewestLists } from "../e2e/newest-lists.js";
 import { finalisePromptly } from "../e2e/prompt-finality.js";
 import { PASSPHRASE, eventually } from "../e2e/waiting.js";
 import type { OpensslCa } from "../operator/company/openssl-ca.js";
@@ -201,6 +202,15 @@ export class Mesh {
       return (Number((await change?.getBlock())?.timestamp) - Number(await anchor.start())) / PARAMETERS.tickSeconds;
     });
     await this.#untilAll(`has head ${due}`, ({ head, headSignedByBoth }) => head >= due && headSignedByBoth);
+  }
+
+  async expectNewestLists(): Promise<void> {
+    const ports = this.validators.map((one) => ({ port: one.ports.main, isWorking: async () => true }));
+    const keys = (await this.#healthOf(this.contact)).issuer?.keys ?? [];
+    await expectNewestLists(
+      ports,
+      keys.filter(({ state }) => state === "ready").map(({ number }) => number),
+    );
   }
 
   /** Registers a further device, so that an urgent head saves the wait for the next scheduled one. */
