@@ -21,6 +21,7 @@ import {
 import { groupKeysOf } from "../client/roots/ledger-roots.js";
 import { CA_PATH } from "../core/paths.js";
 import type { Inheritance } from "./issuing/inheritance.js";
+import { CarriedSerials } from "./revocation/carried-serials.js";
 import { type ListsToFollow, meshLists } from "./revocation/followed-lists.js";
 import { Following, type FollowingOptions } from "./revocation/follower.js";
 import { HeadMaker } from "./revocation/heads.js";
@@ -56,7 +57,7 @@ export interface CaTerm {
 }
 
 export function caTerm(
-  { projection, clock, witnessed, log }: DaemonHost,
+  { folder, projection, clock, witnessed, log }: DaemonHost,
   member: MemberHost,
   options: CaTermOptions,
 ): CaTerm {
@@ -122,6 +123,11 @@ export function caTerm(
           ...seat,
           since: times.since,
           issued: stores.issued,
+          carried: new CarriedSerials({
+            path: folder.file("crl-serials.bin"),
+            binding: [seat.committee.keys.bls, context.separators.revocations],
+            log,
+          }),
           inheritance,
           revoked,
           replication,

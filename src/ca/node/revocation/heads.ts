@@ -52,7 +52,7 @@ const TURN_MILLISECONDS = 1_000 * POSTING_TURN.seconds;
 
 export interface HeadMakerOptions extends Pick<
   FrostObjectsOptions,
-  "revoked" | "replication" | "roots" | "issued" | "inheritance"
+  "revoked" | "replication" | "roots" | "issued" | "inheritance" | "carried"
 > {
   readonly context: MeshContext;
   readonly projection: Projection;

@@ -14,6 +14,7 @@ import { type Entry, byDevice, certificateOf, deviceOf, isMark, isNote } from ".
 import { type Gap, overlapOf } from "../../record/gaps.js";
 import type { DeviceRange } from "../../record/pages.js";
 import type { IssuedStore } from "../issuing/issued-store.js";
+import type { Carried } from "./carried-serials.js";
 import { type HeadDevice, type ListedDevices, WORD_DEVICES, rankOf } from "./listed-devices.js";
 
 /**
@@ -36,12 +37,14 @@ export interface MemberRecord {
   /** The times for which the record may lack certificates. */
   readonly gaps: readonly Gap[];
   readonly ahead?: ReadAhead | undefined;
+  /** Limits what the gaps can hide. */
+  readonly carried?: Carried | undefined;
 }
 
 /** Returns the serials that a member cannot deny: those in its record, and all that a gap in the record could hide. */
 export async function recordedSerials(
   listed: ListedDevices,
-  { meshId, issued, gaps, ahead }: MemberRecord,
+  { meshId, issued, gaps, ahead, carried }: MemberRecord,
   room = new CrlRoom(),
 ): Promise<FittedEntries & Reported> {
   // Wait for the claims that were queued before this member learned of a revocation.
@@ -66,9 +69,12 @@ export async function recordedSerials(
         recorded.push(placeOf(index, position));
       }
       if (room.isFull(registrar, doubtful)) continue;
+      const possible = carried?.(device);
+      if (possible?.length === 0) continue;
       // The reading can end during this loop, and add gaps.
       for (const gap of ahead?.hasRead(device) ? overlapOf(gaps, ahead.gaps) : gaps) {
         for (const position of await inGap(device, gap)) {
+          if (possible?.includes(position) === false) continue;
           if (!used.has(position)) room.add(registrar, doubtful, placeOf(index, position));
           used.add(position);
         }

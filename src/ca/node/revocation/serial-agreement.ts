@@ -28,6 +28,7 @@ import {
 import type { DrlHead } from "../../core/drl.js";
 import { CA_PATH } from "../../core/paths.js";
 import type { Inheritance } from "../issuing/inheritance.js";
+import type { CarriedSerials } from "./carried-serials.js";
 import type { ListedDevices } from "./listed-devices.js";
 import type { PreviousSerials } from "./previous-serials.js";
 import { type MemberRecord, recordedSerials } from "./recorded-serials.js";
@@ -47,6 +48,7 @@ export interface SerialAgreementOptions extends Pick<FrostSigning, "committee" |
   readonly inheritance: Pick<Inheritance, "isCopying" | "recordGaps" | "previousRecords">;
   /** Shared by all heads of a term. */
   readonly previous: PreviousSerials;
+  readonly carried: CarriedSerials;
   readonly checks: SignatureChecks;
   /** Timestamp of the block in which the committee took office. */
   readonly since: number;
@@ -166,7 +168,14 @@ export class SerialAgreement {
     this.mayBeLong = possible > TOLERATED_ENTRIES;
     const reports = possible === 0 ? undefined : await this.#survey(!this.mayBeLong);
     if (reports === undefined) return { ...ALL_POSSIBLE, crowded: [] };
-    const fitted = await selectSerials(await this.#listed(), reports, this.#options.committee.quorum);
+    const [{ carried, committee }, listed] = [this.#options, await this.#listed()];
+    if (this.mayBeLong)
+      await carried.keep(
+        listed,
+        reports.map(({ places }) => places),
+        committee.quorum,
+      );
+    const fitted = await selectSerials(listed, reports, committee.quorum);
     return { ...fitted, reports: reports.map(({ digest }) => digest) };
   }
 
@@ -238,7 +247,8 @@ export class SerialAgreement {
     if (isCopying && this.#isTermYoung() && !isReadAhead) {
       throw pending("this member is still copying records of certificates");
     }
-    const record = { meshId: context.meshId, issued, gaps, ahead: isCopying ? previous : undefined };
+    const carried = gaps.length === 0 ? undefined : await this.#options.carried.read(await this.#listed());
+    const record = { meshId: context.meshId, issued, gaps, carried, ahead: isCopying ? previous : undefined };
     const { crowded, ...reported } = await recordedSerials(await this.#listed(), record);
     this.#crowded = crowded;
     const [{ seat }, packed] = [signer, encodeReported(reported)];

@@ -14,6 +14,7 @@ import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { decodeCrl, readCrlFrame } from "../../../../src/ca/core/x509/x509-crl.js";
 import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import { prepareClaim } from "../../../../src/ca/node/issuing/pipeline.js";
+import { CarriedSerials } from "../../../../src/ca/node/revocation/carried-serials.js";
 import type { FrostObjectsOptions } from "../../../../src/ca/node/revocation/frost-objects.js";
 import { FrostObjects } from "../../../../src/ca/node/revocation/frost-objects.js";
 import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
@@ -58,6 +59,7 @@ describe("the serials of a CRL", function () {
       issued,
       inheritance,
       files,
+      carried: new CarriedSerials({ path: join(path, "serials"), binding: [], log: member.log }),
       since: NOW,
       clock: { ...systemClock, now: () => 1000 * now },
       lists: ledger.newLists(),
@@ -141,6 +143,16 @@ describe("the serials of a CRL", function () {
   it("do not grow when another registrar holds a million devices that never enrolled", async () => {
     ledger.flip("held", LARGE, 1_000_000);
     expect(await signed()).to.deep.equal([serialOf(CERTIFICATE)]);
+  });
+
+  it("stay the same when one member loses its database while another one is stopped", async () => {
+    ledger.flip("revoked", LARGE, 100_000);
+    await signed();
+    Object.assign(at(1).inheritance, { isCopying: true, recordGaps: [[0, Infinity]] });
+    at(4).member.isAway = true;
+    Object.assign(ledger.head, { number: 11, blockNumber: 11, issued: (now += 600) });
+    expect(await signed()).to.deep.equal([serialOf(CERTIFICATE)]);
+    expect(readCrlFrame(at(1).list()).number).to.equal(11);
   });
 
   it("fill the list only at the expense of the largest registrar, which a warning names", async () => {
