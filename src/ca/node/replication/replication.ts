@@ -16,6 +16,7 @@ import { restoredAt } from "../../../base/runtime/data-folder.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { retry } from "../../../base/runtime/retry.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
+import { freshnessSeconds } from "../../../base/statements/mesh-times.js";
 import type { CalledRoute, Peers } from "../../../committee/node/published.js";
 import { hasCarried, mergeCarried } from "./carrying.js";
 import { CatchUp, type TermMembers } from "./catch-up.js";
@@ -264,8 +265,8 @@ export class Replication {
   }
 
   /**
-   * Waits for the records of earlier committees. This member signs no CRL meanwhile, so the wait is limited to a
-   * quarter of a CRL's lifetime: the current CRL must not expire just because former members are gone.
+   * Waits for the records of earlier committees, for at most a quarter of the freshness limit, since former members may
+   * be gone. A CRL can stop waiting earlier (`HandoverWait`).
    */
   async #becomeReady({ office, age }: TermStart, catchUp: CatchUp, signal: AbortSignal): Promise<void> {
     const { folder, projection, clock, log } = this.#options;
@@ -277,7 +278,8 @@ export class Replication {
     // The members of a committee that was removed from office, or replaced by the root CA, are not expected to answer.
     const before = projection.takeoverOf(office)?.before;
     const isGone = office.ceremony < (before?.ceremony ?? 0n) || projection.recoveries.has(office.ceremony);
-    const patience = isGone ? 0 : (1_000 * Number(projection.genesis?.parameters.headLifetimeSeconds ?? 0n)) / 4;
+    const { genesis } = projection;
+    const patience = isGone || genesis === undefined ? 0 : (1_000 * freshnessSeconds(genesis.parameters)) / 4;
     // Subtract the time already waited, so that another rotation does not restart the wait.
     const waited = catchUp.wait(patience - Math.max(0, clock.now() - this.#pendingSince));
     // A late or restored member may be needed for a quorum, so it starts serving requests once no more records arrive.

@@ -34,6 +34,7 @@ import {
 } from "../../../committee/node/published.js";
 import { refusalsIn } from "../issuing/collecting.js";
 import type { Replicating } from "../replication/replication.js";
+import { HandoverWait } from "./handover-wait.js";
 import { ListAgreement, type Listed } from "./list-agreement.js";
 import { PreviousSerials } from "./previous-serials.js";
 import type { RevokedStore } from "./revoked-store.js";
@@ -55,10 +56,11 @@ const FILE: Readonly<Partial<Record<ResultKind, FileName>>> = {
 
 /** Minimum time between two attempts to complete a head. */
 const RETRY_MILLISECONDS = 10_000;
-/** Longest wait of the next head for a long CRL, in seconds and as a part of a head's lifetime. */
+/** Longest wait of the next head for a long CRL, in seconds and as a part of the freshness limit. */
 const LIST_WAIT = { seconds: 60, part: 1 / 4 } as const;
 
-export interface FrostObjectsOptions extends Omit<FrostSigning, "topics">, Omit<SerialAgreementOptions, "previous"> {
+export interface FrostObjectsOptions
+  extends Omit<FrostSigning, "topics">, Omit<SerialAgreementOptions, "previous" | "wait"> {
   readonly signingStatus: SigningStatus;
   readonly heads: HeadStore;
   readonly files: X509Files;
@@ -92,11 +94,15 @@ export class FrostObjects {
   readonly #downloads = new WorkQueue(1, () => overloaded(1));
 
   constructor(options: FrostObjectsOptions) {
-    this.#options = { ...options, previous: new PreviousSerials(options.context.meshId, options.clock) };
+    this.#options = {
+      ...options,
+      wait: new HandoverWait(options),
+      previous: new PreviousSerials(options.context.meshId, options.clock),
+    };
     this.agreement = new ListAgreement({ book: options.revoked, peers: options.peers });
     const list = (kind: ListKind) => ({
       [kind]: async ({ number, seat, request }: FrostCommitRequest) => {
-        await options.replication.whenReady();
+        await this.#options.wait.forRecords();
         const proposal = decodeCrlProposal(request);
         const single = await this.agreement.accept(this.#head(number), seat, proposal.single);
         const selection = await this.#serialsOf(number).accept(seat, proposal.reports);
@@ -124,6 +130,10 @@ export class FrostObjects {
     };
   }
 
+  close(): void {
+    this.#options.wait.close();
+  }
+
   /** A warning for health checks while the CRL is full. */
   get warning(): string | undefined {
     if (this.#crowded.length === 0) return undefined;
@@ -137,8 +147,8 @@ export class FrostObjects {
    */
   isAwaited(number: number, time: number): boolean {
     if (this.#serials?.head.number !== number || !this.#serials.mayBeLong) return false;
-    const { issued, expires } = this.#serials.head;
-    const wait = Math.min(LIST_WAIT.seconds, LIST_WAIT.part * (expires - issued));
+    const { issued } = this.#serials.head;
+    const wait = Math.min(LIST_WAIT.seconds, LIST_WAIT.part * this.#options.wait.freshness);
     return this.#numberOf("crl") !== number && time < issued + wait;
   }
 
@@ -171,7 +181,8 @@ export class FrostObjects {
     await this.#sign(head, signal).catch((error: unknown) => {
       if (!signal.aborted) log.warn({ head: head.number, error }, "a head has no Ed25519 signature");
     });
-    await pause(RETRY_MILLISECONDS, signal, clock);
+    // Do not sleep past the moment at which the CRL stops waiting for a handover.
+    await pause(Math.min(RETRY_MILLISECONDS, 1_000 * this.#options.wait.secondsLeft() || Infinity), signal, clock);
     this.#running--;
   }
 
@@ -214,7 +225,7 @@ export class FrostObjects {
   async #takeList(kind: ListKind, number: number, signature: Uint8Array): Promise<void> {
     const { trust, checks } = this.#options;
     const name = FILE[kind] as FileName;
-    await this.#options.replication.whenReady();
+    await this.#options.wait.forRecords();
     const { own, accepted } = this.#serialsOf(number).known;
     for (const selection of [accepted, own].filter((one) => one !== undefined)) {
       for (const single of this.agreement.known(this.#head(number))) {
@@ -269,7 +280,7 @@ export class FrostObjects {
   }
 
   async #signList(kind: ListKind, head: DrlHead, signal: AbortSignal, isNewer: () => boolean): Promise<void> {
-    await this.#options.replication.whenReady();
+    await this.#options.wait.forRecords();
     // Build the CRL before the first signing request. Skip it if there is none, as for an early delta CRL.
     const [single, selection] = [this.agreement.propose(head), await this.#serialsOf(head.number).propose()];
     if ((await this.#list(kind, head.number, single, selection)) === undefined) return;

@@ -164,6 +164,7 @@ export class HeadMaker {
 
   close(): void {
     this.#stop.abort(new Error("the validator stops"));
+    this.frost.close();
   }
 
   /** Retries the Ed25519 signatures of the newest head, unless it is superseded, expired or another committee's. */

@@ -72,11 +72,13 @@ export class PreviousSerials implements ReadAhead {
       .filter((position) => position >= 0);
   }
 
-  /** Reads the devices that were listed since the last call. Resolves after `WAIT_MILLISECONDS` at the latest. */
-  async read(listed: ListedDevices, records: PreviousRecords): Promise<void> {
+  /** Reads the devices that were listed since the last call. Resolves after `WAIT_MILLISECONDS` or `limit`, if that is less. */
+  async read(listed: ListedDevices, records: PreviousRecords, limit = Infinity): Promise<void> {
     const over = new AbortController();
     const pass = this.#passes.run("", () => this.#pass(listed, records));
-    await Promise.race([pass, pause(WAIT_MILLISECONDS, over.signal, this.#clock)]).finally(() => over.abort());
+    await Promise.race([pass, pause(Math.min(WAIT_MILLISECONDS, limit), over.signal, this.#clock)]).finally(() =>
+      over.abort(),
+    );
   }
 
   async #pass(listed: ListedDevices, records: PreviousRecords): Promise<void> {

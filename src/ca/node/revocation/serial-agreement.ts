@@ -29,6 +29,7 @@ import type { DrlHead } from "../../core/drl.js";
 import { CA_PATH } from "../../core/paths.js";
 import type { Inheritance } from "../issuing/inheritance.js";
 import type { CarriedSerials } from "./carried-serials.js";
+import type { HandoverWait } from "./handover-wait.js";
 import type { ListedDevices } from "./listed-devices.js";
 import type { PreviousSerials } from "./previous-serials.js";
 import { type MemberRecord, recordedSerials } from "./recorded-serials.js";
@@ -37,10 +38,12 @@ import { TOLERATED_ENTRIES, countDoubtful, selectSerials } from "./selection.js"
 const REPORT_LIMITS = { maximumAnswerBytes: MAXIMUM_REPORT_LENGTH, timeoutMilliseconds: 30_000 } as const;
 /** How often, and for how long, a member that does not have the head yet is asked again, in milliseconds. */
 const BEHIND = { delay: 200, longest: 10_000 } as const;
-/** The part of a head's lifetime for which a long list waits for the handover of records. */
+/** The part of the freshness limit for which a long list waits for the handover of records. */
 const HANDOVER_WAIT = 1 / 4;
 /** The latest time in a term at which a member that is still copying begins to read ahead. */
 const QUICK_HANDOVER_SECONDS = 30;
+/** The wait for a reading ahead when the last CRL is about to expire. Without any, the list would have every possible serial. */
+const SHORTEST_READING_SECONDS = 2;
 
 export interface SerialAgreementOptions extends Pick<FrostSigning, "committee" | "signer" | "peers" | "clock"> {
   readonly context: Pick<MemberRecord, "meshId">;
@@ -48,6 +51,7 @@ export interface SerialAgreementOptions extends Pick<FrostSigning, "committee" |
   readonly inheritance: Pick<Inheritance, "isCopying" | "recordGaps" | "previousRecords">;
   /** Shared by all heads of a term. */
   readonly previous: PreviousSerials;
+  readonly wait: HandoverWait;
   readonly carried: CarriedSerials;
   readonly checks: SignatureChecks;
   /** Timestamp of the block in which the committee took office. */
@@ -259,11 +263,13 @@ export class SerialAgreement {
 
   /** Does not begin at once, so that a quick handover causes no second reading. */
   async #readAhead(): Promise<void> {
-    const { inheritance, previous, clock, since } = this.#options;
+    const { inheritance, previous, clock, since, wait } = this.#options;
     const isEarly = seconds(clock) < since + QUICK_HANDOVER_SECONDS && this.#isTermYoung(HANDOVER_WAIT / 2);
-    if (isEarly || (await this.#possible()) <= TOLERATED_ENTRIES) return;
+    const left = wait.secondsLeft();
+    if ((isEarly && left > QUICK_HANDOVER_SECONDS) || (await this.#possible()) <= TOLERATED_ENTRIES) return;
     const records = inheritance.previousRecords;
-    if (records !== undefined) await previous.read(await this.#listed(), records);
+    if (records !== undefined)
+      await previous.read(await this.#listed(), records, 1_000 * Math.max(left, SHORTEST_READING_SECONDS));
   }
 
   #withDigest(digest: Uint8Array): Report | undefined {
@@ -271,8 +277,7 @@ export class SerialAgreement {
   }
 
   #isTermYoung(part = HANDOVER_WAIT): boolean {
-    const { clock, since } = this.#options;
-    return seconds(clock) < since + part * (this.head.expires - this.head.issued);
+    return this.#options.wait.allows(part);
   }
 
   #bad(what: string): SwarmkeepError {

@@ -229,6 +229,20 @@ describe("the serials of a CRL", function () {
     expect(await signed()).to.have.length.above(8_000);
   });
 
+  it("stop waiting for the handover when the last list is about to expire", async () => {
+    Object.assign(ledger.head, { issued: NOW - 1_600, expires: NOW + 200 });
+    await signed();
+    ledger.flip("held", LARGE, 100, 11);
+    Object.assign(ledger.head, { number: 11, blockNumber: 11, issued: NOW, expires: NOW + 1_800 });
+    for (const seat of [1, 2]) Object.assign(at(seat).inheritance, { isCopying: true, recordGaps: [[0, Infinity]] });
+    now += 109;
+    expect(await signed()).to.have.length(1);
+    now += 1;
+    expect(await signed())
+      .to.have.length.above(8_000)
+      .and.include(serialOf(CERTIFICATE));
+  });
+
   it("are exact after 30 s while one previous member slows down the handover to a wholly new committee", async () => {
     const mesh = await RecordMesh.found(8);
     const entries = [issuedEntry(LARGE), issuedEntry(LARGE + 19_999)];
