@@ -98,6 +98,7 @@ export const ANNOUNCED = {
   "ledger-nodes": { since: "0.5.0", what: "a status with the votes on the ledger", parameter: "nodes=1" },
   "issuer-overlap": { since: "0.5.0", what: "issuer chains with a replaced P-256 root", parameter: "overlap=1" },
   "short-twins": { since: "0.5.0", what: "twins that end before their originals", parameter: "short=1" },
+  "brief-waits": { since: "0.6.0", what: "waits that end without large changes of a list", parameter: "brief" },
   "root-history": { since: "0.4.0", what: "documents under a renewed or replaced root", parameter: "roots=1" },
 } as const satisfies Record<string, AnnouncedRow>;
 

@@ -3,7 +3,7 @@
  * Instead they are closed when other clients need room. Timeouts therefore need not free connections quickly, and can
  * be long enough for slow links.
  */
-import type { Server } from "node:http";
+import type { Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 
 import { addressKey } from "./addresses.js";
@@ -38,6 +38,8 @@ interface Entry {
   readonly isSurplus: boolean;
   /** Requests in progress. */
   requests: number;
+  /** Their responses, the oldest first. */
+  readonly responses: ServerResponse[];
   member?: string;
   isWaiting?: boolean;
 }
@@ -74,7 +76,11 @@ export class ConnectionTable {
       const entry = this.#entryOf(socket);
       if (entry === undefined) return;
       this.#countRequests(entry, 1);
-      response.once("close", () => this.#countRequests(entry, -1));
+      entry.responses.push(response);
+      response.once("close", () => {
+        entry.responses.shift();
+        this.#countRequests(entry, -1);
+      });
     });
   }
 
@@ -99,6 +105,9 @@ export class ConnectionTable {
    */
   async hold(socket: Socket, wait: () => Promise<void>): Promise<void> {
     const { waiting = 0, waitingPerAddress = 0 } = this.#limits;
+    // A near client can send its next request before Node reports that the previous answer has left.
+    const [previous, ...later] = this.#entryOf(socket)?.responses ?? [];
+    if (previous?.writableEnded && later.length === 1) await new Promise((sent) => previous.once("close", sent));
     const entry = this.#entryOf(socket);
     if (entry === undefined || entry.member !== undefined || entry.requests !== 1 || this.#waiting >= waiting) return;
     if ((this.#waitingByAddress.get(entry.address)?.size ?? 0) >= waitingPerAddress) return;
@@ -149,7 +158,7 @@ export class ConnectionTable {
     if (isSurplus && own.size >= Math.floor(most * (1 + SURPLUS_SHARE))) return false;
     const isFull = this.#all.size >= connections + this.#waiting;
     if (isFull && !this.#close(this.#leastNeeded(own.size))) return false;
-    const entry = { socket, address, opened: this.#now(), isSurplus, requests: 0 };
+    const entry = { socket, address, opened: this.#now(), isSurplus, requests: 0, responses: [] };
     this.#all.set(socket, entry);
     addTo(this.#activeByAddress, address, entry);
     socket.once("close", () => this.#close(entry));

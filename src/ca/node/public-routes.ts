@@ -12,6 +12,7 @@ import type { SigningStatus } from "../../committee/node/published.js";
 import { AHEAD, encodeIntroduction, messagesAhead } from "../core/ahead.js";
 import { encodeSignedDrlHead } from "../core/drl.js";
 import { CA_PATH } from "../core/paths.js";
+import { LIST_HEADER } from "../core/x509/list-changes.js";
 import { getsRootHistory } from "./compat/first-root.js";
 import { currentBundle } from "./issuing/bundle.js";
 import type { IssuingHost } from "./issuing/issuing.js";
@@ -70,7 +71,8 @@ export function revocationRoutes(
         expectUnexpiredList(files.get("crl"), clock);
       }
       const answer = await route.handle(request);
-      return { ...answer, headers: { ...answer.headers, ...rootHeaders(roots) } };
+      const mark = route.path === CA_PATH.crl && { [LIST_HEADER]: "1" };
+      return { ...answer, headers: { ...answer.headers, ...mark, ...rootHeaders(roots) } };
     },
   }));
 }

@@ -7,7 +7,7 @@ import { rankOfVersion } from "../core/roots/document-kinds.js";
 import { COMPANY_HEADER, CROSS_HEADER, ROOTS_HEADER, crossMark } from "../core/roots/root-history.js";
 import type { RootStore } from "./issuing/root-store.js";
 
-type Roots = Partial<Pick<RootStore, "signed" | "repeatedCross" | "company">>;
+export type Roots = Partial<Pick<RootStore, "signed" | "repeatedCross" | "company">>;
 
 export function rootHeaders({ signed, repeatedCross, company }: Roots): Record<string, string> {
   const chain = company?.current();

@@ -52,6 +52,7 @@ export async function openIssuer(host: DaemonHost<IssuerHost>, documents: RootDo
     chain,
     fleets: ca.fleetIssuers,
     originals: stores.files,
+    roots: stores.roots,
     takeOriginal: ca.takeSignature,
     own,
     acme: ca.acme,

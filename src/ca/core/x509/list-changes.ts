@@ -16,6 +16,11 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 export const SINCE = "since";
 /** The query parameter with the seconds for which a server may wait for another list than that of `SINCE`. */
 export const WAIT = "wait";
+/**
+ * The header by which a validator states that it serves no superseded list after it has lost its seat. With a list of
+ * the P-256 issuer its value is the `chainMark`, and otherwise 1.
+ */
+export const LIST_HEADER = "swarmkeep-list";
 export const CHANGES_LIMITS = { steps: 256, stepBytes: 1 << 22, frameBytes: 4_096 } as const;
 const CBOR_LIMITS = { maximumLength: CHANGES_LIMITS.stepBytes + 3 * CHANGES_LIMITS.frameBytes, maximumDepth: 2 };
 
@@ -53,6 +58,11 @@ export function splitList(encoded: Uint8Array): ListParts {
 /** Returns the name by which a client refers to content that it has. */
 export function contentTag(content: Uint8Array, sha256: Hash): string {
   return bytesToHex(sha256(content).subarray(0, 16));
+}
+
+/** Returns a short tag of an encoded issuer chain. */
+export function chainMark(chain: Uint8Array, sha256: Hash): string {
+  return contentTag(chain, sha256).slice(0, 16);
 }
 
 /** Returns the value of `since`: the time of a list, the tag of its entries, and the tag of its other bytes. */

@@ -11,8 +11,8 @@ const LOOK_MILLISECONDS = 250;
 
 /** The complete content of an answer to a device. */
 interface News {
-  readonly list: Pick<ListHistory, "name" | "issued"> | undefined;
-  /** The headers about the root. */
+  readonly list: Pick<ListHistory, "issued"> | undefined;
+  /** The headers about the root and the issuer chain. */
   readonly roots: string;
 }
 
@@ -26,9 +26,12 @@ interface Waiter {
   release(): void;
 }
 
-/** A client may be ahead: it asks again as soon as one validator has a new list, and a mirror then chooses another one. */
+/**
+ * Compares only the times, since members can have different signatures of one list. A client may be ahead: it asks again
+ * as soon as one validator has a new list, and a mirror then chooses another one.
+ */
 function hasNothingFor(since: string, list: News["list"]): boolean {
-  return list !== undefined && (since === list.name || Number.parseInt(since, 10) > list.issued);
+  return list !== undefined && Number.parseInt(since, 10) >= list.issued;
 }
 
 export class ListWaits {

@@ -1,9 +1,10 @@
 /** Routes of the mesh certificate and the revocation lists, as expected by RFC 5280 (section 4.2.1.13) and caches. */
+import { announces } from "../../../base/compat/peer.js";
 import type { FileRequest, FileRoute } from "../../../base/net/plain-server.js";
 import type { Answer } from "../../../base/net/server.js";
 import { CA_PATH } from "../../core/paths.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { SINCE } from "../../core/x509/list-changes.js";
+import { SINCE, encodeListChanges } from "../../core/x509/list-changes.js";
 import { changesSince } from "./list-history.js";
 import { type FileName, type PublishedFile, type X509Files, entityTag } from "./x509-files.js";
 
@@ -16,6 +17,8 @@ const PLACES: readonly { readonly path: string; readonly name: FileName; readonl
 
 /** Lifetime in caches in seconds, independent of the file's validity: an urgent head may follow at any tick. */
 const MAXIMUM_AGE = 10;
+/** A device waits at several validators, and fetches longer changes from only one of them. */
+const BRIEF_BYTES = 4_096;
 
 /** These routes are also served over plain HTTP, since the files are signed. */
 export function fileRoutes(files: X509Files): FileRoute[] {
@@ -64,7 +67,9 @@ function namesTag(ifNoneMatch: string, etag: string): boolean {
 export function fileOrChanges(file: PublishedFile, type: string, { query, conditions }: FileRequest): Answer {
   const since = query.get(SINCE);
   if (since === undefined || file.history === undefined) return fileAnswer(file, type, conditions);
-  return cacheableAnswer(changesSince(file.history, since), conditions);
+  const changes = changesSince(file.history, since);
+  const isLeftOut = changes.length > BRIEF_BYTES && announces("brief-waits", query);
+  return cacheableAnswer(isLeftOut ? encodeListChanges(null) : changes, conditions);
 }
 
 /** Returns CBOR that clients verify themselves, so that any cache may store and revalidate it. */

@@ -22,6 +22,8 @@ import { ListFiles } from "./list-files.js";
 import { ListTwins, type ListTwinsOptions } from "./list-twins.js";
 import { OwnTwins } from "./own-twins.js";
 import type { TwinSource } from "./twin-source.js";
+import { waitingRoutes } from "./twin-waits.js";
+import type { Roots } from "../../../ca/node/root-news.js";
 import { announces } from "../../../base/compat/peer.js";
 import { areAble } from "../../../ca/node/compat/abilities.js";
 
@@ -32,6 +34,7 @@ export interface TwinsOptions extends Pick<ListTwinsOptions, "takeOriginal"> {
   readonly chain: ChainStore;
   readonly fleets: FleetIssuers;
   readonly originals: X509Files;
+  readonly roots?: Roots;
   readonly own: MemberCertificates;
   /** Provides the address of the ACME directory that issues twins. */
   readonly acme: { placeOf(issuer: "p256"): string };
@@ -90,12 +93,13 @@ export async function openTwins(host: DaemonHost, member: IssuingHost, parts: Tw
       return { body: encodeCbor(issuer), maximumAge: 1 };
     },
   };
-  const open = [twinRoute, choiceRoute, ...twins.routes.map((file): OpenRoute => ({ ...file, method: "GET" }))];
+  const files = waitingRoutes(twins, { ...parts, clock });
+  const open = [twinRoute, choiceRoute, ...files.map((file): OpenRoute => ({ ...file, method: "GET" }))];
   return {
     source: leaves,
     followed: followedTwins(twins, parts.chain),
     open,
-    files: twins.routes,
+    files,
     routes: [
       ...open,
       { method: "GET", path: TWIN_PATH.acmePlace, handle: () => ({ body: encodeCbor(parts.acme.placeOf("p256")) }) },

@@ -112,6 +112,11 @@ export class ListFiles {
     });
   }
 
+  /** Returns the history of the complete list with this file name, if it is served. */
+  history(name: string): PublishedFile["history"] {
+    return this.#isInChain(name) ? this.#files.get(name)?.history : undefined;
+  }
+
   /** The download routes, for the TLS ports and the plain HTTP port. */
   get routes(): FileRoute[] {
     return [
