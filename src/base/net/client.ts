@@ -67,9 +67,11 @@ export interface ClientRequest {
   readonly isPatient?: boolean;
   /**
    * Set if the server may hold the request until it has news. TCP then probes the silent connection, and the request's
-   * duration says nothing about the link or the server.
+   * duration says nothing about the link or the server. An answer with Retry-After closes the connection.
    */
   readonly isHeld?: boolean;
+  /** Called when the head of the answer has arrived. */
+  readonly onBegun?: (() => void) | undefined;
   readonly timeoutMilliseconds?: number;
   readonly maximumAnswerBytes?: number;
 }
@@ -149,7 +151,14 @@ export function createClient(options: ClientOptions): Client {
     const { method, path, body } = request;
     const bytes = typeof body === "function" ? await body(connection.channelBinding) : body;
     if (request.isHeld === true) connection.probe();
-    return connection.send(method, path, bytes, request.maximumAnswerBytes ?? maximumAnswerBytes, signal);
+    return connection.send(
+      method,
+      path,
+      bytes,
+      request.maximumAnswerBytes ?? maximumAnswerBytes,
+      signal,
+      request.onBegun,
+    );
   }
 
   async function exchange(request: ClientRequest, controller: AbortController): Promise<ClientAnswer> {
@@ -169,7 +178,8 @@ export function createClient(options: ClientOptions): Client {
         throw error.cause;
       }
       recordSpeed(connection);
-      if (connection.satisfies(trust)) idle.keep(endpoint, connection);
+      const isPutOff = request.isHeld === true && answer.retryAfter !== undefined;
+      if (connection.satisfies(trust) && !isPutOff) idle.keep(endpoint, connection);
       else connection.close();
       if (answer.status < 200 || answer.status > 299) {
         throw decodeError(answer.status, answer.retryAfter, answer.body);

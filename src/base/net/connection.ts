@@ -199,6 +199,7 @@ export class Connection {
     body: Uint8Array | undefined,
     maximumBytes: number,
     signal: AbortSignal,
+    onBegun?: () => void,
   ): Promise<RawAnswer> {
     this.#socket.ref();
     return new Promise((resolve, reject) => {
@@ -236,6 +237,7 @@ export class Connection {
       });
       outgoing.once("response", (incoming: IncomingMessage) => {
         answerBegun = true;
+        onBegun?.();
         collect(incoming, maximumBytes, () => answerTooLarge(this.#endpoint, maximumBytes)).then((bytes) => {
           failpoint("client.after-answer");
           const retryAfter = /^\d{1,6}$/.exec(incoming.headers["retry-after"] ?? "")?.[0];

@@ -16,7 +16,7 @@ import { openProxyTunnel } from "./tunnel.js";
  * The silence after which TCP probes a connection to a mirror, or one whose request waits for news. The probes keep the
  * entries of NAT routers. Node gives up after ten unanswered ones, a second apart.
  */
-export const PROBE_MILLISECONDS = 20_000;
+export const PROBE_MILLISECONDS = 25_000;
 
 /** Time after which the next address of a name is tried as well. */
 const STAGGER_MILLISECONDS = 250;

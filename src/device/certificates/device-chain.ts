@@ -36,13 +36,18 @@ const FRESH_SECONDS = { direct: 20, withMirrors: 900 } as const;
 
 export class DeviceChain {
   readonly #context: IssuanceContext;
+  readonly #isConfirmed: (chain: IssuerChain) => boolean;
   #chain: IssuerChain | undefined;
   #isStored = true;
+  /** Whether the last request has succeeded, and its chain is stored. */
+  #isSettled = false;
   #askedAt = -Infinity;
   /** The root history's sequence number when members were last asked. */
   #askedUnder: number | undefined;
 
-  constructor(context: IssuanceContext) {
+  /** @param isConfirmed whether f + 1 members are known to have a chain, so that they need not be asked */
+  constructor(context: IssuanceContext, isConfirmed: (chain: IssuerChain) => boolean) {
+    this.#isConfirmed = isConfirmed;
     this.#context = context;
   }
 
@@ -56,8 +61,10 @@ export class DeviceChain {
     const { store, mesh, clock } = this.#context;
     const now = seconds(clock);
     const freshSeconds = FRESH_SECONDS[mesh.sources.mirrors?.length ? "withMirrors" : "direct"];
-    const isFresh = this.#askedUnder === mesh.trust.roots?.sequence && Math.abs(now - this.#askedAt) < freshSeconds;
-    if (this.#chain !== undefined && !isUrgent && isFresh) return this.#chain;
+    if (this.#chain !== undefined && !isUrgent && this.#askedUnder === mesh.trust.roots?.sequence) {
+      const isFresh = Math.abs(now - this.#askedAt) < freshSeconds;
+      if (isFresh || (this.#isSettled && this.#isConfirmed(this.#chain))) return this.#chain;
+    }
     const path = store.folder.file("issuer-chain.cbor");
     const stored = (this.#chain ??= await storedChain(path, (await this.#kind()).verify));
     let newest = stored;
@@ -104,6 +111,7 @@ export class DeviceChain {
       this.#isStored = await writeAtomically(path, newest.encoded).then(() => true, unstored);
     }
     if (failure !== undefined) onWarning(tooFewAnswers(failure));
+    this.#isSettled = this.#isStored && failure === undefined;
     [this.#chain, this.#askedAt, this.#askedUnder] = [newest, now, mesh.trust.roots?.sequence];
     return newest;
   }

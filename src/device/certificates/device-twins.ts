@@ -34,16 +34,14 @@ import {
 import { MAXIMUM_CRL_TWIN_LENGTH, decodeCrlTwin, verifyCrlTwin } from "../../issuer/core/crl-twin.js";
 import { verifyTwin } from "../../issuer/core/twin.js";
 import { originalOf } from "../../ca/core/x509/twin-original.js";
-import { TWIN_PATH, crlTwinPath, decodeTwinAnswer, encodeTwinRequest } from "../../issuer/core/twin-api.js";
+import { TWIN_PATH, decodeTwinAnswer, encodeTwinRequest } from "../../issuer/core/twin-api.js";
 import { meshAuthority } from "../../ca/core/x509/x509-authority.js";
 import type { IssuanceContext } from "./issuance.js";
-import { CRL_LIMITS } from "../revocation/revocation-data.js";
 import { pemAbove } from "./company-chain.js";
 import { followCompany } from "./x509-files.js";
 import { type ChainAsking, DeviceChain } from "./device-chain.js";
 import type { DatedData } from "../store.js";
-import { BoundedMap } from "../../base/collections/bounded-map.js";
-import { ListSource } from "../revocation/list-source.js";
+import { IssuerLists } from "../revocation/issuer-lists.js";
 import { announcing } from "../../base/compat/peer.js";
 import { issuerToSend, rootsAt } from "../../ca/core/roots/overlap.js";
 
@@ -87,7 +85,6 @@ const TWIN_FILE = "twin.pem";
 const CRLS_FILE = "twin-crls.pem";
 /** Base64 and its line breaks add less than a half. */
 const MAXIMUM_FILE_LENGTH = 1.5 * MAXIMUM_ISSUERS * MAXIMUM_CRL_TWIN_LENGTH;
-const CRL_TWIN_LIMITS = { ...CRL_LIMITS, maximumAnswerBytes: MAXIMUM_CRL_TWIN_LENGTH };
 
 const certificatesPem = (all: readonly Uint8Array[]): string => all.map((one) => pem("CERTIFICATE", one)).join("");
 const crlsPem = (all: readonly { encoded: Uint8Array }[]): string =>
@@ -98,7 +95,7 @@ export class DeviceTwins {
   readonly #chain: DeviceChain;
   /** Calls are sequential, so that one certificate gets one twin, and an older file is never written last. */
   readonly #calls = new WorkQueue();
-  readonly #lists = new BoundedMap<number, ListSource>(MAXIMUM_ISSUERS);
+  readonly #lists: IssuerLists;
   /**
    * Set if an issuer's CRL could not be fetched. The issuer may have left the issuer chain, which is then fetched
    * again.
@@ -110,7 +107,13 @@ export class DeviceTwins {
 
   constructor(context: IssuanceContext) {
     this.#context = context;
-    this.#chain = new DeviceChain(context);
+    this.#lists = new IssuerLists(context);
+    this.#chain = new DeviceChain(context, (chain) => this.#lists.confirm(chain));
+  }
+
+  /** Like `Agent.watchCrl`, for the lists and the issuer chain that `files` fetches. */
+  watchCrl(signal: AbortSignal, onNews: () => void): Promise<void> {
+    return this.#lists.watch(signal, onNews);
   }
 
   /**
@@ -234,6 +237,7 @@ export class DeviceTwins {
    * the chain, because mbed TLS accepts every certificate whose issuer has no CRL.
    */
   async #crls(chain: IssuerChain, usable: readonly CertifiedIssuer[], asking: ChainAsking): Promise<StoredCrl[]> {
+    this.#lists.keepOnly(usable);
     const stored = await this.#storedCrls();
     const [crls, failures]: [StoredCrl[], SwarmkeepError[]] = [[], []];
     for (const issuer of chain.issuers) {
@@ -278,11 +282,7 @@ export class DeviceTwins {
       const seen = `that of ${when(known.thisUpdate)}, which was seen before`;
       throw new Refusal("head-rollback", `the revocation list of ${when(thisUpdate)} is older than ${seen}`);
     };
-    const source = this.#lists.remember(
-      issuer.number,
-      () => new ListSource(this.#context, crlTwinPath(issuer.number), CRL_TWIN_LIMITS),
-    );
-    const encoded = await source.newest(known?.encoded, verify, signal);
+    const encoded = await this.#lists.newest(issuer.number, known?.encoded, verify, signal);
     const found = decodeCrlTwin(encoded);
     // Keep the first CRL of a head. Another one may lack the revocation of a single certificate, or differ only in its
     // signature, and each changed file makes servers reload.

@@ -1,11 +1,13 @@
 /** HTTP caches in front of validators (docs/devices/traffic.md). A device verifies everything that they send. */
-import type { ClientAnswer } from "../../base/net/client.js";
+import type { ClientAnswer, ClientRequest } from "../../base/net/client.js";
 import { PROBE_MILLISECONDS } from "../../base/net/dialling.js";
 import { httpRequest } from "../../base/net/http-request.js";
 import { outgoingAgent } from "../../base/net/outgoing-agent.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { FetchLimits } from "../nearby/nearby.js";
 import type { Question } from "./transport.js";
+
+type MirrorRequest = FetchLimits & Pick<ClientRequest, "onBegun"> & { readonly waitSeconds?: number };
 
 export class Mirror {
   readonly #url: URL;
@@ -43,7 +45,7 @@ export class Mirror {
     onAnswer?: (answer: Pick<ClientAnswer, "headers">) => void,
   ): Promise<T> {
     try {
-      const result = await question((path) => this.get(path, limits, signal, onAnswer));
+      const result = await question((path, onBegun) => this.get(path, { ...limits, onBegun }, signal, onAnswer));
       this.#isFailing = false;
       return result;
     } catch (cause) {
@@ -70,7 +72,7 @@ export class Mirror {
    */
   async get(
     path: string,
-    { maximumAnswerBytes = 100_000, timeoutMilliseconds = 10_000, waitSeconds }: FetchLimits & { waitSeconds?: number },
+    { maximumAnswerBytes = 100_000, timeoutMilliseconds = 10_000, waitSeconds, onBegun }: MirrorRequest,
     signal: AbortSignal | undefined,
     onAnswer?: (answer: Pick<ClientAnswer, "headers">) => void,
   ): Promise<Uint8Array> {
@@ -78,7 +80,7 @@ export class Mirror {
       agent: this.#connections,
       maximumBytes: maximumAnswerBytes,
       milliseconds: timeoutMilliseconds,
-      readsBody: (status) => status === 200,
+      readsBody: (status) => (onBegun?.(), status === 200),
       ...(waitSeconds !== undefined && { isHeld: true, headers: { prefer: `wait=${waitSeconds}` } }),
       signal,
     });

@@ -41,9 +41,9 @@ export async function askMembers<T>(
   const { parts } = await mesh.ask(
     needed,
     (member, stop) =>
-      question(async (path) => {
+      question(async (path, onBegun) => {
         const sent = performance.now();
-        const answer = await mesh.request(member, { method: "GET", path, signal: stop, ...limits });
+        const answer = await mesh.request(member, { method: "GET", path, onBegun, signal: stop, ...limits });
         onAnswer?.(member, answer, performance.now() - sent);
         return answer.body;
       }),

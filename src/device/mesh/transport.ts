@@ -7,5 +7,8 @@ import type { Client, ClientCredentials, Trust } from "../../base/net/client.js"
  */
 export type Transport = (endpoint: string, trust: Trust, credentials?: () => ClientCredentials | undefined) => Client;
 
-/** Sends GET requests to one server, and returns the verified result. It throws for an invalid answer. */
-export type Question<T> = (get: (path: string) => Promise<Uint8Array>) => Promise<T>;
+/**
+ * Sends GET requests to one server, and returns the verified result. It throws for an invalid answer. `onBegun` is
+ * called when the server begins to answer.
+ */
+export type Question<T> = (get: (path: string, onBegun?: () => void) => Promise<Uint8Array>) => Promise<T>;

@@ -4,21 +4,22 @@
  * While a watch waits for changes, a check makes no request of its own.
  */
 import { type Clock, seconds } from "../../base/runtime/clock.js";
+import { freshnessOfList } from "../../base/statements/mesh-times.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import { splitList } from "../../ca/core/x509/list-changes.js";
 import { GatherError } from "../../committee/core/gather.js";
+import { isOfFormer, withoutFormerMembers } from "../compat/former-members.js";
 import type { Mesh } from "../mesh/mesh.js";
-import { askMembers, fromMembers } from "../mesh/public-data.js";
+import { type Servers, askMembers, fromMembers } from "../mesh/public-data.js";
 import type { Question } from "../mesh/transport.js";
 import { type FetchLimits, firstOf, orFromNearby } from "../nearby/nearby.js";
+import type { DeviceStore } from "../store.js";
+import { ListDownloads } from "./list-downloads.js";
 import { type Verify, listQuestion } from "../../ca/client/list-question.js";
 import { type Found, ListWatch } from "./list-watch.js";
 
-/**
- * Limits how often f + 1 members are asked to confirm the CRL. With the default CRL lifetime, that is at most every ten
- * minutes.
- */
-const CONFIRMATIONS_PER_LIFETIME = 6;
+/** How often f + 1 members may be asked to confirm a CRL within its freshness limit. */
+const CONFIRMATIONS = 6;
 /** A mirror's lists are confirmed this often even if they are new, since it could hide a change of the keys or the root. */
 const MIRROR_SECONDS = 14_400;
 /** The wait for a mirror before the next server is asked too. */
@@ -28,12 +29,13 @@ const CONFIRMATION_MILLISECONDS = 10_000;
 
 /** Returns the seconds between two confirmations of a list. */
 function pauseOf(list: Uint8Array): number {
-  const { issued, expires } = splitList(list);
-  return (expires - issued) / CONFIRMATIONS_PER_LIFETIME;
+  return freshnessOfList(splitList(list)) / CONFIRMATIONS;
 }
 
 export class ListSource {
   readonly #mesh: Mesh;
+  readonly #members: Servers;
+  readonly #downloads: ListDownloads;
   readonly #clock: Clock;
   readonly #path: string;
   readonly #limits: Required<FetchLimits>;
@@ -43,11 +45,13 @@ export class ListSource {
   #watch: ListWatch | undefined;
 
   constructor(
-    { mesh, clock }: { readonly mesh: Mesh; readonly clock: Clock },
+    { mesh, store, clock }: { readonly mesh: Mesh; readonly store: DeviceStore; readonly clock: Clock },
     path: string,
     limits: Required<FetchLimits>,
   ) {
     this.#mesh = mesh;
+    this.#members = withoutFormerMembers(mesh, store.provisioning.validators);
+    this.#downloads = new ListDownloads(path);
     this.#clock = clock;
     this.#path = path;
     this.#limits = limits;
@@ -61,9 +65,27 @@ export class ListSource {
   async watch(verify: Verify, random: () => number, onNews: () => void, signal: AbortSignal): Promise<void> {
     const [mesh, clock, path, limits] = [this.#mesh, this.#clock, this.#path, this.#limits];
     if (this.#watch !== undefined || mesh.sources.nearby !== undefined) return;
-    this.#watch = new ListWatch({ mesh, clock, random, path, limits, verify, pauseOf, onNews, signal });
+    const [members, downloads] = [this.#members, this.#downloads];
+    this.#watch = new ListWatch({
+      mesh,
+      members,
+      downloads,
+      clock,
+      random,
+      path,
+      limits,
+      verify,
+      pauseOf,
+      onNews,
+      signal,
+    });
     await this.#watch.ended();
     this.#watch = undefined;
+  }
+
+  /** See `ListWatch.confirms`. */
+  confirms(mark: string): boolean {
+    return this.#watch?.confirms(mark) === true;
   }
 
   /** Returns the newest list, DER. @throws GatherError, or the signal's reason */
@@ -75,12 +97,12 @@ export class ListSource {
 
   async #newest(known: Uint8Array | undefined, verify: Verify, signal: AbortSignal | undefined): Promise<Uint8Array> {
     const watched = this.#watch?.take(known);
-    // If a newer list should exist by now, the device asks as without a watch: its servers may have left the committee.
-    const isTimely = watched !== undefined && !this.#isOverdue(watched.list);
+    // An overdue list needs a confirmation, but no regular checks: those of a whole fleet would prolong an outage.
+    const isTimely = watched !== undefined && (watched.isConfirmed === true || !this.#isOverdue(watched.list));
     const found = isTimely ? watched : await this.#fetch(watched?.list ?? known, verify, signal);
     const isOlder = watched !== undefined && splitList(found.list).issued < splitList(watched.list).issued;
     const { list, isMirrored, isConfirmed = false } = isOlder ? watched : found;
-    if (isConfirmed || !this.#needsConfirmation(list, isMirrored)) return list;
+    if ((isConfirmed && !this.#isOverdue(list)) || !this.#needsConfirmation(list, isMirrored)) return list;
     const { generation } = this.#mesh.trust;
     const confirmed = await this.#confirm(list, verify, signal);
     if (this.#mesh.trust.generation === generation) return confirmed;
@@ -91,8 +113,13 @@ export class ListSource {
   #fetch(known: Uint8Array | undefined, verify: Verify, signal: AbortSignal | undefined): Promise<Found> {
     const [mesh, path, limits] = [this.#mesh, this.#path, this.#limits];
     const { mirrors = [], nearby } = mesh.sources;
-    const question = listQuestion(path, known, verify);
-    const members = (stop?: AbortSignal) => fromMembers(mesh, question, { ...limits, spare: 0 }, stop);
+    const [question, fetching] = [this.#downloads.question(known, verify), { ...limits, spare: 0 }];
+    const members = (stop?: AbortSignal) =>
+      fromMembers(this.#members, question, fetching, stop).catch((error: unknown) => {
+        if (!(error instanceof GatherError) || !error.failures.some((one) => isOfFormer(one.error))) throw error;
+        // A former member's list is better than none.
+        return askMembers(mesh, 1, question, fetching, stop);
+      });
     const read = (list: Uint8Array): Uint8Array => (verify(list), list);
     const direct = async (stop: AbortSignal) => ({
       list: await (nearby && path === CA_PATH.crl
@@ -116,11 +143,11 @@ export class ListSource {
   }
 
   /**
-   * Whether half of a CRL's lifetime is over. With the default parameters of every chain, a newer CRL exists by then.
+   * Whether half of a CRL's freshness limit is over. A newer CRL usually exists by then.
    */
   #isOverdue(list: Uint8Array): boolean {
-    const { issued, expires } = splitList(list);
-    return seconds(this.#clock) >= (issued + expires) / 2;
+    const parts = splitList(list);
+    return seconds(this.#clock) >= parts.issued + freshnessOfList(parts) / 2;
   }
 
   /** Returns the newest list of f + 1 members, or of as many as answer in time. */
@@ -133,11 +160,11 @@ export class ListSource {
       return true;
     };
     const ask = (stop: AbortSignal) =>
-      askMembers(mesh, mesh.quorum.f + 1, question, { ...this.#limits, spare: 0 }, stop);
+      askMembers(this.#members, mesh.quorum.f + 1, question, { ...this.#limits, spare: 0 }, stop);
     this.#attempted = seconds(this.#clock);
     let isAnswered = await briefly(ask, signal);
     // The members that the device knows may all have left the committee.
-    if ((!isAnswered || this.#isOverdue(newest)) && (await briefly((stop) => mesh.refresh([], stop), signal)))
+    if ((!isAnswered || this.#isOverdue(newest)) && (await briefly((stop) => this.#members.refresh([], stop), signal)))
       isAnswered = await briefly(ask, signal);
     if (isAnswered) this.#confirmed = this.#attempted;
     return newest;

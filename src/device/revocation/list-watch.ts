@@ -5,18 +5,19 @@
  */
 import { once } from "node:events";
 
-import { bytesToHex } from "@noble/hashes/utils.js";
-
 import { Refusal } from "../../base/encoding/refusal.js";
 import { type Clock, pause, seconds } from "../../base/runtime/clock.js";
 import { backoff } from "../../base/runtime/retry.js";
-import { WAIT, splitList } from "../../ca/core/x509/list-changes.js";
-import type { Mesh } from "../mesh/mesh.js";
-import type { FetchLimits } from "../nearby/nearby.js";
+import { splitList } from "../../ca/core/x509/list-changes.js";
+import { isOfFormer } from "../compat/former-members.js";
+import type { ListDownloads } from "./list-downloads.js";
 import { type Verify, listQuestion } from "../../ca/client/list-question.js";
+import { WAIT_SECONDS, type WaitAnswer, type WaitServer, type WaitServerOptions, waitServers } from "./wait-servers.js";
 
-/** The longest wait is shorter than the five minutes after which many proxies close a silent connection. */
-const WAIT_SECONDS = 270;
+/** A wait whose silence proves nothing, and the time after which it counts as lost. A check then fits into the minute. */
+const SHORT_WAIT = { seconds: 45, lostAfter: 50 } as const;
+/** The bounds of a pause for Retry-After, in seconds, and the largest part that is added at random. */
+const PUT_OFF = { least: 5, most: 240, jitter: 0.2 } as const;
 /** A wait at a member ends after this part of the pause between confirmations, so that its answer can replace one. */
 const PART_OF_PAUSE = 0.9;
 /** An answer without a newer list counts as held after this time, or after half of a shorter wait. */
@@ -35,29 +36,23 @@ export interface Found {
   readonly isConfirmed?: boolean;
 }
 
-export interface WatchOptions {
-  readonly mesh: Mesh;
+export interface WatchOptions extends WaitServerOptions {
   readonly clock: Clock;
   readonly random: () => number;
   readonly path: string;
-  readonly limits: Required<FetchLimits>;
+  readonly downloads: ListDownloads;
   readonly verify: Verify;
   /** Returns the seconds between two confirmations of a list. */
   readonly pauseOf: (list: Uint8Array) => number;
-  /** Called when a newer list has arrived, or the last lane has failed. */
+  /** Called when a newer list or other news has arrived, or a wait is lost. */
   readonly onNews: () => void;
-  readonly signal: AbortSignal;
-}
-
-interface Server {
-  readonly name: string;
-  get(path: string, waitSeconds: number): Promise<Uint8Array>;
 }
 
 interface Lane {
-  server?: Server | undefined;
-  /** The time of its server's last answer, if that was held or new, in seconds since 1970. */
+  server?: WaitServer | undefined;
+  /** The time of its server's last answer, if that was held, new or put off, in seconds since 1970. */
   answered?: number | undefined;
+  mark?: unknown;
 }
 
 const issuedOf = (list: Uint8Array): number => splitList(list).issued;
@@ -111,16 +106,26 @@ export class ListWatch {
     return { list, isMirrored, isConfirmed: isWorking && !isMirrored };
   }
 
+  /** Whether f + 1 members have sent this `LIST_HEADER`, and would report another one. */
+  confirms(mark: string): boolean {
+    const lanes = this.#lanes.filter((lane) => lane.mark === mark);
+    return this.#list !== undefined && this.#isWorking(this.#list, lanes);
+  }
+
+  get #newest(): Uint8Array {
+    return this.#arrived ?? (this.#list as Uint8Array);
+  }
+
   get #needed(): number {
     const { mesh } = this.#options;
     return this.#isMirrored ? Math.min(MIRRORS_AT_ONCE, this.#servers().length) : mesh.quorum.f + 1;
   }
 
   /** Whether enough of the current servers have answered within a wait and a little more. */
-  #isWorking(list: Uint8Array): boolean {
+  #isWorking(list: Uint8Array, lanes = this.#lanes): boolean {
     const [now, longest] = [seconds(this.#options.clock), this.#waitSeconds(list) / PART_OF_PAUSE];
     const names = new Set(this.#servers().map(({ name }) => name));
-    const working = this.#lanes.filter(
+    const working = lanes.filter(
       ({ server, answered = Infinity }) => server && names.has(server.name) && Math.abs(now - answered) <= longest,
     );
     return working.length >= this.#needed;
@@ -132,10 +137,10 @@ export class ListWatch {
   }
 
   async #run(lane: Lane): Promise<void> {
-    const { clock, random, onNews, signal } = this.#options;
+    const { members, clock, random, onNews, signal } = this.#options;
     for (let failures = 0; !signal.aborted; failures++) {
       // The regular check meets the same error, and reports it.
-      await this.#wait(lane).catch(() => undefined);
+      const hasLeft = await this.#wait(lane).then(() => false, isOfFormer);
       const { server, answered } = lane;
       [lane.server, lane.answered] = [undefined, undefined];
       if (server !== undefined) this.#failed = [...this.#failed.filter((name) => name !== server.name), server.name];
@@ -144,13 +149,14 @@ export class ListWatch {
         await pause(SPREAD_MILLISECONDS * random(), signal, clock);
         onNews();
       }
+      if (hasLeft) await members.refresh([], signal).catch(() => undefined);
       await pause(backoff(failures, REST, random()), signal, clock);
     }
   }
 
   /** Repeats the request to one server for as long as that holds it, and is one of the device's servers. */
   async #wait(lane: Lane): Promise<void> {
-    const { clock, path, verify, onNews } = this.#options;
+    const { clock, onNews, signal } = this.#options;
     const servers = this.#servers();
     this.#failed = this.#failed.filter((name) => servers.some((one) => one.name === name));
     const [server] = servers
@@ -158,46 +164,65 @@ export class ListWatch {
       .toSorted((a, b) => this.#failed.indexOf(a.name) - this.#failed.indexOf(b.name));
     if (server === undefined) return;
     lane.server = server;
-    let known = this.#list as Uint8Array;
+    let [known, isLong, wasIdle] = [this.#newest, false, false];
     while (this.#servers().some(({ name }) => name === server.name)) {
-      const [begun, waitSeconds] = [clock.now(), this.#waitSeconds(known)];
-      const found = await listQuestion(path, known, verify)((asked) => server.get(asked, waitSeconds));
+      const begun = clock.now();
+      const waitSeconds = Math.min(this.#waitSeconds(known), isLong ? Infinity : SHORT_WAIT.seconds);
+      const ended = new AbortController();
+      if (!isLong) void this.#noteLoss(lane, ended.signal);
+      const { list, allowsLongWait, retryAfter, mark } = await this.#ask(server, known, waitSeconds).finally(() =>
+        ended.abort(),
+      );
       const isHeld = Math.abs(clock.now() - begun) >= 1000 * Math.min(HELD_SECONDS, waitSeconds / 2);
-      if (issuedOf(found) > issuedOf(this.#arrived ?? (this.#list as Uint8Array))) {
-        this.#arrived = found;
-        onNews();
-      }
-      if (!isHeld && issuedOf(found) <= issuedOf(known)) return;
-      [known, lane.answered] = [found, seconds(clock)];
+      const isNew = issuedOf(list) > issuedOf(this.#newest);
+      if (isNew) this.#arrived = list;
+      // A new root or chain, or another signature of the same list, explains one early answer, but not two in a row.
+      const isIdle = !isHeld && retryAfter === undefined && issuedOf(list) <= issuedOf(known);
+      const isWorking = lane.answered !== undefined;
+      if (isIdle && (wasIdle || (!isWorking && Buffer.compare(list, known) === 0))) return;
+      if (isNew || (isWorking && (isIdle || mark !== lane.mark))) onNews();
+      [known, isLong, wasIdle] = [list, allowsLongWait === true, isIdle];
+      [lane.answered, lane.mark] = [seconds(clock), mark];
+      if (retryAfter === undefined) continue;
+      await clock.sleep(1000 * this.#putOffSeconds(retryAfter), signal);
+      // Nothing is known about the next connection.
+      [known, isLong] = [this.#newest, false];
     }
   }
 
-  /** Returns the mirrors, or else the members, the nearest first. */
-  #servers(): Server[] {
-    const { mesh, path: whole, limits, signal } = this.#options;
-    const held = (waitSeconds: number): FetchLimits => ({
-      ...limits,
-      timeoutMilliseconds: limits.timeoutMilliseconds + 1000 * waitSeconds,
+  /** Waits once, and returns the server's verified list. Lanes take turns for whatever the answer has left out. */
+  async #ask(server: WaitServer, known: Uint8Array, waitSeconds: number) {
+    const { path, verify, downloads } = this.#options;
+    let answer: WaitAnswer | undefined;
+    const list = await listQuestion(
+      path,
+      known,
+      verify,
+    )(async (asked) => {
+      if (asked === path) return downloads.question(this.#newest, verify)(server.get);
+      answer = await server.wait(asked, waitSeconds);
+      return answer.body;
     });
-    if (this.#isMirrored) {
-      return (mesh.sources.mirrors ?? []).map((mirror, i) => ({
-        name: String(i),
-        get: (path, waitSeconds) =>
-          mirror.get(path, path === whole ? limits : { ...held(waitSeconds), waitSeconds }, signal, (answer) =>
-            mesh.rootNews.note(0, answer),
-          ),
-      }));
-    }
-    return mesh.nearestFirst(mesh.committee.members.filter(({ endpoint }) => endpoint !== "")).map((member) => ({
-      name: `${member.endpoint} ${bytesToHex(member.tlsPin)}`,
-      async get(path, waitSeconds) {
-        const waiting = path !== whole && {
-          path: `${path}&${WAIT}=${waitSeconds}`,
-          ...held(waitSeconds),
-          isHeld: true,
-        };
-        return (await mesh.request(member, { method: "GET", path, ...limits, ...waiting, signal })).body;
-      },
-    }));
+    return { ...answer, list };
+  }
+
+  /** Lets the device ask if a short wait has not ended in time. The request goes on, since it may only be slow. */
+  async #noteLoss(lane: Lane, ended: AbortSignal): Promise<void> {
+    const { clock, onNews } = this.#options;
+    await pause(1000 * SHORT_WAIT.lostAfter, ended, clock);
+    if (ended.aborted || lane.answered === undefined) return;
+    lane.answered = undefined;
+    onNews();
+  }
+
+  /** The pause is no longer than a wait, so that the next answer can replace a confirmation. */
+  #putOffSeconds(retryAfter: number): number {
+    const { least, most, jitter } = PUT_OFF;
+    const longest = Math.min(most, this.#waitSeconds(this.#newest)) / (1 + jitter);
+    return Math.min(Math.max(retryAfter, least), longest) * (1 + jitter * this.#options.random());
+  }
+
+  #servers(): WaitServer[] {
+    return waitServers(this.#options);
   }
 }

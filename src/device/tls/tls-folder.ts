@@ -96,7 +96,7 @@ export interface TlsFolderOptions extends IssuerOptions {
   readonly hook?: string | undefined;
   /** Seconds between checks for a newer list (fewer before it expires), or of the device's standing if `crl` is false. */
   readonly intervalSeconds: number;
-  /** Whether to wait for changes of the Ed25519 list (`Agent.watchCrl`). Checks then make requests only if that fails. */
+  /** Whether to wait for changes of the lists (`Agent.watchCrl`). Checks then make requests only if that fails. */
   readonly waits?: boolean | undefined;
   readonly clock?: Clock;
   readonly random?: () => number;
@@ -477,8 +477,10 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
   };
   const restored = await restoreTlsFolder(settled);
   let news = new AbortController();
-  const isWatching = options.waits === true && options.crl !== false && settled.issuer === "ed25519";
-  if (isWatching) agent.watchCrl(signal, () => news.abort()).catch(onFailed);
+  if (options.waits === true && options.crl !== false) {
+    const lists = settled.issuer === "p256" ? await agent.twins() : agent;
+    lists.watchCrl(signal, () => news.abort()).catch(onFailed);
+  }
   while (!signal.aborted) {
     news = new AbortController();
     const state = options.crl === false ? await storedState(agent) : undefined;
