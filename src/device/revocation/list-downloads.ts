@@ -8,7 +8,7 @@ import type { Question } from "../mesh/transport.js";
 import { type Verify, listQuestion } from "../../ca/client/list-question.js";
 
 /** How long others wait for a server's first byte, and in all. A faulty server can delay them by that much. */
-const PATIENCE_MILLISECONDS = { silent: 1_500, sending: 30_000 } as const;
+const PATIENCE_MILLISECONDS = { silent: 1_500, sending: 20_000 } as const;
 
 export class ListDownloads {
   readonly #path: string;

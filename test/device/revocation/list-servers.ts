@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { createClient } from "../../../src/base/net/client.js";
-import { type FileRoute, startPlainServer } from "../../../src/base/net/plain-server.js";
+import { type FileRequest, type FileRoute, startPlainServer } from "../../../src/base/net/plain-server.js";
 import { type ServerLimits, startServer } from "../../../src/base/net/server.js";
 import { tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { type Clock, FakeClock, pause } from "../../../src/base/runtime/clock.js";
@@ -15,6 +15,12 @@ import { silentLogger as log } from "../../../src/base/runtime/log.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { meshAuthority, signedBySwarm } from "../../../src/ca/core/x509/x509-authority.js";
 import { type CrlEntry, crlToSign } from "../../../src/ca/core/x509/x509-crl.js";
+import { LIST_HEADER } from "../../../src/ca/core/x509/list-changes.js";
+import { PATH, encodeStatus } from "../../../src/committee/core/api.js";
+import { ListFiles } from "../../../src/issuer/node/twins/list-files.js";
+import { waitingRoutes } from "../../../src/issuer/node/twins/twin-waits.js";
+import { crlTwinOf } from "../../issuer/core/made-twins.js";
+import { TwinMesh } from "../twin-mesh.js";
 import { PUBLIC_PARAMETERS } from "../../../src/committee/client/parameters.js";
 import { revocationRoutes } from "../../../src/ca/node/public-routes.js";
 import { X509Files } from "../../../src/ca/node/revocation/x509-files.js";
@@ -46,26 +52,43 @@ class SteppedClock extends LeapingClock {
   }
 }
 
+function statusWith(seat: number) {
+  const ledger = { time: 1, finalisedBlock: 1, blockTime: 1, certificatePeriodSeconds: 1 };
+  const body = encodeStatus({ ...ledger, generation: 1, epoch: 1, seat, headNumber: 1 });
+  return { status: 200, body, channelBinding: new Uint8Array(32), serverKey: undefined };
+}
+
 export class ListServer {
   /** `released` ignores `wait`, as Swarmkeep 0.4.0 does; `silent` never answers a request that may wait. */
   conduct: "honest" | "released" | "silent" = "honest";
   /** Whether it keeps its present list. */
   withholds = false;
+  /** If set, it answers as Swarmkeep 0.5.0 does, with this seat in its status. */
+  releasedSeat: number | undefined;
+  /** If set, it holds no request, and sends this Retry-After. */
+  putsOff: number | undefined;
   readonly roots: { signed?: { sequence: number } } = {};
   /** The queries of all requests, and the number of those that it holds. */
   readonly asked: ReadonlyMap<string, string>[] = [];
   held = 0;
   /** The number of answers with a list or its changes. */
   sent = 0;
+  sentBytes = 0;
+  twins!: ListFiles;
   files!: X509Files;
   tls!: Awaited<ReturnType<typeof startServer>>;
   plain!: Awaited<ReturnType<typeof startPlainServer>>;
 
-  async start({ tlsKey }: Validator, clock: Clock, limits: Partial<ServerLimits>): Promise<this> {
+  async start({ tlsKey }: Validator, clock: Clock, limits: Partial<ServerLimits>, issuer: TwinMesh): Promise<this> {
     this.files = await X509Files.open(closedLater(await openDataFolder(await scratchFolder(), "validator")));
     const stores = { files: this.files, heads: {}, roots: this.roots } as never;
-    const real = revocationRoutes(stores, clock).find(({ path }) => path === CA_PATH.crl) as FileRoute;
-    const handle: FileRoute["handle"] = async ({ hold, ...request }) => {
+    const chain = { current: () => issuer.chain };
+    this.twins = await ListFiles.open(await scratchFolder(), chain);
+    const served = [
+      ...revocationRoutes(stores, clock).filter(({ path }) => path === CA_PATH.crl),
+      ...waitingRoutes(this.twins, { chain, clock }),
+    ];
+    const handle = async (real: FileRoute, { hold, ...request }: FileRequest) => {
       this.asked.push(request.query);
       const counted: typeof hold = async (wait) =>
         hold?.(async (gone) => {
@@ -73,19 +96,25 @@ export class ListServer {
           await (this.conduct === "silent" ? pause(1e12, gone, new FakeClock()) : wait(gone));
           this.held--;
         });
-      const answer = await real.handle(this.conduct === "released" ? request : { ...request, hold: counted });
+      const holds = this.conduct !== "released" && this.putsOff === undefined;
+      const answer = await real.handle(holds ? { ...request, hold: counted } : request);
       if (answer.body.length > 0) this.sent++;
-      return answer;
+      this.sentBytes += answer.body.length;
+      const headers = { ...answer.headers };
+      if (this.releasedSeat !== undefined) delete headers[LIST_HEADER];
+      if (this.putsOff !== undefined && request.query.has("wait")) headers["retry-after"] = String(this.putsOff);
+      return { ...answer, headers };
     };
-    const [route, identity] = [{ path: real.path, handle }, tlsKey.export({ format: "der", type: "pkcs8" })];
+    const routes = served.map((real): FileRoute => ({ path: real.path, handle: (request) => handle(real, request) }));
+    const identity = tlsKey.export({ format: "der", type: "pkcs8" });
     // The machine's load must not make the server refuse requests.
     const common = { host: "127.0.0.1", port: 0, log, limits: { eventLoopDelayMilliseconds: 1e9, ...limits } };
     this.tls = await startServer({
       ...common,
       identity: await tlsIdentity(identity),
-      routes: [{ ...route, method: "GET" }],
+      routes: routes.map((route) => ({ ...route, method: "GET" })),
     });
-    this.plain = await startPlainServer({ ...common, routes: [route] });
+    this.plain = await startPlainServer({ ...common, routes });
     return this;
   }
 }
@@ -93,6 +122,7 @@ export class ListServer {
 export class ListServers {
   readonly clock = new SteppedClock();
   mesh!: TestMesh;
+  issuer!: TwinMesh;
   servers!: ListServer[];
   device!: TestDevice;
   /** The device's folder of TLS files. */
@@ -109,7 +139,10 @@ export class ListServers {
   static async start(limits: Partial<ServerLimits> = {}): Promise<ListServers> {
     const all = new ListServers();
     all.mesh = await TestMesh.create(4, all.clock);
-    all.servers = await Promise.all(all.mesh.validators.map((one) => new ListServer().start(one, all.clock, limits)));
+    all.issuer = new TwinMesh(all.mesh);
+    all.servers = await Promise.all(
+      all.mesh.validators.map((one) => new ListServer().start(one, all.clock, limits, all.issuer)),
+    );
     return all;
   }
 
@@ -131,6 +164,10 @@ export class ListServers {
     );
     this.list = signedBySwarm(tbs, mesh.signByEd25519(tbs));
     for (const { files, withholds } of this.servers) if (!withholds) await files.put("crl", this.list);
+    for (const issuer of this.issuer.chain?.issuers ?? []) {
+      const twin = crlTwinOf(this.list, issuer);
+      for (const { twins } of this.servers) await twins.put({ issuer: issuer.number, isDelta: false }, twin);
+    }
   }
 
   /** Enrols a device, and returns when its loop has written the first list. */
@@ -175,14 +212,14 @@ export class ListServers {
   }
 
   readonly #transport: Transport = (endpoint, trust, credentials) => {
-    const other = this.mesh.transport(endpoint, trust, credentials);
-    const { port } = (this.servers[this.mesh.validators.findIndex((one) => one.endpoint === endpoint)] as ListServer)
-      .tls;
-    const lists = createClient({ endpoint: { host: "127.0.0.1", port }, trust });
+    const other = this.issuer.transport(endpoint, trust, credentials);
+    const server = this.servers[this.mesh.validators.findIndex((one) => one.endpoint === endpoint)] as ListServer;
+    const lists = createClient({ endpoint: { host: "127.0.0.1", port: server.tls.port }, trust, isDirect: true });
     return {
       close: lists.close,
       request: (request) => {
-        if (!request.path.startsWith(CA_PATH.crl)) return other.request(request);
+        if (request.path === PATH.status) return Promise.resolve(statusWith(server.releasedSeat ?? 1));
+        if (!request.path.startsWith("/crl/")) return other.request(request);
         this.#requests++;
         const signal = AbortSignal.any([this.#lost.signal, ...(request.signal ? [request.signal] : [])]);
         return lists.request({ ...request, signal }).finally(() => this.#requests--);

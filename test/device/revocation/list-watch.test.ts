@@ -150,7 +150,7 @@ describe("waiting for a change of the revocation list", () => {
       requests();
       for (let head = 0; head < 2; head++) {
         await until("the mirror waits", () => all.held === 1);
-        if (head > 0) await all.pass(50, 30);
+        if (head > 0) await all.pass(40, 30);
         await publish();
         await until("the list has arrived", isCurrent);
       }
@@ -174,7 +174,7 @@ describe("waiting for a change of the revocation list", () => {
 
     it("lets devices share a request, which passes from silent validators to the next and ends with the usual answer", async () => {
       // One round for the whole test, and a shorter turn for each validator.
-      const example = MIRROR.replace("timeout 35s", "timeout 300ms").replace("$tens;", "1;");
+      const example = MIRROR.replace("timeout 10s", "timeout 300ms").replace("$tens;", "1;");
       const mirror = await programs.mirror(ports(), "", example);
       const since = all.servers[0]?.files.get("crl")?.history?.name;
       const asking = { headers: { prefer: "wait=270" }, maximumBytes: 1_000, milliseconds: 30_000 };

@@ -126,7 +126,7 @@ describe("requests that wait for another list", () => {
       await untilHeld(2);
       for (const { port } of [server.tls, server.plain])
         expect(execFileSync("ss", ["-tnoH", `dport = :${port}`], { encoding: "utf8" })).to.match(
-          /keepalive,(1?\d|20)(\.\d+)?(sec|ms)/,
+          /keepalive,(1?\d|2[0-5])(\.\d+)?(sec|ms)/,
         );
       await change();
       await Promise.all(answers);
@@ -140,7 +140,7 @@ describe("requests that wait for another list", () => {
       await ownTurn();
       const sockets = execFileSync("ss", ["-tnoH", `dport = :${port}`], { encoding: "utf8" });
       mirror.close();
-      expect(sockets).to.match(/keepalive,(1\d|20)sec/);
+      expect(sockets).to.match(/keepalive,(1\d|2[0-5])sec/);
     });
   });
 });
