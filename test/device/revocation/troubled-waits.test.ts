@@ -124,7 +124,7 @@ describe("waiting for a list under difficulties", () => {
     const serials = Array.from({ length: 500 }, () => Buffer.concat([Buffer.of(1), randomBytes(15)])).sort(
       Buffer.compare,
     );
-    await publish(serials.map((serial) => ({ serial, revoked: all.now - 100, reason: "compromised" })));
+    await publish(serials.map((serial) => ({ serial, revoked: all.now - 100, reason: undefined })));
     expect([isCurrent(), all.held]).to.deep.equal([true, 2]);
     expect(all.servers.reduce((sum, one) => sum + one.sentBytes, 0)).to.be.below(1.2 * all.list.length);
   });
@@ -154,6 +154,10 @@ describe("waiting for a list under difficulties", () => {
     all.issuer.requests.length = 0;
     await all.pass(120, 60);
     expect([requests(), all.issuer.requests]).to.deep.equal([0, []]);
+    await all.issuer.publish([1, 2]);
+    await all.pass(1);
+    expect(all.issuer.requests, "f + 1 requests for the new chain").to.have.length(2);
+    await all.pass(25, 25);
     await all.issuer.publish([2]);
     await all.pass(1);
     expect([all.held, written("ca.crt").length]).to.deep.equal([2, 2]);
