@@ -269,6 +269,18 @@ shard map and ten revocations. One own node keeps the last 10,064 blocks. The me
 code and state of the ledger, but no share and no servers.`,
   },
   {
+    title: "Traffic with headers",
+    operations: /^agent\w*WireMegabytesPerMonth/,
+    text: `Agents run in real time against a local mesh of four. Each has its own network namespace, whose kernel counts
+the bytes of IPv4 in both directions, with an MTU of 1,500 and without losses. Scheduled heads are rare, so that
+none falls into a measurement.
+
+The day is calculated from one sample of each activity: eight checks of the device's standing, two renewals and one
+request for the bundle, each until its connections have closed. A verifying device adds the first 100 s of the loop of
+\`device run\`, a quiet wait for every 270 s, and a list with one new revocation every ten minutes. Its first list is
+empty. Proxies, mirrors, full validators and a second P-256 issuer are not included.`,
+  },
+  {
     title: "A fleet's day",
     operations: /^(agent(Verifier)?MegabytesPerMonth|fleetCores)/,
     text: `The day is calculated: the measured cost of each activity is multiplied by its frequency at the default

@@ -25,6 +25,7 @@ import { commandsOverUnbundled } from "./offchain/commandsOverUnbundled.js";
 import { firstStartSeconds } from "./offchain/firstStartSeconds.js";
 import { agentFlashMegabytesPerDay } from "./offchain/agentFlashMegabytesPerDay.js";
 import { fleetTraffic } from "./offchain/fleetTraffic.js";
+import { wireTraffic } from "./offchain/wireTraffic.js";
 import { floodedValidatorCpuPercent } from "./offchain/floodedValidatorCpuPercent.js";
 import { frostSignMilliseconds5of7 } from "./offchain/frostSignMilliseconds5of7.js";
 import { handoverOverSteady } from "./offchain/handoverOverSteady.js";
@@ -123,6 +124,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   validatorInstalledMegabytes,
   agentResidentMegabytes,
   ...fleetTraffic,
+  ...wireTraffic,
   agentFlashMegabytesPerDay,
   ...idleValidator,
   ...ledgerTraffic,

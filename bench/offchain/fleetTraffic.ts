@@ -205,7 +205,7 @@ async function measure(count = AGENTS): Promise<Record<string, number>> {
   const verifier = sumOf(
     [1, common],
     [waits - lanes, costs.unchanged],
-    [waits, { bytes: "&wait=270".length, requests: 0, milliseconds: [0, 0, 0, 0] }],
+    [waits, { bytes: "&wait=270&brief".length, requests: 0, milliseconds: [0, 0, 0, 0] }],
     // Every request that is not a wait is counted with a handshake, although most of them need none.
     [checks + lanes, costs.check],
     [changes, sumOf([1, costs.changed], [-1, costs.check])],
