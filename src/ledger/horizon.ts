@@ -35,6 +35,10 @@ export interface HorizonInputs {
   readonly genesisBlock: number;
   readonly headSeconds: number;
   readonly headLifetimeSeconds: number;
+  /** The part of that lifetime that is meant for outages. */
+  readonly budgetSeconds: number;
+  /** The block of the last move to other contracts; 0 if there was none. */
+  readonly movedIn: number;
   /** Blocks in which committees took office, ascending. */
   readonly takeovers: readonly number[];
 }
@@ -45,12 +49,18 @@ export interface HorizonInputs {
  */
 export async function horizonAt(
   { number, timestamp: time }: { readonly number: number; readonly timestamp: number },
-  { genesisBlock, headSeconds, headLifetimeSeconds, takeovers }: HorizonInputs,
+  { genesisBlock, headSeconds, headLifetimeSeconds, budgetSeconds, movedIn, takeovers }: HorizonInputs,
   timeOf: (block: number) => Promise<number>,
 ): Promise<Horizon> {
-  const seconds = Math.max(LIST_SECONDS, 2 * (LIST_HEADS * headSeconds + headLifetimeSeconds));
+  const keptFor = (lifetime: number): number => Math.max(LIST_SECONDS, 2 * (LIST_HEADS * headSeconds + lifetime));
+  const [seconds, withoutBudget] = [keptFor(headLifetimeSeconds), keptFor(headLifetimeSeconds - budgetSeconds)];
   let block = number - (number % GRID);
-  while (block > genesisBlock && (await timeOf(block)) > time - seconds) block -= GRID;
+  // A move can lengthen the budget. That must not reach back to history that members and their nodes have dropped.
+  for (let afterMove = time; block > genesisBlock; block -= GRID) {
+    const at = await timeOf(block);
+    if (block >= movedIn) afterMove = at;
+    if (at <= Math.max(time - seconds, afterMove - withoutBudget)) break;
+  }
   let first = Math.max(0, takeovers.length - KEPT_EPOCHS);
   while (first > 0 && (await timeOf(takeovers[first] ?? 0)) > time - OFFICE_SECONDS) first--;
   return { time, block: block > genesisBlock ? block : 0, officesFrom: takeovers[first] ?? 0 };

@@ -405,6 +405,11 @@ export class Projection {
     return this.#registries.memberAt(account, block);
   }
 
+  /** The block of the last move to other contracts; 0 if there was none. */
+  get movedIn(): number {
+    return this.#registries.since;
+  }
+
   member(account: string): Member | undefined {
     return this.memberAt(account, Infinity);
   }

@@ -18,6 +18,11 @@ export class Registries {
     this.#all.set(block, new Map());
   }
 
+  /** The block in which the current registry began. */
+  get since(): number {
+    return this.#all.versions.at(-1)?.block ?? 0;
+  }
+
   apply(event: Extract<LedgerEvent, { contract: "registry" }>): void {
     const { args, blockNumber } = event;
     if (!("account" in args)) return;

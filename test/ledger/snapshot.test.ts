@@ -93,6 +93,25 @@ describe("snapshot", function () {
     expect((await snapshotOf(projection, endOf(DAYS), last)).hash).to.deep.equal(snapshot.hash);
   });
 
+  it("has the same bytes after a move to an outage budget, needs no older blocks, and grows to that budget", async () => {
+    const parameters = { phaseSeconds: 300n, headSeconds: 600n, headLifetimeSeconds: 88_200n, minimumStake: 1n };
+    const blockNumber = endOf(3) + 1;
+    const move = ledgerEvent("anchor", "GenesisAccepted", { meshId: SCOPE.meshId, parameters }, { blockNumber });
+    const running = replayed(3);
+    await snapshotOf(running, endOf(3));
+    running.apply(move);
+    for (const block of [blockNumber, endOf(4), endOf(5), endOf(7)]) {
+      const replaying = replayed(3);
+      replaying.apply(move);
+      const { hash } = await snapshotOf(running, block, blockNumber);
+      expect((await snapshotOf(replaying, block)).hash).to.deep.equal(hash);
+    }
+    expect(Math.min(...[...running.times.keys()].filter((block) => block > blockNumber))).to.be.within(
+      endOf(4),
+      endOf(5),
+    );
+  });
+
   it("keeps the bytes of its format, which members of different versions sign together", async () => {
     const projection = founded(fresh().register(MeshRecords));
     for (const event of eventsOf(20)) applyMadeUp(projection, event);
