@@ -56,7 +56,8 @@ import type { Agent, AgentOptions, CertificateOptions } from "./agent-interface.
 import { authorityFollower, dropRetiredAuthority, readTlsFiles } from "./certificates/trust-anchors.js";
 import { ListSource } from "./revocation/list-source.js";
 import { splitList } from "../ca/core/x509/list-changes.js";
-import { freshnessOfList, hasOutageBudget } from "../base/statements/mesh-times.js";
+import { ProofKeeper, renewalMargin } from "./revocation/proof-keeper.js";
+import { hasOutageBudget } from "../base/statements/mesh-times.js";
 
 export type * from "./agent-interface.js";
 
@@ -73,8 +74,6 @@ const TO_BE_JUDGED: ReadonlySet<string> = new Set(["attestation-needed", "on-hol
 const PROOF_MARGIN_SECONDS = 30;
 const quarterOfLifetime = ({ issued, expires }: DrlHead): number => (expires - issued) / 4;
 const proofMargin = (head: DrlHead): number => Math.min(PROOF_MARGIN_SECONDS, quarterOfLifetime(head));
-/** The remaining validity at which a stored proof is replaced: the outage budget, and a quarter of the freshness limit. */
-const renewalMargin = (head: DrlHead): number => head.expires - head.issued - (3 * freshnessOfList(head)) / 4;
 
 /**
  * Creates an agent from a store, a keystore and a transport.
@@ -219,19 +218,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const margin = (head: DrlHead): number => (hasOutageBudget(head) ? 0 : Infinity);
       return (isOutage ? await reusableProof(algorithm, margin) : undefined) ?? Promise.reject(error);
     });
-  /** Set by the first presentation or message. Devices that use only TLS cause no requests for proofs. */
-  let usesProofs = false;
-  let proofAskedAt = 0;
-  /** Keeps the stored proof so new that it outlasts the outage budget. */
-  const keepProof = async (signal: AbortSignal): Promise<void> => {
-    const stored = usesProofs ? await store.proof() : undefined;
-    if (stored === undefined) return;
-    const [{ head, algorithm }, now] = [decodeDrlProof(stored), seconds(clock)];
-    const isDue = hasOutageBudget(head) && now >= head.expires - renewalMargin(head);
-    if (!isDue || Math.abs(now - proofAskedAt) < freshnessOfList(head) / 8) return;
-    proofAskedAt = now;
-    await agent.drlProof({ algorithm, signal });
-  };
+  const proofs = new ProofKeeper(store);
   const common = ({ algorithm, lifetimeSeconds, scope, attempts, signal }: CertificateOptions, was?: Certificate) => ({
     algorithm: algorithm ?? was?.algorithm ?? COSE_ALG.bls,
     lifetimeSeconds: lifetimeSeconds ?? (was && was.expires - was.notBefore) ?? provisioning.lifetimeSeconds,
@@ -423,7 +410,13 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     },
 
     now: () => seconds(clock),
-    ...renewalSchedule(() => agent, clock, { byQuorum, byNews, news }, usesX509, keepProof),
+    ...renewalSchedule(
+      () => agent,
+      clock,
+      { byQuorum, byNews, news },
+      usesX509,
+      (signal) => proofs.keep(agent, signal),
+    ),
 
     async revoke(nameOrNumber, given = {}) {
       const reason = revocationReason(nameOrNumber);
@@ -497,11 +490,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     drlProof: (given) => fetchProof(given),
 
     async prove(challenge, { audience, fresh = true, graceSeconds, signal } = {}) {
-      usesProofs = true;
       const { encoded, key, algorithm } = await validCertificate();
       const drlProof =
         (fresh ? undefined : await storedProof(algorithm, proofMargin)) ??
         (await ownProof(algorithm, graceSeconds, signal));
+      await proofs.noteUse(drlProof).catch(onUnstored);
       const holder = await keystore.find(key);
       return makePresentation({
         certificate: encoded,
@@ -515,11 +508,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     },
 
     async signMessage(content, { audience, offline = false, graceSeconds = 0, signal }) {
-      usesProofs = true;
       const { encoded, key, algorithm } = await validCertificate();
       const drlProof = offline
         ? await storedProof(algorithm, () => -graceSeconds)
         : ((await reusableProof(algorithm, renewalMargin)) ?? (await ownProof(algorithm, graceSeconds, signal)));
+      await proofs.noteUse(drlProof).catch(onUnstored);
       const holder = await keystore.find(key);
       return signMessage({
         content,

@@ -15,6 +15,7 @@
  * link.pem            the certificate of the previous group key by the next one, from the last re-key
  * root.pem            the root certificate, for software that trusts everything certified by the root
  * proof.cbor          the newest revocation proof for this device, to be stapled
+ * uses-proofs         empty; has the running agent keep that proof fresh (proof-keeper.ts)
  * listed.txt          the last sign that this device is revoked or held (own-listing.ts)
  * request.json        the pending certificate request, stored before it is sent
  * shortened.txt       the wanted lifetime, if members have granted less (corrected-terms.ts)

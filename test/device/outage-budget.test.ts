@@ -7,10 +7,11 @@ import { expect } from "chai";
 
 import { decodeDrlProof, decodePresentation, decodeSignedMessage } from "../../src/api/verify.js";
 import { type Clock, FakeClock } from "../../src/base/runtime/clock.js";
+import { sharedSigner } from "../../src/device/shared-signer.js";
 import { DeviceTls } from "../../src/device/tls/tls.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { codeOf } from "../errors.js";
-import { type TestDevice, makeDevice } from "./device-fixture.js";
+import { PASSPHRASE, type TestDevice, makeDevice } from "./device-fixture.js";
 import { TestMesh } from "./mesh-fixture.js";
 import { RealClock } from "./tls-mesh.js";
 import { softwareSource } from "../../src/attestation/client/collectors/software.js";
@@ -52,10 +53,11 @@ describe("a device under an outage budget", () => {
     expect(await signed()).to.equal(0);
   });
 
-  it("presents, signs and starts TLS with stored data while no validator answers", async () => {
+  it("presents, signs and starts TLS with stored data while only a lying validator answers", async () => {
     await enrol();
     await Promise.all([presented(), open()]);
     stopAll();
+    Object.assign(mesh.validators[0] ?? {}, { misbehaviour: "refuses" });
     mesh.clock.milliseconds += 2_000_000;
     expect(Math.min(await presented(), await signed())).to.be.at.least(2_000);
     expect((await open()).serverOptions().crl).to.include("X509 CRL");
@@ -74,25 +76,45 @@ describe("a device under an outage budget", () => {
     });
   }
 
-  it("does not fall back once it has learnt of its revocation", async () => {
+  it("neither keeps nor uses a proof once it has learnt of its revocation", async () => {
     await enrol();
     await presented();
     mesh.revoked.add(257);
     mesh.nextHead();
     expect(await codeOf(presented)).to.equal("revoked");
+    expect(await run()).to.equal(0);
     stopAll();
     expect(await codeOf(presented)).to.equal("too-few-validators");
   });
 
+  /** Runs the agent until its next renewal, and returns how often it has asked for a proof to keep. */
+  async function run(): Promise<number> {
+    const [{ agent }, stop] = [device, new AbortController()];
+    const fetch = agent.drlProof.bind(agent);
+    let asked = 0;
+    agent.drlProof = (options) => (asked++, fetch(options));
+    mesh.clock.milliseconds = 1_000 * ((await agent.renewalTime()) - 30);
+    mesh.nextHead();
+    await agent.keepCertified(stop.signal, () => stop.abort()).catch(() => undefined);
+    return asked;
+  }
+
   it("keeps its proof within the freshness limit between presentations", async () => {
     await enrol();
     await presented();
-    mesh.clock.milliseconds += 1_350_000;
-    mesh.nextHead();
-    const stop = new AbortController();
-    await device.agent.keepCertified(stop.signal, () => stop.abort());
+    expect(await run()).to.equal(1);
     stopAll();
-    expect(await presented()).to.be.below(1_800);
+    expect(await presented()).to.be.below(600);
+  });
+
+  it("keeps a proof from the time when another process signs a message", async () => {
+    await enrol();
+    expect(await run()).to.equal(0);
+    const sign = sharedSigner(device.path, PASSPHRASE, {}, { transport: mesh.transport, clock: mesh.clock });
+    await sign("1", { audience: "a" });
+    await run();
+    stopAll();
+    expect(ageOf(decodeSignedMessage(await sign("2", { audience: "a" })).drlProof)).to.be.below(600);
   });
 
   it("gets no attestation record for a valid head beyond the freshness limit", async () => {
