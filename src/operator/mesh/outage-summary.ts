@@ -18,7 +18,7 @@ export function describeOutage(times: MeshTimes): string[] {
   return [
     ...outage,
     "revocation   reaches connected verifiers within seconds of its block becoming final",
-    `             a verifier that is cut off accepts a revoked device for up to ${roundedUp(lifetime)}`,
+    `             a verifier that is cut off, or fetches no lists, accepts a revoked device for up to ${roundedUp(lifetime)}`,
   ];
 }
 
