@@ -82,7 +82,8 @@ export function caTerm(
     origin = times.start,
   ): void {
     const peers = registeredPeers(projection, committee.accounts, seatOf(committee.accounts, member.account), channel);
-    following = new Following({ ...common, committee, lists, isInOffice, peers, clock, start: origin });
+    const isLate = isInOffice && (heads.newest?.head.issued ?? 0) >= times.since;
+    following = new Following({ ...common, committee, lists, isInOffice, isLate, peers, clock, start: origin });
     void following.run();
   }
   async function takeSignature(result: FrostResult): Promise<void> {

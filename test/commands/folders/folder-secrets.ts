@@ -115,7 +115,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
     /^(member|validator)\.json$/,
     /^(authority|crl|crl-delta|root-crl|validator|validator-twin|validator-twin-address)\.der$/,
     /^(committee-list|company-chain|company-history|head|issuer-chain|presence|revocations)\.cbor$/,
-    /^(acme\/taken-over|inherited|records-term|remembered-mesh\.bin|chain\/node\.json)$/,
+    /^(acme\/taken-over|inherited|records-term|(crl-serials|remembered-mesh)\.bin|chain\/node\.json)$/,
     /^(approvals\/(\w+\.json|shard-master-\d+)|crl-twins\/[\w-]+\.crl|(attested|issued|votes)\/\w+\.journal|issued\/issued\.sqlite)$/,
   ],
   holder: [/^holder\.json$/],

@@ -22,7 +22,7 @@ export interface FollowedLists {
   /** Returns the stored CRL, unless it is of earlier group keys. */
   stored(isDelta: boolean): PublishedFile | undefined;
   /** @throws Refusal */
-  verify(content: Uint8Array): Pick<CrlFields, "base">;
+  verify(content: Uint8Array): Pick<CrlFields, "base" | "number">;
   /** Stores a verified CRL if it is newer. */
   put(isDelta: boolean, content: Uint8Array): Promise<void>;
 }
@@ -53,11 +53,13 @@ export function meshLists(files: X509Files, onEntries: () => void): ListsToFollo
 
 /**
  * Fetches one issuer's CRLs from a member, unless those of head `number` are stored.
+ * @param lastTick the highest number that is taken. A thief's higher one would block the committee's own CRLs
  * @throws Refusal; the errors of `get`
  */
 export async function fetchLists(
   lists: FollowedLists,
   number: number,
+  lastTick: number,
   get: (path: string) => Promise<Uint8Array>,
 ): Promise<void> {
   for (const isDelta of [false, true]) {
@@ -67,7 +69,11 @@ export async function fetchLists(
     if ((stored?.number ?? 0) >= wanted) continue;
     const known = isDelta ? undefined : stored?.content;
     const verify = (content: Uint8Array): void => {
-      if (content === known || (lists.verify(content).base !== undefined) === isDelta) return;
+      if (content === known) return;
+      const list = lists.verify(content);
+      if (list.number > lastTick)
+        throw new Refusal("head-future", `a member returned CRL ${list.number}, but the time allows ${lastTick}`);
+      if ((list.base !== undefined) === isDelta) return;
       throw new Refusal("wrong-kind", `a member returned a ${isDelta ? "complete" : "delta"} CRL for ${path}`);
     };
     await lists.put(isDelta, await listQuestion(path, known, verify)(get));

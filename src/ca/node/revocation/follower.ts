@@ -32,6 +32,8 @@ export interface FollowingOptions {
   readonly checks: SignatureChecks;
   readonly lists: readonly ListsToFollow[];
   readonly isInOffice: boolean;
+  /** Set if a head of this term is stored already. A member skips that tick, and so fetches the committee list once. */
+  readonly isLate?: boolean;
   /** The other members. `close` closes them. */
   readonly peers: Pick<Peers, "seats" | "get" | "close">;
   readonly clock: Clock;
@@ -129,10 +131,11 @@ export class Following {
   readonly #logFailure = (error: unknown): void => this.#options.log.debug({ error }, "no newer list from a member");
 
   async #read(seat: number): Promise<void> {
-    const { context, committee, lists, isInOffice, peers, checks, clock } = this.#options;
+    const { context, committee, lists, isInOffice, isLate = false, peers, checks, clock } = this.#options;
     const [{ generation, keys }, { signal }] = [committee, this.#stop];
     const { number, expires } = await this.#takeHead(seat);
-    if (!isInOffice && this.#listTick < number) await this.#takeList(seat).catch(this.#logFailure);
+    const lacksList = isInOffice ? isLate && this.#listTick < 0 : this.#listTick < number;
+    if (lacksList) await this.#takeList(seat).catch(this.#logFailure);
     if (expires <= seconds(clock)) return;
     const trust: ListTrust = {
       generation,
@@ -145,7 +148,7 @@ export class Following {
     const get = (path: string) =>
       peers.get(seat, path, { ...CRL_DOWNLOAD, signal }).finally(() => signal.throwIfAborted());
     for (const ofIssuer of lists.flatMap((of) => of(trust)))
-      await fetchLists(ofIssuer, number, get).catch(this.#logFailure);
+      await fetchLists(ofIssuer, number, this.#lastTick(), get).catch(this.#logFailure);
   }
 
   async #takeList(seat: number): Promise<void> {

@@ -143,13 +143,15 @@ describe("the lists that a validator serves", () => {
     expect(await own.served()).to.deep.equal(await member.served());
   });
 
-  it("takes no CRL that is forged, of the other kind or of another issuer", async () => {
+  it("takes no CRL that is forged, numbered ahead of the time, of the other kind or of another issuer", async () => {
     await sign(6, own);
     const before = await Promise.all(LISTS.map(own.get));
     follow();
     const delta = made.list({ base: 1 });
     for (const list of [
       unsigned(made.list()),
+      made.list({ number: 1e9 }),
+      crlTwinOf(made.list({ number: 1e9 }), made.older),
       delta,
       crlTwinOf(delta, made.older),
       crlTwinOf(made.list(), made.newer),

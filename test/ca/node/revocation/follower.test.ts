@@ -73,7 +73,12 @@ async function bundleWith(committeeList: Uint8Array): Promise<Uint8Array> {
  * @param known the list that the validator has stored before
  * @returns the tick of the stored list
  */
-async function follow(head: Uint8Array, list = signedList(1), known?: Uint8Array): Promise<number> {
+async function follow(
+  head: Uint8Array,
+  list = signedList(1),
+  known?: Uint8Array,
+  options: Partial<FollowingOptions> = {},
+): Promise<number> {
   const bundle = await bundleWith(list);
   const { server, identity } = await serve({
     routes: [
@@ -104,6 +109,7 @@ async function follow(head: Uint8Array, list = signedList(1), known?: Uint8Array
         servers: { judgeOf: () => () => undefined },
       }),
       log: { debug: ({ error }: { error: Error }) => reject(error) },
+      ...options,
     } as unknown as FollowingOptions);
     onClose(() => following.close());
     void following.run();
@@ -129,6 +135,12 @@ describe("a validator out of office", () => {
       expect(await codeOf(follow(head(tick)))).to.equal("head-future");
       expect(await codeOf(follow(head(7), signedList(tick)))).to.equal("head-future");
     }
+  });
+
+  it("fetches the committee list in office only if it took its seat after a head of the term", async () => {
+    const seated = (isLate: boolean) =>
+      follow(encodeSignedDrlHead(signedHead(7)), signedList(7), signedList(6), { isInOffice: true, isLate });
+    expect([await seated(false), await seated(true)]).to.deep.equal([6, 7]);
   });
 
   it("replaces a list of earlier group keys whatever its tick, but no newer list of the keys in office", async () => {
