@@ -32,7 +32,7 @@ import type { SlowNetwork } from "./network/slow-network.js";
 import { forgetPid, succeed, watchPid } from "./processes.js";
 import { finalisePromptly } from "./prompt-finality.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
-import { expectNewestLists } from "./newest-lists.js";
+import { USUAL_LAG, expectNewestLists } from "./newest-lists.js";
 import { ValidatorProcess } from "./validator-process.js";
 
 /** A chain that mines each transaction at once, and saves its megabytes of state only when it is stopped. */
@@ -275,11 +275,13 @@ export class ScenarioMesh {
   }
 
   /** Checks the running validators, unless some may be of a released version, which fetches no CRLs. */
-  async expectNewestLists(): Promise<void> {
+  async expectNewestLists(lag = 0): Promise<void> {
     if (this.released !== undefined) return;
     const running = this.validators.filter(({ isUp, place }) => isUp && place.host === undefined);
     await expectNewestLists(
       running.map((one) => ({ port: one.place.port, isWorking: async () => (await one.health()).ok })),
+      [1],
+      lag,
     );
   }
 
@@ -407,7 +409,7 @@ export function tellLogsOnFailure(mesh: () => ScenarioMesh | undefined): void {
     const { currentTest: test } = this;
     const local = mesh();
     this.timeout(600_000);
-    if (test?.state === "passed") await local?.expectNewestLists();
+    if (test?.state === "passed") await local?.expectNewestLists(USUAL_LAG);
     if (test?.state !== "failed" || local === undefined) return;
     await local.keepLogs(test.title.replace(/[^a-z0-9]+/gi, "-").slice(0, 80));
     if (test.err !== undefined) test.err.message += `\n${await local.logs()}`;

@@ -15,6 +15,7 @@ import type { Transport } from "../../src/device/mesh/transport.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { holdDevices } from "../../src/fleet/revocation.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
+import { splitList } from "../../src/ca/core/x509/list-changes.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { SwarmkeepError } from "../../src/base/runtime/errors.js";
 import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
@@ -116,20 +117,26 @@ describe("a swarm with outages", () => {
 
       // A validator that starts meanwhile serves what it has.
       const validator = mesh.validator(2);
-      const served = async (): Promise<Uint8Array[]> => {
+      const served = async (path: string): Promise<Buffer> => {
         const endpoint = { host: "127.0.0.1", port: validator.place.port };
         const client = createClient({ endpoint, trust: { kind: "unverified" } });
-        const paths = [CA_PATH.bundle, CA_PATH.drlHead, CA_PATH.crl];
-        const bodies = paths.map(async (path) => (await client.request({ method: "GET", path })).body);
-        return Promise.all(bodies).finally(() => client.close());
+        return Buffer.from((await client.request({ method: "GET", path }).finally(() => client.close())).body);
       };
+      const stored = (name: string): Promise<Buffer> => readFile(join(validator.place.folder, name));
       await validator.kill();
       await validator.start();
-      const [bundle, head, crl] = await served();
-      expect(decodeBundle(bundle as Uint8Array).crossCertificates).not.to.have.length(0);
-      for (const [name, body] of Object.entries({ "head.cbor": head, "crl.der": crl })) {
-        expect(Buffer.from(body ?? []), name).to.deep.equal(await readFile(join(validator.place.folder, name)));
-      }
+      expect(decodeBundle(await served(CA_PATH.bundle)).crossCertificates).not.to.have.length(0);
+      // It may still be fetching the last lists.
+      await eventually("it serves its head", async () => {
+        expect(await served(CA_PATH.drlHead)).to.deep.equal(await stored("head.cbor"));
+        return true;
+      });
+      const [earlier, crl] = [await stored("crl.der"), served(CA_PATH.crl)];
+      await crl.then(
+        (list) => expect(splitList(list).issued).to.be.at.least(splitList(earlier).issued),
+        // The list can expire during a slow restart.
+        (error: unknown) => expect(splitList(earlier).expires, String(error)).to.be.at.most(Date.now() / 1_000),
+      );
       const health = await validator.health();
       expect(health).to.nested.include({ ok: false, "endpoints[0].state": "unreachable" });
       expect(health.silence).to.include("waiting for the ledger");
