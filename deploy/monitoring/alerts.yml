@@ -12,6 +12,19 @@ groups:
         annotations:
           summary: Validator {{ $labels.instance }} does not answer
           description: A quorum of the others continues. The validator is slashed if it is in office and misses the next handover.
+      - alert: SwarmkeepQuorumLost
+        # One alert for each missing member. If several validators are scraped and all are down, none can name the others.
+        expr: >-
+          max by (operator, address) (swarmkeep_member_missing_info and on (job, instance) swarmkeep_margin_count < 0)
+          or (count(up{job="swarmkeep"}) > 1 and max(up{job="swarmkeep"}) == 0)
+        # A roll call takes up to 18 s, so this is within a minute with a scrape every 15 s.
+        for: 20s
+        labels: { severity: critical }
+        annotations:
+          summary: >-
+            The mesh has lost its quorum:
+            {{ with $labels.address }}{{ . }}{{ with $labels.operator }} of {{ . }}{{ end }} is missing{{ else }}no validator answers{{ end }}
+          description: Nothing is signed until enough validators are back. `swarmkeep mesh status` shows the time left.
       - alert: SwarmkeepNotSigning
         # Without the cause, whose change would begin the minute again.
         expr: max without (state, cause) (swarmkeep_member_state_info{state!="signs", cause!="no-seat"})
@@ -192,6 +205,18 @@ groups:
         annotations:
           summary: Validator {{ $labels.instance }} has a problem with a key of the experimental P-256 issuer
           description: After a failed handover no twins are signed, and their CRL expires. See `issuer.warnings` in /health.
+  # Evaluated less often, since its ranges cover the longest outage budget: validators that are down report nothing.
+  - name: swarmkeep-outages
+    rules:
+      - alert: SwarmkeepDevicesFailSoon
+        # Only while a head is overdue: a mesh without a budget never has four hours left.
+        expr: >-
+          max(last_over_time(swarmkeep_devices_fail_timestamp_seconds[8d]) > 0) - time() < 4 * 3600
+          and time() >= max(last_over_time(swarmkeep_head_warning_timestamp_seconds[8d]))
+        labels: { severity: critical }
+        annotations:
+          summary: Devices {{ if gt $value 0.0 }}fail in {{ $value | humanizeDuration }}{{ else }}are failing{{ end }}
+          description: The mesh signs nothing. `swarmkeep mesh status` gives the cause, and what ends first.
   # For registrars, from `swarmkeep fleet run --listen` or `fleet metrics`.
   - name: swarmkeep-fleets
     rules:

@@ -20,6 +20,7 @@ import { contractsAt } from "../ledger/contracts.js";
 import { MeshRecords } from "../ledger/mesh-records.js";
 import { readOpenRecovery } from "../ledger/open-recovery.js";
 import { RecoveryWatch } from "./recovery-watch.js";
+import { firstFailure, lifetimesOf } from "../ca/core/time-left.js";
 
 interface Member extends IssuingHost {
   readonly stores: Stores;
@@ -59,6 +60,20 @@ export function rootModule(
     ],
     nowSeconds,
   );
+  const failure = metrics.gauge(
+    "swarmkeep_devices_fail_timestamp_seconds",
+    "Time from which devices fail if nothing more is signed; 0 before the first revocation head",
+  );
+  metrics.beforeScrape(() => {
+    const first = firstFailure({
+      head: stores.heads.newest?.head,
+      fleets: lifetimesOf(projection.fleets),
+      deadlines: deadlines.report(),
+      isSigning: issuing.signingStatus.condition().state === "signs",
+      now: nowSeconds(),
+    });
+    failure.set(first?.ends ?? 0);
+  });
   function readRecovery() {
     const [{ addresses }, { provider }] = [context, source.endpoint];
     return readOpenRecovery({

@@ -3,9 +3,10 @@ import type { Metrics } from "../base/runtime/metrics.js";
 import { marginOf } from "../committee/core/margin.js";
 import type { SigningStatus } from "../committee/node/signing-status.js";
 import { outageBudgetSeconds } from "../base/statements/mesh-times.js";
+import { visibleText } from "../base/statements/text.js";
 
 export interface StateSources {
-  readonly status: Pick<SigningStatus, "condition" | "projection" | "nodes" | "spareMembers">;
+  readonly status: Pick<SigningStatus, "condition" | "projection" | "nodes" | "spareMembers" | "missingMembers">;
   readonly head: () => HeadTimes | undefined;
   /** Returns the fields of `/health`. */
   readonly health: () => Readonly<Record<string, unknown>>;
@@ -41,7 +42,14 @@ function reportMargin(metrics: Metrics, status: StateSources["status"]): void {
   const missing = metrics.gauge("swarmkeep_ledger_node_missing_info", "1 while this operator's node does not vote", [
     "node",
   ]);
+  const absent = metrics.gauge("swarmkeep_member_missing_info", "1 while this other member is not able to sign", [
+    "operator",
+    "address",
+  ]);
   metrics.beforeScrape(() => {
+    absent.reset();
+    for (const { operatorName = "", endpoint } of status.missingMembers)
+      absent.set({ operator: visibleText(operatorName), address: visibleText(endpoint) }, 1);
     const { nodes } = status;
     const least = mayFail(status);
     if (least === undefined) margin.remove();

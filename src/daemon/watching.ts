@@ -14,6 +14,7 @@ import { MemberWatch, type MemberWatchOptions } from "../committee/node/health/m
 import { callRoll } from "../committee/node/health/roll-call.js";
 import { registeredPeers } from "../committee/node/network/peers.js";
 import type { Parts } from "./assembly.js";
+import { missingMembersOf } from "../committee/node/health/missing-members.js";
 
 /** The file written by the disk check. It is named like a temporary file, so that backups skip it. */
 const TRIAL_FILE = ".disk-check.000000000000.tmp";
@@ -32,6 +33,7 @@ export interface WatchingOptions extends Pick<MemberWatchOptions, "ledger" | "cl
 /** Checks the validator until the signal is aborted; its state is then `SigningStatus.condition`. */
 export function watchMember(parts: Parts, { folder, signal, onBroken, ...common }: WatchingOptions): void {
   const { signingStatus: status, account, source, context, stores, issuing, channel, reach } = parts;
+  const noteRoll = missingMembersOf(status);
   const watch = new MemberWatch({
     ...common,
     status,
@@ -58,12 +60,14 @@ export function watchMember(parts: Parts, { folder, signal, onBroken, ...common 
     newestBlock: () => source.endpoint.newestBlock(),
     async callRoll() {
       const { committee, signer, projection } = status;
-      if (committee === undefined || signer === undefined) return undefined;
+      if (committee === undefined || signer === undefined) return void noteRoll(undefined);
       const peers = registeredPeers(projection, committee.accounts, signer.seat, channel);
       const roll = await callRoll({ peers, quorum: committee.quorum, clock: common.clock, signal }).finally(() =>
         peers.close(),
       );
-      return status.committee === committee ? roll : undefined;
+      const current = status.committee === committee ? roll : undefined;
+      noteRoll(current);
+      return current;
     },
     missingRecords: () =>
       parts.replication.isPending ? "it is reading the codes and rules of the other members" : undefined,

@@ -2,6 +2,7 @@
 import { pause } from "../base/runtime/clock.js";
 import type { RunOptions } from "./run-once.js";
 import { keepTlsFolder } from "./tls/tls-folder.js";
+import { watchEndingFiles } from "./tls/ending-files.js";
 
 /** Longest wait for the renewal of an expired certificate. Without a quorum it takes minutes, and must not delay the CRL. */
 const RENEWAL_MILLISECONDS = 30_000;
@@ -16,12 +17,14 @@ export async function keepRunning(options: RunOptions, signal: AbortSignal): Pro
     if (isExpired) await pause(RENEWAL_MILLISECONDS, AbortSignal.any([signal, attempted.signal]), clock);
     await keepTlsFolder(options, signal);
   }
+  const ended = new AbortController();
   await Promise.all([
     keepFiles(),
+    watchEndingFiles(options, AbortSignal.any([signal, ended.signal])),
     agent.keepCertified(signal, (event) => {
       attempted.abort();
       if (event.event === "certified") onCertified?.(event.certificate);
       else onEvent?.({ event: "failed", error: event.error });
     }),
-  ]);
+  ]).finally(() => ended.abort());
 }

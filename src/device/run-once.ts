@@ -24,6 +24,7 @@ import {
   writeMaterial,
 } from "./tls/tls-folder.js";
 import type { PartialTlsMaterial } from "./tls/tls-material.js";
+import { warnOfEndingFiles } from "./tls/ending-files.js";
 
 const NO_AUTHORITY = "ca.crt has no CA certificate of the new group keys";
 
@@ -63,7 +64,7 @@ export async function runOnce(options: RunOptions, signal: AbortSignal): Promise
     (await problemOfKeys(options)) ??
     problemOf(material, agent.now(), options.crl !== false) ??
     problemOfAnchor(options, material);
-  if (problem === undefined) return;
+  if (problem === undefined) return void (await warnOfEndingFiles(options));
   throw new SwarmkeepError(`the files in ${folder} are not valid: ${problem}`, {
     kind: "network",
     code: "tls-files-invalid",

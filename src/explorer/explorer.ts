@@ -115,11 +115,12 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
       onStatus?.(status);
     },
   });
-  const { host = "127.0.0.1", port, now, labels = new Map() } = options;
+  const { host = "127.0.0.1", port, now } = options;
+  const labels = new Map(options.labels);
   const health = new HealthReader(
     options.metrics ?? [],
     now,
-    options.asksValidators ? (time) => askMembers(database, time) : undefined,
+    options.asksValidators ? (time) => askMembers(database, time, labels) : undefined,
   );
   const funds = new FundsReader(endpoint, () => (follower.status.phase === "live" ? watchedAccounts(database) : []));
   const registrar = options.registrar && new RegistrarAccess(options.registrar);
@@ -142,13 +143,19 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
       ...(requests === undefined ? {} : { requests }),
       ...(now === undefined ? {} : { now }),
     });
-    const watch = await watchOf(options, { url: server.url, database, follower, endpoint, health, funds }).catch(
-      async (error: unknown) => {
-        // Close the server, which would otherwise keep the process alive after this failed start.
-        await server.close();
-        throw error;
-      },
-    );
+    const watch = await watchOf(options, {
+      url: server.url,
+      database,
+      follower,
+      endpoint,
+      health,
+      funds,
+      labels,
+    }).catch(async (error: unknown) => {
+      // Close the server, which would otherwise keep the process alive after this failed start.
+      await server.close();
+      throw error;
+    });
     const attestations = new AttestationReader({
       database,
       urls: options.metrics ?? [],
@@ -210,6 +217,7 @@ async function watchOf(
     endpoint: Endpoint;
     health: HealthReader;
     funds: FundsReader;
+    labels: Labels;
   },
 ): Promise<AlertWatch | undefined> {
   if (alerts === undefined) return undefined;

@@ -39,6 +39,8 @@ export interface Report {
   readonly condition?: Condition | undefined;
   /** The votes on a consortium's ledger, as this validator sees them. */
   readonly nodes?: NodeCount | undefined;
+  /** The number of its newest revocation head, if it was asked at its registered endpoint. */
+  readonly headNumber?: number;
   /** The reason that the validator gives for not signing. */
   readonly refusal?: string | undefined;
   /** Set if the validator has no key share: identifies the committee that it knows about. */

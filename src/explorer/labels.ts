@@ -6,7 +6,9 @@ import { SwarmkeepError } from "../base/runtime/errors.js";
 import { parseJsonObject } from "../base/statements/json.js";
 import { decodeText, visibleText } from "../base/statements/text.js";
 import { foundingMembers } from "../operator/mesh/founders.js";
-import { parseMember } from "../operator/mesh/genesis.js";
+import { parseMember, operatorOf } from "../operator/mesh/genesis.js";
+import type { Database } from "./database.js";
+import { readMeta, writeMeta } from "./schema.js";
 
 /** Names by account in lower case, or by "fleet 3". */
 export type Labels = ReadonlyMap<string, string>;
@@ -53,8 +55,32 @@ export async function readLabels(path: string): Promise<Labels> {
 export async function operatorLabels(meshFile: string | undefined, memberFiles: readonly string[]): Promise<Labels> {
   const members = meshFile === undefined ? [] : [...(await foundingMembers(dirname(meshFile)))];
   for (const path of memberFiles) members.push(parseMember(decodeText(await readLimited(path, MAXIMUM_BYTES)), path));
-  const shown = (name: string): string => [...visibleText(name)].slice(0, MAXIMUM_LENGTH).join("");
-  return new Map(members.flatMap(({ account, name }) => (name ? [[account.toLowerCase(), shown(name)] as const] : [])));
+  return new Map(
+    members.flatMap(({ account, name }) => (name ? [[account.toLowerCase(), asLabel(name)] as const] : [])),
+  );
+}
+
+const asLabel = (name: string): string => [...visibleText(name)].slice(0, MAXIMUM_LENGTH).join("");
+
+/**
+ * Labels validators with the reported names whose hashes the ledger has for them. The index keeps these names, since
+ * they are needed most while their validators do not answer.
+ */
+export function learnOperators(
+  labels: Map<string, string>,
+  database: Database,
+  validators: readonly { readonly account: string; readonly operator: string }[],
+  reported: readonly string[],
+): void {
+  const unnamed = validators.filter(({ account }) => !labels.has(account));
+  if (unnamed.length === 0 || labels.size >= MAXIMUM_LABELS) return;
+  const byHash = new Map(reported.map((name) => [operatorOf(name), name]));
+  for (const { account, operator } of unnamed) {
+    const name = byHash.get(operator) ?? readMeta(database, `operator ${operator}`);
+    if (name === undefined) continue;
+    writeMeta(database, `operator ${operator}`, name);
+    labels.set(account, asLabel(name));
+  }
 }
 
 /** Addresses and fleets whose label contains `text`, at most `limit`. */

@@ -326,13 +326,24 @@ export function parseHex(text: string, what: string, length?: number): Uint8Arra
   return hexToBytes(digits);
 }
 
+/** Advice for commands that people look for in another group. */
+const ELSEWHERE: ReadonlyMap<string | undefined, string> = new Map([
+  ["revoke", "Devices are revoked with `swarmkeep revoke`."],
+  [
+    "status",
+    "`swarmkeep mesh status` shows the mesh, `swarmkeep fleet list` the fleets, and `swarmkeep device show` this device.",
+  ],
+]);
+
 /** Converts an error of the command-line parser. */
 export function usageError(error: CommanderError): SwarmkeepError {
   return new SwarmkeepError(error.message.replace(/^error: /, "").replaceAll("\n", " "), {
     kind: "usage",
     // Swarmkeep's codes are in kebab-case, the parser's in camel case.
     code: error.code.replace(/^commander\./, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`),
-    advice: "Run the command with --help to see its arguments and options.",
+    advice:
+      ELSEWHERE.get(/unknown command '(\w+)'/.exec(error.message)?.[1]) ??
+      "Run the command with --help to see its arguments and options.",
     cause: error,
   });
 }

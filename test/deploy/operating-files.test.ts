@@ -66,6 +66,11 @@ describe("files for operators", () => {
     }
   });
 
+  it("let the explorer and Prometheus ask the validators", () => {
+    expect(read(systemd, "swarmkeep-explorer.service")).to.match(/^ExecStart=.* --ask-validators/m);
+    expect(stepsOf("swarmkeep-validator.service").join()).to.contain("--side-port 9464");
+  });
+
   it("let the device agent open the TPM, and no other hardware", () => {
     const lines = read(systemd, "swarmkeep-device.service").match(/^(PrivateDevices|Device\w+)=.*/gm);
     expect(lines).to.deep.equal(["DevicePolicy=closed", "DeviceAllow=/dev/tpmrm0 rw"]);
@@ -139,7 +144,9 @@ describe("files for operators", () => {
     });
 
     it("alert for each fault, and for no other state", async () => {
-      const files = ["alerts.test.yml", "fleet-alerts.test.yml"].map((name) => join(monitoring, name));
+      const files = ["alerts.test.yml", "fleet-alerts.test.yml", "outage-alerts.test.yml"].map((name) =>
+        join(monitoring, name),
+      );
       const { code, stdout, stderr } = await run("promtool", ["test", "rules", ...files], undefined, 120);
       expect(code, `${stdout}${stderr}`).to.equal(0);
     });

@@ -93,7 +93,7 @@ describe("the explorer over a live swarm", () => {
 
   const views = (): readonly (readonly [string, string, RegExp])[] => [
     // There is no draw yet; the scenario of rotation shows one with all tiles.
-    ["overview-early", "/", /The mesh (is healthy|works)/],
+    ["overview-early", "/", /The mesh (is healthy|works|needs attention)|The ledger shows no problem/],
     ["validators", "/validators", /in office|seat \d/],
     ["validator", `/validators/${mesh.validator(1).place.account}`, /Stake/],
     ["ceremonies", "/ceremonies", /key generation/],

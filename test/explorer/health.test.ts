@@ -124,15 +124,17 @@ describe("the health of a mesh", () => {
 
   it("is good if the swarm signs and every member performed its duties", async () => {
     const health = await judged(founded().heads(T + 30, T + 200), T + 205);
-    expect(health).to.include({ level: "good", title: "The mesh is healthy", spare: 2 });
+    expect(health).to.include({ level: "good", title: "The ledger shows no problem", spare: 2 });
     expect(health).not.to.have.property("problem");
-    expect(health.words).to.equal("Signing works: last signature 3 s ago.");
+    expect(health.words).to.equal("Validators not asked: last signature 3 s ago.");
   });
 
   it("detects an unavailable member by the heads that others posted in its turn, and that the swarm signs", async () => {
     const health = await judged(founded().heads(T + 30, T + 250, [1, 2, 4, 5, 7]), T + 255);
     expect(health).to.include({ level: "warning", problem: "Members", spare: 0 });
-    expect(health.words).to.match(/^Signing works: last signature 3 s ago. Seats 3 and 6 missed their last duties/);
+    expect(health.words).to.match(
+      /^Validators not asked: last signature 3 s ago. Seats 3 and 6 missed their last duties/,
+    );
     expect(health.words).to.contain("if they are down, no other may fail");
     const silent = health.seats.filter((seat) => seat.silent !== undefined).map(({ seat }) => seat);
     expect(silent).to.deep.equal([3, 6]);
@@ -158,7 +160,7 @@ describe("the health of a mesh", () => {
     for (const seat of [1, 2, 3]) mesh.accept(T + 332, accountOf(seat), attempt.ceremony, 1);
     mesh.failAccept(T + 340, attempt.ceremony, 1).revoke(T + 341, [3]);
     const missed = await judged(mesh, T + 342);
-    expect(missed.words).to.match(/^Signing works: last signature 1 s ago/);
+    expect(missed.words).to.match(/^Validators not asked: last signature 1 s ago/);
     expect(missed.findings.map(({ detail }) => detail).join(" ")).to.contain("some of them must be up");
     expect(missed.seats.filter(({ silent }) => silent !== undefined)).to.have.length(4);
     // A member that was late and posts again is available.
@@ -182,7 +184,7 @@ describe("the health of a mesh", () => {
     const health = await judged(mesh, T + 865);
     expect(health).to.include({ level: "warning", problem: "Handover" });
     expect(health.words).to.match(
-      /^Signing works: last signature 3 s ago. The handover to epoch 2 has been stuck for 9 min: seats 4 and 6 did not accept in time; /,
+      /^Validators not asked: last signature 3 s ago. The handover to epoch 2 has been stuck for 9 min: seats 4 and 6 did not accept in time; /,
     );
   });
 
@@ -237,7 +239,7 @@ describe("the health of a mesh", () => {
       .heads(T + 30, T + 100)
       .at(T + 139);
     const before = await judged(mesh, T + 139);
-    expect(before.words).to.equal("Signing works: last signature 37 s ago.");
+    expect(before.words).to.equal("Validators not asked: last signature 37 s ago.");
     const after = await judged(mesh, T + 141);
     expect(after).to.include({ level: "bad", problem: "Signatures" });
     expect(after.words)
@@ -277,7 +279,7 @@ describe("the health of a mesh", () => {
     const health = await judged(mesh, T + 375);
     expect(health).to.include({ level: "warning", problem: "Committee", spare: 0 });
     expect(health.words).to.equal(
-      "Signing works: last signature 3 s ago. Seats 6 and 7 are empty until the next handover, since 0x000000…0003 and 0x000000…0006 did not accept in time: no other may fail.",
+      "Validators not asked: last signature 3 s ago. Seats 6 and 7 are empty until the next handover, since 0x000000…0003 and 0x000000…0006 did not accept in time: no other may fail.",
     );
     expect(health.remedy).to.contain("the validators at v3.example:8443 and v6.example:8443 can run");
     const counts = await opened?.answer<{ office: number }>("/validator-counts");
@@ -416,7 +418,7 @@ describe("the health of a mesh", () => {
     const mesh = founded().heads(T + 30, T + 200);
     const health = await judged(mesh, T + 90_000, { phase: "rpc-gone", problem });
     expect(health).to.include({ title: "The state of the mesh is unknown", problem: "Ledger", asOf: mesh.time });
-    expect(health.words).to.equal("Signing works: last signature 0 s ago.");
+    expect(health.words).to.equal("Validators not asked: last signature 0 s ago.");
     expect(health.next).to.contain("asks the node again every second").and.to.contain("at most 40 s more");
     expect(health.findings.filter((one) => one.level !== "good").map(({ title }) => title)).to.deep.equal(["Ledger"]);
   });

@@ -96,7 +96,7 @@ describe("the explorer's pages of a staged mesh", () => {
 
   it("show the same state of the mesh on the overview, in the list of validators and in the tab's title", async () => {
     const verdict =
-      /Signing works: last signature 3 s ago. The handover to epoch 2 has been stuck for 10 min: seats 4 \(0x000000…0004 Old town\) and 6 did/;
+      /Validators not asked: last signature 3 s ago. The handover to epoch 2 has been stuck for 10 min: seats 4 \(0x000000…0004 Old town\) and 6 did/;
     for (const path of ["/", "/validators"]) {
       const { page, complaints } = await open(path);
       await shows(page, verdict);

@@ -16,3 +16,10 @@ export function durationText(seconds: number): string {
   const [size, unit] = units.find(([size]) => seconds % size === 0) ?? [1, "s"];
   return `${seconds / size}${unit}`;
 }
+
+/** Formats a remaining time, rounded down: "40 s", "29 min", "24 h 20 min". */
+export function timeLeftText(seconds: number): string {
+  const minutes = Math.floor(seconds / 60);
+  if (minutes < 2) return `${Math.floor(seconds)} s`;
+  return minutes < 120 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}

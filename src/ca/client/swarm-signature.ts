@@ -28,6 +28,7 @@ import { type Quorum, quorumOf } from "../../base/statements/quorum.js";
 import { visibleText } from "../../base/statements/text.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { keysInOffice, trustUnderLedger } from "./ledger-trust.js";
+import { QUORUM_ADVICE, isQuorumLost } from "../../committee/core/lost-quorum.js";
 
 /**
  * Retries after a rotation. A new committee signs its committee list together with its first revocation head. Until
@@ -199,7 +200,7 @@ export function clientsOf(
  * Requests parts until there are enough. `ask` sends the request that makes a member sign exactly `digest`.
  * During a handover, the request is repeated with the newest committee list.
  * @returns the verified committee signature, 96 bytes
- * @throws SwarmkeepError `too-few-parts`, with the error of each member
+ * @throws SwarmkeepError `too-few-parts`, with the error of each member; `cannot-sign`
  */
 export async function gatherSwarmSignature(
   validators: Signers,
@@ -254,7 +255,7 @@ async function gatherOnce(validators: Signers, digest: Uint8Array, ask: AskForPa
     const partials = parts.map(({ part }) => ({ seat: part.seat, signature: part.partial }));
     return assembleSignature(blstBls, key, digest, partials).signature;
   } catch (error) {
-    if (error instanceof GatherError) throw tooFewParts(error);
+    if (error instanceof GatherError) throw withoutQuorum(error, validators) ?? tooFewParts(error);
     if (error instanceof CryptoError) throw tooFewParts(error);
     throw error;
   }
@@ -266,6 +267,35 @@ function missingApprovals({ failures }: GatherError<CommitteeMember>): string {
     .filter(({ error }) => error instanceof SwarmkeepError && error.code === "not-approved")
     .map(({ member }) => visibleText(member.endpoint));
   return endpoints.length === 0 ? "" : `; no approval at ${endpoints.sort().join(", ")}`;
+}
+
+/** Returns the error for a lost quorum, if the members' failures show one and no member has refused the request itself. */
+function withoutQuorum(cause: GatherError<CommitteeMember>, { members, quorum }: Signers): SwarmkeepError | undefined {
+  const answers = cause.failures.map(({ error }) => error).filter((error) => error instanceof RemoteError);
+  if (answers.some(({ kind }) => kind !== "network")) return undefined;
+  const away = cause.failures
+    .filter(
+      ({ error }) => error instanceof SwarmkeepError && !(error instanceof RemoteError) && error.kind === "network",
+    )
+    .map(({ member }) => visibleText(member.endpoint));
+  const reported = answers.find(isQuorumLost);
+  const left = members.filter(({ endpoint }) => endpoint !== "").length - away.length;
+  if (reported === undefined && (away.length === 0 || left >= quorum.t)) return undefined;
+  const reason = reported?.message ?? `no quorum without ${away.sort().join(", ")}: ${cause.message}`;
+  // Callers wait for a handover after these codes, and scripts know them.
+  if (reported === undefined && !answers.some(({ code }) => code === "place-in-doubt"))
+    return new SwarmkeepError(`the committee did not sign: ${reason}`, {
+      kind: "network",
+      code: answers[0]?.code ?? "too-few-parts",
+      advice: QUORUM_ADVICE,
+      cause,
+    });
+  return new SwarmkeepError(`the committee cannot sign: ${reason}`, {
+    kind: "network",
+    code: "cannot-sign",
+    advice: QUORUM_ADVICE,
+    cause,
+  });
 }
 
 function tooFewParts(error: GatherError<CommitteeMember> | CryptoError): SwarmkeepError {

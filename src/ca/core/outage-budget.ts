@@ -17,7 +17,7 @@ const [MINUTE, HOUR, DAY] = [60, 3_600, 86_400];
  */
 const LONGEST_BUDGET_SECONDS = 7 * DAY;
 /** Certificates and the roots' CRLs are renewed when a third of their lifetime is left. */
-const RENEWAL_DIVISOR = 3;
+export const RENEWAL_DIVISOR = 3;
 /** Certificates for a device in each period, unless its registrar chooses another number. */
 export const DEFAULT_QUOTA = 4;
 

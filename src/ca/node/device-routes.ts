@@ -8,7 +8,7 @@ import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { AHEAD } from "../core/ahead.js";
 import { PATH, encodePartialAnswer, encodeStatus } from "../../committee/core/api.js";
 import { encodeStatusReport } from "../../committee/core/condition.js";
-import { operatorHeaders } from "../../committee/core/operator-name.js";
+import { operatorHeaders, missingHeaders } from "../../committee/core/operator-name.js";
 import { versionHeaders } from "../../committee/core/compat/member-version.js";
 import { packageVersion } from "../../base/runtime/version.js";
 import { CA_PATH } from "../core/paths.js";
@@ -102,7 +102,10 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
         };
         const nodes = announces("ledger-nodes", query) ? signingStatus.nodes : undefined;
         return announces("condition", query)
-          ? { headers: reportHeaders, body: encodeStatusReport(status, signingStatus.condition(), nodes) }
+          ? {
+              headers: { ...reportHeaders, ...missingHeaders(signingStatus.missingMembers) },
+              body: encodeStatusReport(status, signingStatus.condition(), nodes),
+            }
           : { headers: statusHeaders, body: encodeStatus(status) };
       },
     },

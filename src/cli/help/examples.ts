@@ -11,7 +11,7 @@ export const EXAMPLES: readonly string[] = [
   "explorer run --mesh mesh.json",
 
   'mesh init --name "Plant root CA" --chain sepolia --seats 4 --survive-outage 24h',
-  "mesh found --rpc http://127.0.0.1:8545 --own-node --chain-id 31337 --member *.json --fund 0.5ETH",
+  "mesh found --rpc http://127.0.0.1:8545 --own-node --chain-id 31337 --member *.json --fund 2ETH",
   "mesh deploy --rpc http://127.0.0.1:8545 --own-node --chain-id 31337 --member a.json b.json c.json d.json",
   "mesh next",
   "mesh status --mesh mesh.json",
@@ -109,7 +109,7 @@ export const EXAMPLES: readonly string[] = [
   "revoke --device index:7 --reason keyCompromise",
   "revoke --device index:8 index:9 --hold",
 
-  'validator init --operator "North plant" --listen 0.0.0.0:7400 --endpoint north.example.com:7400',
+  'validator init --operator "North plant" --scope geo:u33 --listen 0.0.0.0:7400 --endpoint north.example.com:7400',
   "validator run --mesh mesh.json",
   "validator apply --mesh mesh.json --device-folder /var/lib/swarmkeep-device/device",
   "validator approve --statement grant.json --yes",

@@ -11,7 +11,7 @@ import { hasPassphrase, readPassphrase } from "../../base/runtime/passphrase.js"
 import { visibleText } from "../../base/statements/text.js";
 import { shownRole } from "../../terminal/compat/founder-role.js";
 import { rolesWithin } from "../folders/nested.js";
-import { type RoleOption, chosenFolder, withRoleOption } from "../folders/chosen-folder.js";
+import { type RoleOption, chosenFolder, onlyFolder, withRoleOption } from "../folders/chosen-folder.js";
 import { isTransient, isWholeMesh } from "../folders/roles.js";
 import { walk } from "../folders/walk.js";
 import { type CommandContext, action, loaded } from "../../terminal/command.js";
@@ -42,7 +42,7 @@ export function register(group: Command): void {
 }
 
 async function doctor(context: CommandContext, options: DoctorOptions): Promise<void> {
-  const folder = resolve(chosenFolder(context, options));
+  const folder = resolve(chosenFolder(context, options, onlyFolder(context)));
   const { role, findings } = await examine(context, folder, options.mesh);
   const count = (level: Finding["level"]): number => findings.filter((one) => one.level === level).length;
   const [problems, warnings] = [count("problem"), count("warning")];
@@ -111,7 +111,10 @@ async function examine(
   const ofLedger = async (): Promise<readonly Finding[]> => {
     if (file === undefined || role === "device") return withoutMesh(role);
     const { checkLedger } = await loaded("doctor", () => import("./ledger-checks.js"));
-    const { ofMesh, byFolder } = await checkLedger(await readMeshFile(file), [...folders.values()]);
+    const { localNames } = await import("../mesh/operator-names.js");
+    // The check of the files reports a damaged genesis.
+    const names = await localNames(context).catch(() => []);
+    const { ofMesh, byFolder } = await checkLedger(await readMeshFile(file), [...folders.values()], names);
     for (const [inner, folder] of folders) add(inner, byFolder.get(folder) ?? []);
     return ofMesh;
   };

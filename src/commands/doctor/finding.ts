@@ -1,6 +1,7 @@
 /** Results of the checks of `swarmkeep doctor`. */
 import { type Deadline, describeDeadline, remedyOf, stateOf } from "../../base/statements/deadlines.js";
 import { asSwarmkeepError } from "../../terminal/command.js";
+import { type FirstFailure, describeFailure } from "../../ca/core/time-left.js";
 
 export type Check =
   | "folder"
@@ -26,6 +27,7 @@ export type Check =
   | "root-key"
   | "recovery"
   | "deadline"
+  | "time-left"
   | "certificate";
 
 export type Finding = {
@@ -83,4 +85,11 @@ export function expiry(deadline: Deadline, now: number, remedy = remedyOf(deadli
   const [state, message] = [stateOf(deadline, now), describeDeadline(deadline, now)];
   if (state === "valid") return ok(check, message);
   return (state === "ended" && check === "certificate" ? problem : warning)(check, message, remedy);
+}
+
+/** Reports the time until devices fail. Its cause has a finding of its own, so this is at most a warning. */
+export function timeLeft(first: FirstFailure, isSigning: boolean, now: number): Finding {
+  const message = describeFailure(first, now);
+  if (isSigning && now < first.ends) return ok("time-left", message);
+  return warning("time-left", message, "Resolve the findings about signing and certificates first.");
 }

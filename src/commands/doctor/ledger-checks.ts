@@ -11,14 +11,14 @@ import { LedgerSource } from "../../ledger/source.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { issuerStatus } from "../mesh/issuer.js";
-import { readDeadlines } from "../../operator/mesh/mesh-deadlines.js";
+import { readEndings } from "../../operator/mesh/mesh-deadlines.js";
 import { absentBatches } from "../../fleet/batch-places.js";
 import { checkKeys } from "../../fleet/channel-keys/service.js";
 import { mostUrgent } from "../../ca/core/ledger-deadlines.js";
 import { accountOf } from "../mesh/next.js";
 import { type MeshLedger, blockTime, withLedger } from "../../committee/client/ledger.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
-import { type MeshStatus, meshStatus } from "../../operator/mesh/mesh-status.js";
+import { type MeshStatus, meshStatus, failureOfMesh } from "../../operator/mesh/mesh-status.js";
 import { balanceOf, fundsOf, gasPriceOf, memberGas, roughEther } from "../../committee/client/running-costs.js";
 import { NODES_REMEDY, describeNodes, isComplete } from "../../committee/core/margin.js";
 import { describeCondition } from "../../committee/core/condition.js";
@@ -26,7 +26,7 @@ import { keysDisabled, meshDissolved } from "../../committee/core/disabled-keys.
 import { HistoryMark } from "../../committee/node/chain/history-mark.js";
 import { readSettings } from "../../daemon/settings.js";
 import { nowSeconds } from "../shared/trust.js";
-import { type Finding, attempt, failure, ok, problem, warning, expiry } from "./finding.js";
+import { type Finding, attempt, failure, ok, problem, warning, expiry, timeLeft } from "./finding.js";
 import { checkCandidates } from "./candidate-check.js";
 import { conditionFinding } from "./condition-finding.js";
 import type { Examined } from "./folder-checks.js";
@@ -36,6 +36,7 @@ import { SYNCHRONISE, checkBundle, clockFinding, reportsOf } from "./swarm-check
 import { checkTightenedFleets } from "./tightened-fleets.js";
 import { checkUpgrades } from "./upgrade-checks.js";
 import { checkLifetimes } from "./short-lifetimes.js";
+import { memberNamed } from "../../committee/core/operator-name.js";
 
 /** A node is considered behind if its newest block is older than this (ten Ethereum slots). */
 const STALE_SECONDS = 120;
@@ -51,7 +52,11 @@ const REPEATED_ENDPOINT = warning(
   'Replace the repeat by an independent endpoint. If it is your own node, list it once and first, with `"ownNode": true`.',
 );
 
-export async function checkLedger(mesh: MeshFile, folders: readonly Examined[]): Promise<LedgerFindings> {
+export async function checkLedger(
+  mesh: MeshFile,
+  folders: readonly Examined[],
+  operatorNames: readonly string[] = [],
+): Promise<LedgerFindings> {
   const byFolder = new Map<Examined, readonly Finding[]>();
   const ofMesh: Finding[] = [];
   const hasDaemon = folders.some(({ role }) => role === "validator" || role === "holder");
@@ -68,7 +73,7 @@ export async function checkLedger(mesh: MeshFile, folders: readonly Examined[]):
       ofMesh.push(...nodes.flat().map(softened));
       const naming = await falseNaming(ledger.places, ledger.endpoint.provider);
       if (naming !== undefined) ofMesh.push(failure("successor", naming));
-      const status = await meshStatus(ledger);
+      const status = await meshStatus(ledger, operatorNames);
       if (status.dissolved !== undefined) return void ofMesh.push(failure("signing", meshDissolved()));
       if (status.recovery !== undefined)
         ofMesh.push(warning("recovery", status.recovery.message, status.recovery.remedy));
@@ -79,7 +84,7 @@ export async function checkLedger(mesh: MeshFile, folders: readonly Examined[]):
         ofMesh.push(...(await attempt("certificate", () => checkAuthorship(ledger, path))));
         ofMesh.push(...(await attempt("root-key", () => checkRootKey(ledger, path))));
       }
-      ofMesh.push(...(await attempt("deadline", () => checkDeadlines(ledger, folders))));
+      ofMesh.push(...(await attempt("deadline", () => checkDeadlines(ledger, status, folders))));
       // Only the founder can act on these warnings, which would fail `--strict` for all other roles.
       if (folders.some(({ role }) => role === "operator")) {
         ofMesh.push(...(await attempt("upgrade", () => checkUpgrades(ledger))));
@@ -143,7 +148,7 @@ async function checkSwarm(ledger: MeshLedger, { members, office, signing }: Mesh
   const answering = members.filter(({ answers }) => answers === true).map(({ endpoint }) => endpoint);
   const away = members.filter((one) => one.seat !== undefined && one.problem !== undefined);
   const count = `${signing.ready} validators are ready to sign, and ${signing.needed} are needed`;
-  const text = `${count}; not ready: ${away.map((one) => `${one.endpoint} ${one.condition ? describeCondition(one.condition) : one.problem}`).join("; ")}`;
+  const text = `${count}; not ready: ${away.map((one) => `${memberNamed(one)} ${one.condition ? describeCondition(one.condition) : one.problem}`).join("; ")}`;
   const remedy =
     "Their operators have to start them, and run `swarmkeep doctor`. If they run, check this machine's network.";
   const findings = [
@@ -175,13 +180,21 @@ async function checkSwarm(ledger: MeshLedger, { members, office, signing }: Mesh
 }
 
 /** A registrar sees all its own deadlines, and operators see the urgent ones of all registrars. */
-async function checkDeadlines(ledger: MeshLedger, folders: readonly Examined[]): Promise<Finding[]> {
-  const [all, now] = [await readDeadlines(ledger), nowSeconds()];
+async function checkDeadlines(
+  ledger: MeshLedger,
+  status: MeshStatus,
+  folders: readonly Examined[],
+): Promise<Finding[]> {
+  const [{ deadlines: all, fleets }, now] = [await readEndings(ledger), nowSeconds()];
+  // `checkSwarm` reports validators that do not serve their documents.
+  const ofDocuments = (await issuerStatus(ledger).catch(() => undefined))?.deadlines ?? [];
+  const first = failureOfMesh(status, { deadlines: [...all, ...ofDocuments], fleets }, now);
   const registrars = folders.filter(({ role }) => role === "registrar");
   const accounts = await Promise.all(registrars.map(({ path }) => accountOf(path).catch(() => undefined)));
   const isOperator = folders.some(({ role }) => role === "operator" || role === "validator");
   const own = all.filter(({ registrar }) => registrar === undefined || accounts.includes(registrar));
-  return [...new Set([...own, ...(isOperator ? mostUrgent(all, now) : [])])].map((one) => expiry(one, now));
+  const shown = [...new Set([...own, ...(isOperator ? mostUrgent(all, now) : [])])].map((one) => expiry(one, now));
+  return first === undefined ? shown : [timeLeft(first, status.signing.canSign, now), ...shown];
 }
 
 async function checkMember({ path, role }: Examined, ledger: MeshLedger, status: MeshStatus): Promise<Finding[]> {

@@ -27,7 +27,10 @@ import {
 } from "../../committee/core/condition.js";
 import { loadChecks } from "../../device/open.js";
 import { fetchFromAny, nowSeconds } from "../shared/trust.js";
-import { type Finding, attempt, expiry, ok, problem, warning } from "./finding.js";
+import { type Finding, attempt, expiry, ok, problem, warning, timeLeft } from "./finding.js";
+import { firstFailure } from "../../ca/core/time-left.js";
+import { splitList } from "../../ca/core/x509/list-changes.js";
+import { readLevels } from "../../device/revocation/stored-crl.js";
 
 export const SYNCHRONISE = "Synchronise this machine's clock with NTP: timedatectl set-ntp true";
 
@@ -121,6 +124,9 @@ export async function checkDevice(path: string): Promise<Finding[]> {
   const needed = members === undefined ? 1 : quorumOf(members.length).t;
   findings.push(reachFinding(endpoints, [...reports.keys()], needed), ...signingFindings(reports, needed));
   findings.push(...[clockFinding([...reports.values()].map(({ ahead }) => ahead)) ?? []].flat());
+  const isSigning = [...reports.values()].filter(({ condition }) => !condition || isWell(condition)).length >= needed;
+  if (certificate !== undefined)
+    findings.push(...(await attempt("time-left", () => ownTimeLeft(path, certificate, isSigning))));
   if (trust === undefined || reports.size === 0) return findings;
   const setting = {
     rootFingerprint,
@@ -134,6 +140,15 @@ export async function checkDevice(path: string): Promise<Finding[]> {
     ...findings,
     await fetchProof(setting, index, COSE_ALG.bls).then((proof) => standingOf(proof, index), noProof),
   ];
+}
+
+/** Reports the end of the stored CRL or the certificate. An expired CRL is ignored: the device may no longer keep one. */
+async function ownTimeLeft(path: string, certificate: Uint8Array, isSigning: boolean): Promise<Finding[]> {
+  const [list, now] = [(await readLevels({ file: (name) => join(path, name) })).at(-1), nowSeconds()];
+  const head = list && ifValid(() => splitList(list));
+  const deadlines = [deadlineOf("device-certificate", decodeCertificate(certificate).expires)];
+  const first = firstFailure({ head, fleets: [], deadlines, isSigning, now });
+  return first === undefined || first.ends <= now ? [] : [timeLeft(first, isSigning, now)];
 }
 
 function reachFinding(endpoints: readonly string[], answering: readonly string[], needed: number): Finding {

@@ -1,4 +1,7 @@
 /** The data folder of a command that serves every role. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
 import { type Command, Option } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -28,13 +31,20 @@ export function withRoleOption(command: Command): Command {
   return command.addOption(new Option("--role <role>", text).choices(ROLES));
 }
 
+/** Returns the usual folder of a role if no other role has one. */
+export function onlyFolder(context: CommandContext): string | undefined {
+  const usual = new Set(ROLES.map((role) => context.dataFolder(storedRole(role))));
+  const present = [...usual].filter((path) => existsSync(join(path, "folder.json")));
+  return present.length === 1 ? present[0] : undefined;
+}
+
 /** Returns the folder of `--role`, else the one that `--data`, the context or the environment names. @throws SwarmkeepError `option-missing` */
-export function chosenFolder(context: CommandContext, { role }: RoleOption): string {
+export function chosenFolder(context: CommandContext, { role }: RoleOption, fallback?: string): string {
   if (role !== undefined) return context.dataFolder(storedRole(role));
   const { data, named } = context.globals;
   const [only, ...others] = Object.values(named?.folders ?? {});
   const ofContext = named?.folders?.[OWN_MESH] ?? named?.folder ?? (others.length === 0 ? only : undefined);
-  const folder = data ?? ofContext ?? process.env["SWARMKEEP_DATA"];
+  const folder = data ?? ofContext ?? process.env["SWARMKEEP_DATA"] ?? fallback;
   if (folder !== undefined) return folder;
   throw new SwarmkeepError("no data folder was given", {
     kind: "usage",

@@ -3,7 +3,7 @@ import { LedgerError } from "../../ledger/errors.js";
 import { type Deadline, describeDeadline, remedyOf, reportOf, stateOf } from "../../base/statements/deadlines.js";
 import { nowSeconds } from "../shared/trust.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
-import { readDeadlines } from "../../operator/mesh/mesh-deadlines.js";
+import { readEndings } from "../../operator/mesh/mesh-deadlines.js";
 import { mostUrgent } from "../../ca/core/ledger-deadlines.js";
 
 /** @param ofDocuments the deadlines of the P-256 issuer and the root CRLs, which are printed separately */
@@ -14,14 +14,16 @@ export async function deadlineStatus(ledger: MeshLedger, ofDocuments: readonly D
       ? `deadline     ${describeDeadline(one, now)}`
       : `DEADLINE     ${describeDeadline(one, now)}. ${remedyOf(one)}`;
   try {
-    const found = mostUrgent(await readDeadlines(ledger), now);
+    const { deadlines, fleets } = await readEndings(ledger);
+    const found = mostUrgent(deadlines, now);
     return {
+      endings: { deadlines: [...deadlines, ...ofDocuments], fleets },
       report: mostUrgent([...found, ...ofDocuments], now).map((one) => reportOf(one, now)),
       lines: found.map(lineOf),
     };
   } catch (error) {
     // Report the failure instead of throwing: the rest of the status needs neither old blocks nor a validator.
     if (!(error instanceof LedgerError)) throw error;
-    return { report: undefined, lines: [`deadline     unknown: ${error.message}`] };
+    return { endings: undefined, report: undefined, lines: [`deadline     unknown: ${error.message}`] };
   }
 }

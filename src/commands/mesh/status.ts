@@ -6,13 +6,15 @@ import { untilAborted } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseDuration } from "../../base/runtime/option-values.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
-import { describeStatus, expectSigning, meshStatus } from "../../operator/mesh/mesh-status.js";
+import { describeStatus, expectSigning, meshStatus, failureOfMesh } from "../../operator/mesh/mesh-status.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { meshFileOf } from "../shared/sessions.js";
 import { deadlineStatus } from "./deadlines.js";
 import { issuerStatus } from "./issuer.js";
 import { leftOutStatus } from "./left-out.js";
 import { localNames } from "./operator-names.js";
+import { describeFailure } from "../../ca/core/time-left.js";
+import { nowSeconds } from "../shared/trust.js";
 
 /** The time that the process has for printing its error after `--wait`. */
 const LAST_MILLISECONDS = 500;
@@ -46,14 +48,21 @@ async function status(context: CommandContext, { check = false, wait, ...options
     );
     const [found, [{ report, lines }, ending, leftOut]] = await Promise.all([meshStatus(ledger, known, rest), rest]);
     deadline?.throwIfAborted();
+    const now = nowSeconds();
+    const first = ending.endings && failureOfMesh(found, ending.endings, now);
     context.print(
       {
         ...found,
+        timeLeft: first && { ...first, seconds: Math.max(0, first.ends - now) },
         deadlines: ending.report,
         leftOutCertificates: leftOut.report,
         issuer: lines.length === 0 ? undefined : report,
       },
-      describeStatus(found, [...leftOut.lines, ...lines, ...ending.lines]),
+      describeStatus(
+        found,
+        [...leftOut.lines, ...lines, ...ending.lines],
+        first ? describeFailure(first, now) : "unknown",
+      ),
     );
     if (check) expectSigning(found);
   };

@@ -3,6 +3,7 @@
  * members first and in parallel, the next one as soon as one fails, sends an invalid part or takes too long. No input
  * or output: `ask` contacts a member and verifies its response.
  */
+import { isQuorumLost } from "./lost-quorum.js";
 export interface GatherOptions<Member, Part> {
   /** The members, in the order in which they are contacted. */
   readonly members: readonly Member[];
@@ -52,7 +53,10 @@ export class GatherError<Member> extends Error {
   readonly needed: number;
 
   constructor(good: number, needed: number, failures: readonly MemberFailure<Member>[]) {
-    const messages = failures.map(({ error }) => (error instanceof Error ? error.message : String(error)));
+    // A lost quorum comes first, since it explains the other errors.
+    const messages = failures
+      .toSorted((a, b) => Number(isQuorumLost(b.error)) - Number(isQuorumLost(a.error)))
+      .map(({ error }) => (error instanceof Error ? error.message : String(error)));
     const reasons = [...new Set(messages)];
     // A short sentence for people; `failures` has all reasons.
     const [told, left] = [reasons.slice(0, REASONS_TOLD), reasons.length - REASONS_TOLD];

@@ -12,6 +12,8 @@ import type { CertificateClaims } from "../core/succession.js";
 import type { Committee } from "./office/committee.js";
 import { notInOffice } from "./office/not-in-office.js";
 import type { Signer } from "./signing/signer.js";
+import { quorumLost } from "../core/lost-quorum.js";
+import type { NamedMember } from "../core/operator-name.js";
 
 /** The last finalised block, with the state root for proofs. */
 export type FinalisedBlock = VerifiedHeader;
@@ -57,6 +59,9 @@ export class SigningStatus {
   nodes: NodeCount | undefined;
   /** Returns the number of ready members beyond those needed for a signature; undefined without a share. */
   spareMembers: () => number | undefined = () => undefined;
+  /** The other members that were not able to sign at the last roll call, and whether too few were left. */
+  missingMembers: readonly NamedMember[] = [];
+  lacksQuorum = false;
   /** Checks a certificate of the previous group keys against the record of certificates (`retired-keys.ts`). */
   expectIssued: (certificate: CertificateClaims) => void = () => undefined;
   #silence: string | undefined = "the ledger has not been read yet";
@@ -128,7 +133,8 @@ export class SigningStatus {
    */
   assertActiveInstance(): void {
     const doubt = this.doubts();
-    if (doubt !== undefined) throw silent("place-in-doubt", doubt);
+    if (doubt === undefined) return;
+    throw this.lacksQuorum && !this.isDisputed ? quorumLost(this.missingMembers) : silent("place-in-doubt", doubt);
   }
 }
 

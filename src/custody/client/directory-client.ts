@@ -299,7 +299,7 @@ async function signBySwarm(
 }
 
 /** Transient error codes that members return during a committee handover. */
-const HANDOVER = new Set(["not-in-office", "too-few-parts", "no-committee", "overloaded"]);
+const HANDOVER = new Set(["not-in-office", "too-few-parts", "cannot-sign", "no-committee", "overloaded"]);
 
 /** Retries `work` if a committee handover interrupts it. `work` must look up the current committee on each attempt. */
 export function throughHandover<T>(work: () => Promise<T>, clock: Clock = systemClock): Promise<T> {

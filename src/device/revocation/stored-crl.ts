@@ -64,7 +64,7 @@ async function changesWithin(room: number, below: Uint8Array | undefined, list: 
  * Returns the list that results after each file; none without a whole list. Ignores a layer of another list, which a
  * crash or an older version can leave behind.
  */
-async function readLevels(folder: Folder): Promise<Uint8Array[]> {
+export async function readLevels(folder: Folder): Promise<Uint8Array[]> {
   const files: (Uint8Array | undefined)[] = [];
   // From the top, so that a reader in another process cannot get a replaced file without the layers that it had.
   for (const name of CRL_FILES.toReversed()) files.unshift(await readIfPresent(folder.file(name), MAXIMUM_CRL_LENGTH));

@@ -65,7 +65,7 @@ export const MODES = {
 export type TlsFileName = keyof typeof MODES;
 
 const HOOK_MILLISECONDS = 60_000;
-const MAXIMUM_FILE_LENGTH = 1 << 27;
+export const MAXIMUM_FILE_LENGTH = 1 << 27;
 
 /** A further file with the key and its certificate. */
 export interface TlsForm {

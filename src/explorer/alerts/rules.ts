@@ -14,7 +14,7 @@ import { minimumStake } from "../views/validators/table.js";
 import { costOf, inGwei } from "../fees.js";
 import type { IndexStatus } from "../status.js";
 import type { ViewContext } from "../view.js";
-import { capital, span } from "../wording.js";
+import { capital, span, membersNamed } from "../wording.js";
 import { ether } from "../words.js";
 
 export interface Condition {
@@ -58,6 +58,11 @@ const MOST_VALIDATORS = 100;
 const DAY = 86_400;
 const USUAL_BLOCKS = 20n;
 
+function downIn({ office, labels }: Facts): string {
+  const down = office === undefined ? [] : seatsOf(office).filter(({ isDown }) => isDown);
+  return down.length === 0 ? "" : ` Down: ${membersNamed(down, labels)}.`;
+}
+
 const LEDGER_RULES = {
   "ceremony-stuck": {
     limits: {},
@@ -74,7 +79,7 @@ const LEDGER_RULES = {
     check: (facts) =>
       findingsOf(facts)
         .filter(({ title, level }) => title === SIGNATURES && level === "bad")
-        .map(({ detail }) => ({ summary: detail, path: "/" })),
+        .map(({ detail }) => ({ summary: detail + downIn(facts), path: "/" })),
   },
   "head-overdue": {
     limits: {},
@@ -90,12 +95,12 @@ const LEDGER_RULES = {
   "validator-silent": {
     limits: {},
     patience: 0,
-    check({ office }) {
+    check({ office, labels }) {
       if (office === undefined) return [];
       // Include unresponsive candidates, so that a validator's alert does not end merely because it lost its seat.
       const others = office.silentCandidates.map((one) => ({ ...one, seat: 0 }));
       return [...seatsOf(office), ...others].flatMap(({ seat, account, silent }) => {
-        const who = seat === 0 ? "A validator without a seat" : `Seat ${seat}`;
+        const who = seat === 0 ? "A validator without a seat" : capital(membersNamed([{ seat, account }], labels));
         return silent === undefined
           ? []
           : { validator: account, summary: `${who} ${silent}.`, path: `/validators/${account}` };

@@ -5,17 +5,30 @@ import { crossCertificateOf } from "../../ca/client/roots/ledger-certificates.js
 import { ledgerDeadlines } from "../../ca/core/ledger-deadlines.js";
 import { readCertifiedState } from "./root-state.js";
 import { runningOverlap } from "../../ca/client/roots/ledger-overlap.js";
+import { type FleetLifetime, lifetimesOf } from "../../ca/core/time-left.js";
+
+export interface Endings {
+  readonly deadlines: Deadline[];
+  readonly fleets: readonly FleetLifetime[];
+}
 
 /**
- * Returns the expiry deadlines of the root certificate and its overlap, of grants and of shards.
+ * Returns the expiry deadlines of the root certificate and its overlap, of grants and of shards, and the lifetimes
+ * of the fleets' certificates.
  * @throws LedgerError as `readMeshState`
  */
-export async function readDeadlines(ledger: StateLedger): Promise<Deadline[]> {
+export async function readEndings(ledger: StateLedger): Promise<Endings> {
   const { projection, records } = await readCertifiedState(ledger, ["shards"]);
-  return ledgerDeadlines(
+  const deadlines = ledgerDeadlines(
     projection,
     records,
     crossCertificateOf(projection),
     runningOverlap(projection, projection.time),
   );
+  return { deadlines, fleets: lifetimesOf(projection.fleets) };
+}
+
+/** Returns the deadlines alone. @throws as `readEndings` */
+export async function readDeadlines(ledger: StateLedger): Promise<Deadline[]> {
+  return (await readEndings(ledger)).deadlines;
 }

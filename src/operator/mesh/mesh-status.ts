@@ -18,8 +18,19 @@ import { type MeshLedger, VALIDATOR_STATES, blockTime, rootNumber } from "../../
 import { operatorOf } from "./genesis.js";
 import { type MeshParameters, PUBLIC_PARAMETERS } from "../../committee/client/parameters.js";
 import { balanceOf, fundsOf, gasPriceOf, memberGas } from "../../committee/client/running-costs.js";
-import { type Presence, askUntilReady, conditionBy, ledgerNodesOf, presenceOf, signingOf } from "./signing-check.js";
+import {
+  type Presence,
+  askUntilReady,
+  conditionBy,
+  ledgerNodesOf,
+  presenceOf,
+  signingOf,
+  namesIn,
+} from "./signing-check.js";
 import { describeWaitingRoot, pinOf, readRoots, waitingRoot } from "./root-state.js";
+import { type FirstFailure, firstFailure, newestKnownHead } from "../../ca/core/time-left.js";
+import type { Endings } from "./mesh-deadlines.js";
+import { memberNamed } from "../../committee/core/operator-name.js";
 
 export const PHASES = ["none", "accept", "deal", "complain", "acknowledge", "active", "abandoned"] as const;
 
@@ -84,7 +95,7 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
   ]);
   const replies = await askUntilReady(expected, term, Promise.all([reading, otherWork]));
   const [{ areStolen, beneficiary }, gasPrice, rootFingerprint, waiting, recovery, release, rated] = await reading;
-  const reported = [...replies.values()].flatMap((reply) => ("failure" in reply ? [] : (reply.operatorName ?? [])));
+  const reported = [...replies.values()].flatMap(namesIn);
   // The ledger has the hash of each name, so a false name is never looked up.
   const known = new Map([...names, ...reported].map((name) => [operatorOf(name), name]));
   const [signing, ledgerNodes] = [signingOf(replies.values(), term), ledgerNodesOf(replies, term)];
@@ -92,6 +103,13 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
   // post a checkpoint with each head.
   const postEvery = head.number !== 0n && head.number === checkpoint.number ? 1 : "auto";
   const gas = memberGas({ chainId: mesh.chainId, seats: office.committee.length || seats.n, parameters }, postEvery);
+  const posted =
+    head.number === 0n
+      ? undefined
+      : { number: Number(head.number), issued: Number(head.issued), expires: Number(head.expires) };
+  const headNumbers = [...replies].flatMap(([account, reply]) =>
+    "seat" in reply && term.committee.includes(account) ? reply.headNumber : [],
+  );
   return {
     meshId: toHex0x(mesh.meshId),
     chainId: mesh.chainId,
@@ -174,10 +192,14 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
         };
       },
     ),
-    head:
-      head.number === 0n
-        ? undefined
-        : { number: Number(head.number), issued: Number(head.issued), expires: Number(head.expires) },
+    head: posted,
+    /** The newest head, which may not be posted. */
+    newestHead: newestKnownHead(posted, headNumbers, {
+      f: quorumOf(term.committee.length || seats.n).f,
+      start: Number(start),
+      tickSeconds: Number(parameters.tickSeconds),
+      headLifetimeSeconds: term.headLifetimeSeconds,
+    }),
     checkpoint:
       checkpoint.number === 0n
         ? undefined
@@ -207,6 +229,15 @@ function seatOf(committee: readonly string[], account: string): number | undefin
 
 export type MeshStatus = Awaited<ReturnType<typeof meshStatus>>;
 
+/** Returns what makes devices fail first; undefined if no head is known. */
+export function failureOfMesh(
+  { newestHead, signing }: MeshStatus,
+  endings: Endings,
+  now: number,
+): FirstFailure | undefined {
+  return firstFailure({ ...endings, head: newestHead, isSigning: signing.canSign, now });
+}
+
 function describeSigning({ signing: { canSign, ready, needed }, mayFail, ledgerNodes }: MeshStatus): string {
   if (mayFail === undefined) return "no committee is in office";
   const count = `${ready} ${ready === 1 ? "validator is" : "validators are"} ready to sign`;
@@ -228,7 +259,7 @@ export function expectSigning(status: MeshStatus): void {
   const away = members.filter(
     ({ seat, problem, condition }) => seat !== undefined && problem !== undefined && condition?.cause !== "quorum",
   );
-  const which = away.length === 0 ? "" : `; not ready: ${away.map(({ endpoint }) => endpoint).join(", ")}`;
+  const which = away.length === 0 ? "" : `; not ready: ${away.map(memberNamed).join(", ")}`;
   throw new SwarmkeepError(`the mesh cannot sign: ${describeSigning(status)}${which}`, {
     kind: "network",
     code: "cannot-sign",
@@ -280,7 +311,7 @@ function describeStanding({ keysStolen, dissolved }: MeshStatus): string[] {
 }
 
 /** Formats the status as text. @param issuer extra lines about the P-256 issuer, whose state is not on the ledger */
-export function describeStatus(status: MeshStatus, issuer: readonly string[] = []): string {
+export function describeStatus(status: MeshStatus, issuer: readonly string[] = [], timeLeft?: string): string {
   const { office, members, head, signing, recovery } = status;
   const { n, t, f } = quorumOf(office?.seats ?? status.quorum.seats);
   const keys =
@@ -308,6 +339,7 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
     ...issuer,
     `quorum       ${t} of ${n} validators sign, ${f} may be faulty`,
     `signing      ${signing.canSign ? "yes" : "NO"}: ${describeSigning(status)}`,
+    ...(timeLeft === undefined ? [] : [`time left    ${timeLeft}`]),
     ...(status.ledgerNodes === undefined ? [] : [`nodes        ${describeNodes(status.ledgerNodes)}`]),
     `ceremony     ${describeCeremony(status)}`,
     `head         ${head === undefined ? "none posted" : `number ${head.number}, ${head.expires < status.time ? `EXPIRED ${status.time - head.expires} s ago` : `expires in ${head.expires - status.time} s`}`}`,

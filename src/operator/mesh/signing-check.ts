@@ -20,7 +20,7 @@ import {
 } from "../../committee/core/condition.js";
 import { reportedVersion } from "../../committee/core/compat/member-version.js";
 import { type NodeCount, agreedCount } from "../../committee/core/margin.js";
-import { reportedOperator } from "../../committee/core/operator-name.js";
+import { reportedOperator, reportedMissing } from "../../committee/core/operator-name.js";
 import { inferredCondition } from "../compat/inferred-condition.js";
 import type { Term } from "./term.js";
 
@@ -42,7 +42,12 @@ export interface Registration {
 
 /** The status, version and unverified operator of a validator, or why it gave none. */
 export type Reply =
-  (StatusReport & { readonly version: string; readonly operatorName?: string }) | { readonly failure: string };
+  | (StatusReport & {
+      readonly version: string;
+      readonly operatorName?: string;
+      readonly missingNames?: readonly string[];
+    })
+  | { readonly failure: string };
 
 /**
  * Requests the status of up to `MOST_ASKED` validators. A silent one takes long, so the others are asked again meanwhile.
@@ -92,11 +97,21 @@ async function replyOf({ endpoint, tlsPin }: Registration, signal: AbortSignal):
     const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin: fromHex0x(tlsPin) } });
     const request = { method: "GET", path: REPORT_PATH, timeoutMilliseconds: TIMEOUT_MILLISECONDS, signal } as const;
     const { body, headers } = await client.request(request).finally(() => client.close());
-    const operatorName = reportedOperator(headers);
-    return { ...decodeStatusReport(body), version: reportedVersion(headers), ...(operatorName && { operatorName }) };
+    const [operatorName, missingNames] = [reportedOperator(headers), reportedMissing(headers)];
+    return {
+      ...decodeStatusReport(body),
+      version: reportedVersion(headers),
+      ...(missingNames.length > 0 && { missingNames }),
+      ...(operatorName && { operatorName }),
+    };
   } catch (error) {
     return { failure: error instanceof Error ? error.message : String(error) };
   }
+}
+
+/** Returns the unverified names of operators in a reply. */
+export function namesIn(reply: Reply): string[] {
+  return "failure" in reply ? [] : [reply.operatorName ?? [], reply.missingNames ?? []].flat();
 }
 
 export interface Presence {

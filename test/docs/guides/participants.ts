@@ -83,7 +83,7 @@ export async function openParticipants(): Promise<Participants> {
     ports.map(async (one, i) => {
       const endpoint = `127.0.0.1:${one}`;
       return {
-        ...(await participant({ OPERATOR: `Operator ${i + 1}`, LISTEN: endpoint, ENDPOINT: endpoint })),
+        ...(await participant({ OPERATOR: `Operator ${i + 1}`, LISTEN: endpoint, ENDPOINT: endpoint, SIDE_PORT: "0" })),
         endpoint,
       };
     }),

@@ -4,6 +4,7 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { MAXIMUM_REPORT_BYTES, REPORT_PATH, type StatusReport, decodeStatusReport } from "../../core/condition.js";
 import type { Peers } from "../network/peers.js";
 import { pollMembers } from "../network/polling.js";
+import { reportedOperator } from "../../core/operator-name.js";
 
 /** The timeout is long enough for all members of a new committee to take office, which they do seconds apart. */
 const WAITS = { patienceMilliseconds: 8_000, graceMilliseconds: 1_000 } as const;
@@ -23,6 +24,10 @@ export interface RollCallOptions {
 export interface Roll {
   /** The number of other members that are able to sign, beyond those that a signature with this one needs. */
   readonly spare: number;
+  /** The seats of the other members that are not able to sign. */
+  readonly missingSeats: readonly number[];
+  /** The unverified names that members report for their operators, by seat. */
+  readonly names: ReadonlyMap<number, string | undefined>;
   /** Names the missing members if the others are too few to sign with this one. */
   readonly shortage: string | undefined;
   /** Seconds by which this clock is ahead, if it differs too much from those of a majority; negative if it is behind. */
@@ -39,9 +44,14 @@ export interface Roll {
 /** Asks the other members for their status and summarises the responses. @throws the signal's reason */
 export async function callRoll({ peers, quorum: { t, f }, clock, signal }: RollCallOptions): Promise<Roll> {
   const reports = new Map<number, StatusReport & { readonly ahead: number; readonly took: number }>();
+  const names = new Map<number, string | undefined>();
   async function ask(seat: number, over: AbortSignal): Promise<number> {
     const [asked, begun] = [seconds(clock), steadySeconds(clock)];
-    const body = await peers.get(seat, REPORT_PATH, { signal: over, maximumAnswerBytes: MAXIMUM_REPORT_BYTES });
+    const body = await peers.get(seat, REPORT_PATH, {
+      signal: over,
+      maximumAnswerBytes: MAXIMUM_REPORT_BYTES,
+      onHeaders: (headers) => names.set(seat, reportedOperator(headers)),
+    });
     const report = decodeStatusReport(body);
     // The other clock was read at some moment between the request and the answer.
     const ahead = Math.max(0, asked - report.time) + Math.min(0, seconds(clock) - report.time);
@@ -51,14 +61,15 @@ export async function callRoll({ peers, quorum: { t, f }, clock, signal }: RollC
   }
   const able = await pollMembers({ seats: peers.seats, ask, needed: t - 1, ...WAITS, clock, signal });
 
-  const missing = peers.seats
-    .filter((seat) => !able.includes(seat))
-    .map((seat) => `seat ${seat} ${reports.has(seat) ? "does not sign" : "is unreachable"}`);
+  const missingSeats = peers.seats.filter((seat) => !able.includes(seat));
+  const missing = missingSeats.map((seat) => `seat ${seat} ${reports.has(seat) ? "does not sign" : "is unreachable"}`);
   const all = [...reports.values()];
   const reached = (values: number[]): number => values.toSorted((a, b) => b - a)[f] ?? 0;
   const differing = all.map(({ ahead }) => ahead).filter((ahead) => Math.abs(ahead) > CLOCK_SKEW_SECONDS);
   return {
     spare: able.length - (t - 1),
+    missingSeats,
+    names,
     shortage:
       able.length >= t - 1
         ? undefined

@@ -15,13 +15,18 @@ interface Limits {
   readonly timeoutMilliseconds?: number;
 }
 
+interface GetOptions extends Limits {
+  readonly signal?: AbortSignal;
+  readonly onHeaders?: (headers: Readonly<Record<string, unknown>> | undefined) => void;
+}
+
 export interface Peers {
   /** The other members' seats. */
   readonly seats: readonly number[];
   /** Posts a CBOR body to a member. @throws SwarmkeepError of kind `network` or `refused` */
   post(seat: number, path: string, body: Uint8Array, signal?: AbortSignal, limits?: Limits): Promise<Uint8Array>;
   /** Gets `path` from a member. @throws SwarmkeepError of kind `network` or `refused` */
-  get(seat: number, path: string, options?: Limits & { readonly signal?: AbortSignal }): Promise<Uint8Array>;
+  get(seat: number, path: string, options?: GetOptions): Promise<Uint8Array>;
   close(): void;
 }
 
@@ -106,8 +111,10 @@ export function registeredPeers(
       });
       return answer.body;
     },
-    async get(seat, path, options = {}) {
-      return (await clientOf(seat).request({ method: "GET", path, ...options })).body;
+    async get(seat, path, { onHeaders, ...options } = {}) {
+      const { body, headers } = await clientOf(seat).request({ method: "GET", path, ...options });
+      onHeaders?.(headers);
+      return body;
     },
     close() {
       if (shared !== connections) shared.close();

@@ -16,7 +16,8 @@ export function Page(): JSX.Element {
       <p class="lead">
         Paste or drop a certificate (compact or X.509), a presentation, a trust bundle, a revocation proof, head or
         list, or a committee list. It is decoded and verified in this browser, with the same code as on devices, under
-        the keys on the ledger. It is not sent to any server.
+        the keys on the ledger. It is not sent to any server. Issued certificates are not on the ledger: a registrar
+        finds them in its <a href="/inventory">inventory</a>.
       </p>
       <Judging />
       <Card title="Trusted keys">

@@ -9,7 +9,7 @@ import type { EventItem, EventNames } from "./view.js";
 
 export function Page(): JSX.Element {
   const names = useData<EventNames>("/event-names", "never");
-  const list = useTable<EventItem>("/events", { names: ["name"] });
+  const list = useTable<EventItem>("/events?without=routine", { names: ["name"] });
   const contracts = [...new Set(names.value?.names.map(({ contract }) => contract) ?? [])];
   return (
     <>
@@ -27,7 +27,7 @@ export function Page(): JSX.Element {
           value={list.place.get("name")}
           onChange={({ currentTarget: { value } }) => list.place.set({ name: value })}
         >
-          <option value="">All kinds</option>
+          <option value="">All but routine heads</option>
           {contracts.map((contract) => (
             <optgroup key={contract} label={capital(words(contract))}>
               {names.value?.names

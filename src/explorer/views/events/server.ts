@@ -13,6 +13,9 @@ const NAMES = Object.entries(INTERFACES).flatMap(([contract, abi]) => {
   return names.toSorted().map((name) => ({ contract, name }));
 });
 
+const WITHOUT_ROUTINE =
+  "SELECT * FROM events INDEXED BY eventsTold WHERE name NOT IN ('HeadPosted', 'CheckpointPosted')";
+
 export const view: ViewServer = {
   manifest,
   routes: [
@@ -25,6 +28,7 @@ export const view: ViewServer = {
           pattern: new RegExp(`^(${NAMES.map(({ name }) => name).join("|")})$`),
         }),
         contract: oneOf("contract of the events", Object.keys(INTERFACES)),
+        without: oneOf("leaves out heads and checkpoints, unless another filter selects events", ["routine"]),
       },
       list: { filters: ["account", "fleet"] },
       answer({ database }, query): Page<EventItem> {
@@ -33,10 +37,11 @@ export const view: ViewServer = {
         const about = mentioning<EventRow>(database, "events", query);
         const [column, value] = name !== undefined ? ["name", name] : ["contract", contract];
         const isAll = about.values.length === 0;
+        const unnamed = isAll && query.text("without") !== undefined ? { sql: WITHOUT_ROUTINE } : {};
         return readPage<EventRow, EventItem>(database, query, {
           ...about,
           ...(value === undefined
-            ? {}
+            ? unnamed
             : isAll
               ? { sql: `SELECT * FROM events WHERE ${column} = ?`, values: [value] }
               : { matches: (row: EventRow) => (column === "name" ? row.name : row.contract) === value }),

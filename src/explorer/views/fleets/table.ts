@@ -11,6 +11,7 @@ import { storedJson } from "../../stored-json.js";
 import { splitScopes } from "../../words.js";
 import type { IndexedEvent } from "../../view.js";
 import type { BatchLine, FleetLine, FleetTotals, FormerTenant, GrantLine, Policy } from "./view.js";
+import type { FleetLifetime } from "../../../ca/core/time-left.js";
 
 export const TABLES = `
 CREATE TABLE IF NOT EXISTS grants (
@@ -26,6 +27,7 @@ CREATE TABLE IF NOT EXISTS fleets (
   block INTEGER NOT NULL, time INTEGER NOT NULL, hash TEXT NOT NULL, devices INTEGER NOT NULL, batches INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS fleetsByDevices ON fleets (devices, fleetId);
+CREATE INDEX IF NOT EXISTS fleetsByLifetime ON fleets (json_extract(policy, '$.maximumLifetime')) WHERE devices > 0;
 CREATE INDEX IF NOT EXISTS fleetsByGrant ON fleets (grantId, fleetId);
 CREATE INDEX IF NOT EXISTS fleetsByRegistrar ON fleets (registrar, fleetId);
 CREATE TABLE IF NOT EXISTS fleetChanges (
@@ -298,4 +300,11 @@ export function registrarOfDevice(database: Database, index: number, eventId: nu
 export function batchOfDevice(database: Database, index: number): BatchRow | undefined {
   const row = database.get<BatchRow>("SELECT * FROM batches WHERE base <= ? ORDER BY base DESC LIMIT 1", index);
   return row !== undefined && index < row.base + row.count ? row : undefined;
+}
+
+/** Returns the fleet with the shortest certificates, if any fleet has devices. */
+export function shortestLived(database: Database): FleetLifetime[] {
+  return database.all(
+    "SELECT fleetId, json_extract(policy, '$.maximumLifetime') AS lifetime FROM fleets WHERE devices > 0 ORDER BY lifetime LIMIT 1",
+  );
 }

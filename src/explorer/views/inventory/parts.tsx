@@ -7,7 +7,8 @@ import { capital, plural } from "../../web/format.js";
 import { Badge, Card, Countdown, Facts, Folded, Loaded, Time } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
 import { type Column, Table } from "../../web/table.js";
-import { type Basis, type InventoryDetail, TONES } from "./view.js";
+import { type Basis, type Inventory, type InventoryDetail, TONES } from "./view.js";
+import { keyHeaders } from "../../web/access-key.js";
 
 /** Number of certificates that are shown without unfolding. */
 const NEWEST = 5;
@@ -221,4 +222,15 @@ export function ReportCards({
       }}
     </Loaded>
   );
+}
+
+/** Returns the number of the registrar's overdue devices, if it is known, with a note for a tile. */
+export function useOverdue(): { readonly devices?: number; readonly note: string } {
+  const isPresent = presentViews.value?.has("inventory") === true;
+  const hasKey = "authorization" in keyHeaders();
+  const { value, error } = useData<Inventory>(isPresent && hasKey ? "/inventory" : undefined, "blocks");
+  if (!isPresent) return { note: "private: needs a registrar's inventory" };
+  if (!hasKey) return { note: "private: needs the inventory's access key" };
+  const devices = error === undefined ? value?.counts.overdue : undefined;
+  return typeof devices === "number" ? { devices, note: "stopped renewing" } : { note: "see the inventory" };
 }

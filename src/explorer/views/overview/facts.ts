@@ -50,6 +50,9 @@ import { nodesOf } from "./nodes.js";
 import { type Outage, type Outages, outagesOf } from "./outages.js";
 import { overlapEnd } from "./overlap.js";
 import type { Overview, Seat, SilentCandidate } from "./view.js";
+import { type FailureSources, newestKnownHead } from "../../../ca/core/time-left.js";
+import { freshnessSeconds } from "../../../base/statements/mesh-times.js";
+import { shortestLived } from "../fleets/table.js";
 
 /** A seat of the current committee, with what its member has done and missed. */
 export interface SeatFacts extends Omit<Seat, "silent" | "isDown"> {
@@ -105,6 +108,11 @@ export interface Facts {
    */
   readonly postedEvery: number;
   readonly headLifetimeSeconds: number;
+  readonly freshnessSeconds: number;
+  /** Whether a member has answered, or all were asked. The ledger alone shows an outage late. */
+  readonly validatorsAsked: boolean;
+  /** The newest head, which may not be posted, and the fleet with the shortest certificates. */
+  readonly lasting: Pick<FailureSources, "head" | "fleets">;
   readonly certified: boolean;
   /** Deadlines of the root and of grants. */
   readonly endings?: readonly Deadline[];
@@ -165,6 +173,14 @@ export function factsOf(context: ViewContext): Facts {
     genesis === undefined ? 0 : Math.max(headSeconds, usualGap(heads) ?? headSeconds * postingInterval(mesh, "auto"));
   const balances = genesis && context.funds?.balances();
   const committee = office?.seats.map(({ account }) => account) ?? [];
+  const head = newestHead(database)?.head;
+  const ofMembers = reports.filter(({ account = "" }) => committee.includes(account));
+  const ticks = {
+    f: office?.f ?? 0,
+    start: genesis?.row.time ?? 0,
+    tickSeconds: parameter("tickSeconds"),
+    headLifetimeSeconds: parameter("headLifetimeSeconds"),
+  };
   return {
     now,
     labels: context.labels,
@@ -176,10 +192,20 @@ export function factsOf(context: ViewContext): Facts {
     ceremony,
     draw: drawOf(database),
     signature: signed === undefined ? undefined : seenIn(signed),
-    head: newestHead(database)?.head,
+    head,
     headSeconds,
     postedEvery,
     headLifetimeSeconds: parameter("headLifetimeSeconds"),
+    freshnessSeconds: freshnessSeconds(mesh.parameters),
+    validatorsAsked: ofMembers.some(({ awaySince, isRegistered }) => awaySince === undefined || isRegistered),
+    lasting: {
+      head: newestKnownHead(
+        head,
+        ofMembers.flatMap(({ headNumber }) => headNumber ?? []),
+        ticks,
+      ),
+      fleets: views.has("fleets") ? shortestLived(database) : [],
+    },
     certified: certification !== undefined,
     endings: endingsOf(
       context,

@@ -115,8 +115,12 @@ function signing(facts: Facts): Finding | undefined {
   const path = `/transactions/${hash}`;
   const age = span(Math.max(0, now - time));
   // No signature can be posted while the chain is halted, so in that case judge by the last block's time.
-  if (Math.min(now, isAtStandstill(facts) ? status.blockTime : now) <= overdueFrom(facts, time))
-    return { level: "good", title, detail: `Signing works: last signature ${age} ago.`, path };
+  if (Math.min(now, isAtStandstill(facts) ? status.blockTime : now) <= overdueFrom(facts, time)) {
+    const detail = facts.validatorsAsked
+      ? `Signing works: last signature ${age} ago.`
+      : `Validators not asked: last signature ${age} ago.`;
+    return { level: "good", title, detail, path };
+  }
   if (head === undefined)
     return {
       level: "note",

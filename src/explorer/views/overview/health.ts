@@ -11,6 +11,7 @@ import { NODES } from "./nodes.js";
 import { RECOVERY } from "./recovery.js";
 import type { Deadline, Finding, Health, Level } from "./view.js";
 import { LATE_SECONDS, capital, fleetNamed } from "../../wording.js";
+import { firstFailure } from "../../../ca/core/time-left.js";
 
 const DEADLINES = 8;
 /** Titles of the findings about members and ledger nodes that are away, and empty seats. */
@@ -38,6 +39,8 @@ export function healthOf(given: Facts): Health {
   const isSigning = !findings.some((one) => one.title === SIGNATURES && one.level === "bad");
   const told = toldOf(facts, findings);
   const briefs = told.filter(isProblem).map(({ brief, title }) => brief ?? title.toLowerCase());
+  const deadlines = [...(facts.endings ?? []), ...(facts.issuer?.deadlines ?? [])];
+  const first = firstFailure({ ...facts.lasting, deadlines, isSigning: isSigning && !isAtStandstill(facts), now });
   return {
     level,
     title: titleOf(facts, level),
@@ -47,6 +50,8 @@ export function healthOf(given: Facts): Health {
     ...remedyOf(facts, findings),
     findings,
     asOf: now,
+    validatorsAsked: facts.validatorsAsked,
+    ...(first === undefined ? {} : { timeLeft: first }),
     ...(status.problem === undefined ? {} : { next: nextOf(facts) }),
     ...(signature === undefined ? {} : { signature }),
     ...(office === undefined
@@ -62,12 +67,13 @@ function isProblem({ level }: Finding): boolean {
   return level === "bad" || level === "warning";
 }
 
-function titleOf({ status, began, office, isDissolved }: Facts, level: Level): string {
+function titleOf({ status, began, office, isDissolved, validatorsAsked }: Facts, level: Level): string {
   if (isDissolved === true) return "The mesh is dissolved";
   if (status.problem !== undefined) return "The state of the mesh is unknown";
   if (began === undefined) return "The mesh has not started";
   if (office === undefined && (level === "good" || level === "note")) return "The mesh is being set up";
-  return TITLES[level];
+  if (validatorsAsked || level === "bad") return TITLES[level];
+  return level === "warning" ? "The mesh needs attention" : "The ledger shows no problem";
 }
 
 /**
@@ -97,12 +103,12 @@ function remedyOf({ status }: Facts, findings: readonly Finding[]): Pick<Health,
 }
 
 /** The consequences of an unavailable ledger node. */
-function nextOf({ status: { phase, chainId }, headLifetimeSeconds }: Facts): string {
+function nextOf({ status: { phase, chainId }, freshnessSeconds }: Facts): string {
   if (phase === "wrong-network") return `The explorer continues when the node serves chain ${chainId} again.`;
   if (phase === "no-mesh") return "The explorer continues when the node has the mesh again.";
   return (
     "The explorer asks the node again every second, and continues without a restart. Validators that use the same node " +
-    `issue certificates for at most ${headLifetimeSeconds} s more, and no new revocation heads; others are not affected.`
+    `issue certificates for at most ${freshnessSeconds} s more, and no new revocation heads; others are not affected.`
   );
 }
 

@@ -21,24 +21,27 @@ import {
 } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
 import { Table } from "../../web/table.js";
-import { PresenceBadge, Sign, Unbroken } from "./parts.js";
+import { PresenceBadge, Sign, Unbroken, signOf } from "./parts.js";
 import { isNobody } from "../../wording.js";
-import type { Overview } from "./view.js";
+import type { Health, Level, Overview } from "./view.js";
+import { useOverdue } from "../inventory/parts.js";
+import { timeLeftText } from "../../../base/statements/time.js";
 
 export function Page(): JSX.Element {
   const overview = useData<Overview>("/overview", "blocks");
+  const overdue = useOverdue();
   return (
     <>
       <Title>Overview</Title>
-      <State />
+      <State overdue={overdue.devices ?? 0} />
       <Loaded of={overview} what="the overview">
-        {(value) => <Shown overview={value} />}
+        {(value) => <Shown overview={value} overdue={overdue} />}
       </Loaded>
     </>
   );
 }
 
-function Shown({ overview }: { overview: Overview }): JSX.Element {
+function Shown({ overview, overdue }: { overview: Overview; overdue: ReturnType<typeof useOverdue> }): JSX.Element {
   const { office, deadlines, totals, recent, parameters, meshId, genesis, asOf } = overview;
   const state = useHealth();
   const isStale = state?.isStale === true;
@@ -60,8 +63,15 @@ function Shown({ overview }: { overview: Overview }): JSX.Element {
           note={
             health.spare === undefined
               ? ""
-              : `${isStale ? "last known: " : ""}${spareInWords(health.spare, health.ledgerNodes)}`
+              : `${isStale ? "last known: " : ""}${spareInWords(health.spare, health.ledgerNodes)}${health.validatorsAsked || health.spare <= 0 ? "" : ", if all are up"}`
           }
+        />
+        {health.timeLeft === undefined ? null : <TimeLeft {...health.timeLeft} />}
+        <Tile
+          title="Overdue devices"
+          value={overdue.devices === undefined ? "unknown" : count(overdue.devices)}
+          note={overdue.note}
+          href="/inventory?state=overdue"
         />
         {health.ledgerNodes === undefined ? null : (
           <Tile
@@ -137,7 +147,7 @@ function Shown({ overview }: { overview: Overview }): JSX.Element {
                     {silent !== undefined || (sound && condition !== undefined) ? (
                       <PresenceBadge of={seats[i] ?? {}} />
                     ) : (
-                      <Badge tone={sound ? "good" : "bad"}>{words}</Badge>
+                      <Badge tone={sound ? (health.validatorsAsked ? "good" : "note") : "bad"}>{words}</Badge>
                     )}
                   </li>
                 ),
@@ -233,17 +243,19 @@ function Parameter({ name, value }: { name: string; value: string }): JSX.Elemen
 }
 
 /** Shows whether the mesh works; greyed out if that information is outdated. */
-function State(): JSX.Element {
+function State({ overdue }: { overdue: number }): JSX.Element {
   const state = useHealth();
   if (state === undefined) return <Loading what="the state of the mesh" />;
   const { health, isStale, next } = state;
-  const { level, title, words, remedy, findings, asOf } = health;
+  const { level, title, words, remedy, findings, asOf, validatorsAsked } = health;
+  const sign = signOf(state);
+  const shown = (one: Level): Level => (one === "good" && !validatorsAsked ? "note" : one);
   const told = findings.filter(({ detail, path }) => path !== undefined && words.includes(detail));
   const others = findings.filter((finding) => !told.includes(finding));
   return (
-    <section class={`health ${isStale ? "stale" : level}`} aria-labelledby="health">
+    <section class={`health ${sign === "stale" ? sign : level}`} aria-labelledby="health">
       <h2 id="health" data-level={isStale ? "stale" : level}>
-        <Sign level={isStale ? "stale" : level === "note" ? "good" : level} />
+        <Sign level={sign} />
         {isStale ? "The state of the mesh is unknown" : title}
         {isStale ? (
           <span class="aged">
@@ -251,6 +263,12 @@ function State(): JSX.Element {
           </span>
         ) : null}
       </h2>
+      {overdue === 0 ? null : (
+        <p>
+          <strong class="late">{plural(overdue, "device")} stopped renewing.</strong>{" "}
+          <a href="/inventory?state=overdue">See overdue devices</a>
+        </p>
+      )}
       <p class="answer">
         {isStale ? "At that time: " : ""}
         <Unbroken text={words} />{" "}
@@ -268,11 +286,17 @@ function State(): JSX.Element {
           <strong>What to do:</strong> {remedy}
         </p>
       )}
+      {validatorsAsked || health.seats.length === 0 ? null : (
+        <p>
+          This view has no report from the validators, and shows an outage late. Start the explorer with{" "}
+          <code class="unbroken">--ask-validators</code>.
+        </p>
+      )}
       {next === undefined ? null : <p>{next}</p>}
       <ul>
         {others.map(({ level: one, title: name, detail, path }) => (
-          <li key={name} class={one}>
-            <Sign level={one} />
+          <li key={name} class={shown(one)}>
+            <Sign level={shown(one)} />
             <span>
               <strong>{path === undefined ? name : <a href={path}>{name}</a>}</strong> <Unbroken text={detail} />
             </span>
@@ -280,6 +304,23 @@ function State(): JSX.Element {
         ))}
       </ul>
     </section>
+  );
+}
+
+function TimeLeft({ name, ends }: NonNullable<Health["timeLeft"]>): JSX.Element {
+  const left = ends - now.value;
+  return left > 0 ? (
+    <Tile
+      title="Time left"
+      value={timeLeftText(left)}
+      note={`if nothing more is signed: devices fail at the end of ${name}`}
+    />
+  ) : (
+    <Tile
+      title="Time left"
+      value={<span class="late">none</span>}
+      note={`devices have been failing since the end of ${name}`}
+    />
   );
 }
 

@@ -1,7 +1,7 @@
 /** The state of the mesh on the pages of several views. */
 import type { JSX } from "preact";
 
-import { useHealth } from "../../web/health.js";
+import { type KnownHealth, useHealth } from "../../web/health.js";
 import { span } from "../../web/format.js";
 import { Badge, Countdown, Time } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
@@ -23,6 +23,13 @@ export function Sign({ level }: { level: Level | "stale" }): JSX.Element {
       <span class="sr">{SPOKEN[level]}: </span>
     </span>
   );
+}
+
+/** Returns the sign for the whole mesh. A tick needs the validators' own reports. */
+export function signOf({ health: { level, validatorsAsked }, isStale }: KnownHealth): Level | "stale" {
+  if (isStale) return "stale";
+  if (level === "warning" || level === "bad") return level;
+  return validatorsAsked ? "good" : "stale";
 }
 
 /** When the next rotation begins, and how long the last one took. */
@@ -55,7 +62,7 @@ export function HealthLine(): JSX.Element | null {
   const state = useHealth();
   if (state === undefined) return null;
   const { health, isStale } = state;
-  const level = isStale ? "stale" : health.level === "note" ? "good" : health.level;
+  const level = signOf(state);
   return (
     <p class={`health-line ${level}`}>
       <Sign level={level} />

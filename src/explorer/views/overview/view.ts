@@ -5,6 +5,7 @@ import type { EventLine, Seen, Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 import type { CeremonyLine } from "../ceremonies/view.js";
 import type { HeadLine } from "../revocation/view.js";
+import type { FirstFailure } from "../../../ca/core/time-left.js";
 
 export const manifest: Manifest = { name: "overview", title: "Overview", group: "Health", order: 0, paths: ["/"] };
 
@@ -76,6 +77,10 @@ export interface Health {
   readonly findings: readonly Finding[];
   /** Time of the evaluation, seconds since 1970. */
   readonly asOf: number;
+  /** If false, `level` and `spare` rest on the ledger alone, which shows an outage late. */
+  readonly validatorsAsked: boolean;
+  /** What ends first, so that devices fail, if nothing more is signed. */
+  readonly timeLeft?: FirstFailure;
   /** Set if the node is unavailable: `asOf` is then the time of the last known block, and this says what happens next. */
   readonly next?: string;
   /** The newest transaction with a signature of the swarm. */

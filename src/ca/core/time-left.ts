@@ -1,0 +1,80 @@
+/** Computes when devices begin to fail if nothing more is signed. Times are seconds since 1970. */
+import { DEADLINES, type Deadline, type DeadlineSubject } from "../../base/statements/deadlines.js";
+import { timeLeftText, when } from "../../base/statements/time.js";
+import { RENEWAL_DIVISOR } from "./outage-budget.js";
+
+/** The deadlines at which peers refuse a device. A grant, for example, ends without that. */
+const OF_CHAINS: ReadonlySet<DeadlineSubject> = new Set([
+  "device-certificate",
+  "root",
+  "root-crl",
+  "company-chain",
+  "p256-root",
+  "p256-root-crl",
+  "p256-issuer",
+]);
+
+type HeadTimes = Readonly<Record<"issued" | "expires", number>>;
+export type FleetLifetime = Readonly<Record<"fleetId" | "lifetime", number>>;
+export type FirstFailure = Pick<Deadline, "subject" | "name" | "ends">;
+
+export interface FailureSources {
+  readonly head: HeadTimes | undefined;
+  readonly fleets: readonly FleetLifetime[];
+  readonly deadlines: readonly Pick<Deadline, "subject" | "ends">[];
+  /** Whether devices can renew now. If not, they are taken to have done so until the head was issued. */
+  readonly isSigning: boolean;
+  readonly now: number;
+}
+
+/** Returns what ends first; undefined without a head. */
+export function firstFailure({ head, fleets, deadlines, isSigning, now }: FailureSources): FirstFailure | undefined {
+  if (head === undefined) return undefined;
+  const renewedUntil = isSigning ? now : head.issued;
+  const all: FirstFailure[] = [
+    { subject: "revocation-head", name: "the revocation list", ends: head.expires },
+    ...fleets.map(({ fleetId, lifetime }): FirstFailure => ({
+      subject: "device-certificate",
+      name: `the oldest certificates of fleet ${fleetId}`,
+      ends: Math.floor(renewedUntil + lifetime / RENEWAL_DIVISOR),
+    })),
+    ...deadlines
+      .filter(({ subject, ends }) => OF_CHAINS.has(subject) && ends > 0)
+      .map(({ subject, ends }) => ({ subject, name: DEADLINES[subject].name, ends })),
+  ];
+  return all.reduce((first, one) => (one.ends < first.ends ? one : first));
+}
+
+export function describeFailure({ name, ends }: FirstFailure, now: number): string {
+  return now < ends
+    ? `${timeLeftText(ends - now)} until devices fail if nothing more is signed, at the end of ${name} (${when(ends)})`
+    : `devices have been failing since the end of ${name} (${when(ends)})`;
+}
+
+interface LedgerFleet {
+  readonly fleetId: bigint;
+  readonly policy: { readonly maximumLifetime: bigint | number };
+  readonly batches: readonly unknown[];
+}
+
+/** Returns the lifetimes of the fleets that have devices. */
+export function lifetimesOf(fleets: ReadonlyMap<bigint, LedgerFleet>): FleetLifetime[] {
+  return [...fleets.values()]
+    .filter(({ batches }) => batches.length > 0)
+    .map(({ fleetId, policy }) => ({ fleetId: Number(fleetId), lifetime: Number(policy.maximumLifetime) }));
+}
+
+/**
+ * Returns the times of the newest head that the ledger or more than f members have. Not every head is posted.
+ * @param reported the number of each member's newest head
+ */
+export function newestKnownHead(
+  posted: (HeadTimes & { readonly number: number }) | undefined,
+  reported: readonly number[],
+  mesh: Readonly<Record<"f" | "start" | "tickSeconds" | "headLifetimeSeconds", number>>,
+): HeadTimes | undefined {
+  const ticks = (reported.toSorted((a, b) => b - a)[mesh.f] ?? 0) - (posted?.number ?? 0);
+  if (ticks <= 0) return posted && { issued: posted.issued, expires: posted.expires };
+  const issued = (posted?.issued ?? mesh.start) + ticks * mesh.tickSeconds;
+  return { issued, expires: issued + mesh.headLifetimeSeconds };
+}

@@ -1,0 +1,49 @@
+import { expect } from "chai";
+
+import {
+  type FailureSources,
+  describeFailure,
+  firstFailure,
+  lifetimesOf,
+  newestKnownHead,
+} from "../../../src/ca/core/time-left.js";
+
+describe("the time until devices fail", () => {
+  const head = { issued: 1_000, expires: 89_200 };
+  const first = (more: Partial<FailureSources>) =>
+    firstFailure({ head, fleets: [], deadlines: [], isSigning: false, now: 1_600, ...more });
+
+  it("ends with the list, a fleet's certificates or a chain, whichever is first", () => {
+    const fleets = [{ fleetId: 2, lifetime: 86_400 }];
+    expect(first({})).to.include({ subject: "revocation-head", ends: 89_200 });
+    expect(first({ fleets })).to.include({ name: "the oldest certificates of fleet 2", ends: 29_800 });
+    expect(first({ fleets, isSigning: true })).to.include({ ends: 30_400 });
+    expect(first({ fleets, deadlines: [{ subject: "root-crl", ends: 5_000 }] })).to.include({ ends: 5_000 });
+    expect(first({ head: undefined })).to.equal(undefined);
+  });
+
+  it("ignores grants, an issuer that is being added, and fleets without devices", () => {
+    const fleets = lifetimesOf(new Map([[1n, { fleetId: 1n, policy: { maximumLifetime: 60 }, batches: [] }]]));
+    expect(
+      first({
+        fleets,
+        deadlines: [
+          { subject: "grant", ends: 5 },
+          { subject: "p256-issuer", ends: 0 },
+        ],
+      }),
+    ).to.deep.equal(first({}));
+  });
+
+  it("counts a head that is not posted only if more than f members report it", () => {
+    const mesh = { f: 1, start: 0, tickSeconds: 10, headLifetimeSeconds: 88_200 };
+    expect(newestKnownHead({ ...head, number: 100 }, [999], mesh)).to.deep.equal(head);
+    for (const posted of [{ ...head, number: 100 }, undefined])
+      expect(newestKnownHead(posted, [160, 999], mesh)).to.deep.equal({ issued: 1_600, expires: 89_800 });
+  });
+
+  it("says how long is left, or since when devices fail", () => {
+    expect(describeFailure(first({})!, 1_600)).to.match(/^24 h 20 min until devices fail/);
+    expect(describeFailure(first({})!, 89_200)).to.match(/^devices have been failing since/);
+  });
+});
