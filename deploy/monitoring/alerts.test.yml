@@ -67,6 +67,8 @@ tests:
       - { series: 'swarmkeep_http_answers_total{instance="b", status="200"}', values: "0+60x60" }
       - { series: 'swarmkeep_http_shed_total{instance="a", limit="in-flight"}', values: "0+120x60" }
       - { series: 'swarmkeep_http_shed_total{instance="b", limit="in-flight"}', values: "0+1x60" }
+      - { series: 'swarmkeep_waits_put_off_total{instance="a", limit="waiting"}', values: "0+1x60" }
+      - { series: 'swarmkeep_waits_put_off_total{instance="b", limit="waiting"}', values: "0x46 90x13" }
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 50m
@@ -76,6 +78,7 @@ tests:
           - { labels: '{alertname="SwarmkeepClockSkew", instance="a"}', value: 1 }
           - { labels: '{alertname="SwarmkeepErrors", instance="a"}', value: 1 }
           - { labels: '{alertname="SwarmkeepOverloaded", instance="a"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepMirrorNeeded", instance="a"}', value: 1 }
   - interval: 1m
     input_series:
       # Ends in 20 days.

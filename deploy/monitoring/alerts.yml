@@ -165,6 +165,13 @@ groups:
         annotations:
           summary: Validator {{ $labels.instance }} refuses {{ $value }} requests a second because of its limits
           description: The label `limit` of swarmkeep_http_shed_total names the limit.
+      - alert: SwarmkeepMirrorNeeded
+        expr: sum by (instance) (rate(swarmkeep_waits_put_off_total[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Validator {{ $labels.instance }} has no room for more waiting devices
+          description: Some devices get revocations minutes late. Add a mirror; see docs/design/capacity.md.
       - alert: SwarmkeepRootSignatureDue
         # A validator that lacks the newest document has earlier times. Add your label for the mesh to `by` if you have several.
         expr: time() >= max by (subject) (swarmkeep_root_warning_timestamp_seconds)

@@ -14,6 +14,7 @@ import {
 } from "../base/net/server.js";
 import { type Health, SIDE_PATH, startSideServer } from "../base/net/side-server.js";
 import type { TlsIdentity } from "../base/net/tls-identity.js";
+import { WaitOverflow } from "../base/net/wait-overflow.js";
 import type { Logger } from "../base/runtime/log.js";
 import type { Metrics } from "../base/runtime/metrics.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
@@ -94,10 +95,12 @@ export class Listening {
    * `port-forbidden`, `address-unknown`
    */
   async open(options: ListeningOptions): Promise<void> {
-    const { settings, identity, psk, routes, acme, memberOf, credentials, files, health, metrics, log } = options;
+    const { settings, identity, psk, routes, acme, memberOf, credentials, files, metrics, log } = options;
     const { attestations, root, issuer } = options;
     const limits = { ...settings.limits, ...options.limits };
-    const shared = { identity, log, metrics, explain: explained };
+    const overflow = new WaitOverflow(log, metrics);
+    const health = (): Health => ({ ...options.health(), capacityWarning: overflow.warning });
+    const shared = { identity, log, metrics, overflow, explain: explained };
     this.#server = await startServer({
       ...parseListen(settings.listen),
       ...shared,
@@ -135,6 +138,7 @@ export class Listening {
         ...parseListen(settings.crlListen),
         routes: listedOn("plain", [...files, ...root.files, ...issuer.files]),
         limits,
+        overflow,
         log,
       });
     }

@@ -18,6 +18,8 @@ export interface ConnectionLimits {
   readonly waitingPerAddress?: number;
 }
 
+export type WaitLimit = "waiting" | "waitingPerAddress";
+
 /**
  * How long a new connection is protected from eviction by another connection from the same address. Devices that start
  * together would otherwise evict each other before any handshake finished.
@@ -101,16 +103,17 @@ export class ConnectionTable {
 
   /**
    * Counts a connection as waiting during `wait`, so that it takes no room from other clients and has no timeout.
-   * Does not call `wait` if too many are waiting.
+   * If too many are waiting, returns the limit instead of calling `wait`.
    */
-  async hold(socket: Socket, wait: () => Promise<void>): Promise<void> {
+  async hold(socket: Socket, wait: () => Promise<void>): Promise<WaitLimit | undefined> {
     const { waiting = 0, waitingPerAddress = 0 } = this.#limits;
     // A near client can send its next request before Node reports that the previous answer has left.
     const [previous, ...later] = this.#entryOf(socket)?.responses ?? [];
     if (previous?.writableEnded && later.length === 1) await new Promise((sent) => previous.once("close", sent));
     const entry = this.#entryOf(socket);
-    if (entry === undefined || entry.member !== undefined || entry.requests !== 1 || this.#waiting >= waiting) return;
-    if ((this.#waitingByAddress.get(entry.address)?.size ?? 0) >= waitingPerAddress) return;
+    if (entry === undefined || entry.member !== undefined || entry.requests !== 1) return undefined;
+    if (this.#waiting >= waiting) return "waiting";
+    if ((this.#waitingByAddress.get(entry.address)?.size ?? 0) >= waitingPerAddress) return "waitingPerAddress";
     this.#unlist(entry);
     entry.isWaiting = true;
     this.#waiting++;
@@ -119,6 +122,7 @@ export class ConnectionTable {
     socket.setTimeout(0);
     try {
       await wait();
+      return undefined;
     } finally {
       socket.setTimeout(timeout);
       this.#unlist(entry);

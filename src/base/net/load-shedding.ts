@@ -9,7 +9,7 @@ import type { TLSSocket } from "node:tls";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 
 import { addressKey } from "./addresses.js";
-import type { ConnectionTable } from "./connection-table.js";
+import type { ConnectionTable, WaitLimit } from "./connection-table.js";
 import type { HttpError } from "./error-body.js";
 import { LoopDelay } from "./loop-delay.js";
 import { requestRate, costOfStored } from "./request-rate.js";
@@ -42,10 +42,10 @@ export interface SheddingOptions {
 
 export interface Shedding extends Charges {
   /**
-   * Runs `wait` while the request has no slot, unless too many requests are waiting.
+   * Runs `wait` while the request has no slot. If too many requests are waiting, returns the limit instead.
    * @throws HttpError 503 if no slot is free afterwards
    */
-  hold(request: FastifyRequest, wait: () => Promise<void>): Promise<void>;
+  hold(request: FastifyRequest, wait: () => Promise<void>): Promise<WaitLimit | undefined>;
 }
 
 type App = FastifyInstance<Server>;
@@ -152,7 +152,7 @@ function giveSlots(
   { inFlight, inFlightPerMember }: ServerLimits,
   refuse: Refuse,
   memberOf: (request: FastifyRequest) => string | undefined,
-): Shedding["hold"] {
+): (request: FastifyRequest, wait: () => Promise<void>) => Promise<void> {
   const slots = new RequestSlots({
     shared: inFlight,
     ownOfEach: inFlightPerMember,

@@ -15,6 +15,7 @@ import type { Answer, Exchange } from "./server.js";
 import { costOfStored, requestRate } from "./request-rate.js";
 import { tooManyRequests } from "./server-errors.js";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "./server-limits.js";
+import { WaitOverflow } from "./wait-overflow.js";
 
 /** The part of a request that handlers of files need. */
 export type FileRequest = Pick<Exchange, "conditions" | "parameters" | "query" | "hold">;
@@ -31,6 +32,8 @@ export interface PlainServerOptions {
   readonly port: number;
   readonly routes: readonly FileRoute[];
   readonly log: Logger;
+  /** Shared by the ports of one process. By default the server has its own. */
+  readonly overflow?: WaitOverflow;
   readonly limits?: Partial<ServerLimits> | undefined;
 }
 
@@ -39,7 +42,7 @@ const HIGHEST_COST = 12;
 
 /** @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
 export async function startPlainServer(options: PlainServerOptions): Promise<HttpListener> {
-  const { host, port, routes, log } = options;
+  const { host, port, routes, log, overflow = new WaitOverflow(log) } = options;
   const limits = { ...DEFAULT_SERVER_LIMITS, ...options.limits, headerBytes: 8_192 };
   const { buckets } = requestRate(limits.requestsPerAddress, limits.windowMilliseconds);
 
@@ -60,12 +63,14 @@ export async function startPlainServer(options: PlainServerOptions): Promise<Htt
       return plain(response, 404, `There are ${routes.map(({ path }) => path).join(", ")}.\n`, {});
     try {
       const { "if-none-match": ifNoneMatch, "if-modified-since": ifModifiedSince } = request.headers;
-      const hold: FileRequest["hold"] = (wait) =>
-        server.connections.hold(request.socket, () => {
+      const hold: FileRequest["hold"] = async (wait) => {
+        const limit = await server.connections.hold(request.socket, () => {
           const gone = new AbortController();
           response.once("close", () => gone.abort());
           return wait(gone.signal);
         });
+        if (limit !== undefined) response.setHeaders(new Headers(overflow.putOff(limit)));
+      };
       const {
         status = 200,
         body,

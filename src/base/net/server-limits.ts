@@ -38,7 +38,8 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   bodyBytes: 16_384,
   connections: 4_096,
   connectionsPerAddress: 512,
-  waiting: 6_144,
+  // Each takes about 72 kB with TLS. With a handover they have to fit into 512 MB (docs/design/capacity.md).
+  waiting: 2_048,
   waitingPerAddress: 512,
   requestsPerAddress: 600,
   requestsPerDevice: 600,

@@ -36,6 +36,7 @@ import { peerCertificate } from "./peer-certificate.js";
 import type { TlsIdentity } from "./tls-identity.js";
 import { TLS_PROFILE, type TlsProfile } from "./tls-profile.js";
 import { PreSharedKeys } from "./server-psk.js";
+import { WaitOverflow } from "./wait-overflow.js";
 
 export type { ErrorFormat, ServerCredentials, ServerLimits };
 
@@ -97,8 +98,8 @@ export interface Exchange {
   /** Aborted when the client disconnects before the answer. */
   readonly signal: AbortSignal;
   /**
-   * Runs `wait` outside the limits for requests in progress, or not at all if too many requests are waiting. `wait` has
-   * to end when the client is gone.
+   * Runs `wait` outside the limits for requests in progress, or not at all if too many requests are waiting: the answer
+   * then gets Retry-After. `wait` has to end when the client is gone.
    */
   readonly hold?: (wait: (gone: AbortSignal) => Promise<void>) => Promise<void>;
   /** Logs with the request's id. */
@@ -164,6 +165,8 @@ export interface ServerOptions {
   readonly metrics?: Metrics;
   /** Prefix of its metrics' names: `swarmkeep_http` if not given. */
   readonly metricsPrefix?: string;
+  /** Shared by the ports of one process. By default the server has its own. */
+  readonly overflow?: WaitOverflow;
   readonly limits?: Partial<ServerLimits>;
   /** Converts other errors to typed ones; `undefined` for an internal error. */
   readonly explain?: (error: unknown) => SwarmkeepError | undefined;
@@ -194,7 +197,7 @@ export interface RunningServer {
 
 /** @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
 export async function startServer(options: ServerOptions): Promise<RunningServer> {
-  const { host = "127.0.0.1", port, log, profile = TLS_PROFILE } = options;
+  const { host = "127.0.0.1", port, log, profile = TLS_PROFILE, overflow = new WaitOverflow(log) } = options;
   const limits = { ...DEFAULT_SERVER_LIMITS, ...options.limits };
   const measures = measuresOf(options.metrics, options.metricsPrefix);
   const preShared = new PreSharedKeys(options.preSharedKey);
@@ -287,7 +290,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     measures.answered(request.routeOptions.url ?? "none", reply.statusCode, milliseconds / 1000);
     done();
   });
-  for (const route of options.routes) addRoute(app, route, { peerOf, charges, limits, log });
+  for (const route of options.routes) addRoute(app, route, { peerOf, charges, overflow, limits, log });
   refuseOtherMethods(app, options.routes);
 
   try {
@@ -322,11 +325,16 @@ function noSchemas(): never {
 interface Serving {
   readonly peerOf: (socket: TLSSocket) => Peer;
   readonly charges: Shedding;
+  readonly overflow: WaitOverflow;
   readonly limits: ServerLimits;
   readonly log: Logger;
 }
 
-function addRoute(app: FastifyInstance<Server>, route: Route, { peerOf, charges, limits, log }: Serving): void {
+function addRoute(
+  app: FastifyInstance<Server>,
+  route: Route,
+  { peerOf, charges, overflow, limits, log }: Serving,
+): void {
   app.route({
     method: route.method,
     url: route.path,
@@ -360,12 +368,14 @@ function addRoute(app: FastifyInstance<Server>, route: Route, { peerOf, charges,
         query: new Map(Object.entries(request.query as Record<string, string>)),
         peer: peerOf(request.raw.socket as TLSSocket),
         signal: gone.signal,
-        hold: (wait) =>
-          charges.hold(request, async () => {
+        async hold(wait) {
+          const limit = await charges.hold(request, async () => {
             const begun = performance.now();
             await wait(gone.signal);
             heldMilliseconds.set(request, performance.now() - begun);
-          }),
+          });
+          if (limit !== undefined) reply.headers(overflow.putOff(limit));
+        },
         log: log.child({ request: request.id }),
       });
       const isStored = answer.maximumAge !== undefined || answer.headers?.["etag"] !== undefined;

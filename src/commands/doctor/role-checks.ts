@@ -2,6 +2,7 @@
 import { connect } from "node:net";
 import { join } from "node:path";
 
+import { ADD_A_MIRROR } from "../../base/net/wait-overflow.js";
 import * as v from "../../base/encoding/schema.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { parsePem } from "../../base/encoding/pem.js";
@@ -44,6 +45,7 @@ const WARNINGS: readonly (readonly [field: string, check: Check, remedy: string]
     "Unless that process was yours, replace the validator: see docs/operate/thefts.md. A restored backup with an old TLS key needs `swarmkeep validator replace-tls-key`.",
   ],
   ["crlWarning", "signing", "Run `swarmkeep mesh issuer show`, and read the validator's log."],
+  ["capacityWarning", "reachability", ADD_A_MIRROR],
   ["spendingWarning", "balance", "See docs/operate/spending.md for the limits of a validator."],
   [
     "recordsWarning",

@@ -82,6 +82,7 @@ export interface EstListening {
   readonly log: Logger;
   readonly metrics: Metrics;
   readonly limits?: Partial<ServerLimits> | undefined;
+  readonly overflow?: NonNullable<ServerOptions["overflow"]>;
   readonly explain: NonNullable<ServerOptions["explain"]>;
   readonly proxies?: ServerOptions["proxies"];
   /** Other interfaces for third-party clients on the same port. */
