@@ -14,6 +14,7 @@ import { custodyOperations } from "./offchain/custodyOperations.js";
 import { custodyRepairSeconds } from "./offchain/custodyRepairSeconds.js";
 import { drlProofBytes1048576 } from "./offchain/drlProofBytes1048576.js";
 import { drlProofBytes131072 } from "./offchain/drlProofBytes131072.js";
+import { defaultFleet } from "./offchain/defaultFleet.js";
 import { enrolOverHandshake, enrolWorkOverHandshake } from "./offchain/enrolOverHandshake.js";
 import {
   explorerIndexOverGetLogs,
@@ -123,6 +124,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   agentInstalledMegabytes,
   validatorInstalledMegabytes,
   agentResidentMegabytes,
+  ...defaultFleet,
   ...fleetTraffic,
   ...wireTraffic,
   agentFlashMegabytesPerDay,

@@ -15,9 +15,9 @@ import { type Verify, listQuestion } from "../../ca/client/list-question.js";
 import { WAIT_SECONDS, type WaitAnswer, type WaitServer, type WaitServerOptions, waitServers } from "./wait-servers.js";
 
 /** A wait whose silence proves nothing, and the time after which it counts as lost. A check then fits into the minute. */
-const SHORT_WAIT = { seconds: 45, lostAfter: 50 } as const;
+export const SHORT_WAIT = { seconds: 45, lostAfter: 50 } as const;
 /** The bounds of a pause for Retry-After, in seconds, and the largest part that is added at random. */
-const PUT_OFF = { least: 5, most: 240, jitter: 0.2 } as const;
+export const PUT_OFF = { least: 5, most: 240, jitter: 0.2 } as const;
 /** A wait at a member ends after this part of the pause between confirmations, so that its answer can replace one. */
 const PART_OF_PAUSE = 0.9;
 /** An answer without a newer list counts as held after this time, or after half of a shorter wait. */
@@ -25,7 +25,7 @@ const HELD_SECONDS = 20;
 /** A mirror that hangs looks like one without news, so only a wait at a second one avoids the delay. */
 const MIRRORS_AT_ONCE = 2;
 /** The rest of a lane whose server has failed or does not hold requests. */
-const REST = { firstMilliseconds: 60_000, longestMilliseconds: 3_600_000 } as const;
+export const REST = { firstMilliseconds: 60_000, longestMilliseconds: 3_600_000 } as const;
 /** Spreads the requests of devices that lose their last server at the same moment. */
 const SPREAD_MILLISECONDS = 5_000;
 
