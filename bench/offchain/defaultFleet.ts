@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { parseEndpoint } from "../../src/base/net/endpoint.js";
-import { splitList } from "../../src/ca/core/x509/list-changes.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
 import { PUBLIC_PARAMETERS } from "../../src/committee/client/parameters.js";
 import { FLEET_POLICY } from "../../src/demo/fleet-story.js";
 import type { LocalMesh } from "../../src/local/local-mesh.js";
@@ -10,7 +10,7 @@ import type { OffchainFigure } from "../figure.js";
 import { addressOf, estPort, estRequestsOf } from "./est-requests.js";
 import { withMesh } from "./local-mesh.js";
 import { processorTime } from "./processor-time.js";
-import { peakMegabytes, revokeAll } from "./revoked-million.js";
+import { fetched, peakMegabytes, revokeAll } from "./revoked-million.js";
 import { scatteredDevices } from "./scattered-devices.js";
 import { WaitingCrowd } from "./waiting-crowd.js";
 
@@ -18,7 +18,7 @@ const DAY = 86_400;
 const AGENTS = 50_000;
 /** Each agent waits at f + 1 of four validators. */
 const SHARE = 2 / 4;
-const STARTS_PER_SECOND = 125;
+const STARTS_PER_SECOND = 100;
 const LONGEST_SECONDS = 900;
 
 async function measureOn(local: LocalMesh, clients: number): Promise<Record<string, number>> {
@@ -29,10 +29,12 @@ async function measureOn(local: LocalMesh, clients: number): Promise<Record<stri
   const [crowd, { pid, ready }] = [new WaitingCrowd(), validator];
   const enrolments: Promise<unknown>[] = [];
   const enrolled = { count: 0, failures: 0, slowestMilliseconds: 0 };
-  const informed = (): number => crowd.lists.filter((list) => list && splitList(list).entries.length > 0).length;
   const report = async (): Promise<void> => {
     const used = { megabytes: await peakMegabytes(pid), milliseconds: await processorTime(pid) };
-    console.error(new Date().toISOString(), JSON.stringify({ ...crowd.counts, informed: informed(), enrolled, used }));
+    console.error(
+      new Date().toISOString(),
+      JSON.stringify({ ...crowd.counts, informed: crowd.informed.size, enrolled, used }),
+    );
   };
   /** Passes a second with one enrolment, which is about the rate of the fleet's renewals. */
   const passSecond = async (): Promise<void> => {
@@ -46,18 +48,18 @@ async function measureOn(local: LocalMesh, clients: number): Promise<Record<stri
     if (enrolments.push(request(port).then(succeed, fail)) % 20 === 0) await report();
     await sleep(1_000);
   };
-  // Lets the validators see the fleet.
-  await sleep(3_000);
+  // Lets the validators sign a list that covers the fleet.
+  await sleep(1000 * PUBLIC_PARAMETERS.tickSeconds);
+  const list = await fetched(local, CA_PATH.crl);
   try {
     for (let i = 0; i < clients; i++) {
       const endpoint = Object.assign(parseEndpoint(String(ready["listening"])), { localAddress: addressOf(i) });
-      setTimeout(() => crowd.add({ endpoint, trust: { kind: "unverified" }, isDirect: true }), 1_000 * Math.random());
+      setTimeout(() => void crowd.run(endpoint, list), 1_000 * Math.random());
       if ((i + 1) % STARTS_PER_SECOND === 0 || i === clients - 1) await passSecond();
     }
     const begun = performance.now();
     const untilInformed = async (): Promise<void> => {
-      // Counting takes processor time from the clients, so it is done only every other second.
-      while (informed() < 0.99 * clients) await passSecond().then(passSecond);
+      while (crowd.informed.size < 0.99 * clients) await passSecond();
     };
     const first = devices.slice(0, 1).map(({ provisioning }) => provisioning.index);
     await Promise.all([revokeAll(local, first), untilInformed()]);

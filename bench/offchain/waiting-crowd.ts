@@ -1,64 +1,67 @@
 /** Scripted clients that wait for lists at one validator, each like a lane of the agent's `ListWatch`. */
+import { setTimeout as sleep } from "node:timers/promises";
+
 import { announcing } from "../../src/base/compat/peer.js";
-import { type ClientOptions, createClient } from "../../src/base/net/client.js";
-import { pause } from "../../src/base/runtime/clock.js";
+import type { Endpoint } from "../../src/base/net/endpoint.js";
 import { backoff } from "../../src/base/runtime/retry.js";
 import { listQuestion } from "../../src/ca/client/list-question.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
-import { WAIT } from "../../src/ca/core/x509/list-changes.js";
+import { WAIT, splitList } from "../../src/ca/core/x509/list-changes.js";
 import { PUT_OFF, REST, SHORT_WAIT } from "../../src/device/revocation/list-watch.js";
 import { WAIT_SECONDS } from "../../src/device/revocation/wait-servers.js";
+import { BareConnection } from "./bare-connection.js";
 
 export class WaitingCrowd {
-  /** The newest list of each client, unverified. */
-  readonly lists: (Uint8Array | undefined)[] = [];
-  readonly counts = { answers: 0, putOff: 0, failures: 0 };
-  /** One for each client, since adding a listener to a shared signal takes linear time. */
-  readonly #stops: AbortController[] = [];
+  readonly counts = { started: 0, answers: 0, putOff: 0, failures: 0 };
+  /** The clients whose list has an entry. They verify no signature. */
+  readonly informed = new Set<Endpoint>();
+  readonly #open = new Set<BareConnection>();
+  #isStopped = false;
 
-  /** Starts a client, which first downloads the whole list. */
-  add(options: ClientOptions): void {
-    const stop = new AbortController();
-    void this.#run(this.#stops.push(stop) - 1, options, stop.signal);
+  /** Runs one client until `stop`. @param endpoint with the client's own local address */
+  async run(endpoint: Endpoint, list: Uint8Array): Promise<void> {
+    const client = { endpoint, list };
+    this.counts.started++;
+    for (let failures = 0; !this.#isStopped;) {
+      let rest: number;
+      try {
+        rest = 1000 * (await this.#waitUntilPutOff(client)) * (1 + PUT_OFF.jitter * Math.random());
+        this.counts.putOff++;
+        failures = 0;
+      } catch (error) {
+        if (!this.#isStopped && this.counts.failures++ % 500 === 0) console.error(`a client failed: ${String(error)}`);
+        rest = backoff(failures++, REST, Math.random());
+      }
+      await sleep(rest, undefined, { ref: false });
+    }
   }
 
   stop(): void {
-    for (const stop of this.#stops) stop.abort();
+    this.#isStopped = true;
+    for (const connection of this.#open) connection.close();
   }
 
-  async #run(position: number, options: ClientOptions, signal: AbortSignal): Promise<void> {
-    const client = createClient(options);
-    let [isLong, restMilliseconds, failures] = [false, 0, 0];
+  /** Repeats the wait on one connection. @returns the Retry-After that ends it */
+  async #waitUntilPutOff(client: { readonly endpoint: Endpoint; list: Uint8Array }): Promise<number> {
+    const connection = new BareConnection(client.endpoint);
+    this.#open.add(connection);
+    let [seconds, retryAfter]: [number, number] = [SHORT_WAIT.seconds, 0];
     const get = async (asked: string): Promise<Uint8Array> => {
-      if (asked === CA_PATH.crl) return (await client.request({ method: "GET", path: asked, signal })).body;
-      const seconds = isLong ? WAIT_SECONDS : SHORT_WAIT.seconds;
-      const path = announcing("brief-waits", `${asked}&${WAIT}=${seconds}`);
-      const timeoutMilliseconds = 1000 * (seconds + 30);
-      const { body, headers } = await client.request({
-        method: "GET",
-        path,
-        isHeld: true,
-        timeoutMilliseconds,
-        signal,
-      });
-      restMilliseconds = 1000 * Number(headers?.["retry-after"] ?? 0) * (1 + PUT_OFF.jitter * Math.random());
-      if (restMilliseconds > 0) this.counts.putOff++;
-      isLong = true;
-      return body;
+      const path = asked === CA_PATH.crl ? asked : announcing("brief-waits", `${asked}&${WAIT}=${seconds}`);
+      const answer = await connection.get(path, seconds + 30);
+      [seconds, retryAfter] = [WAIT_SECONDS, answer.retryAfter];
+      return answer.body;
     };
-    while (!signal.aborted) {
-      try {
-        this.lists[position] = await listQuestion(CA_PATH.crl, this.lists[position], () => undefined)(get);
+    try {
+      for (;;) {
+        client.list = await listQuestion(CA_PATH.crl, client.list, () => undefined)(get);
         this.counts.answers++;
-        failures = 0;
-      } catch {
-        this.counts.failures++;
-        restMilliseconds = backoff(failures++, REST, Math.random());
+        if (splitList(client.list).entries.length > 0) this.informed.add(client.endpoint);
+        if (retryAfter > 0) return retryAfter;
       }
-      if (restMilliseconds === 0) continue;
-      await pause(restMilliseconds, signal);
-      [isLong, restMilliseconds] = [false, 0];
+    } finally {
+      this.#open.delete(connection);
+      connection.close();
     }
-    client.close();
   }
 }
