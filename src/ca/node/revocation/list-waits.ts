@@ -8,6 +8,11 @@ import type { ListHistory } from "./list-history.js";
 
 const LONGEST_SECONDS = 300;
 const LOOK_MILLISECONDS = 250;
+/**
+ * The part of the due requests that one turn of the event loop releases. Handshakes make turns long, so single answers
+ * would come after their clients' timeouts. The maximum is half of the fewest slots that a server can have.
+ */
+const AT_ONCE = { part: 1 / 16, most: 8 } as const;
 
 /** The complete content of an answer to a device. */
 interface News {
@@ -80,11 +85,13 @@ export class ListWaits {
         (waiter) =>
           !hasNothingFor(waiter.since, list) || waiter.roots !== roots || waiter.until <= now || waiter.gone.aborted,
       );
-      for (const waiter of due) {
+      const atOnce = Math.min(AT_ONCE.most, Math.ceil(AT_ONCE.part * due.length));
+      for (const [i, waiter] of due.entries()) {
         this.#waiters.delete(waiter);
         waiter.release();
         if (this.#waiters.size === 0) return;
-        // Lets the answer be written, so that the pace counts its time and its slot is free for the next one.
+        if ((i + 1) % atOnce !== 0) continue;
+        // Lets the answers be written, so that the pace counts their time and their slots are free for the next ones.
         await ownTurn();
         await pace.step();
       }
