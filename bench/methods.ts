@@ -281,6 +281,19 @@ request for the bundle, each until its connections have closed. A verifying devi
 empty. Proxies, mirrors, full validators and a second P-256 issuer are not included.`,
   },
   {
+    title: "A fleet at default flags",
+    operations: /^defaultFleet/,
+    text: `Each of 50,000 agents waits at two of four validators, so 25,000 scripted clients ask one validator of a local
+mesh of four. They send the agent's waiting request over TLS, obey Retry-After with its jitter, and rest as it does
+after a failure. They begin with an empty list, verify no signatures, and send no other requests. Up to 100 clients
+start each second, and then one device is revoked. The time runs from the registrar's request until 99% of the
+clients have the entry; an agent would take the earlier of two answers. Memory is the peak resident size, without a
+handover.
+
+About one device a second enrols by EST, at the validators in turn, and one failure fails the run. Ticks, heads,
+lifetime, quota and period have their defaults. Phases take 60 s, and unbonding a day.`,
+  },
+  {
     title: "A fleet's day",
     operations: /^(agent(Verifier)?MegabytesPerMonth|fleetCores)/,
     text: `The day is calculated: the measured cost of each activity is multiplied by its frequency at the default
@@ -290,7 +303,7 @@ directions. The handover, the P-256 issuer, mirrors and the requests of revoked 
 
 For the costs, 2,000 agents with P-256 keys enrol at a local mesh of four, with 10,000 of a million devices
 revoked. Lifetime, quota and period have their defaults. Blocks take 12 s, phases 60 s and unbonding a day;
-heads come every 3,000 s and last an hour. Groups of 500 renew, ask for the time, fetch the bundle or check
+heads come every 3,000 s and last an hour. Groups of 200 renew, ask for the time, fetch the bundle or check
 their own standing, on new connections. One group checks again, and also fetches the bundle on that connection.
 Twenty agents follow the list.
 
@@ -298,9 +311,9 @@ The frequencies are counted while the agent's own loops run for 30 simulated day
 verifying device, \`device run\` also waits through a simulated day, and loses its connections once. Holding a
 request is not counted as processor time.
 
-**\`fleetCoresAt1M\` is imprecise:** three runs of similar code differed by up to 23%. Each activity is timed
-once, for less than a minute and without a warm-up of its own, so a single full garbage collection changes the
-result.`,
+Each cost, and the idle time, is the median of five rounds after a round of warm-up. A median leaves out rare work,
+such as a full garbage collection. **Rows of 0.5.0 are imprecise:** they come from one cold round with groups of 500,
+and three such runs differed by up to 23%.`,
   },
   {
     title: "Flash writes",

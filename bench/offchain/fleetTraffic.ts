@@ -16,6 +16,7 @@ import type { LocalMesh } from "../../src/local/local-mesh.js";
 import { removeScratchFolders } from "../../test/base/runtime/scratch.js";
 import { type RequestKind, requestsOfQuietDays } from "../../test/device/quiet-days.js";
 import type { OffchainFigure } from "../figure.js";
+import { median } from "../ratio.js";
 import { installAgent } from "./agents.js";
 import { addressOf } from "./est-requests.js";
 import { withMesh } from "./local-mesh.js";
@@ -38,6 +39,10 @@ const { headSeconds, certificatePeriodSeconds } = PUBLIC_PARAMETERS;
 const BLOCK_SECONDS = 12;
 const AT_ONCE = 4;
 const POLLS = 20;
+const ROUNDS = 5;
+/** Four activities move on by one group of agents in each round, so that none repeats one. The last group verifies. */
+const GROUPS = ROUNDS + 5;
+const REVOKED_IN_ROUND = Array.from({ length: ROUNDS + 1 }, (_, round) => round * REVOKED_EVERY + 1);
 /** Each of these days has one rotation, as with the default epoch. */
 const SIMULATED_DAYS = 30;
 
@@ -50,14 +55,17 @@ interface Cost {
   readonly milliseconds: readonly number[];
 }
 
-function sumOf(...terms: readonly (readonly [times: number, cost: Cost])[]): Cost {
-  const sum = (part: (cost: Cost) => number): number =>
-    terms.reduce((total, [times, cost]) => total + times * part(cost), 0);
+/** Builds a cost by applying `combine` to each of its numbers. */
+function combined(combine: (part: (cost: Cost) => number) => number): Cost {
   return {
-    bytes: sum(({ bytes }) => bytes),
-    requests: sum(({ requests }) => requests),
-    milliseconds: [0, 1, 2, 3].map((i) => sum(({ milliseconds }) => Math.max(0, milliseconds[i] as number))),
+    bytes: combine(({ bytes }) => bytes),
+    requests: combine(({ requests }) => requests),
+    milliseconds: [0, 1, 2, 3].map((i) => combine(({ milliseconds }) => Math.max(0, milliseconds[i] as number))),
   };
+}
+
+function sumOf(...terms: readonly (readonly [times: number, cost: Cost])[]): Cost {
+  return combined((part) => terms.reduce((total, [times, cost]) => total + times * part(cost), 0));
 }
 
 /** Opens each agent anew: these activities are hours apart, so each needs its own handshakes. */
@@ -98,7 +106,7 @@ async function enrolledAgents(
 ): Promise<Open[]> {
   const devices = await scatteredDevices(local, Math.ceil(1.03 * count) + 2, { count: MILLION, policy: POLICY });
   await stopValidators(local);
-  await recordCertificates(local, [...onePercentOf(MILLION), 1, REVOKED_EVERY + 1], PERIOD);
+  await recordCertificates(local, [...onePercentOf(MILLION), ...REVOKED_IN_ROUND], PERIOD);
   await startValidators(local);
   await revoke(local, onePercentOf(MILLION));
   const good = devices.filter(({ provisioning }) => provisioning.index % REVOKED_EVERY > 1).slice(0, count);
@@ -125,46 +133,11 @@ async function idleSecond(pids: readonly number[]): Promise<Cost> {
   };
 }
 
-async function measureActivities(local: LocalMesh, count: number) {
-  const meter = new TrafficMeter();
-  let hasLeft = false;
-  const agents = await enrolledAgents(local, count, (address) => leaving(meter.transportFrom(address), () => hasLeft));
-  // The validators have been restarted by now.
-  const pids = local.running.validators.map(({ pid }) => pid);
-  // The date of an entry changes during its first minute on the list. Verifiers begin after that.
-  const settled = sleep(1000 * CLOCK_SKEW_SECONDS);
-  const [timed, idle] = await Promise.all([eachServersTime(pids), idleSecond(pids)]);
-  const costOf = async (name: string, times: number, work: () => Promise<unknown>): Promise<Cost> => {
-    [meter.bytes, meter.requests] = [0, 0];
-    const milliseconds = await timed(work);
-    const cost = sumOf([1 / times, { bytes: meter.bytes, requests: meter.requests, milliseconds }]);
-    console.error(`${new Date().toISOString()} ${name}: ${JSON.stringify(cost)}`);
-    return cost;
-  };
-  const ofQuarter = (quarter: number, name: string, work: (agent: Agent) => Promise<unknown>): Promise<Cost> => {
-    const group = agents.filter((_, i) => i % 4 === quarter);
-    return costOf(name, group.length, () => withEach(group, work));
-  };
-  const standing = await ofQuarter(0, "own standing", (agent) => agent.checkStanding());
-  const time = await ofQuarter(1, "time", (agent) => agent.renewIfDue());
-  const renewal = await ofQuarter(2, "renewal", (agent) => agent.renew());
-  const refresh = await ofQuarter(3, "bundle of several members", (agent) => agent.refreshBundle());
-  hasLeft = true;
-  const rotated = await ofQuarter(0, "own standing and a bundle", (agent) => agent.checkStanding());
-  hasLeft = false;
-  const each: Record<RequestKind, Cost> = {
-    standing,
-    renewal,
-    time: sumOf([1 / time.requests, time]),
-    introduction: sumOf([1 / refresh.requests, refresh]),
-    bundle: sumOf([1, rotated], [-1, standing]),
-  };
+type CostOf = (name: string, times: number, work: () => Promise<unknown>) => Promise<Cost>;
 
-  await settled;
-  await revoke(local, [REVOKED_EVERY + 1]);
-  const chosen = agents.slice(0, VERIFIER_SHARE * AGENTS);
-  await costOf("first list", chosen.length, () => withEach(chosen, (agent) => agent.crl()));
-  const head = await costOf("signing a list", 1, () => revoke(local, [1]));
+/** Measures one new list. @param revokeOne returns when the list has changed */
+async function listCosts(chosen: readonly Open[], costOf: CostOf, revokeOne: () => Promise<void>) {
+  const head = await costOf("signing a list", 1, revokeOne);
   const pollAnew = () => withEach(chosen, (agent) => agent.crl());
   const changed = await costOf("changed list, with a handshake", chosen.length, pollAnew);
   const check = await costOf("unchanged list, with a handshake", chosen.length, pollAnew);
@@ -175,10 +148,71 @@ async function measureActivities(local: LocalMesh, count: number) {
     const unchanged = await costOf("unchanged list", POLLS * verifiers.length, async () => {
       for (let i = 0; i < POLLS; i++) await poll();
     });
-    return { idle, head, each, changed, check, unchanged };
+    return { head, changed, check, unchanged };
   } finally {
     await Promise.all(verifiers.map((agent) => agent.close()));
   }
+}
+
+/** Runs round 0 as a warm-up, and returns each activity's medians over the further rounds. */
+async function mediansOf<Name extends string>(
+  measureRound: (round: number) => Promise<Record<Name, Cost>>,
+): Promise<Record<Name, Cost>> {
+  const costs = await measureRound(0);
+  const rounds: Record<Name, Cost>[] = [];
+  for (let round = 1; round <= ROUNDS; round++) rounds.push(await measureRound(round));
+  for (const name of Object.keys(costs) as Name[])
+    costs[name] = combined((part) => median(rounds.map((round) => part(round[name]))));
+  return costs;
+}
+
+async function measureActivities(local: LocalMesh, count: number) {
+  const meter = new TrafficMeter();
+  let hasLeft = false;
+  const agents = await enrolledAgents(local, count, (address) => leaving(meter.transportFrom(address), () => hasLeft));
+  // The validators have been restarted by now.
+  const pids = local.running.validators.map(({ pid }) => pid);
+  // The date of an entry changes during its first minute on the list, so revocations are a minute apart.
+  let settled = sleep(1000 * CLOCK_SKEW_SECONDS);
+  const timed = await eachServersTime(pids);
+  const costOf: CostOf = async (name, times, work) => {
+    [meter.bytes, meter.requests] = [0, 0];
+    const milliseconds = await timed(work);
+    const cost = sumOf([1 / times, { bytes: meter.bytes, requests: meter.requests, milliseconds }]);
+    console.error(`${new Date().toISOString()} ${name}: ${JSON.stringify(cost)}`);
+    return cost;
+  };
+  const groupOf = (number: number): Open[] => agents.filter((_, i) => i % GROUPS === number);
+  const ofGroup = (number: number, name: string, work: (agent: Agent) => Promise<unknown>): Promise<Cost> =>
+    costOf(name, groupOf(number).length, () => withEach(groupOf(number), work));
+  const chosen = groupOf(GROUPS - 1).slice(0, VERIFIER_SHARE * AGENTS);
+  await costOf("first list", chosen.length, () => withEach(chosen, (agent) => agent.crl()));
+
+  const { standing, time, renewal, refresh, rotated, ...others } = await mediansOf(async (round) => {
+    const ofClients = {
+      standing: await ofGroup(round, "own standing", (agent) => agent.checkStanding()),
+      time: await ofGroup(round + 3, "time", (agent) => agent.renewIfDue()),
+      renewal: await ofGroup(round + 2, "renewal", (agent) => agent.renew()),
+      refresh: await ofGroup(round + 1, "bundle of several members", (agent) => agent.refreshBundle()),
+    };
+    hasLeft = true;
+    const withBundle = await ofGroup(round, "own standing and a bundle", (agent) => agent.checkStanding());
+    hasLeft = false;
+    const [idle] = await Promise.all([idleSecond(pids), settled]);
+    const ofLists = await listCosts(chosen, costOf, async () => {
+      await revoke(local, REVOKED_IN_ROUND.slice(round, round + 1));
+      if (round < ROUNDS) settled = sleep(1000 * CLOCK_SKEW_SECONDS);
+    });
+    return { ...ofClients, rotated: withBundle, idle, ...ofLists };
+  });
+  const each: Record<RequestKind, Cost> = {
+    standing,
+    renewal,
+    time: sumOf([1 / time.requests, time]),
+    introduction: sumOf([1 / refresh.requests, refresh]),
+    bundle: sumOf([1, rotated], [-1, standing]),
+  };
+  return { each, ...others };
 }
 
 /** Returns the cost of an average day of the agent's loops. @param keepsFiles see `QuietDays` */
