@@ -11,7 +11,7 @@ import { NO_FUNDS, rpcError } from "./refusal-words.js";
 import { revertError } from "./reverts.js";
 
 /** The gas limit of one transaction (EIP-7825). Chains with the Amsterdam fork allow more: see `mostGas`. */
-const MAXIMUM_GAS = 1n << 24n;
+export const MAXIMUM_GAS = 1n << 24n;
 /**
  * A payment's maximum fee has a random part below this, in wei. Otherwise two equal payments could have one hash, and
  * one receipt would confirm both.
@@ -59,7 +59,7 @@ export async function gasLimitOf(endpoint: Endpoint, from: string, call: Costed)
  * Returns the most gas that a transaction may have. Since the Amsterdam fork, gas for new state is exempt from
  * `MAXIMUM_GAS`, so the block's limit applies (EIP-8037). That fork is recognised by the header field `slotNumber`.
  */
-async function mostGas(endpoint: Endpoint): Promise<bigint> {
+export async function mostGas(endpoint: Endpoint): Promise<bigint> {
   const block = v.fieldsOf(await endpoint.send("eth_getBlockByNumber", ["latest", false]));
   return typeof block["slotNumber"] === "string" ? BigInt(String(block["gasLimit"])) : MAXIMUM_GAS;
 }

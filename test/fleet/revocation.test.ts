@@ -71,9 +71,9 @@ describe("a registrar's long list of devices", () => {
   });
 
   it("is revoked with as many statements as necessary, each within the limit of a transaction", async () => {
-    const scattered = Array.from({ length: 600 }, (_, i) => 256 * i + (i % 256));
+    const scattered = Array.from({ length: 216 }, (_, i) => 256 * i + (i % 256));
     const parts = partsToRevoke(scattered);
-    expect(parts.map(({ length }) => length)).to.deep.equal([512, 88]);
+    expect(parts.map(({ length }) => length)).to.deep.equal([128, 88]);
     refusals = 1;
     for (const indexes of parts) {
       const { receipt } = await withSender(ledger.endpoint, REGISTRAR, (sender) =>

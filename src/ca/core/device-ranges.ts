@@ -1,7 +1,7 @@
 /** Sets of devices as ranges of indexes, for revocations of whole batches and fleets. */
 import { toBytes } from "../../base/crypto/bytes.js";
 import { WORD_BITS } from "./drl.js";
-import { MAXIMUM_WORDS, type RevocationEntries } from "./revocation.js";
+import type { RevocationEntries } from "./revocation.js";
 
 /** Both ends are inclusive. */
 export type DeviceRange = readonly [first: number, last: number];
@@ -42,8 +42,8 @@ export function overlapOf(these: readonly DeviceRange[], those: readonly DeviceR
   );
 }
 
-/** Splits merged ranges into parts of at most `MAXIMUM_WORDS` words, for one transaction each. */
-export function rangesInParts(ranges: readonly DeviceRange[]): DeviceRange[][] {
+/** Splits merged ranges into parts of at most `words` words, for one transaction each. */
+export function rangesInParts(ranges: readonly DeviceRange[], words: number): DeviceRange[][] {
   const parts: DeviceRange[][] = [];
   let [room, lastWord] = [0, -1];
   for (const [first, last] of ranges) {
@@ -52,7 +52,7 @@ export function rangesInParts(ranges: readonly DeviceRange[]): DeviceRange[][] {
       if (wordOf(from) === lastWord) room += 1;
       if (room === 0) {
         parts.push([]);
-        room = MAXIMUM_WORDS;
+        room = words;
       }
       const to = Math.min(last, (wordOf(from) + room) * WORD_BITS - 1);
       parts.at(-1)?.push([from, to]);

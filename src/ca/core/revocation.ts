@@ -17,11 +17,14 @@ export interface RevocationEntries {
   readonly masks: readonly Uint8Array[];
 }
 
-/**
- * Maximum number of words in one revocation, hold or release. A word costs some 23,400 gas, whatever number of its 256
- * devices is set, and a transaction has 2^24 gas (EIP-7825).
- */
+/** Maximum number of words that contracts and members accept in one revocation, hold or release. */
 export const MAXIMUM_WORDS = 512;
+
+/**
+ * Number of words at which senders split. A new word costs some 23,400 gas on the fork Osaka and 111,000 on Amsterdam,
+ * whatever number of its 256 devices is set. A part stays below 2^24 gas (EIP-7825) on both.
+ */
+export const WORDS_AT_ONCE = 128;
 
 /**
  * The maximum lifetime in seconds of a revocation that operators have not approved: long enough to submit it, but too
@@ -30,7 +33,7 @@ export const MAXIMUM_WORDS = 512;
 export const MAXIMUM_EXPIRY_SECONDS = 3_600;
 
 /**
- * Splits devices, in ascending order without duplicates, into parts of at most `devices` devices and `MAXIMUM_WORDS`
+ * Splits devices, in ascending order without duplicates, into parts of at most `devices` devices and `WORDS_AT_ONCE`
  * words.
  */
 export function revocationParts(indexes: readonly number[], devices: number): readonly (readonly number[])[] {
@@ -41,7 +44,7 @@ export function revocationParts(indexes: readonly number[], devices: number): re
     const { position } = drlPosition(index);
     const isNew = position !== last;
     const part = parts.at(-1);
-    if (part === undefined || part.length === devices || (isNew && words === MAXIMUM_WORDS)) {
+    if (part === undefined || part.length === devices || (isNew && words === WORDS_AT_ONCE)) {
       parts.push([index]);
       words = 1;
     } else {

@@ -8,9 +8,10 @@ import type { Call } from "../sender.js";
 /**
  * Records per transaction, chosen to stay well below the limit of 2^24 gas (EIP-7825). Approximate gas costs: 120,000
  * for a candidate, up to 85,000 for a revocation word, 25,000 for a word of uncopied devices, up to 270,000 for two
- * versions of a shard map, 30,000 for a limit, and up to 130,000 for a confirmation.
+ * versions of a shard map, 30,000 for a limit, and up to 130,000 for a confirmation. These are the prices of the fork
+ * Osaka. Those of Amsterdam are up to five times as high, and have to stay below the 50 million that geth estimates.
  */
-export const AT_ONCE = { candidates: 64, words: 128, uncopied: 256, maps: 40, limits: 256, confirmations: 64 } as const;
+export const AT_ONCE = { candidates: 64, words: 96, uncopied: 256, maps: 32, limits: 256, confirmations: 64 } as const;
 /** Records compared at the same time. */
 export const PARALLEL = 16;
 export const WORD_BITS = 256;

@@ -8,7 +8,7 @@ import {
   rangeOfText,
   rangesInParts,
 } from "../../../src/ca/core/device-ranges.js";
-import { MAXIMUM_WORDS, revocationEntries, revocationParts } from "../../../src/ca/core/revocation.js";
+import { WORDS_AT_ONCE, revocationEntries, revocationParts } from "../../../src/ca/core/revocation.js";
 
 const indexesOf = (ranges: readonly DeviceRange[]): number[] =>
   ranges.flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, i) => first + i));
@@ -28,14 +28,14 @@ describe("ranges of devices", () => {
   });
 
   it("are split like their indexes, also with two ranges in the last word of a part", () => {
-    const end = 256 * MAXIMUM_WORDS;
+    const end = 256 * WORDS_AT_ONCE;
     const ranges: DeviceRange[] = [
       [3, 3],
       [200, end - 9],
       [end - 5, end + 300],
       [2 * end, 2 * end],
     ];
-    expect(rangesInParts(ranges).map((part) => indexesOf(part).join())).to.deep.equal(
+    expect(rangesInParts(ranges, WORDS_AT_ONCE).map((part) => indexesOf(part).join())).to.deep.equal(
       revocationParts(indexesOf(ranges), Infinity).map((part) => part.join()),
     );
   });

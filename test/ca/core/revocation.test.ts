@@ -1,6 +1,6 @@
 import { expect } from "chai";
 
-import { MAXIMUM_WORDS, revocationEntries, revocationParts } from "../../../src/ca/core/revocation.js";
+import { WORDS_AT_ONCE, revocationEntries, revocationParts } from "../../../src/ca/core/revocation.js";
 
 const range = (count: number, step = 1): number[] => Array.from({ length: count }, (_, i) => i * step);
 
@@ -14,9 +14,9 @@ describe("the parts of a long revocation", () => {
   });
 
   it("limits each part of a revocation to the bitmap words that one transaction can change", () => {
-    const scattered = revocationParts(range(1_200, 256), 1_024);
-    expect(scattered.map((part) => revocationEntries(part).words.length)).to.deep.equal([512, 512, 176]);
-    const mixed = revocationParts([...range(MAXIMUM_WORDS + 1, 256), 1], 1_024);
-    expect(mixed.map(({ length }) => length)).to.deep.equal([MAXIMUM_WORDS + 1, 1]);
+    const scattered = revocationParts(range(300, 256), 1_024);
+    expect(scattered.map((part) => revocationEntries(part).words.length)).to.deep.equal([128, 128, 44]);
+    const mixed = revocationParts([...range(WORDS_AT_ONCE + 1, 256), 1], 1_024);
+    expect(mixed.map(({ length }) => length)).to.deep.equal([WORDS_AT_ONCE + 1, 1]);
   });
 });

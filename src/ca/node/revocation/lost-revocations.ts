@@ -22,7 +22,7 @@ import {
   Turns,
 } from "../../../committee/node/published.js";
 import { CA_PATH } from "../../core/paths.js";
-import { MAXIMUM_WORDS, revocationDigest } from "../../core/revocation.js";
+import { MAXIMUM_WORDS, WORDS_AT_ONCE, revocationDigest } from "../../core/revocation.js";
 import { expectExpiry } from "./revoking.js";
 import { type Lacking, SEEN_REVOCATIONS_FILE, SeenRevocations, devicesOf } from "./seen-revocations.js";
 
@@ -153,7 +153,7 @@ class Repeater {
     if (words.length === 0 || committee === undefined || signer === undefined) return this.#turns.rest();
     if (!this.#turns.hasCome("repeat", signer.seat - 1, finalised.timestamp)) return;
     if (finalised.number < this.#next.number || finalised.timestamp < this.#next.timestamp) return;
-    const entries = words.slice(0, MAXIMUM_WORDS).map(({ word, revoked }) => ({ word, mask: toBytes(revoked, 32) }));
+    const entries = words.slice(0, WORDS_AT_ONCE).map(({ word, revoked }) => ({ word, mask: toBytes(revoked, 32) }));
     this.#next = { number: Infinity, timestamp: finalised.timestamp + TURN_SECONDS };
     void this.#repeat(committee, signer.seat, entries)
       .catch((error: unknown) => (this.#host.log.warn({ error }, "the lost revocations could not be resubmitted"), 0))

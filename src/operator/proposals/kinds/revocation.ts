@@ -3,6 +3,7 @@ import { toHex0x } from "../../../base/encoding/hex.js";
 import { parseAddress } from "../../../ledger/address.js";
 import type { Fleet, Projection } from "../../../ledger/projection.js";
 import { RELEASES } from "../../../ledger/compat/release.js";
+import { MAXIMUM_GAS, mostGas } from "../../../ledger/transaction-cost.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { REVOCATION_REASON_NAMES, findReason, revocationReason } from "../../../base/statements/revocation-reason.js";
 import { when } from "../../../base/statements/time.js";
@@ -17,7 +18,7 @@ import {
   rangeOfText,
   rangesInParts,
 } from "../../../ca/core/device-ranges.js";
-import { revocationEntriesHash } from "../../../ca/core/revocation.js";
+import { MAXIMUM_WORDS, WORDS_AT_ONCE, revocationEntriesHash } from "../../../ca/core/revocation.js";
 import { type MeshLedger, blockTime } from "../../../committee/client/ledger.js";
 import { readMeshState } from "../../../committee/client/mesh-state.js";
 import { badStatement } from "../proposal-fields.js";
@@ -30,6 +31,8 @@ interface RevocationFields {
   readonly reason: bigint;
   /** Seconds since 1970; the ledger accepts the statements until then. */
   readonly expiry: bigint;
+  /** Whether a statement has `WORDS_AT_ONCE` words instead of `MAXIMUM_WORDS`, as in files of version 2. */
+  readonly hasSmallParts?: true;
 }
 
 interface RevokeOptions {
@@ -40,7 +43,7 @@ interface RevokeOptions {
   readonly lifetime: string;
 }
 
-/** Limits of one proposal: its file stays below 64 KiB, and it has at most 136 statements. */
+/** Limits of one proposal: its file stays below 64 KiB, and it has at most 544 statements. */
 const MAXIMUM = { ranges: 2_000, devices: 2 ** 24 } as const;
 
 const isWithinLimits = (devices: readonly DeviceRange[]): boolean =>
@@ -54,7 +57,8 @@ const withRevocations = async (ledger: MeshLedger): Promise<Projection> =>
 
 export const REVOCATION = new ProposalKind<"Revocation", RevocationFields, RevokeOptions>({
   name: "revocation",
-  statements: ["Revocation"],
+  statements: ["Revocation", "Revocation"],
+  version: ({ hasSmallParts }) => (hasSmallParts ? 2 : 1),
   // Allowed during a move, because members copy revocations to the successor.
   whileMoving: true,
   isPermanent: true,
@@ -84,7 +88,12 @@ export const REVOCATION = new ProposalKind<"Revocation", RevocationFields, Revok
         advice: "No action is needed.",
       });
     }
-    if (isWithinLimits(devices)) return { devices, reason, expiry: expiryOf(options) };
+    if (isWithinLimits(devices)) {
+      // Programs up to 0.5.0 cannot approve version 2, so only a chain with the Amsterdam fork gets it.
+      const hasSmallParts =
+        rangesInParts(devices, WORDS_AT_ONCE).length > 1 && (await mostGas(ledger.endpoint)) !== MAXIMUM_GAS;
+      return { devices, reason, expiry: expiryOf(options), ...(hasSmallParts && { hasSmallParts }) };
+    }
     throw new SwarmkeepError(
       `a proposal has up to ${MAXIMUM.devices} devices in ${MAXIMUM.ranges} ranges, not ${countOfRanges(devices)} in ${devices.length}`,
       {
@@ -94,7 +103,7 @@ export const REVOCATION = new ProposalKind<"Revocation", RevocationFields, Revok
       },
     );
   },
-  read(file) {
+  read(file, version) {
     const [listed, reason] = [file.value("devices"), file.value("reason")];
     const texts: readonly unknown[] = Array.isArray(listed) ? listed : [];
     const devices = texts
@@ -105,10 +114,23 @@ export const REVOCATION = new ProposalKind<"Revocation", RevocationFields, Revok
       throw badStatement("devices", listed);
     }
     if (typeof reason !== "string" || findReason(reason) === undefined) throw badStatement("reason", reason);
-    return { devices: merged, reason: BigInt(revocationReason(reason)), expiry: file.time("expiry") };
+    return {
+      devices: merged,
+      reason: BigInt(revocationReason(reason)),
+      expiry: file.time("expiry"),
+      ...(version === 2 && { hasSmallParts: true as const }),
+    };
   },
-  write: ({ devices, reason }) => ({ devices: devices.map(rangeInWords), reason: findReason(Number(reason)) }),
-  parts: (proposal) => rangesInParts(proposal.devices).map((devices) => ({ ...proposal, devices })),
+  write: ({ devices, reason }) => ({
+    devices: devices.map(rangeInWords),
+    reason: findReason(Number(reason)),
+    hasSmallParts: undefined,
+  }),
+  parts: (proposal) =>
+    rangesInParts(proposal.devices, proposal.hasSmallParts ? WORDS_AT_ONCE : MAXIMUM_WORDS).map((devices) => ({
+      ...proposal,
+      devices,
+    })),
   values: ({ devices }) => ({ entriesHash: revocationEntriesHash(entriesOfRanges(devices)) }),
   describe: ({ meshId, chainId, revocations, devices, reason, expiry }) => [
     `${countOfRanges(devices) === 1 ? "1 device is" : `${countOfRanges(devices)} devices are`} revoked permanently`,
