@@ -83,7 +83,7 @@ export class ListServer {
     this.files = await X509Files.open(closedLater(await openDataFolder(await scratchFolder(), "validator")));
     const stores = { files: this.files, heads: {}, roots: this.roots } as never;
     const chain = { current: () => issuer.chain };
-    this.twins = await ListFiles.open(await scratchFolder(), chain);
+    this.twins = await ListFiles.open(await scratchFolder(), chain, clock);
     const served = [
       ...revocationRoutes(stores, clock).filter(({ path }) => path === CA_PATH.crl),
       ...waitingRoutes(this.twins, { chain, clock }),
