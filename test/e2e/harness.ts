@@ -54,6 +54,10 @@ export const SCOPES = ["grp:city", "geo:u33"];
 export interface MeshOptions {
   readonly validators: number;
   readonly parameters?: Partial<MeshParameters>;
+  /** Options of `swarmkeep mesh init`, which then chooses the other parameters. */
+  readonly init?: readonly string[];
+  /** Lifetime of the registrar's grant; by default a day. */
+  readonly grantSeconds?: number;
   /** Speed of the chain. By default, a block each second and for each transaction, final with the next one. */
   readonly pace?: Pick<LocalNodeOptions, "blockSeconds" | "finalityLag" | "eager">;
   /** Validator i runs on host i + 1; by default all run on this host. */
@@ -140,7 +144,8 @@ export class ScenarioMesh {
     return member;
   }
 
-  async #deploy({ validators: count, parameters, pace, network, settings }: MeshOptions): Promise<void> {
+  async #deploy(options: MeshOptions): Promise<void> {
+    const { validators: count, parameters, init, grantSeconds = 86_400, pace, network, settings } = options;
     this.#settings = settings;
     this.#pace = pace;
     this.#network = network;
@@ -149,12 +154,12 @@ export class ScenarioMesh {
     const rpc = network === undefined ? this.node.url : `http://${await network.publish(chainPort)}`;
     if (pace !== undefined) await this.#untilFinality();
     const operatorFolder = join(this.folder, "operator");
-    const operator = await this.#makeOperator({ ...LENIENT, committeeSize: count, ...parameters });
+    const operator = await this.#makeOperator({ ...(init ? {} : LENIENT), committeeSize: count, ...parameters }, init);
     for (let number = 1; number <= count; number++) this.validators.push(await this.makeValidator(number, ports));
     const accounts = this.validators.map(({ place }) => place.account);
     await this.fund([operator, this.registrar.address, ...accounts]);
     const grant = join(this.folder, "registrar.json");
-    const expiry = Math.floor(Date.now() / 1000) + 86_400;
+    const expiry = Math.floor(Date.now() / 1000) + grantSeconds;
     await writeFile(
       grant,
       JSON.stringify({ account: this.registrar.address, scopes: SCOPES, indexes: 1_000_000, candidates: 4, expiry }),
@@ -179,10 +184,10 @@ export class ScenarioMesh {
   }
 
   /** Creates the root CA and the parameters, like `swarmkeep mesh init`. @returns the operator's account */
-  async #makeOperator(parameters: Partial<MeshParameters>): Promise<string> {
+  async #makeOperator(parameters: Partial<MeshParameters>, init: MeshOptions["init"]): Promise<string> {
     const folder = join(this.folder, "operator");
-    if (this.released !== undefined) {
-      await succeed(["mesh", "init", "--local", "--fast-keystore", "--data", folder], this.released);
+    if (this.released !== undefined || init !== undefined) {
+      await succeed(["mesh", "init", ...(init ?? ["--local"]), "--fast-keystore", "--data", folder], this.released);
       const file = join(folder, "mesh-parameters.json");
       await writeFile(file, JSON.stringify({ ...(JSON.parse(await readFile(file, "utf8")) as object), ...parameters }));
       return (await readAccountKeystore(join(folder, "account.json"), PASSPHRASE)).address;

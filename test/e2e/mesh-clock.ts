@@ -2,6 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { shiftedClock } from "../../scripts/tooling/test-clock.mjs";
 import type { Endpoint } from "../../src/ledger/endpoint.js";
 
 const SKEWED_CLOCK = new URL("./skewed-clock.mjs", import.meta.url).href;
@@ -14,18 +15,19 @@ export const clockAhead = (seconds: number): Record<string, string> => ({
 
 export class MeshClock {
   readonly #file: string;
-  readonly #before = { now: Date.now, options: process.env["NODE_OPTIONS"] };
+  readonly #before = { now: Date.now, variables: { ...process.env } };
   #skew = 0;
+  #rested = 0;
   #advancedAt = -Infinity;
 
   /** Applies to this process, and to those that it starts, until `close`. No other mesh may be in use meanwhile. */
   constructor(folder: string) {
-    const { now, options = "" } = this.#before;
+    const { now, variables } = this.#before;
     this.#file = join(folder, "skew");
     writeFileSync(this.#file, "0");
     process.env["SKEW_FILE"] = this.#file;
-    process.env["NODE_OPTIONS"] = `${options} --import ${SKEWED_CLOCK}`;
-    Date.now = () => now() + 1000 * this.#skew;
+    process.env["NODE_OPTIONS"] = `${variables["NODE_OPTIONS"] ?? ""} --import ${SKEWED_CLOCK}`;
+    Date.now = () => now() + 1000 * (this.#rested + this.#skew);
   }
 
   /** Real seconds since the last call of `advance`. */
@@ -44,11 +46,23 @@ export class MeshClock {
     await chain.send("evm_mine");
   }
 
+  /**
+   * Lets time pass while no process of the mesh runs. Every program that starts afterwards has the new time, also in TLS.
+   * Requires libfaketime.
+   */
+  rest(seconds: number): void {
+    Object.assign(process.env, shiftedClock(this.#skew + seconds));
+    this.#rested += this.#skew + seconds;
+    this.#skew = 0;
+    writeFileSync(this.#file, "0");
+  }
+
   close(): void {
-    const { now, options } = this.#before;
+    const { now, variables } = this.#before;
     Date.now = now;
-    delete process.env["SKEW_FILE"];
-    if (options === undefined) delete process.env["NODE_OPTIONS"];
-    else process.env["NODE_OPTIONS"] = options;
+    for (const name of ["SKEW_FILE", "NODE_OPTIONS", ...Object.keys(shiftedClock(0))]) {
+      if (variables[name] === undefined) delete process.env[name];
+      else process.env[name] = variables[name];
+    }
   }
 }
