@@ -141,10 +141,11 @@ class Validator implements RunningValidator {
     const metrics = createMetrics();
     const postEvery = settings.postEvery ?? 1;
     const funds = new FundsWatch({ endpoint, account: this.account, projection, postEvery, metrics, clock, log });
+    let crlWarning = (): string | null => null;
     reportState(metrics, {
       status: signingStatus,
       head: () => this.#heads?.newest?.head,
-      health: () => this.#health(),
+      health: () => ({ ...this.#health(), crlWarning: crlWarning() }),
     });
     const onCount = (count: NodeCount | undefined): void => void (signingStatus.nodes = count);
     const idleSeconds = (): number => idleSecondsOf(signingStatus, seconds(clock), this.#watch.clockAhead);
@@ -195,6 +196,7 @@ class Validator implements RunningValidator {
     for (const module of modules) await module.beforeListening?.();
     signingStatus.isCatchingUp = true;
     this.#heads = heads;
+    crlWarning = () => parts.issuer.twins.crlWarning() ?? ca.lists.warning ?? null;
     if (pending !== undefined) {
       await remembered.restore(projection);
       parts.own.advance(undefined, signal);
@@ -225,7 +227,7 @@ class Validator implements RunningValidator {
         ...this.#health(),
         ...funds.health(),
         ...parts.root.health(),
-        crlWarning: parts.issuer.twins.crlWarning() ?? ca.lists.warning ?? null,
+        crlWarning: crlWarning(),
         lostRevocations: parts.lost.report(),
       }),
       expectOffice: () => expectIssuing(parts),
