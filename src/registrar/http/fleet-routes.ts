@@ -194,7 +194,7 @@ const REPLACE = route({
   body: s.object(
     { device: DEVICE },
     {
-      spare: s.named("Spare", s.object({ serialNumber: SERIAL_NUMBER }, { mac: ROW.mac })),
+      spare: s.object({ serialNumber: SERIAL_NUMBER }, { mac: ROW.mac }),
       key: KEY,
       credential: s.oneOf("Asks for a one-time code for EST, or an ACME credential", ["code", "acme"]),
       lifetimeSeconds: lifetime("Validity of the credential; by default a day for a code, and 365 days for ACME"),
