@@ -78,7 +78,7 @@ describe("mesh init", () => {
   it("never overwrites keys", async () => {
     const folder = await scratchFolder();
     const made = await swarmkeepInProcess(["mesh", "init", "--data", folder, "--fast-keystore"]);
-    expect(made.stdout).to.contain(`swarmkeep mesh found --data ${folder}\n`);
+    expect(made.stdout).to.contain(`swarmkeep mesh found --data ${folder} --member FILES --rpc URLS --chain-id ID\n`);
     const before = await readFile(join(folder, "root-key.sealed"), "utf8");
     expectSentence(
       await swarmkeepInProcess(["mesh", "init", "--data", folder, "--fast-keystore"]),
