@@ -24,7 +24,7 @@ export interface RollCallOptions {
 export interface Roll {
   /** The number of other members that are able to sign, beyond those that a signature with this one needs. */
   readonly spare: number;
-  /** The seats of the other members that are not able to sign. */
+  /** The seats of the other members that are not able to sign, without those that only wait for them. */
   readonly missingSeats: readonly number[];
   /** The unverified names that members report for their operators, by seat. */
   readonly names: ReadonlyMap<number, string | undefined>;
@@ -61,14 +61,16 @@ export async function callRoll({ peers, quorum: { t, f }, clock, signal }: RollC
   }
   const able = await pollMembers({ seats: peers.seats, ask, needed: t - 1, ...WAITS, clock, signal });
 
-  const missingSeats = peers.seats.filter((seat) => !able.includes(seat));
-  const missing = missingSeats.map((seat) => `seat ${seat} ${reports.has(seat) ? "does not sign" : "is unreachable"}`);
+  const unable = peers.seats.filter((seat) => !able.includes(seat));
+  // A member that only waits for the quorum has not caused its loss, so its operator gets no alert.
+  const causes = unable.filter((seat) => reports.get(seat)?.condition?.cause !== "quorum");
+  const missing = unable.map((seat) => `seat ${seat} ${reports.has(seat) ? "does not sign" : "is unreachable"}`);
   const all = [...reports.values()];
   const reached = (values: number[]): number => values.toSorted((a, b) => b - a)[f] ?? 0;
   const differing = all.map(({ ahead }) => ahead).filter((ahead) => Math.abs(ahead) > CLOCK_SKEW_SECONDS);
   return {
     spare: able.length - (t - 1),
-    missingSeats,
+    missingSeats: causes.length > 0 ? causes : unable,
     names,
     shortage:
       able.length >= t - 1

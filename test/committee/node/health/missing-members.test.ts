@@ -2,12 +2,15 @@ import { expect } from "chai";
 import { id } from "ethers";
 
 import { decodeError, encodeError } from "../../../../src/base/net/error-body.js";
+import { seconds, systemClock } from "../../../../src/base/runtime/clock.js";
 import { createMetrics } from "../../../../src/base/runtime/metrics.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { gatherSwarmSignature } from "../../../../src/ca/client/swarm-signature.js";
+import { encodeStatusReport } from "../../../../src/committee/core/condition.js";
 import { GatherError } from "../../../../src/committee/core/gather.js";
 import { missingHeaders, reportedMissing } from "../../../../src/committee/core/operator-name.js";
 import { missingMembersOf } from "../../../../src/committee/node/health/missing-members.js";
+import { callRoll } from "../../../../src/committee/node/health/roll-call.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { reportState } from "../../../../src/daemon/state-metrics.js";
 import { errorOf } from "../../../errors.js";
@@ -60,6 +63,17 @@ describe("a lost quorum", () => {
     const long = { endpoint: "", operatorName: "a".repeat(1_024) };
     expect(reportedMissing(missingHeaders([long, ...status.missingMembers]))).to.deep.equal(["West"]);
     expect(reportedMissing({ "swarmkeep-missing-operators": "%" })).to.deep.equal([]);
+  });
+
+  it("does not name a member that only waits for the missing ones", async () => {
+    const time = seconds(systemClock);
+    const ledger = { finalisedBlock: 1, blockTime: time, certificatePeriodSeconds: 60 };
+    const status = { ...ledger, time, generation: 1, epoch: 1, seat: 2, headNumber: 1, committee: [] };
+    const report = encodeStatusReport(status, { state: "waits", cause: "quorum", reason: "too few", isAble: false });
+    const get = (seat: number) => (seat === 2 ? Promise.resolve(report) : Promise.reject(failure("unreachable")));
+    const { signal } = new AbortController();
+    const roll = await callRoll({ peers: { seats: [2, 3, 4], get }, quorum: { t: 3, f: 1 }, clock: systemClock, signal });
+    expect(roll.missingSeats).to.deep.equal([3, 4]);
   });
 
   it("is the cause in the errors of commands and devices", async () => {
