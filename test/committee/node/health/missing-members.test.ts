@@ -72,7 +72,12 @@ describe("a lost quorum", () => {
     const report = encodeStatusReport(status, { state: "waits", cause: "quorum", reason: "too few", isAble: false });
     const get = (seat: number) => (seat === 2 ? Promise.resolve(report) : Promise.reject(failure("unreachable")));
     const { signal } = new AbortController();
-    const roll = await callRoll({ peers: { seats: [2, 3, 4], get }, quorum: { t: 3, f: 1 }, clock: systemClock, signal });
+    const roll = await callRoll({
+      peers: { seats: [2, 3, 4], get },
+      quorum: { t: 3, f: 1 },
+      clock: systemClock,
+      signal,
+    });
     expect(roll.missingSeats).to.deep.equal([3, 4]);
   });
 
