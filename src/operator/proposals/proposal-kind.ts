@@ -34,7 +34,7 @@ import {
 } from "../../committee/client/ledger.js";
 import { expectGoverning } from "../../committee/client/key-standing.js";
 import type { RootAuthority } from "../mesh/root-ca.js";
-import { type Signers, gatherSwarmSignature } from "../../ca/client/swarm-signature.js";
+import { type Signers, askPatiently, gatherSwarmSignature } from "../../ca/client/swarm-signature.js";
 import type { NodeChange } from "./node-change.js";
 import { ProposalFields, type ProposalDomain, badStatement } from "./proposal-fields.js";
 
@@ -416,9 +416,11 @@ export class ProposalKind<
 /** Collects the committee's signature over a proposal of one statement, 96 bytes. */
 export function swarmSignature(validators: Signers, proposed: Proposed): Promise<Uint8Array> {
   const body = encodeStatementRequest(proposed.request);
-  return gatherSwarmSignature(validators, proposedDigest(proposed), async (client, signal) =>
-    decodePartialAnswer((await client.request({ method: "POST", path: PATH.statement, body, signal })).body),
-  );
+  return gatherSwarmSignature(validators, proposedDigest(proposed), async (client, signal) => {
+    // A large revocation has more statements than a validator's rate limit permits at once.
+    const request = { method: "POST", path: PATH.statement, body, signal } as const;
+    return decodePartialAnswer((await askPatiently(() => client.request(request), signal)).body);
+  });
 }
 
 /** Option of most kinds: validity of the statement on the ledger. */

@@ -1,6 +1,8 @@
 import { expect } from "chai";
 
+import { decodeError } from "../../../src/base/net/error-body.js";
 import { REVOCATION } from "../../../src/operator/proposals/kinds/revocation.js";
+import { swarmSignature } from "../../../src/operator/proposals/proposal-kind.js";
 import { word } from "../../contracts/mesh.js";
 import { World } from "./world.js";
 
@@ -22,6 +24,17 @@ describe("a proposal to revoke many devices", () => {
 
   it("keeps the released file and its statement of 512 words before the Amsterdam fork", async () => {
     expect(await proposed(512)).to.deep.equal(["swarmkeep-revocation/1", 1]);
+  });
+
+  it("asks again after a validator's rate limit", async () => {
+    const validators = world.validators();
+    const member = validators.client(validators.members[0] as never);
+    let calls = 0;
+    const request = (asked: never) =>
+      ++calls === 1 ? Promise.reject(decodeError(429, 0, new Uint8Array())) : member.request(asked);
+    const proposal = (await world.propose(REVOCATION, { device: ["1024"] })) as never;
+    const limited = { ...validators, client: () => ({ request }) } as never;
+    expect(await swarmSignature(limited, REVOCATION.proposed(proposal))).to.have.length(96);
   });
 
   it("has a statement for each 128 words of a revocation after the Amsterdam fork", async () => {
