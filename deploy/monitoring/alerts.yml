@@ -217,6 +217,7 @@ groups:
     rules:
       - alert: SwarmkeepDevicesFailSoon
         # Only while a head is overdue: a mesh without a budget never has four hours left.
+        # If you scrape several meshes, group both maxima by a label of the mesh.
         expr: >-
           max(last_over_time(swarmkeep_devices_fail_timestamp_seconds[8d]) > 0) - time() < 4 * 3600
           and time() >= max(last_over_time(swarmkeep_head_warning_timestamp_seconds[8d]))
