@@ -2,7 +2,7 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { closeSync, openSync, rmSync } from "node:fs";
+import { closeSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -127,14 +127,17 @@ export function daemon(
   closeSync(log);
   guarded(child);
   const ended = once(child, "exit").then(([code, signal]) => (signal ?? code) as NodeJS.Signals | number);
+  let lastLine = "";
   const line = new Promise<string>((resolve) => {
     if (child.stdout === null) return;
-    createInterface({ input: child.stdout }).on("line", (text) => text.startsWith('{"step":') || resolve(text));
+    createInterface({ input: child.stdout }).on("line", (text) => (lastLine = text).startsWith('{"step":') || resolve(text));
   });
   const ready = Promise.race([
     line,
     ended.then((how) => {
-      throw new Error(`swarmkeep ${args.join(" ")} ended with ${how} before it was ready: see ${logFile}`);
+      // The test's folder is removed before anybody can read the log.
+      const end = `${lastLine}\n${readFileSync(logFile, "utf8").slice(-2_000)}`;
+      throw new Error(`swarmkeep ${args.join(" ")} ended with ${how} before it was ready: see ${logFile}\n${end}`);
     }),
   ]);
   ready.catch(() => undefined);
