@@ -65,7 +65,7 @@ describe("names on the command line", () => {
       for (const [former, flag] of Object.entries(flags)) {
         const { required, variadic } =
           command.options.find(({ long }) => long === flag) ?? expect.fail(`${name} ${flag}`);
-        const [, ...example] = shellWords(examplesOf(command)[0] ?? "");
+        const [, ...example] = shellWords(examplesOf(command)[0]?.replaceAll("index:", "") ?? "");
         const words = [...example, flag, ...(variadic ? ["1", "2"] : required ? ["1"] : [])];
         const { options } = await parsed(words.map((word) => (word === flag ? former : word)));
         // A number after --index is an index, whatever else it could be.
