@@ -227,6 +227,6 @@ export type { KnownRoots, RootHistory, RootHistoryFields, RootMark } from "../ca
 export type { RootStep } from "../ca/core/roots/root-steps.js";
 export type { EvidenceSource } from "../attestation/client/evidence-source.js";
 export type { RootNews } from "../ca/client/roots/device-roots.js";
-export type { Mirror } from "../device/mesh/mirrors.js";
+export type { Mirror, MirrorRequest } from "../device/mesh/mirrors.js";
 export type { Fetching } from "../device/mesh/public-data.js";
 export type { Question } from "../device/mesh/transport.js";

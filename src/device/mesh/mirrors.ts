@@ -7,7 +7,8 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { FetchLimits } from "../nearby/nearby.js";
 import type { Question } from "./transport.js";
 
-type MirrorRequest = FetchLimits & Pick<ClientRequest, "onBegun"> & { readonly waitSeconds?: number };
+/** Limits of a request to a mirror, and the seconds for which it may wait for a newer list. */
+export type MirrorRequest = FetchLimits & Pick<ClientRequest, "onBegun"> & { readonly waitSeconds?: number };
 
 export class Mirror {
   readonly #url: URL;

@@ -5,7 +5,21 @@ import type { FormerAuthorities } from "./authorities.js";
 /** Number of examples in a warning. */
 const NAMED = 10;
 
-export const LEFT_OUT_REASONS = {
+export type LeftOutReason =
+  | "revoked-after-move"
+  | "revoked"
+  | "compromised-key"
+  | "expired"
+  | "other-issuer"
+  | "ended-issuer"
+  | "unsupported-key"
+  | "superseded"
+  | "moved-before"
+  | "authority"
+  | "server"
+  | "no-certificate";
+
+export const LEFT_OUT_REASONS: Readonly<Record<LeftOutReason, string>> = {
   "revoked-after-move": "revoked, but a device here: revoke it here too",
   revoked: "revoked",
   "compromised-key": "with a key that was revoked as compromised",
@@ -18,8 +32,7 @@ export const LEFT_OUT_REASONS = {
   authority: "of a CA",
   server: "not for TLS clients",
   "no-certificate": "without a certificate",
-} as const;
-export type LeftOutReason = keyof typeof LEFT_OUT_REASONS;
+};
 
 export type LeftOutCertificate = {
   /** Its block, line or row in the list. */
