@@ -15,6 +15,7 @@ import { expect } from "chai";
 import { fromHex0x } from "../../src/base/encoding/hex.js";
 import { deviceName, memberName, meshLabel, scopeDomain } from "../../src/base/encoding/x509/x509-names.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
+import { httpRequest } from "../../src/base/net/http-request.js";
 import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
@@ -103,6 +104,17 @@ describe("other TLS software with the P-256 issuer", () => {
     running.push(command([...runWords(SERVER), "--issuer=p256", "--form=combined", "--interval=3s"]));
     await eventually("the server has its files", async () => existsSync(out(SERVER, "tls.pem")) || undefined);
     for (const position of [CLIENT, STOLEN]) await succeed([...runWords(position), "--issuer=p256", "--once"]);
+    // A validator that has asked for its own twin too early asks again after ten seconds.
+    const request = {
+      ca: readFileSync(out(CLIENT, "root.pem")),
+      agent: false,
+      maximumBytes: 8_192,
+      milliseconds: 5_000,
+    };
+    for (const port of ports)
+      await eventually(`port ${port} has its twin`, () =>
+        httpRequest(`https://127.0.0.1:${port}/acme/directory`, request),
+      );
   });
   afterEach(() => programs.stop());
   after(async () => {
