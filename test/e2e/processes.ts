@@ -130,7 +130,10 @@ export function daemon(
   let lastLine = "";
   const line = new Promise<string>((resolve) => {
     if (child.stdout === null) return;
-    createInterface({ input: child.stdout }).on("line", (text) => (lastLine = text).startsWith('{"step":') || resolve(text));
+    createInterface({ input: child.stdout }).on(
+      "line",
+      (text) => (lastLine = text).startsWith('{"step":') || resolve(text),
+    );
   });
   const ready = Promise.race([
     line,
