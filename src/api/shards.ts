@@ -56,7 +56,6 @@ export { ShardError, type ShardErrorCode } from "../shards/core/errors.js";
 export { type GenerateOptions, type GeneratedDevice, generateDevice } from "../shards/keys/generate.js";
 export {
   DEFAULT_ONE_TIME_KEYS,
-  MAXIMUM_ONE_TIME_KEYS,
   MAXIMUM_SIGNATURE_BYTES,
   type OneTimeKey,
   type OneTimeSignature,
@@ -68,6 +67,7 @@ export {
   signOnce,
   verifyOnce,
 } from "../shards/keys/one-time-keys.js";
+export { MAXIMUM_ONE_TIME_KEYS } from "../shards/core/joint/settings.js";
 export { holdersOf } from "../shards/keys/placement.js";
 export {
   type FetchShard,

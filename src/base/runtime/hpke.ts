@@ -32,15 +32,43 @@ export interface HpkeContext {
 
 /** Returns encapsulated key | ciphertext | tag. @throws Error if the key is not a point of its curve */
 export async function hpkeSeal(to: DeviceKey, plaintext: Uint8Array, context: HpkeContext): Promise<Uint8Array> {
-  const suite = suiteOf(to.type === KEY_TYPE.ed25519 ? "x25519" : "p256", context);
-  const recipientPublicKey = await suite.kem.deserializePublicKey(bufferOf(agreementKey(to)));
-  const sender = await suite.createSenderContext({ recipientPublicKey, info: bufferOf(context.info) });
-  const secret = bufferOf(plaintext);
+  return sealTo(to.type === KEY_TYPE.ed25519 ? "x25519" : "p256", agreementKey(to), plaintext, context);
+}
+
+/**
+ * Encrypts like `hpkeSeal` to an X25519 key, with the ephemeral key of DeriveKeyPair (RFC 9180, section 7.1.3).
+ * @param seed 32 secret bytes. Another plaintext or context needs another seed, or AES-GCM repeats its key and nonce.
+ * @throws Error if the key has small order
+ */
+export function hpkeSealSeeded(
+  to: Uint8Array,
+  seed: Uint8Array,
+  plaintext: Uint8Array,
+  context: HpkeContext,
+): Promise<Uint8Array> {
+  return sealTo("x25519", to, plaintext, context, seed);
+}
+
+async function sealTo(
+  kem: Kem,
+  to: Uint8Array,
+  plaintext: Uint8Array,
+  context: HpkeContext,
+  seed?: Uint8Array,
+): Promise<Uint8Array> {
+  const suite = suiteOf(kem, context);
+  const recipientPublicKey = await suite.kem.deserializePublicKey(bufferOf(to));
+  const [secret, ekm] = [bufferOf(plaintext), seed && bufferOf(seed)];
   try {
+    const sender = await suite.createSenderContext({
+      recipientPublicKey,
+      info: bufferOf(context.info),
+      ...(ekm && { ekm }),
+    });
     const sealed = await sender.seal(secret, bufferOf(context.associatedData));
     return Buffer.concat([new Uint8Array(sender.enc), new Uint8Array(sealed)]);
   } finally {
-    wipe(new Uint8Array(secret));
+    wipe(new Uint8Array(secret), ekm && new Uint8Array(ekm));
   }
 }
 

@@ -35,6 +35,7 @@ export const COSE_TYP = {
   attestationRequest: 65012,
   attestationRecord: 65013,
   tpmActivation: 65014,
+  jointEntry: 65015,
   credentialPeriod: 65026,
   claimCommitments: 65027,
   issuerRecord: 65040,

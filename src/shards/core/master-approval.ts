@@ -18,6 +18,14 @@ export function masterCode(publicKey: Uint8Array): string {
   return bytesToHex(publicKey) + bytesToHex(sha256(publicKey).subarray(0, 4));
 }
 
+/**
+ * Returns the value under which operators approve the owner of joint shards, in place of a master's key. It is a hash,
+ * so that nobody can pass an approved master off as an owner.
+ */
+export function ownerFingerprint(owner: Uint8Array): Uint8Array {
+  return sha256(concatBytes(utf8ToBytes(TAG.jointOwner), owner));
+}
+
 export function isMasterCode(text: string): boolean {
   return /^[0-9a-f]{72}$/.test(text) && masterCode(hexToBytes(text).subarray(0, MASTER_KEY_LENGTH)) === text;
 }

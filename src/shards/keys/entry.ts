@@ -16,7 +16,7 @@ import { MERKLE, TAG } from "../../base/statements/tags.js";
 import { sha256, u64 } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH, type ShardContext } from "./derivation.js";
 import { ShardError } from "../core/errors.js";
-import { MAXIMUM_ONE_TIME_KEYS } from "./one-time-keys.js";
+import { MAXIMUM_ONE_TIME_KEYS } from "../core/joint/settings.js";
 import { MAXIMUM_SHARDS, SCHEME, type Sharing, checkSharing } from "./splitting.js";
 
 const HASH = 32;

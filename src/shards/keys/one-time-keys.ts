@@ -21,10 +21,10 @@ import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { hkdf, sha256, u16, wipe } from "../../base/runtime/kdf.js";
 import { Pace } from "../../base/runtime/pace.js";
 import { ShardError } from "../core/errors.js";
+import { MAXIMUM_ONE_TIME_KEYS } from "../core/joint/settings.js";
 
 /** Default number of keys for each device. */
 export const DEFAULT_ONE_TIME_KEYS = 1_024;
-export const MAXIMUM_ONE_TIME_KEYS = 16_384;
 
 /** PKCS#8 header before the 32 bytes of an Ed25519 private key (RFC 8410). */
 const ED25519_PKCS8 = hexToBytes("302e020100300506032b657004220420");

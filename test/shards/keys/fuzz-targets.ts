@@ -28,6 +28,15 @@ import { decodeFleetKey, decodeRetained, encodeFleetKey, encodeRetained } from "
 import { decodeOneTimeSignature, encodeOneTimeSignature, signOnce } from "../../../src/shards/keys/one-time-keys.js";
 import { SCHEME } from "../../../src/shards/keys/splitting.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
+import {
+  decodeJointEntry,
+  decodeJointEntryPayload,
+  encodeJointEntry,
+  jointEntryPayload,
+} from "../../../src/shards/core/joint/entry.js";
+import { decodeJointSettings, encodeJointSettings } from "../../../src/shards/core/joint/settings.js";
+import { decodeJointTerms, encodeJointTerms } from "../../../src/shards/core/joint/terms.js";
+import { jointTerms, sampleEntry } from "../joint/samples.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
 
 const bytes = (value: number, length = 32): Uint8Array => new Uint8Array(length).fill(value);
@@ -119,6 +128,20 @@ export const shardTargets: readonly FuzzTarget[] = [
     [encodeShardMap(shardMapPayload(sampleTerms), bytes(9, 96))],
     decodeShardMap,
     ({ payload, signature }) => encodeShardMap(payload, signature),
+  ),
+  fuzzTarget(
+    "decodeJointSettings",
+    [encodeJointSettings(jointTerms.settings)],
+    decodeJointSettings,
+    encodeJointSettings,
+  ),
+  fuzzTarget("decodeJointTerms", [encodeJointTerms(jointTerms)], decodeJointTerms, encodeJointTerms),
+  fuzzTarget("decodeJointEntryPayload", [jointEntryPayload(sampleEntry)], decodeJointEntryPayload, jointEntryPayload),
+  fuzzTarget(
+    "decodeJointEntry",
+    [encodeJointEntry(jointEntryPayload(sampleEntry), bytes(9, 96))],
+    decodeJointEntry,
+    ({ payload, signature }) => encodeJointEntry(payload, signature),
   ),
   fuzzTarget("decodeRetained", [encodeRetained(fleetKey)], decodeRetained, encodeRetained),
   fuzzTarget("decodeFleetKey", [encodeFleetKey(fleetKey)], decodeFleetKey, encodeFleetKey),

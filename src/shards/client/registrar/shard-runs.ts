@@ -18,7 +18,7 @@ import { ENTRY_INDEX, type KeySource, deviceRoot, deviceShardKeys, shardId } fro
 import { EntryTree, encodePlacedEntry, entryLeaf } from "../../keys/entry.js";
 import { type FleetKey, openingKey, wipeFleetKey } from "../../keys/fleet-key.js";
 import { type GeneratedDevice, generateDevice } from "../../keys/generate.js";
-import { MAXIMUM_ONE_TIME_KEYS } from "../../keys/one-time-keys.js";
+import { MAXIMUM_ONE_TIME_KEYS } from "../../core/joint/settings.js";
 import { DEFAULT_RETAIN_SECONDS, MAXIMUM_RETAIN_SECONDS } from "../../keys/retention.js";
 import { signingMaster } from "../../keys/root-signature.js";
 import { checkSharing } from "../../keys/splitting.js";
