@@ -33,6 +33,7 @@ export const REPORTED = {
   "single-revocation": { since: "0.3.0", what: "the revocation of one certificate" },
   "tightened-fleets": { since: "0.6.0", what: "tightened fleets" },
   "outage-budget": { since: "0.6.0", what: "an outage budget" },
+  "joint-shards": { since: "0.6.0", what: "joint shards" },
   "second-appraisal-rules": { since: "0.3.0", what: "revision 2 of the appraisal rules", revision: 2 },
 } as const satisfies Record<string, ReportedRow>;
 
@@ -80,6 +81,7 @@ export const TRIED = {
   "device-grants": { since: "0.5.0", what: "a device's grant for a custody client", refusals: ["malformed"] },
   "repair-confirmation": { since: "0.6.0", what: "the confirmation of a repair order", refusals: [NO_ROUTE] },
   "term-keys": { since: "0.6.0", what: "the route for a member's term key", refusals: [NO_ROUTE] },
+  "joint-shard-routes": { since: "0.6.0", what: "the routes for joint shards", refusals: [NO_ROUTE] },
 } as const satisfies Record<string, TriedRow>;
 
 interface AnnouncedRow extends Row {

@@ -9,4 +9,7 @@ export const SHARD_PATH = {
   sample: "/v1/shards/sample",
   rootRequest: "/v1/shards/request-root",
   rootRequests: "/v1/shards/root-requests",
+  jointTerms: "/v1/joint-shards/terms",
+  jointShard: "/v1/joint-shards/shard",
+  jointEntry: "/v1/joint-shards/entry",
 } as const;
