@@ -4,8 +4,13 @@
  * device's opening key, so that the fleet's owner opens the data without the seed, from which signing keys follow.
  *
  *     0x02 | iv (16) | commitment (32) | u64 fleet | u64 device | u32 version | u8 length | envelope | chunks
+ *
+ * Under joint shards the label is the signed entry, which has its own envelope (docs/protocol/joint-shards.md).
+ *
+ *     0x03 | iv (16) | commitment (32) | u16 length | signed entry | chunks
  */
-import { u64 } from "../../base/runtime/kdf.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { u16, u64 } from "../../base/runtime/kdf.js";
 import {
   HEADER_LENGTH,
   type MessageBudget,
@@ -18,9 +23,10 @@ import {
 } from "../../shards/keys/deterministic-aead.js";
 import { ENVELOPE_LENGTH } from "../../shards/keys/envelope.js";
 import { ShardError } from "../../shards/core/errors.js";
+import { type JointEntry, MAXIMUM_JOINT_ENTRY_BYTES, decodeJointEntry } from "../../shards/core/joint/entry.js";
 import { type Pieces, iterate, takeBytes } from "../../shards/keys/pieces.js";
 
-const FORMAT = { bare: 1, labelled: 2 } as const;
+const FORMAT = { bare: 1, labelled: 2, joint: 3 } as const;
 const LABEL_LENGTH = 21;
 
 export interface Origin {
@@ -48,6 +54,8 @@ export const DEFAULT_DOMAIN = "file";
 export interface SealedData {
   /** Undefined for the unlabelled format that `seal` and `sealStream` produce. */
   readonly label: Label | undefined;
+  /** Only for data of joint shards: its entry, not verified. `label` then has the entry's origin and no envelope. */
+  readonly joint?: { readonly entry: JointEntry; readonly signed: Uint8Array };
   /** The header of the message without its label. */
   readonly header: Uint8Array;
   readonly chunks: AsyncIterable<Uint8Array>;
@@ -76,9 +84,25 @@ export async function* sealLabelled(
   budget: MessageBudget,
 ): AsyncGenerator<Uint8Array> {
   const { fleetId, device, version, envelope = new Uint8Array() } = label;
-  const { taken, rest } = await takeBytes(sealStream(keys, contextAt(version, context), source, budget), HEADER_LENGTH);
   const named = [u64(fleetId), u64(device), u64(version).subarray(4), Uint8Array.of(envelope.length), envelope];
-  yield Buffer.concat([Uint8Array.of(FORMAT.labelled), taken.subarray(1), ...named]);
+  yield* withLabel(FORMAT.labelled, named, sealStream(keys, contextAt(version, context), source, budget));
+}
+
+/** Seals data under the joint key that `signedEntry` certifies. @throws errors from `sealStream` */
+export async function* sealJoint(
+  keys: MessageKeys,
+  signedEntry: Uint8Array,
+  context: DataContext,
+  source: Source,
+  budget: MessageBudget,
+): AsyncGenerator<Uint8Array> {
+  const message = contextAt(decodeJointEntry(signedEntry).version, context);
+  yield* withLabel(FORMAT.joint, [u16(signedEntry.length), signedEntry], sealStream(keys, message, source, budget));
+}
+
+async function* withLabel(format: number, label: readonly Uint8Array[], bare: Pieces): AsyncGenerator<Uint8Array> {
+  const { taken, rest } = await takeBytes(bare, HEADER_LENGTH);
+  yield Buffer.concat([Uint8Array.of(format), taken.subarray(1), ...label]);
   yield* rest;
 }
 
@@ -87,10 +111,10 @@ export async function* sealLabelled(
  * is refused, so that a backend does not run out of file descriptors.
  * @throws ShardError `not-sealed`, and the errors of `open`
  */
-export async function openSealed(
+export async function openSealed<Opened extends OpenedData>(
   sealed: Pieces,
-  open: (data: SealedData) => Promise<OpenedData> | OpenedData,
-): Promise<OpenedData> {
+  open: (data: SealedData) => Promise<Opened> | Opened,
+): Promise<Opened> {
   const pieces = iterate(sealed);
   try {
     return await open(await readSealed(pieces));
@@ -103,7 +127,9 @@ export async function openSealed(
 async function readSealed(sealed: Pieces): Promise<SealedData> {
   const { taken: start, rest } = await takeBytes(sealed, HEADER_LENGTH);
   if (start[0] === FORMAT.bare) return { label: undefined, header: start, chunks: rest };
-  if (start[0] !== FORMAT.labelled) throw unreadable(`its format is ${start[0]}, not 1 or 2`);
+  const header = Buffer.concat([Uint8Array.of(FORMAT.bare), start.subarray(1)]);
+  if (start[0] === FORMAT.joint) return readJoint(header, rest);
+  if (start[0] !== FORMAT.labelled) throw unreadable(`its format is ${start[0]}, not 1, 2 or 3`);
   const { taken: named, rest: after } = await takeBytes(rest, LABEL_LENGTH);
   const [fleetId, device] = [Number(named.readBigUInt64BE(0)), Number(named.readBigUInt64BE(8))];
   const length = named.readUInt8(20);
@@ -113,9 +139,26 @@ async function readSealed(sealed: Pieces): Promise<SealedData> {
   const { taken: envelope, rest: chunks } = await takeBytes(after, length);
   return {
     label: { fleetId, device, version: named.readUInt32BE(16), envelope: length === 0 ? undefined : envelope },
-    header: Buffer.concat([Uint8Array.of(FORMAT.bare), start.subarray(1)]),
+    header,
     chunks,
   };
+}
+
+async function readJoint(header: Uint8Array, sealed: Pieces): Promise<SealedData> {
+  const { taken, rest } = await takeBytes(sealed, 2);
+  const length = taken.readUInt16BE();
+  if (length > MAXIMUM_JOINT_ENTRY_BYTES) {
+    throw unreadable(`its entry has ${length} bytes, and the limit is ${MAXIMUM_JOINT_ENTRY_BYTES}`);
+  }
+  const { taken: encoded, rest: chunks } = await takeBytes(rest, length);
+  const signed = Uint8Array.from(encoded);
+  try {
+    const entry = decodeJointEntry(signed);
+    const { fleetId, device, version } = entry;
+    return { label: { fleetId, device, version, envelope: undefined }, joint: { entry, signed }, header, chunks };
+  } catch (error) {
+    throw error instanceof Refusal ? unreadable(`its entry is invalid: ${error.message}`) : error;
+  }
 }
 
 /**
