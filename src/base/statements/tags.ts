@@ -74,6 +74,7 @@ export const TAG = {
   jointOwner: "swarmkeep/joint-owner/v1",
   jointShard: "swarmkeep/joint-shard/v1",
   jointEnvelope: "swarmkeep/joint-envelope/v1",
+  jointSignature: "swarmkeep/joint-signature/v1",
   syntheticIv: "swarmkeep/synthetic-iv/v1",
   sealedMessage: "swarmkeep/sealed-message/v1",
   openingKey: "swarmkeep/opening-key/v1",

@@ -6,7 +6,6 @@ import { randomBytes } from "node:crypto";
 
 import { KEY_TYPE, type KeyType } from "../../base/statements/cose.js";
 import { sha256, wipe } from "../../base/runtime/kdf.js";
-import "../../base/runtime/sodium.js";
 import {
   ENTRY_INDEX,
   KEY_LENGTH,
@@ -18,7 +17,7 @@ import {
   shardId,
 } from "./derivation.js";
 import { encodeEntry } from "./entry.js";
-import { pacedOneTimeRoot } from "./one-time-keys.js";
+import { OneTimeTree } from "./one-time-keys.js";
 import { OPENING_INDEX, saltWithRetention } from "./retention.js";
 import { sealShard, sealShards } from "./shard.js";
 import { type Sharing, joinPieces, splitStream, streamLength } from "./splitting.js";
@@ -81,7 +80,7 @@ export async function generateDevice(context: ShardContext, options: GenerateOpt
       let oneTimeTree: Uint8Array = new Uint8Array(KEY_LENGTH);
       if (oneTime.count > 0) {
         seed = await joinPieces(new Map(pieces.entries()), sharing, context);
-        oneTimeTree = await pacedOneTimeRoot(seed, oneTime.count, oneTime.type);
+        oneTimeTree = (await OneTimeTree.derive(seed, oneTime.count, oneTime.type)).root;
       }
       const entry = encodeEntry({
         device: context.device,

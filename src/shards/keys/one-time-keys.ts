@@ -4,7 +4,7 @@
  * the public key and its path. The signer has to ensure that a key signs once, by recording its index on disk before it
  * returns the signature; a verifier that records indexes detects reuse.
  */
-import { type KeyObject, createHash, createPrivateKey, createPublicKey, sign } from "node:crypto";
+import { ECDH, type KeyObject, createECDH, createHash, createPrivateKey, createPublicKey, sign } from "node:crypto";
 
 import { p256 } from "@noble/curves/nist.js";
 import { sha256 as nobleSha256 } from "@noble/hashes/sha2.js";
@@ -12,15 +12,18 @@ import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, oneOf, tuple, uint } from "../../base/encoding/reader.js";
-import { bytesToNumberBE, equalBytes } from "../../base/crypto/bytes.js";
+import { bytesToNumberBE, equalBytes, toBytes } from "../../base/crypto/bytes.js";
 import { edwards } from "../../base/crypto/edwards.js";
-import { merkleLeaf, merklePath, merkleRoot, rootFromPath } from "../../base/crypto/merkle.js";
+import { merkleLeaf, rootFromPath } from "../../base/crypto/merkle.js";
+import { PackedTree } from "../../base/crypto/packed-tree.js";
 import { KEY_TYPE, type KeyType } from "../../base/statements/cose.js";
 import { TAG } from "../../base/statements/tags.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { hkdf, sha256, u16, wipe } from "../../base/runtime/kdf.js";
 import { Pace } from "../../base/runtime/pace.js";
+import "../../base/runtime/sodium.js";
 import { ShardError } from "../core/errors.js";
+import { MAXIMUM_JOINT_ENTRY_BYTES, decodeJointEntry } from "../core/joint/entry.js";
 import { MAXIMUM_ONE_TIME_KEYS } from "../core/joint/settings.js";
 
 /** Default number of keys for each device. */
@@ -53,11 +56,57 @@ export interface OneTimeSignature {
    * ledger. `verifyOnce` ignores it; `verifyDeviceSignature` of `swarmkeep/contracts` needs it.
    */
   readonly entry?: Uint8Array;
+  /** With joint shards, in place of `entry`: the committee's certification of the root, which the signature covers. */
+  readonly jointEntry?: Uint8Array;
 }
 
+/** Returns the 32 bytes of a private key, which the caller erases. */
 function secretOf(seed: Uint8Array, index: number, type: KeyType): Uint8Array {
   const info = Buffer.concat([Buffer.from(TAG.oneTimeKey), Uint8Array.of(type), u16(index)]);
-  return hkdf(seed, undefined, info, type === KEY_TYPE.p256 ? 48 : 32);
+  if (type === KEY_TYPE.ed25519) return hkdf(seed, undefined, info, 32);
+  // 48 bytes modulo the order have a negligible bias (FIPS 186-5, appendix A.2.1).
+  const wide = hkdf(seed, undefined, info, 48);
+  const scalar = (bytesToNumberBE(wide) % (p256.Point.Fn.ORDER - 1n)) + 1n;
+  wipe(wide);
+  return toBytes(scalar, 32);
+}
+
+function importEd25519(secret: Uint8Array): { publicKey: Uint8Array; privateKey: KeyObject } {
+  const der = Buffer.concat([ED25519_PKCS8, secret]);
+  const privateKey = createPrivateKey({ key: der, format: "der", type: "pkcs8" });
+  wipe(der);
+  const { x = "" } = createPublicKey(privateKey).export({ format: "jwk" });
+  return { publicKey: new Uint8Array(Buffer.from(x, "base64url")), privateKey };
+}
+
+/** Prefers libsodium for Ed25519, since OpenSSL 3.0 takes a millisecond to import each private key from DER. */
+function publicKeyAt(seed: Uint8Array, index: number, type: KeyType): Uint8Array {
+  const secret = secretOf(seed, index, type);
+  try {
+    if (type === KEY_TYPE.ed25519) return edwards().publicKeyOf?.(secret) ?? importEd25519(secret).publicKey;
+    const pair = createECDH("prime256v1");
+    pair.setPrivateKey(secret);
+    return new Uint8Array(pair.getPublicKey(null, "compressed"));
+  } finally {
+    wipe(secret);
+  }
+}
+
+function base64url({ buffer, byteOffset, length }: Uint8Array): string {
+  return Buffer.from(buffer, byteOffset, length).toString("base64url");
+}
+
+/** Imports a JWK, which is ten times as fast as DER. Its text cannot be erased, and stays until it is collected. */
+function privateKeyAt(seed: Uint8Array, index: number, type: KeyType, publicKey: Uint8Array): KeyObject {
+  const secret = secretOf(seed, index, type);
+  const d = base64url(secret);
+  wipe(secret);
+  if (type === KEY_TYPE.ed25519) {
+    return createPrivateKey({ key: { kty: "OKP", crv: "Ed25519", d, x: base64url(publicKey) }, format: "jwk" });
+  }
+  const point = ECDH.convertKey(publicKey, "prime256v1") as Buffer;
+  const [x, y] = [base64url(point.subarray(1, 33)), base64url(point.subarray(33))];
+  return createPrivateKey({ key: { kty: "EC", crv: "P-256", d, x, y }, format: "jwk" });
 }
 
 /**
@@ -68,31 +117,13 @@ function secretOf(seed: Uint8Array, index: number, type: KeyType): Uint8Array {
  * ```
  */
 export function oneTimeKey(seed: Uint8Array, index: number, type: KeyType): OneTimeKey {
+  if (type === KEY_TYPE.p256) {
+    const publicKey = publicKeyAt(seed, index, type);
+    return { index, type, publicKey, privateKey: privateKeyAt(seed, index, type, publicKey) };
+  }
   const secret = secretOf(seed, index, type);
   try {
-    if (type === KEY_TYPE.ed25519) {
-      const der = Buffer.concat([ED25519_PKCS8, secret]);
-      const privateKey = createPrivateKey({ key: der, format: "der", type: "pkcs8" });
-      wipe(der);
-      const spki = createPublicKey(privateKey).export({ format: "der", type: "spki" });
-      return { index, type, publicKey: new Uint8Array(spki.subarray(-32)), privateKey };
-    }
-    // 48 bytes modulo the order have a negligible bias (FIPS 186-5, appendix A.2.1).
-    const { n } = p256.Point.CURVE();
-    const scalar = (bytesToNumberBE(secret) % (n - 1n)) + 1n;
-    const d = hexToBytes(scalar.toString(16).padStart(64, "0"));
-    const point = p256.getPublicKey(d, false);
-    const coordinate = (from: number): string => Buffer.from(point.subarray(from, from + 32)).toString("base64url");
-    const jwk = {
-      kty: "EC",
-      crv: "P-256",
-      d: Buffer.from(d.buffer).toString("base64url"),
-      x: coordinate(1),
-      y: coordinate(33),
-    };
-    wipe(d);
-    const publicKey = Uint8Array.of(2 + ((point[64] as number) & 1), ...point.subarray(1, 33));
-    return { index, type, publicKey, privateKey: createPrivateKey({ key: jwk, format: "jwk" }) };
+    return { index, type, ...importEd25519(secret) };
   } finally {
     wipe(secret);
   }
@@ -102,25 +133,89 @@ function leafOf({ index, type, publicKey }: Pick<OneTimeKey, "index" | "type" | 
   return merkleLeaf(nobleSha256, Buffer.from(TAG.oneTimeKey), u16(index), Uint8Array.of(type), publicKey);
 }
 
-/** Prefers libsodium, since OpenSSL 3.0 takes over a millisecond to import each private key. */
-function derivedLeaf(seed: Uint8Array, index: number, type: KeyType): Uint8Array {
-  const publicKeyOf = type === KEY_TYPE.ed25519 ? edwards().publicKeyOf : undefined;
-  if (publicKeyOf === undefined) return leafOf(oneTimeKey(seed, index, type));
-  const secret = secretOf(seed, index, type);
-  try {
-    return leafOf({ index, type, publicKey: publicKeyOf(secret) });
-  } finally {
-    wipe(secret);
-  }
-}
-
-function leavesOf(seed: Uint8Array, count: number, type: KeyType): Uint8Array[] {
-  return Array.from({ length: count }, (_, index) => derivedLeaf(seed, index, type));
-}
-
 /** The root over `count` leaves, which includes their number, since it determines the shape of the tree. */
 function rootOver(tree: Uint8Array, count: number): Uint8Array {
   return sha256(TAG.oneTimeKey, u16(count), tree);
+}
+
+/** The public keys of a seed and their tree, with which a signature derives only its own key. Contains no secret. */
+export class OneTimeTree {
+  readonly type: KeyType;
+  readonly count: number;
+  /** All keys in order, concatenated: the form to store. */
+  readonly publicKeys: Uint8Array;
+  readonly root: Uint8Array;
+  readonly #tree: PackedTree;
+
+  private constructor(publicKeys: Uint8Array, count: number, type: KeyType) {
+    this.type = type;
+    this.count = count;
+    this.publicKeys = publicKeys;
+    const leaves = Array.from({ length: count }, (_, index) => leafOf({ index, type, publicKey: this.#key(index) }));
+    this.#tree = new PackedTree("a tree of one-time keys", nobleSha256, Buffer.concat(leaves));
+    this.root = rootOver(this.#tree.root(), count);
+  }
+
+  /** Derives all keys in time slices, since the default number takes a second without libsodium. */
+  static async derive(seed: Uint8Array, count: number, type: KeyType): Promise<OneTimeTree> {
+    const pace = new Pace("urgent");
+    const keys: Uint8Array[] = [];
+    for (let index = 0; index < count; index++) {
+      keys.push(publicKeyAt(seed, index, type));
+      await pace.step();
+    }
+    return new OneTimeTree(Buffer.concat(keys), count, type);
+  }
+
+  static deriveSync(seed: Uint8Array, count: number, type: KeyType): OneTimeTree {
+    const keys = Array.from({ length: count }, (_, index) => publicKeyAt(seed, index, type));
+    return new OneTimeTree(Buffer.concat(keys), count, type);
+  }
+
+  /** Rebuilds a tree from stored `publicKeys`. Returns undefined if they are damaged, or belong to another root. */
+  static restore(
+    publicKeys: Uint8Array,
+    { count, type, root }: Pick<OneTimeTree, "count" | "type" | "root">,
+  ): OneTimeTree | undefined {
+    if (count === 0 || publicKeys.length !== count * keyLength(type)) return undefined;
+    const tree = new OneTimeTree(publicKeys, count, type);
+    return equalBytes(tree.root, root) ? tree : undefined;
+  }
+
+  /**
+   * Signs with key `index` of the tree's seed; the caller must have recorded its use.
+   * @param jointEntry with joint shards, the signed entry that certifies this tree
+   * @throws ShardError `budget-spent`
+   */
+  sign(seed: Uint8Array, index: number, digest: Uint8Array, jointEntry?: Uint8Array): OneTimeSignature {
+    const { count, type } = this;
+    expectIndex(index, count);
+    const publicKey = new Uint8Array(this.#key(index));
+    const key = privateKeyAt(seed, index, type, publicKey);
+    const message = messageToSign(this.root, index, digest, jointEntry);
+    const signature = new Uint8Array(
+      type === KEY_TYPE.ed25519
+        ? sign(null, message, key)
+        : sign("sha256", message, { key, dsaEncoding: "ieee-p1363" }),
+    );
+    const path = Buffer.from(this.#tree.path(index));
+    return { index, count, type, publicKey, signature, path, ...(jointEntry && { jointEntry }) };
+  }
+
+  #key(index: number): Uint8Array {
+    const length = keyLength(this.type);
+    return this.publicKeys.subarray(index * length, (index + 1) * length);
+  }
+}
+
+function keyLength(type: KeyType): number {
+  return type === KEY_TYPE.ed25519 ? 32 : 33;
+}
+
+function expectIndex(index: number, count: number): void {
+  if (Number.isInteger(index) && index >= 0 && index < count) return;
+  const message = `there are only ${count} one-time keys, so there is no key ${index}`;
+  throw new ShardError("budget-spent", message, { index, count });
 }
 
 /**
@@ -131,26 +226,22 @@ function rootOver(tree: Uint8Array, count: number): Uint8Array {
  * ```
  */
 export function oneTimeRoot(seed: Uint8Array, count: number, type: KeyType): Uint8Array {
-  return rootOver(merkleRoot(nobleSha256, leavesOf(seed, count, type)), count);
-}
-
-/** Computes `oneTimeRoot` in time slices. The default keys take seconds without libsodium, and `up` serves its chain meanwhile. */
-export async function pacedOneTimeRoot(seed: Uint8Array, count: number, type: KeyType): Promise<Uint8Array> {
-  const pace = new Pace("urgent");
-  const leaves: Uint8Array[] = [];
-  for (let index = 0; index < count; index++) {
-    leaves.push(derivedLeaf(seed, index, type));
-    await pace.step();
-  }
-  return rootOver(merkleRoot(nobleSha256, leaves), count);
+  return OneTimeTree.deriveSync(seed, count, type).root;
 }
 
 /**
- * Input of a one-time signature: the tag, the root of the tree, the index, and SHA-512 of the message, so that files
- * can be streamed.
+ * Input of a one-time signature, with SHA-512 of the message, so that files can be streamed. Members cannot check whose
+ * root they certify, so a joint signature covers its entry: otherwise another device could claim it.
  */
-function messageToSign(root: Uint8Array, index: number, digest: Uint8Array): Buffer {
-  return Buffer.concat([Buffer.from(TAG.oneTimeSignature), root, u16(index), digest]);
+function messageToSign(
+  root: Uint8Array,
+  index: number,
+  digest: Uint8Array,
+  jointEntry: Uint8Array | undefined,
+): Buffer {
+  const [tag, keys] =
+    jointEntry === undefined ? [TAG.oneTimeSignature, root] : [TAG.jointSignature, sha256(jointEntry)];
+  return Buffer.concat([Buffer.from(tag), keys, u16(index), digest]);
 }
 
 /**
@@ -167,7 +258,7 @@ export async function messageDigest(pieces: Iterable<Uint8Array> | AsyncIterable
 }
 
 /**
- * Signs with key `index`; the caller must have recorded its use.
+ * Signs with key `index`; the caller must have recorded its use. Derives all `count` keys, which the agent avoids.
  * @param digest result of `messageDigest`
  * @example
  * ```ts
@@ -183,21 +274,8 @@ export function signOnce(
   type: KeyType,
   digest: Uint8Array,
 ): OneTimeSignature {
-  if (!Number.isInteger(index) || index < 0 || index >= count) {
-    throw new ShardError("budget-spent", `there are only ${count} one-time keys, so there is no key ${index}`, {
-      index,
-      count,
-    });
-  }
-  const leaves = leavesOf(seed, count, type);
-  const { publicKey, privateKey } = oneTimeKey(seed, index, type);
-  const message = messageToSign(rootOver(merkleRoot(nobleSha256, leaves), count), index, digest);
-  const signature =
-    type === KEY_TYPE.ed25519
-      ? sign(null, message, privateKey)
-      : sign("sha256", message, { key: privateKey, dsaEncoding: "ieee-p1363" });
-  const path = Buffer.concat(merklePath(nobleSha256, leaves, index));
-  return { index, count, type, publicKey, signature: new Uint8Array(signature), path };
+  expectIndex(index, count);
+  return OneTimeTree.deriveSync(seed, count, type).sign(seed, index, digest);
 }
 
 /**
@@ -213,7 +291,7 @@ export function signOnce(
  * ```
  */
 export function verifyOnce(
-  { index, count, type, publicKey, signature, path }: OneTimeSignature,
+  { index, count, type, publicKey, signature, path, jointEntry }: OneTimeSignature,
   root: Uint8Array,
   digest: Uint8Array,
   used?: Set<number>,
@@ -222,12 +300,17 @@ export function verifyOnce(
   const siblings = Array.from({ length: path.length / 32 }, (_, i) => path.subarray(32 * i, 32 * i + 32));
   let found: Uint8Array;
   try {
+    if (jointEntry !== undefined) {
+      const entry = decodeJointEntry(jointEntry);
+      if (!equalBytes(entry.oneTimeRoot, root) || entry.oneTimeKeys !== count || entry.oneTimeType !== type)
+        return false;
+    }
     found = rootOver(rootFromPath(nobleSha256, leafOf({ index, type, publicKey }), index, count, siblings), count);
   } catch {
     return false;
   }
   if (!equalBytes(found, root)) return false;
-  const message = messageToSign(root, index, digest);
+  const message = messageToSign(root, index, digest, jointEntry);
   if (!verifyWith(type, publicKey, message, signature)) return false;
   if (used?.has(index) === true) {
     throw new ShardError("key-used", `one-time key ${index} was used before`, { index });
@@ -256,8 +339,16 @@ const FIELDS = {
   signature: bytes(64),
   path: bytes(0, 14 * 32),
 };
-const readBare = tuple<Omit<OneTimeSignature, "entry">>(FIELDS);
-const readWithEntry = tuple<Required<OneTimeSignature>>({ ...FIELDS, entry: bytes(1, 8_192) });
+type Bare = Omit<OneTimeSignature, "entry" | "jointEntry">;
+/** Precedes a joint entry. Verifiers that do not know joint shards refuse the additional item. */
+const JOINT_FORM = 1;
+const readBare = tuple<Bare>(FIELDS);
+const readWithEntry = tuple<Bare & { entry: Uint8Array }>({ ...FIELDS, entry: bytes(1, 8_192) });
+const readJoint = tuple<Bare & { form: number; jointEntry: Uint8Array }>({
+  ...FIELDS,
+  form: oneOf(JOINT_FORM),
+  jointEntry: bytes(1, MAXIMUM_JOINT_ENTRY_BYTES),
+});
 
 /**
  * Encodes a one-time signature as CBOR.
@@ -268,16 +359,10 @@ const readWithEntry = tuple<Required<OneTimeSignature>>({ ...FIELDS, entry: byte
  * ```
  */
 export function encodeOneTimeSignature(signature: OneTimeSignature): Uint8Array {
-  const { index, count, type, publicKey, path, entry } = signature;
-  return encodeCbor([
-    index,
-    count,
-    type,
-    publicKey,
-    signature.signature,
-    path,
-    ...(entry === undefined ? [] : [entry]),
-  ]);
+  const { index, count, type, publicKey, path, entry, jointEntry } = signature;
+  const bare = [index, count, type, publicKey, signature.signature, path];
+  if (jointEntry !== undefined) return encodeCbor([...bare, JOINT_FORM, jointEntry]);
+  return encodeCbor(entry === undefined ? bare : [...bare, entry]);
 }
 
 /**
@@ -290,6 +375,8 @@ export function encodeOneTimeSignature(signature: OneTimeSignature): Uint8Array 
  */
 export function decodeOneTimeSignature(encoded: Uint8Array): OneTimeSignature {
   const value = decodeCbor(encoded, "oneTimeSignature", { maximumLength: MAXIMUM_SIGNATURE_BYTES, maximumDepth: 1 });
-  const hasEntry = Array.isArray(value) && value.length > Object.keys(FIELDS).length;
-  return (hasEntry ? readWithEntry : readBare)(value, "oneTimeSignature");
+  const further = Array.isArray(value) ? value.length - Object.keys(FIELDS).length : 0;
+  if (further < 2) return (further === 1 ? readWithEntry : readBare)(value, "oneTimeSignature");
+  const { form: _form, ...signature } = readJoint(value, "oneTimeSignature");
+  return signature;
 }

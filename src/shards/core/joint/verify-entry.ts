@@ -1,0 +1,61 @@
+/** Verifies the committee's signature on a joint entry (docs/protocol/joint-shards.md). */
+import { Refusal } from "../../../base/encoding/refusal.js";
+import type { GroupKeys, SwarmSignatures } from "../../../base/encoding/signatures.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
+import { when } from "../../../base/statements/time.js";
+import type { CertificateTrust } from "../../../ca/core/certificate.js";
+import { type KnownGeneration, isReplaced, keysOf } from "../../../committee/core/succession.js";
+import { type JointEntry, decodeJointEntry, jointEntryToSign } from "./entry.js";
+
+/**
+ * `proven` under the group keys in force, or the previous ones for a day after a re-key. `retired-keys` under earlier
+ * ones, whose thief could have made the entry at any later time.
+ */
+export type JointOrigin = "proven" | "retired-keys";
+
+/** The part of a verified bundle that an entry needs. */
+export interface JointTrust extends CertificateTrust {
+  /** All known generations, the oldest first. */
+  readonly generations: readonly KnownGeneration[];
+}
+
+/**
+ * Returns the entry if the committee signed it. The caller checks its times and its device.
+ * @param now seconds since 1970
+ * @throws Refusal `malformed`, `wrong-kind`, `bad-signature`, `generation-unknown`; `generation-old` after a recovery
+ */
+export function verifyJointEntry(
+  encoded: Uint8Array,
+  trust: JointTrust,
+  now: number,
+  bls: SwarmSignatures,
+): { readonly entry: JointEntry; readonly origin: JointOrigin } {
+  const { payload, signature, ...entry } = decodeJointEntry(encoded);
+  const isRetired = isReplaced(entry.generation, trust, now);
+  const keys = isRetired ? retiredKeys(entry, trust) : keysOf(entry.generation, trust, now);
+  if (!bls.verify(keys.bls, jointEntryToSign(trust.externalAad, payload), signature)) {
+    throw new Refusal("bad-signature", `the key of device ${entry.device} is not certified by this mesh's committee`, {
+      advice: "Check that the device belongs to this mesh. If it does, the file was modified.",
+    });
+  }
+  return { entry, origin: isRetired ? "retired-keys" : "proven" };
+}
+
+/** Returns earlier keys only if an unbroken chain of successions leads from them to the keys in force. */
+function retiredKeys({ generation, from }: JointEntry, trust: JointTrust): GroupKeys {
+  const [own, ...later] = trust.generations.filter((one) => one.generation >= generation);
+  const certified = `the device's key was certified by generation ${generation}`;
+  const retired = later[0]?.link?.since;
+  if (own?.generation !== generation || retired === undefined || later.some(({ link }) => link === undefined)) {
+    const message = `${certified}, from which no succession leads to generation ${trust.generation}, as after a recovery`;
+    throw new Refusal("generation-old", message, {
+      advice: "Have the device sign again: those group keys may be stolen, and prove nothing.",
+    });
+  }
+  if (from > retired + CLOCK_SKEW_SECONDS) {
+    throw new Refusal("generation-old", `${certified} for ${when(from)}, after its retirement at ${when(retired)}`, {
+      advice: "Do not trust the file, and inform the founder: the retired group keys may be stolen.",
+    });
+  }
+  return own.keys;
+}
