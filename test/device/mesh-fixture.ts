@@ -160,6 +160,8 @@ export class Validator {
   onCall: (call: Call) => void = () => undefined;
   /** Handler of the paths of shards and of attestation, if a test has one. */
   holder: ((call: Call) => Promise<Uint8Array> | Uint8Array) | undefined;
+  /** Handler of the paths of joint shards (`test/shards/joint/members.ts`). Without it, the validator lacks them. */
+  joint: ((call: Call) => Promise<Uint8Array>) | undefined;
   /** Handler of the paths of anonymous credentials, if a test has one. */
   credentials: ((call: Call) => Promise<Uint8Array>) | undefined;
   /** Handler of renewals through one member (`coordinators.ts`). Without it, the validator is one of Swarmkeep 0.3.0. */
@@ -324,9 +326,10 @@ export class Validator {
       [SHARD_PATH.shards, ATTESTATION_PATH.verdict, ATTESTATION_PATH.tpmActivation].some((one) => one === call.path);
     // Other misbehaviours are those of `handle`; `partOf` signs wrongly by itself.
     const isJudged = this.misbehaviour === undefined || this.misbehaviour.startsWith("wrong-");
-    if (!isHolders || this.holder === undefined || !isJudged) return this.handle(call);
+    const handler = call.path.startsWith("/v1/joint-shards/") ? this.joint : isHolders ? this.holder : undefined;
+    if (handler === undefined || !isJudged) return this.handle(call);
     this.calls.push(call.path);
-    return { body: await this.holder(call) };
+    return { body: await handler(call) };
   }
 
   /** Returns this member's partial signature over a message that it has built itself. */

@@ -1,10 +1,7 @@
 /** HTTP routes of a shard holder: a validator or a gateway-class device (docs/protocol/shards.md, section 8). */
 import { encodeCbor } from "../../base/encoding/cbor.js";
-import { verifyByDevice } from "../../base/encoding/cose-key.js";
-import { Refusal } from "../../base/encoding/refusal.js";
-import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
 import { SHARD_PATH } from "../core/paths.js";
-import { decodeSignedShardRequest, encodeShardAnswer, shardRequestToSign } from "../core/messages.js";
+import { encodeShardAnswer } from "../core/messages.js";
 import {
   type CalledRoute,
   type Caller,
@@ -12,9 +9,9 @@ import {
   expectCertifiedDevice,
   expectRecentRevocations,
 } from "../../committee/node/published.js";
-import { callerOf } from "../../ca/node/published.js";
 import type { Holding } from "./holding.js";
 import { RootRequests } from "./root-requests.js";
+import { signedBy } from "./signed-request.js";
 
 /** Limit of a delivery in bytes. */
 const DELIVERY_BODY_BYTES = 1 << 20;
@@ -68,19 +65,4 @@ export function holderRoutes(holding: Holding, calling: CallerOptions): CalledRo
       }),
     },
   ];
-}
-
-/** Identifies a device by the signature of its request. @throws Refusal, and the errors of `callerOf` */
-function signedBy(
-  calling: CallerOptions,
-  body: Uint8Array,
-  channelBinding: Uint8Array,
-): { readonly request: Uint8Array; readonly caller: Caller } {
-  const { request, certificate, signature } = decodeSignedShardRequest(body);
-  const { key } = decodeDeviceCertificate(certificate);
-  const message = shardRequestToSign(calling.context.meshId, channelBinding, request);
-  if (!verifyByDevice(key, message, signature, calling.signatures)) {
-    throw new Refusal("bad-signature", "the request is not signed by the certified key for this connection");
-  }
-  return { request, caller: callerOf(calling, { certificate, pskIdentity: undefined }) };
 }

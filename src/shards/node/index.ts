@@ -1,14 +1,17 @@
-/** Key shards in a daemon: their store, and in a validator the signatures for shard maps. */
+/** Key shards in a daemon: their store, and in a validator the signatures for shard maps and joint keys. */
 import { toHex0x } from "../../base/encoding/hex.js";
 import { MeshReader } from "../../ledger/mesh-reader.js";
 import { indexParameter } from "../../base/net/parameters.js";
 import { encodePartialAnswer } from "../../committee/core/api.js";
 import { SHARD_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import type { CalledRoute, DaemonHost, DaemonModule, ValidatorHost } from "../../committee/node/published.js";
+import type { CalledRoute, DaemonHost, DaemonModule } from "../../committee/node/published.js";
+import type { IssuingHost } from "../../ca/node/published.js";
 import { confirmMaster } from "./approved-masters.js";
 import { holderRoutes } from "./holder-routes.js";
 import { Holding, type HoldingOptions } from "./holding.js";
+import { jointRoutes } from "./joint-routes.js";
+import { JointTurns } from "./joint-turns.js";
 import { MapProver } from "./map-prover.js";
 import { askingDevice, mapForSubject, signMap } from "./map-signing.js";
 import { type IpfsSettings, type ShardStoreOptions, openIpfsKeys, openShardStore } from "./shard-store.js";
@@ -23,7 +26,7 @@ const VALIDATOR_QUOTA_BYTES = 2 ** 30;
  * registrars.
  */
 export async function openValidatorShards(
-  host: ValidatorHost,
+  host: DaemonHost<IssuingHost>,
   settings: { readonly shardQuotaBytes?: number; readonly ipfs?: IpfsSettings },
 ): Promise<DaemonModule> {
   const member = await host.connect();
@@ -33,6 +36,7 @@ export async function openValidatorShards(
   const holding = await openHolding(host, { quota, ipfs }, { quota });
   const reader = new MeshReader(source, context.places);
   const maps = new MapProver((versions, header) => proveShardMaps(reader, versions, header));
+  const turns = await JointTurns.open(member.issuing.issued.store, host);
   const routes: CalledRoute[] = [
     {
       method: "GET",
@@ -58,7 +62,13 @@ export async function openValidatorShards(
       },
     },
   ];
-  return { ...holding, routes: [...routes, ...holding.routes] };
+  return {
+    routes: [...routes, ...jointRoutes({ ...member, maps, turns }), ...holding.routes],
+    async onFinalised(finalised) {
+      await holding.onFinalised?.(finalised);
+      await turns.deleteExpired(member.nowSeconds());
+    },
+  };
 }
 
 /** Opens the shard module of a stand-alone holder, which stores shards only for fleets whose registrar has added it. */

@@ -5,7 +5,8 @@ import { hexlify } from "ethers";
 import { encodeHolders } from "../../../src/shards/core/shard-map.js";
 import { type MapVersion, ShardMapState, type ShardEvent } from "../../../src/shards/ledger/shard-map-state.js";
 import type { Projection } from "../../../src/ledger/projection.js";
-import { type MapProofOptions, currentMap, signMap } from "../../../src/shards/node/map-signing.js";
+import type { MapProofOptions } from "../../../src/shards/node/current-version.js";
+import { currentMap, signMap } from "../../../src/shards/node/map-signing.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
 import { NOW, externalAad, seed } from "../../ca/core/fixtures.js";
 

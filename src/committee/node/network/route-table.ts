@@ -211,6 +211,9 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/shards/sample": by("registrar"),
   "POST /v1/shards/request-root": by("device"),
   "POST /v1/shards/root-requests": by("registrar"),
+  "GET /v1/joint-shards/terms/:fleet": ANYONE,
+  "POST /v1/joint-shards/shard": by("device"),
+  "POST /v1/joint-shards/entry": by("device"),
 
   // Custody.
   "POST /v1/custody/directory": by("party of a key"),

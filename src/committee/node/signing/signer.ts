@@ -18,6 +18,7 @@ import { evidenceDigest, frostDigest } from "../../core/evidence.js";
 import { MAXIMUM_BATCH } from "../../core/frost-batch.js";
 import { type Session, SessionStore } from "../../core/sessions.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { TAG } from "../../../base/statements/tags.js";
 import { notInOffice } from "../office/not-in-office.js";
 import { NonceSeries } from "./nonce-series.js";
 
@@ -31,6 +32,9 @@ export function statementId(message: Uint8Array): Uint8Array {
 
 /** First byte of an array of four in CBOR, and of a SEQUENCE in DER. */
 const FIRST_BYTE = { sigStructure: 0x84, tbs: 0x30 } as const;
+
+const JOINT_TAG = Buffer.from(TAG.jointShard);
+const isJointName = (message: Uint8Array): boolean => JOINT_TAG.equals(message.subarray(0, JOINT_TAG.length));
 
 export interface SignerOptions {
   readonly seat: number;
@@ -103,22 +107,31 @@ export class Signer {
 
   /** Returns a partial BLS signature over `message`. */
   partial(message: Uint8Array): PartialAnswer {
-    this.expectInOffice();
-    const partial = this.#options.bls.sign(this.#options.shares.g1, message);
+    const partial = this.barePartial(message);
     return { seat: this.seat, partial, evidence: this.#evidence(statementId(message), partial) };
   }
 
   /** Returns a partial BLS signature without evidence, for another member, which would not keep the evidence. */
   barePartial(message: Uint8Array): Uint8Array {
+    if (isJointName(message)) throw new RangeError("the name of a joint key is signed only as a shard for its device");
+    return this.#signByBls(message);
+  }
+
+  /** Returns a partial BLS signature over the name of a joint key. It is a secret of the device in that name. */
+  jointShard(name: Uint8Array): Uint8Array {
+    if (!isJointName(name)) throw new RangeError("a joint shard signs only the name of a joint key");
+    return this.#signByBls(name);
+  }
+
+  #signByBls(message: Uint8Array): Uint8Array {
     this.expectInOffice();
     return this.#options.bls.sign(this.#options.shares.g1, message);
   }
 
   /** Like `partial`, but signs the evidence in the thread pool, while this thread creates the next BLS signature. */
   async partialInPool(message: Uint8Array): Promise<PartialAnswer> {
-    const { bls, shares, identity } = this.#options;
-    this.expectInOffice();
-    const partial = bls.sign(shares.g1, message);
+    const { identity } = this.#options;
+    const partial = this.barePartial(message);
     const evidence = await signWithTlsKeyInPool(identity, this.#evidenceDigest(statementId(message), partial));
     return { seat: this.seat, partial, evidence };
   }
