@@ -3,10 +3,19 @@
  *
  * In the examples, `registrar` is a registrar's folder with its `passphrase`, `delegated` the content of a file from
  * `swarmkeep shards delegate`, and `sealedByDevice` that of one from `swarmkeep device seal` on `context.device`.
+ * `sealedJointly` was sealed under joint shards, and `ownerKey` is the file of `swarmkeep shards owner-key`, read by
+ * `createPrivateKey` of `node:crypto`. `trust` and `checks` are those of `swarmkeep/verify`.
  */
 export { ShardError } from "../shards/core/errors.js";
 export { type FleetKey, decodeFleetKey } from "../shards/keys/fleet-key.js";
 export { type OpenOptions, openWithFleetKey } from "../sealing/keys/fleet-opening.js";
+export {
+  type OriginTrust,
+  type OwnerKey,
+  type OwnerOpenOptions,
+  type OwnerOpenedData,
+  openWithOwnerKey,
+} from "../sealing/keys/owner-opening.js";
 export type { OpenedData } from "../sealing/keys/sealed-data.js";
 export {
   type Delegation,
@@ -21,5 +30,9 @@ export type { Clock } from "../base/runtime/clock.js";
 export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
 export type { DataContext, Origin } from "../sealing/keys/sealed-data.js";
 export type { ShardErrorCode } from "../shards/core/errors.js";
+export type { JointOrigin, JointTrust } from "../shards/core/joint/verify-entry.js";
+export type { GroupKeys, SwarmSignatures } from "../base/encoding/signatures.js";
+export type { CertificateTrust } from "../ca/core/certificate.js";
+export type { FormerKeys, GenerationTrust, KnownGeneration, Succession } from "../committee/core/succession.js";
 export type { Retained, RetainedVersion } from "../shards/keys/fleet-key.js";
 export type { Pieces } from "../shards/keys/pieces.js";

@@ -53,6 +53,13 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
   "fleet metrics": [harmless(without("interval", "listen"))],
   revoke: [harmless(beside("reason", "hold release"))],
   "shards limit": [harmless(beside("fleet scope", "device"))],
+  "shards open": [
+    beside("custody owner-key", "key"),
+    without("custody", "owner-key"),
+    without("owner-key", "custody"),
+    without("key-passphrase-file", "key"),
+    ONE_BUNDLE,
+  ],
   "shards delegate": [without("another-key", "device")],
   "device init": [beside("psk", "key"), harmless({ options: flags("delivery-passphrase-file"), without: [ARGUMENT] })],
   "device enroll": [beside("new-key", "csr"), beside("name", "no-x509")],

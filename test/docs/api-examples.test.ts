@@ -16,6 +16,8 @@ import { withFleet } from "../contracts/shard-map-fixture.js";
 import { DIGEST, postSigningDevice } from "../shards/client/signing-device.js";
 import { PASSPHRASE } from "../cli/command-line.js";
 import { openSealingWorld } from "../sealing/client/sealing-world.js";
+import { jointMesh, sealedJointly } from "../sealing/joint-data.js";
+import { ownerKey } from "../shards/joint/samples.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
 import { examplesOf, runExample } from "./api-examples.js";
 import { deviceValues, keysValues, shardsValues, verifyValues } from "./api-values.js";
@@ -46,7 +48,16 @@ async function sealingValues(): Promise<Record<string, unknown>> {
   const { data: sealedByDevice } = await world.seal("23.5 degrees");
   const { content: delegated } = await world.withMaster((master) => master.delegate(1));
   const context = { device: world.index };
-  return { registrar: world.registrar, passphrase: PASSPHRASE, context, delegated, sealedByDevice, stop: world.close };
+  const joint = { ownerKey, sealedJointly: await sealedJointly(), ...jointMesh };
+  return {
+    ...joint,
+    registrar: world.registrar,
+    passphrase: PASSPHRASE,
+    context,
+    delegated,
+    sealedByDevice,
+    stop: world.close,
+  };
 }
 
 async function testingValues(): Promise<Record<string, unknown>> {

@@ -1,5 +1,5 @@
 /** `shards` commands with which a fleet's owner opens the sealed data of its devices. */
-import { readFile } from "node:fs/promises";
+import { readFile, stat } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 
 import type { Command } from "commander";
@@ -10,19 +10,24 @@ import { parseCount } from "../../base/runtime/option-values.js";
 import { FLEET_KEY, keepPrevious, keyMaterialIn } from "../../base/runtime/key-material.js";
 import { outputFile, writeOutput } from "../../base/runtime/output.js";
 import { wipe } from "../../base/runtime/kdf.js";
-import { type FleetKey, MAXIMUM_KEY_BYTES, decodeFleetKey, wipeFleetKey } from "../../shards/keys/fleet-key.js";
+import type { FleetKey } from "../../shards/keys/fleet-key.js";
 import { WHILE_IN_FORCE } from "../../shards/keys/retention.js";
-import { openWithFleetKey } from "../../sealing/keys/fleet-opening.js";
-import type { Origin } from "../../sealing/keys/sealed-data.js";
+import { openWithFleetKey, ownerKeyNeeded } from "../../sealing/keys/fleet-opening.js";
+import { FORMAT } from "../../sealing/keys/sealed-data.js";
 import { when } from "../../base/statements/time.js";
 import { DEVICE, indexOfNamed } from "../fleet/named-devices.js";
-import { type CommandContext, action, readInput } from "../../terminal/command.js";
-import { type ContextOptions, contextOptions, dataContextOf, writeOpened } from "./sealed-files.js";
+import { type CommandContext, action } from "../../terminal/command.js";
+import { withTrustOptions } from "../certificates/drl.js";
+import { readPieces } from "../shards/read-pieces.js";
+import { type OwnerOptions, expectNoOwnerOptions, openAsOwner } from "./open-as-owner.js";
+import { type KeyFileOptions, withCustodyKey, withKeyFile } from "./opening-keys.js";
+import { registerOwnerKey } from "./owner-key.js";
+import { contextOptions, dataContextOf, writeOpened } from "./sealed-files.js";
 
-interface OpenOptions extends ContextOptions {
-  readonly out: string;
+interface OpenOptions extends OwnerOptions, KeyFileOptions {
   readonly key?: string;
-  readonly device?: string;
+  readonly custody?: string;
+  readonly ownerKey?: string;
 }
 
 interface DelegateOptions {
@@ -34,15 +39,26 @@ interface DelegateOptions {
 }
 
 export function registerOpeningCommands(group: Command): void {
-  contextOptions(
-    group
-      .command("open")
-      .description("decrypt a file that a device sealed, with the registrar's master or a delegated key, offline")
-      .argument("<file>", "file to decrypt")
-      .requiredOption("--out <file>", "file for the content; written only if all of it is authentic")
-      .option("--key <file>", "key from `shards delegate`, in place of the registrar's folder")
-      .option("--device <device>", `accept only data of this device: ${DEVICE}; with --key its index`),
-  ).action(action(open));
+  registerOwnerKey(group);
+  const opening = group
+    .command("open")
+    .description("decrypt a file that a device sealed, with the owner's key, a delegated key or the registrar's master")
+    .argument("<file>", "file to decrypt")
+    .requiredOption("--out <file>", "file for the content; written only if all of it is authentic")
+    .option(
+      "--key <file>",
+      "the owner's private key, or a key from `shards delegate`, in place of the registrar's folder",
+    )
+    .option("--key-passphrase-file <file>", "file with the passphrase of the key's file")
+    .option("--custody <folder>", "data folder of `swarmkeep keys` with the owner's key")
+    .option("--owner-key <name>", "the owner's key is this x25519 key in custody")
+    .option("--device <device>", `accept only data of this device: ${DEVICE}; with a key its index`)
+    .option("--fleet <number>", "with an owner's key: accept only data of this fleet")
+    .option(
+      "--require-origin <origin>",
+      "with an owner's key: refuse data unless the bundle shows it as `proven`, or at least `retired-keys`",
+    );
+  contextOptions(withTrustOptions(opening)).action(action(open));
   group
     .command("delegate")
     .description("write a key that opens the sealed data of one fleet, and can neither sign nor derive shards")
@@ -68,40 +84,44 @@ async function withMaster<T>(context: CommandContext, work: (master: SealingMast
 }
 
 async function open(context: CommandContext, options: OpenOptions, file = ""): Promise<void> {
+  const { key: path, custody, ownerKey } = options;
+  if (custody !== undefined && ownerKey !== undefined) {
+    return withCustodyKey(context, custody, ownerKey, (key) => openAsOwner(context, key, options, file));
+  }
+  if (path === undefined) return openAsRegistrar(context, undefined, options, file);
+  return withKeyFile(path, options, (key) =>
+    "fleetId" in key ? openAsRegistrar(context, key, options, file) : openAsOwner(context, key, options, file),
+  );
+}
+
+/** @param key undefined for the master in the registrar's folder */
+async function openAsRegistrar(
+  context: CommandContext,
+  key: FleetKey | undefined,
+  options: OpenOptions,
+  file: string,
+): Promise<void> {
+  if (key === undefined) await expectNotJoint(file);
+  expectNoOwnerOptions(options);
   const { out } = options;
-  const indexOf = (text: string) =>
-    options.key === undefined ? indexOfNamed(context, text) : parseCount(text, "--device");
+  const indexOf = (text: string) => (key === undefined ? indexOfNamed(context, text) : parseCount(text, "--device"));
   const device = options.device === undefined ? undefined : await indexOf(options.device);
   const given = { ...dataContextOf(options), device };
-  let origin: Origin;
-  if (options.key === undefined) {
-    origin = await withMaster(context, (master) => writeOpened(file, out, (sealed) => master.open(sealed, given)));
-  } else {
-    const key = await readFleetKey(options.key);
-    origin = await writeOpened(file, out, (sealed) => openWithFleetKey(key, sealed, given)).finally(() =>
-      wipeFleetKey(key),
-    );
-  }
+  const origin = await (key === undefined
+    ? withMaster(context, (master) => writeOpened(file, out, (sealed) => master.open(sealed, given)))
+    : writeOpened(file, out, (sealed) => openWithFleetKey(key, sealed, given)));
   context.print(
     { file: out, ...origin },
     `opened in ${out}: sealed by device ${origin.device} of fleet ${origin.fleetId} under version ${origin.version}`,
   );
 }
 
-async function readFleetKey(path: string): Promise<FleetKey> {
-  const content = await readInput(path, MAXIMUM_KEY_BYTES);
-  try {
-    return decodeFleetKey(content);
-  } catch (cause) {
-    throw new SwarmkeepError(`${path} is not a key delegated for a fleet`, {
-      kind: "usage",
-      code: "bad-fleet-key",
-      advice: "Give the file that `swarmkeep shards delegate` wrote without --device.",
-      details: { path },
-      cause,
-    });
-  } finally {
-    wipe(content);
+/** Asks for the owner's key before a missing folder or master is reported. Skips pipes, which can be read only once. */
+async function expectNotJoint(file: string): Promise<void> {
+  if ((await stat(file).catch(() => undefined))?.isFile() !== true) return;
+  for await (const start of readPieces(file)) {
+    if (start[0] === FORMAT.joint) throw ownerKeyNeeded();
+    return;
   }
 }
 

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { writeCheckedOutput } from "../../base/runtime/output.js";
-import { DEFAULT_DOMAIN, type DataContext, type OpenedData, type Origin } from "../../sealing/keys/sealed-data.js";
+import { DEFAULT_DOMAIN, type DataContext, type OpenedData } from "../../sealing/keys/sealed-data.js";
 import { readPieces } from "../shards/read-pieces.js";
 import { parseHex } from "../../terminal/command.js";
 
@@ -30,20 +30,20 @@ export function dataContextOf({ sealDomain: domain, associatedData = "" }: Conte
  * @throws SwarmkeepError `not-a-file` if `file` cannot be read twice in that case; file system errors and errors from
  *   `open`
  */
-export async function writeOpened(
+export async function writeOpened<Opened extends OpenedData>(
   file: string,
   out: string,
-  open: (sealed: AsyncIterable<Uint8Array>) => Promise<OpenedData>,
-): Promise<Origin> {
-  let unread: OpenedData | undefined = await open(readPieces(file));
-  const { fleetId, device, version } = unread;
+  open: (sealed: AsyncIterable<Uint8Array>) => Promise<Opened>,
+): Promise<Omit<Opened, "pieces">> {
+  const { pieces: first, ...origin } = await open(readPieces(file));
+  let unread: OpenedData["pieces"] | undefined = first;
   await writeCheckedOutput(out, async function* () {
     if (unread === undefined) await expectRereadable(file);
-    const { pieces } = unread ?? (await open(readPieces(file)));
+    const pieces = unread ?? (await open(readPieces(file))).pieces;
     unread = undefined;
     yield* pieces;
   });
-  return { fleetId, device, version };
+  return origin;
 }
 
 /** Rejects inputs such as pipes, where a second read would block or find no data. */

@@ -3,7 +3,8 @@
  * here is the number of one share; a custodian may hold several.
  */
 import { CryptoError } from "../../base/crypto/errors.js";
-import { type PartialSecret, combineSecret, edwardsPoint, verifyPartialSecret } from "./threshold-x25519.js";
+import { type PartialSecret, combineSecret, verifyPartialSecret } from "./threshold-x25519.js";
+import { edwardsPoint } from "../../base/crypto/x25519.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { expectKind } from "./plan.js";
 import { type KeyRecord, verificationKeyOf } from "./record.js";

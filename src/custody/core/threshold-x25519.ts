@@ -11,20 +11,13 @@
 import { ed25519 } from "@noble/curves/ed25519.js";
 
 import { TAG } from "../../base/statements/tags.js";
-import {
-  type Randomness,
-  bytesToNumberLE,
-  concatBytes,
-  equalBytes,
-  expectLength,
-  toBytes,
-} from "../../base/crypto/bytes.js";
+import { type Randomness, bytesToNumberLE, concatBytes, equalBytes, toBytes } from "../../base/crypto/bytes.js";
 import { edwards } from "../../base/crypto/edwards.js";
 import { CryptoError } from "../../base/crypto/errors.js";
 import { decodeNonzeroShare, ed, modulo, randomScalar } from "../../base/crypto/group.js";
 import { lagrangeAtZero } from "../../base/crypto/lagrange.js";
+import { edwardsPoint } from "../../base/crypto/x25519.js";
 
-const { Fp } = ed25519.Point;
 const BASE = ed25519.Point.BASE.toBytes();
 const IDENTITY = ed25519.Point.ZERO.toBytes();
 const [PROOF, NONCE] = [TAG.sharedSecretProof, TAG.sharedSecretNonce].map((tag) => new TextEncoder().encode(tag)) as [
@@ -39,21 +32,6 @@ export interface PartialSecret {
   /** Scalars of 32 bytes, little-endian. */
   readonly challenge: Uint8Array;
   readonly response: Uint8Array;
-}
-
-/**
- * Converts a u-coordinate of Curve25519 to the point of edwards25519 with an even x, 32 bytes (RFC 7748, section 4.1).
- * @throws CryptoError `length`; `point` unless it is canonical and belongs to the prime-order subgroup
- */
-export function edwardsPoint(u: Uint8Array): Uint8Array {
-  expectLength(u, 32, "an X25519 public key");
-  const value = bytesToNumberLE(u);
-  // The conversion y = (u - 1) / (u + 1) is undefined for u = p - 1, and larger values are not canonical.
-  if (value < Fp.ORDER - 1n) {
-    const point = littleEndian(Fp.div(Fp.sub(value, 1n), Fp.add(value, 1n)));
-    if (edwards().isValid(point)) return point;
-  }
-  throw new CryptoError("point", "the X25519 public key is not in the prime-order subgroup of Curve25519");
 }
 
 /** The u-coordinate of a point of edwards25519: a public key or a shared secret of X25519, 32 bytes. */

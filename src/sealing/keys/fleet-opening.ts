@@ -1,5 +1,6 @@
 /** Opens sealed data with the key of its fleet (docs/protocol/shards.md, section 10). */
 import { wipe } from "../../base/runtime/kdf.js";
+import { ShardError } from "../../shards/core/errors.js";
 import { unwrapKeys } from "../../shards/keys/envelope.js";
 import {
   type FleetKey,
@@ -30,7 +31,7 @@ export interface OpenOptions extends DataContext {
 
 /**
  * Opens data that a device of the fleet sealed, without the device or a connection.
- * @throws ShardError `not-sealed`, `not-retained`, `other-origin`
+ * @throws ShardError `not-sealed`, `not-retained`, `other-origin`, `other-key`
  * @example
  * ```ts
  * const { device, pieces } = await openWithFleetKey(decodeFleetKey(delegated), [sealedByDevice]);
@@ -44,7 +45,8 @@ export async function openWithFleetKey(key: FleetKey, sealed: Pieces, options: O
 
 /** Opens data with the key of its fleet, or with any key if it names none. @throws errors from `openWithFleetKey` */
 export function openWithKeys(keys: readonly FleetKey[], data: SealedData, options: OpenOptions): OpenedData {
-  const { label } = data;
+  const { label, joint } = data;
+  if (joint !== undefined) throw ownerKeyNeeded();
   if (label === undefined) return openWith(data, options, listed(keys, options.device));
   const key = keys.find(({ fleetId }) => fleetId === label.fleetId);
   if (key === undefined) throw otherOrigin(label, keys.map(({ fleetId }) => `fleet ${fleetId}`).join(", ") || "others");
@@ -57,6 +59,10 @@ export function openWithKeys(keys: readonly FleetKey[], data: SealedData, option
   }
   const found = unwrapFor(key, retained, device, envelope);
   return openWith(data, options, found === undefined ? [] : [{ fleetId, device, version, keys: found }]);
+}
+
+export function ownerKeyNeeded(): ShardError {
+  return new ShardError("other-key", "the data was sealed under joint shards, and needs the key of the fleet's owner");
 }
 
 function ahead({ next, chain: first }: Retained, label: Label): RetainedVersion {

@@ -26,7 +26,8 @@ import { ShardError } from "../../shards/core/errors.js";
 import { type JointEntry, MAXIMUM_JOINT_ENTRY_BYTES, decodeJointEntry } from "../../shards/core/joint/entry.js";
 import { type Pieces, iterate, takeBytes } from "../../shards/keys/pieces.js";
 
-const FORMAT = { bare: 1, labelled: 2, joint: 3 } as const;
+/** The first byte of sealed data. */
+export const FORMAT = { bare: 1, labelled: 2, joint: 3 } as const;
 const LABEL_LENGTH = 21;
 
 export interface Origin {

@@ -9,6 +9,8 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
  * - `not-sealed`: a message cannot be opened under this key, epoch and associated data.
  * - `not-retained`: the keys of the version under which data was sealed are not here, or their time is over.
  * - `other-origin`: data was sealed by another device or fleet than that of the keys.
+ * - `other-key`: data was sealed for another owner, or needs another kind of key.
+ * - `origin-unproven`: the origin of sealed data is weaker than required.
  * - `budget-spent`: a key has reached its limit of messages or signatures.
  * - `key-used`: a one-time key was used before.
  * - `bad-scheme`: the numbers of shards and threshold are invalid for the scheme.
@@ -23,6 +25,8 @@ export type ShardErrorCode =
   | "not-sealed"
   | "not-retained"
   | "other-origin"
+  | "other-key"
+  | "origin-unproven"
   | "budget-spent"
   | "key-used"
   | "bad-scheme";
@@ -40,6 +44,10 @@ const ADVICE: Readonly<Record<ShardErrorCode, string>> = {
   "not-retained":
     "Open it with the registrar's folder or a key delegated earlier (`swarmkeep shards open`), if these still have the version.",
   "other-origin": "Open it on the device that sealed it, or with the keys of its fleet (`swarmkeep shards open`).",
+  "other-key":
+    "Open data of joint shards with the owner's key of its version (`swarmkeep shards open --key`), and other data with the registrar's folder or a delegated key.",
+  "origin-unproven":
+    "Check it with the mesh's newest trust bundle. If the origin stays unproven, use the data only if you know its source by other means.",
   "budget-spent": "Rotate the shards, or continue in the next epoch.",
   "key-used": "Sign with the next one-time key.",
   "bad-scheme":

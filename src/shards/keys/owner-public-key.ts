@@ -1,8 +1,7 @@
 /** Reads the X25519 public key of a fleet's owner, to which devices encrypt the keys of their sealed data. */
-import { ed25519 } from "@noble/curves/ed25519.js";
 import { bech32 } from "@scure/base";
 
-import { bytesToNumberLE } from "../../base/crypto/bytes.js";
+import { isX25519PublicKey } from "../../base/crypto/x25519.js";
 import { DER, DerReader } from "../../base/encoding/der.js";
 import { readHex } from "../../base/encoding/hex.js";
 import { isPem, parseSinglePem } from "../../base/encoding/pem.js";
@@ -30,7 +29,8 @@ export function parseOwnerPublicKey(given: string | Uint8Array, source = "--owne
   } catch (error) {
     throw error instanceof Refusal ? badKey(source, error.message) : error;
   }
-  if (!hasPrivateKey(key)) throw badKey(source, "no X25519 private key has this public key");
+  // Anybody could open data for a point of small order, and nobody that for other invalid keys.
+  if (!isX25519PublicKey(key)) throw badKey(source, "no X25519 private key has this public key");
   return key;
 }
 
@@ -63,22 +63,6 @@ function fromDer(der: Uint8Array, source: string): Uint8Array {
   const type = readAlgorithmName(info);
   if (type !== "X25519") throw badKey(source, `its type is ${type}`);
   return Uint8Array.from(info.bitString());
-}
-
-/**
- * Whether the key is the canonical form of a point of prime order. Anybody could open data for a point of small order,
- * and nobody that for any other value. Most mistyped keys fail too.
- */
-function hasPrivateKey(key: Uint8Array): boolean {
-  const { Fp } = ed25519.Point;
-  const u = bytesToNumberLE(key);
-  if (key.length !== KEY_LENGTH || u >= Fp.ORDER) return false;
-  try {
-    // RFC 7748, section 4.1. No u maps to the neutral element.
-    return ed25519.Point.fromBytes(Fp.toBytes(Fp.div(Fp.sub(u, 1n), Fp.add(u, 1n)))).isTorsionFree();
-  } catch {
-    return false;
-  }
 }
 
 function privateKeyGiven(source: string): SwarmkeepError {

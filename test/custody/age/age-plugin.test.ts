@@ -4,7 +4,8 @@ import { createCipheriv, hkdfSync } from "node:crypto";
 import { x25519 } from "@noble/curves/ed25519.js";
 import { expect } from "chai";
 
-import { combineSecret, edwardsPoint, multiplyByShare } from "../../../src/custody/core/threshold-x25519.js";
+import { combineSecret, multiplyByShare } from "../../../src/custody/core/threshold-x25519.js";
+import { edwardsPoint } from "../../../src/base/crypto/x25519.js";
 import {
   type Stanza,
   ageIdentity,

@@ -5,12 +5,8 @@ import { x25519 } from "@noble/curves/ed25519.js";
 import { expect } from "chai";
 
 import { equalBytes } from "../../../src/base/crypto/bytes.js";
-import {
-  type PartialSecret,
-  combineSecret,
-  edwardsPoint,
-  multiplyByShare,
-} from "../../../src/custody/core/threshold-x25519.js";
+import { type PartialSecret, combineSecret, multiplyByShare } from "../../../src/custody/core/threshold-x25519.js";
+import { edwardsPoint } from "../../../src/base/crypto/x25519.js";
 import { x25519PublicKey } from "../../../src/custody/core/age-format.js";
 import { decryptWithShares } from "../../../src/custody/core/decryption.js";
 import type { KeyRecord } from "../../../src/custody/core/record.js";

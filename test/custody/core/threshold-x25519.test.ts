@@ -9,11 +9,11 @@ import { ed } from "../../../src/base/crypto/group.js";
 import {
   type PartialSecret,
   combineSecret,
-  edwardsPoint,
   montgomeryCoordinate,
   multiplyByShare,
   verifyPartialSecret,
 } from "../../../src/custody/core/threshold-x25519.js";
+import { edwardsPoint } from "../../../src/base/crypto/x25519.js";
 import { loadSodiumEdwards } from "../../../src/base/runtime/sodium.js";
 import { EIGHT_TORSION, seeded } from "../../base/crypto/ceremony-fixture.js";
 import { sharedKeys } from "./shared-key-fixture.js";

@@ -24,6 +24,8 @@ import {
 } from "../../../src/shards/core/messages.js";
 import { decodeRootRequest, encodeRootRequest } from "../../../src/shards/core/root-request.js";
 import { decodeEntry, decodePlacedEntry, encodeEntry, encodePlacedEntry } from "../../../src/shards/keys/entry.js";
+import { parseOwnerPublicKey } from "../../../src/shards/keys/owner-public-key.js";
+import { publicForms } from "../../sealing/joint-data.js";
 import { decodeFleetKey, decodeRetained, encodeFleetKey, encodeRetained } from "../../../src/shards/keys/fleet-key.js";
 import { decodeOneTimeSignature, encodeOneTimeSignature, signOnce } from "../../../src/shards/keys/one-time-keys.js";
 import { SCHEME } from "../../../src/shards/keys/splitting.js";
@@ -142,6 +144,11 @@ export const shardTargets: readonly FuzzTarget[] = [
     [encodeJointEntry(jointEntryPayload(sampleEntry), bytes(9, 96))],
     decodeJointEntry,
     ({ payload, signature }) => encodeJointEntry(payload, signature),
+  ),
+  fuzzTarget(
+    "parseOwnerPublicKey",
+    Object.values(publicForms).map((form) => Buffer.from(form)),
+    parseOwnerPublicKey,
   ),
   fuzzTarget("decodeRetained", [encodeRetained(fleetKey)], decodeRetained, encodeRetained),
   fuzzTarget("decodeFleetKey", [encodeFleetKey(fleetKey)], decodeFleetKey, encodeFleetKey),

@@ -1,0 +1,82 @@
+/** `shards open` with an owner's key, which also reports whether the data's origin is proven. */
+import { Refusal } from "../../base/encoding/refusal.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { parseCount } from "../../base/runtime/option-values.js";
+import {
+  type OwnerKey,
+  type OwnerOpenOptions,
+  type OwnerOpenedData,
+  openWithOwnerKey,
+} from "../../sealing/keys/owner-opening.js";
+import type { JointOrigin } from "../../shards/core/joint/verify-entry.js";
+import type { CommandContext } from "../../terminal/command.js";
+import { type TrustOptions, commandTrust } from "../shared/trust.js";
+import { choose } from "../shared/options.js";
+import { type ContextOptions, dataContextOf, writeOpened } from "./sealed-files.js";
+
+export interface OwnerOptions extends ContextOptions, TrustOptions {
+  readonly out: string;
+  readonly device?: string;
+  readonly fleet?: string;
+  readonly requireOrigin?: string;
+}
+
+const ORIGINS = { proven: "proven", "retired-keys": "retired-keys" } as const;
+const CAVEATS: Readonly<Record<OwnerOpenedData["origin"], string>> = {
+  proven: "Not checked: whether the device was revoked, or the version invalidated.",
+  "retired-keys": "A thief of those keys could have made this file.",
+  unproven: "Anybody who knows the owner's public key could have made this file.",
+};
+
+export async function openAsOwner(
+  context: CommandContext,
+  key: OwnerKey,
+  options: OwnerOptions,
+  file: string,
+): Promise<void> {
+  const { out, device, fleet, requireOrigin: required } = options;
+  const given: OwnerOpenOptions = {
+    ...dataContextOf(options),
+    device: device === undefined ? undefined : parseCount(device, "--device"),
+    fleetId: fleet === undefined ? undefined : parseCount(fleet, "--fleet"),
+    requireOrigin: required === undefined ? undefined : choose<JointOrigin>(ORIGINS, required, "--require-origin"),
+    mesh: await meshOf(context, options),
+  };
+  const opened = await writeOpened(file, out, (sealed) => openWithOwnerKey(key, sealed, given));
+  const { origin, reason = "the committee certified the key for this device" } = opened;
+  const sealer = `device ${opened.device} of fleet ${opened.fleetId} under version ${opened.version}`;
+  context.print(
+    { file: out, ...opened },
+    [
+      `opened in ${out}: ${origin === "proven" ? "" : "claims to be "}sealed by ${sealer}`,
+      `origin ${origin}: ${reason}`,
+      CAVEATS[origin],
+    ].join("\n"),
+  );
+}
+
+function hasTrust({ bundle, root, validator, memory }: TrustOptions): boolean {
+  return (bundle ?? root ?? validator ?? memory) !== undefined;
+}
+
+/** A bundle that has expired, or follows an unconfirmed recovery, proves nothing, but the data still opens. */
+async function meshOf(context: CommandContext, options: TrustOptions): Promise<OwnerOpenOptions["mesh"]> {
+  if (!hasTrust(options)) return { reason: "no trust bundle was given with --bundle and --root" };
+  try {
+    const { trust, checks } = await commandTrust(context, options);
+    return { trust, bls: checks.bls };
+  } catch (error) {
+    if (!(error instanceof Refusal) || error.code === "malformed") throw error;
+    return { reason: `the trust bundle was refused: ${error.message}` };
+  }
+}
+
+/** Keeps a script's demands from being ignored with another kind of key. @throws SwarmkeepError `option-conflict` */
+export function expectNoOwnerOptions(options: OwnerOptions): void {
+  if (!hasTrust(options) && (options.fleet ?? options.requireOrigin) === undefined) return;
+  throw new SwarmkeepError("--require-origin, --fleet and a trust bundle apply only to an owner's key", {
+    kind: "usage",
+    code: "option-conflict",
+    advice: "Give the owner's key with --key, or leave them out for data of a registrar's shards.",
+  });
+}

@@ -1,0 +1,135 @@
+/** Opens sealed data of joint shards with the key of the fleet's owner (docs/protocol/joint-shards.md). */
+import type { KeyObject } from "node:crypto";
+
+import { Refusal } from "../../base/encoding/refusal.js";
+import type { SwarmSignatures } from "../../base/encoding/signatures.js";
+import { seconds, systemClock } from "../../base/runtime/clock.js";
+import { encapsulatedKey, hpkeOpen, hpkeOpenAgreed } from "../../base/runtime/hpke.js";
+import { wipe } from "../../base/runtime/kdf.js";
+import { ShardError } from "../../shards/core/errors.js";
+import type { JointEntry } from "../../shards/core/joint/entry.js";
+import { type JointOrigin, type JointTrust, verifyJointEntry } from "../../shards/core/joint/verify-entry.js";
+import { splitKeys } from "../../shards/keys/envelope.js";
+import { envelopeContext } from "../../shards/keys/joint-key.js";
+import { isX25519PublicKey } from "../../base/crypto/x25519.js";
+import type { Pieces } from "../../shards/keys/pieces.js";
+import type { OpenOptions } from "./fleet-opening.js";
+import { type OpenedData, type Origin, openSealed, openWith } from "./sealed-data.js";
+
+/** An X25519 key whose secret may be elsewhere, such as in custody. */
+export interface OwnerKey {
+  readonly publicKey: Uint8Array;
+  /** Passes the shared secret with `peer` to `open`, and returns its result. */
+  decrypt(
+    peer: Uint8Array,
+    open: (secret: Uint8Array) => Promise<Uint8Array | undefined>,
+  ): Promise<Uint8Array | undefined>;
+}
+
+/** The mesh under which an origin is checked. */
+export interface OriginTrust {
+  /** From `nextBundle` of `swarmkeep/verify`. */
+  readonly trust: JointTrust;
+  readonly bls: SwarmSignatures;
+  /** Seconds since 1970; by default this machine's time. */
+  readonly now?: number;
+}
+
+export interface OwnerOpenOptions extends OpenOptions {
+  /** Accepts only data of this fleet. Devices of any fleet can seal data for a public key. */
+  readonly fleetId?: number | undefined;
+  /** The verified mesh, or the reason why there is none. Without it, the origin is `unproven`. */
+  readonly mesh?: OriginTrust | { readonly reason: string } | undefined;
+  /** Refuses data with a weaker origin. */
+  readonly requireOrigin?: JointOrigin | undefined;
+}
+
+export interface OwnerOpenedData extends OpenedData {
+  readonly period: number;
+  readonly turn: number;
+  /**
+   * Whether the committee certified the key for this device. If `unproven`, anybody who knows the owner's public key may
+   * have made the data and its other fields. Revocations and invalidations are not checked.
+   */
+  readonly origin: JointOrigin | "unproven";
+  /** Why the origin is not `proven`. */
+  readonly reason?: string;
+}
+
+/**
+ * Opens data that a device sealed under joint shards, without the device, its registrar or a connection.
+ * @param key the owner's X25519 private key
+ * @throws ShardError `not-sealed`, `other-key`, `other-origin`, `origin-unproven`
+ * @example
+ * ```ts
+ * const { origin, pieces } = await openWithOwnerKey(ownerKey, [sealedJointly], { mesh: { trust, bls: checks.bls } });
+ * origin; // => "proven"
+ * Buffer.concat(await Array.fromAsync(pieces)).toString(); // => "23.5 degrees"
+ * await openWithOwnerKey(ownerKey, [sealedJointly], { requireOrigin: "proven" }); // throws "origin-unproven"
+ * ```
+ */
+export async function openWithOwnerKey(
+  key: KeyObject | OwnerKey,
+  sealed: Pieces,
+  options: OwnerOpenOptions = {},
+): Promise<OwnerOpenedData> {
+  return openSealed(sealed, async (data) => {
+    if (data.joint === undefined) {
+      throw new ShardError("other-key", "the data was sealed under a registrar's shards, which no owner's key opens");
+    }
+    const { entry, signed } = data.joint;
+    const { fleetId, device, version, period, turn } = entry;
+    // These checks come first, since a key in custody has a quota and may need approvals.
+    expectSealer(entry, options);
+    const found = originOf(signed, options.mesh);
+    if (found.origin !== "proven" && found.origin !== (options.requireOrigin ?? found.origin)) {
+      throw new ShardError("origin-unproven", `the data's origin is not proven: ${found.reason}`, found);
+    }
+    const both = await openEnvelope(key, entry);
+    if (both === undefined) {
+      const message = `the data of fleet ${fleetId}, version ${version}, was sealed for another owner's key, or modified`;
+      throw new ShardError("other-key", message, { fleetId, device, version });
+    }
+    const keys = splitKeys(both);
+    wipe(both);
+    return { ...openWith(data, options, [{ fleetId, device, version, keys }]), period, turn, ...found };
+  });
+}
+
+function expectSealer({ fleetId, device, version }: Origin, wanted: OwnerOpenOptions): void {
+  const isOfFleet = fleetId === (wanted.fleetId ?? fleetId);
+  if (isOfFleet && device === (wanted.device ?? device)) return;
+  const accepted = isOfFleet ? `device ${wanted.device}` : `fleet ${wanted.fleetId}`;
+  const message = `the data names device ${device} of fleet ${fleetId}, but only ${accepted} is accepted`;
+  throw new ShardError("other-origin", message, { fleetId, device, version });
+}
+
+function originOf(signed: Uint8Array, mesh: OwnerOpenOptions["mesh"]): Pick<OwnerOpenedData, "origin" | "reason"> {
+  if (mesh === undefined || "reason" in mesh) {
+    return { origin: "unproven", reason: mesh?.reason ?? "no trust bundle was given" };
+  }
+  try {
+    const { entry, origin } = verifyJointEntry(signed, mesh.trust, mesh.now ?? seconds(systemClock), mesh.bls);
+    if (origin === "proven") return { origin };
+    return {
+      origin,
+      reason: `the device's key was certified by the retired group keys of generation ${entry.generation}`,
+    };
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    return { origin: "unproven", reason: error.message };
+  }
+}
+
+async function openEnvelope(key: KeyObject | OwnerKey, entry: JointEntry): Promise<Uint8Array | undefined> {
+  const { envelope } = entry;
+  const [peer, context] = [encapsulatedKey(envelope), envelopeContext(entry)];
+  if (!isX25519PublicKey(peer)) return undefined;
+  if ("decrypt" in key) {
+    return key.decrypt(peer, (secret) => hpkeOpenAgreed({ secret, publicKey: key.publicKey }, envelope, context));
+  }
+  if (key.type !== "private" || key.asymmetricKeyType !== "x25519") {
+    throw new ShardError("other-key", "the owner's key must be a private KeyObject of X25519", {}, { kind: "usage" });
+  }
+  return hpkeOpen(key, envelope, context);
+}

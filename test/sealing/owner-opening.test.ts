@@ -1,0 +1,106 @@
+import { createPublicKey, generateKeyPairSync } from "node:crypto";
+import { buffer } from "node:stream/consumers";
+
+import { bech32 } from "@scure/base";
+import { expect } from "chai";
+
+import { type OwnerOpenOptions, ShardError, openWithOwnerKey } from "../../src/api/sealing.js";
+import { toHex0x } from "../../src/base/encoding/hex.js";
+import type { Succession } from "../../src/committee/core/succession.js";
+import type { JointTrust } from "../../src/shards/core/joint/verify-entry.js";
+import { parseOwnerPublicKey } from "../../src/shards/keys/owner-public-key.js";
+import { codeOf, codeOfCall } from "../errors.js";
+import { IS_LONG_RUN } from "../long-run.js";
+import { jointTerms, ownerKey, sampleEntry } from "../shards/joint/samples.js";
+import { READING, jointMesh, publicForms, sealedJointly } from "./joint-data.js";
+
+describe("an owner's public key", () => {
+  const { owner } = jointTerms.settings;
+  const refusalOf = (given: string | Uint8Array) => codeOfCall(() => parseOwnerPublicKey(given));
+
+  it("reads the public keys of OpenSSL, age and custody, also from files of Windows", () => {
+    const { hex, age, pem } = publicForms;
+    const others = [hex.slice(2), `# owner\n${age} archive\n`, bech32.encodeFromBytes("age1swarmkeep", owner)];
+    const files = [Buffer.from(`${hex}\r\n`), Buffer.from(`\ufeff${pem}`, "utf16le")];
+    for (const form of [...Object.values(publicForms), ...others, ...files]) {
+      expect(parseOwnerPublicKey(form)).to.deep.equal(owner);
+    }
+  });
+
+  it("refuses a private key, even beside its public key", () => {
+    const pem = ownerKey.export({ format: "pem", type: "pkcs8" }) as string;
+    const der = ownerKey.export({ format: "der", type: "pkcs8" });
+    for (const given of [pem, der, publicForms.pem + pem, `# public key: ${publicForms.age}\nAGE-SECRET-KEY-1QQ`]) {
+      expect(refusalOf(given)).to.equal("owner-key-private");
+    }
+  });
+
+  it("refuses keys of small order, other encodings of a point, other types, and several keys", () => {
+    const { age } = publicForms;
+    const small = ["00", "01", "e0eb7a7c3b41b8ae1656e3faf19fc46ada098deb9c32b1fd866205165f49b8"];
+    const points = [...small.map((hex) => hex.padEnd(64, "0")), toHex0x(owner.with(31, owner[31]! | 0x80))];
+    const ed25519 = Uint8Array.from(publicForms.der).with(8, 112);
+    for (const given of [...points, ed25519, "", age.slice(0, -1), `${age}\n ${age}`]) {
+      expect(refusalOf(given), String(given)).to.equal("bad-owner-key");
+    }
+  });
+});
+
+describe("opening with an owner's key", () => {
+  const mesh = { trust: jointMesh.trust, bls: jointMesh.checks.bls };
+  async function open(data: Uint8Array, options: OwnerOpenOptions = {}, key = ownerKey) {
+    const { pieces, ...found } = await openWithOwnerKey(key, [data], options);
+    expect((await buffer(pieces)).toString()).to.equal(READING);
+    return found;
+  }
+
+  it("proves no origin for data made with only the owner's public key", async () => {
+    const forged = await sealedJointly({ isCertified: false });
+    expect(await open(await sealedJointly(), { mesh })).to.include({ origin: "proven", device: 7 });
+    expect(await open(forged, { mesh })).to.include({ origin: "unproven" });
+    expect(await codeOf(open(forged, { mesh, requireOrigin: "retired-keys" }))).to.equal("origin-unproven");
+  });
+
+  it("refuses an envelope that another device has copied into its own certified entry", async () => {
+    expect(await codeOf(open(await sealedJointly({ changes: { device: 8 } }), { mesh }))).to.equal("other-key");
+  });
+
+  it("opens data after a re-key and after a recovery, with a weaker origin", async () => {
+    const data = await sealedJointly();
+    const after = (link?: Pick<Succession, "since">) => {
+      const generations = [
+        { generation: 1, keys: mesh.trust.keys },
+        { generation: 2, link },
+      ];
+      return { ...mesh, trust: { ...mesh.trust, generation: 2, generations } as JointTrust };
+    };
+    const rekeyed = after({ since: sampleEntry.until });
+    expect(await open(data, { mesh: rekeyed, requireOrigin: "retired-keys" })).to.include({ origin: "retired-keys" });
+    expect(await codeOf(open(data, { mesh: rekeyed, requireOrigin: "proven" }))).to.equal("origin-unproven");
+    const { origin, reason } = await open(data, { mesh: after() });
+    expect(`${origin}: ${reason}`).to.match(/^unproven: .*recovery/);
+  });
+
+  it("refuses another key, fleet, device or domain", async () => {
+    const data = await sealedJointly();
+    expect(await codeOf(open(data, {}, generateKeyPairSync("x25519").privateKey))).to.equal("other-key");
+    expect(await open(data, {}, createPublicKey(ownerKey)).catch(String)).to.contain("must be a private");
+    expect(await codeOf(open(Uint8Array.from(data).with(0, 1)))).to.equal("other-key");
+    expect(await codeOf(open(data, { fleetId: 2 }))).to.equal("other-origin");
+    expect(await codeOf(open(data, { device: 0 }))).to.equal("other-origin");
+    expect(await codeOf(open(data, { domain: "log" }))).to.equal("not-sealed");
+  });
+
+  it("refuses truncated data, and any modified byte outside the committee's signature", async () => {
+    const data = await sealedJointly();
+    const entryEnd = 51 + data.readUInt16BE(49);
+    for (let at = 0; at < data.length; at += IS_LONG_RUN ? 1 : 7) {
+      expect(await codeOf(open(data.subarray(0, at)))).to.equal("not-sealed");
+      if (at >= entryEnd - 96 && at < entryEnd) continue;
+      const error: unknown = await open(Uint8Array.from(data).with(at, data[at]! ^ 4)).catch(
+        (thrown: unknown) => thrown,
+      );
+      expect(error, `byte ${at}`).to.be.instanceOf(ShardError);
+    }
+  });
+});
