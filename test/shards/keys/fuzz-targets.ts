@@ -36,6 +36,12 @@ import {
   encodeJointEntry,
   jointEntryPayload,
 } from "../../../src/shards/core/joint/entry.js";
+import {
+  decodeJointShard,
+  decodeJointShardRequest,
+  encodeJointShard,
+  encodeJointShardRequest,
+} from "../../../src/shards/core/joint/messages.js";
 import { decodeJointSettings, encodeJointSettings } from "../../../src/shards/core/joint/settings.js";
 import { decodeJointTerms, encodeJointTerms } from "../../../src/shards/core/joint/terms.js";
 import { jointTerms, sampleEntry } from "../joint/samples.js";
@@ -136,6 +142,18 @@ export const shardTargets: readonly FuzzTarget[] = [
     [encodeJointSettings(jointTerms.settings)],
     decodeJointSettings,
     encodeJointSettings,
+  ),
+  fuzzTarget(
+    "decodeJointShardRequest",
+    [encodeJointShardRequest(sampleEntry)],
+    decodeJointShardRequest,
+    encodeJointShardRequest,
+  ),
+  fuzzTarget(
+    "decodeJointShard",
+    [encodeJointShard({ seat: 1, partial: bytes(9, 96) })],
+    decodeJointShard,
+    encodeJointShard,
   ),
   fuzzTarget("decodeJointTerms", [encodeJointTerms(jointTerms)], decodeJointTerms, encodeJointTerms),
   fuzzTarget("decodeJointEntryPayload", [jointEntryPayload(sampleEntry)], decodeJointEntryPayload, jointEntryPayload),

@@ -1,4 +1,6 @@
 /** A member gives a joint shard only to its device, and certifies one root for each turn. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+
 import { expect } from "chai";
 
 import { blstBls } from "../../../src/base/runtime/blst.js";
@@ -51,10 +53,12 @@ describe("a member's routes for joint shards", () => {
   const call = async (path: string, changes: Partial<Call> = {}): Promise<Uint8Array> =>
     (await mesh.validator(1).answer({ path, body: new Uint8Array(), binding, pskIdentity: undefined, ...changes }))
       .body;
-  async function signed(path: string, request: Uint8Array, { certificate, sign } = device, changes?: Partial<Call>) {
+  async function signedBody(request: Uint8Array, { certificate, sign } = device): Promise<Uint8Array> {
     const signature = await sign(shardRequestToSign(meshId, binding, request));
-    return call(path, { body: encodeSignedShardRequest({ request, certificate, signature }), ...changes });
+    return encodeSignedShardRequest({ request, certificate, signature });
   }
+  const signed = async (path: string, request: Uint8Array, by?: Device, changes?: Partial<Call>) =>
+    call(path, { body: await signedBody(request, by), ...changes });
   const askTerms = (changes?: Partial<Call>) => call(jointTermsPath(1, INDEX, SCOPE), changes).then(decodeJointTerms);
   const askMap = () => call(`${SHARD_PATH.map}/1/${INDEX + 1}`);
   const askShard = (turn: Partial<JointTurn> = {}, by?: Device, changes?: Partial<Call>) =>
@@ -249,8 +253,19 @@ describe("a member's routes for joint shards", () => {
     expect((await expectFailure(askMap(), "joint-shards")).message).to.include("this agent is too old");
   });
 
-  it("limits the rate of each device's requests for joint keys", async () => {
-    for (let i = 0; i < 64; i++) await expectFailure(askShard({ turn: 4 }), "turns-spent");
+  it("limits the waiting requests for joint keys, and the rate of each device", async () => {
+    const body = await signedBody(encodeJointShardRequest({ ...FIRST, turn: 4 }));
+    const repeat = () => expectFailure(call(SHARD_PATH.jointShard, { body }), "turns-spent");
+    let resume = (): void => undefined;
+    const stalled = new Promise<void>((resolve) => (resume = resolve));
+    members.prove = () => stalled;
+    const running = Array.from({ length: 8 }, repeat);
+    await nextTurn();
+    const waiting = Array.from({ length: 56 }, repeat);
+    await expectFailure(askShard({}, other), "overloaded");
+    resume();
+    await Promise.all([...running, ...waiting]);
+
     await expectNoKey("too-many-requests");
     await askShard({}, other);
     setTime(seconds(mesh.clock) + 1);

@@ -1,4 +1,4 @@
-/** A member's commitments before it knows the message: their use and deletion. */
+/** A member's signer: the messages that it refuses, and its commitments before it knows the message. */
 import { expect } from "chai";
 
 import { nobleBls } from "../../../../src/base/crypto/bls.js";
@@ -7,6 +7,7 @@ import { aggregateShares } from "../../../../src/base/crypto/frost.js";
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import type { CommitmentAnswer, ShareAnswer } from "../../../../src/committee/core/api.js";
 import { Signer } from "../../../../src/committee/node/signing/signer.js";
+import { jointName } from "../../../../src/shards/core/joint/name.js";
 import { codeOf } from "../../../errors.js";
 import { type SharedKeys, sharedKeys } from "../../../custody/core/shared-key-fixture.js";
 import { context } from "../../../est/node/est-world.js";
@@ -14,7 +15,7 @@ import { context } from "../../../est/node/est-world.js";
 /** Beginning of a TBS structure. */
 const MESSAGE = Uint8Array.of(0x30, 1, 2, 3);
 
-describe("a member's commitments in advance", () => {
+describe("a member's signer", () => {
   let keys: SharedKeys;
   let signers: Signer[];
   let now: number;
@@ -60,6 +61,28 @@ describe("a member's commitments in advance", () => {
     expect(() => signer.shareAhead(new Uint8Array(32), session)).to.throw(RangeError);
     expect(() => signer.shareAhead(MESSAGE, session)).to.throw(CryptoError);
     expect(signer.shareAhead(MESSAGE, session)).to.equal(null);
+  });
+
+  it("signs the name of a joint key only as a shard, and nothing else as a shard", async () => {
+    const [signer] = signers as [Signer];
+    const name = jointName(context.meshId, 7, { version: 1, period: 0, turn: 0 });
+    expect(signer.jointShard(name)).to.deep.equal(nobleBls.sign(keys.blsShares.get(1) as Uint8Array, name));
+    expect(() => signer.jointShard(MESSAGE)).to.throw(RangeError);
+
+    const reserved = signers.map((one) => one.reserve(4));
+    const request = { session: (reserved[0] as CommitmentAnswer).session, commitments: commitmentsOf(reserved) };
+    for (const sign of [
+      async () => signer.partial(name),
+      async () => signer.barePartial(name),
+      () => signer.partialInPool(name),
+      () => signer.shareReserved(request, () => ({ message: MESSAGE, blsMessage: name })),
+    ])
+      expect(await sign().catch(String)).to.match(/signed only as a shard/);
+
+    signer.wipe();
+    expect(() => signer.jointShard(name))
+      .to.throw()
+      .with.property("code", "not-in-office");
   });
 
   it("erases its shares and refuses all signing when it leaves office", () => {
