@@ -18,12 +18,7 @@ export {
   allAddresses,
   contractsAt,
 } from "../ledger/contracts.js";
-export {
-  type OneTimeSigner,
-  type SignerOptions,
-  type VerifierMesh,
-  verifyDeviceSignature,
-} from "../shards/client/one-time-verifier.js";
+export { type SignerOptions, type VerifierMesh, verifyDeviceSignature } from "../shards/client/one-time-verifier.js";
 export {
   type Move,
   type MoveEvidence,
@@ -61,5 +56,7 @@ export type { TrustAnchor } from "../../typechain-types/TrustAnchor.js";
 export type { ValidatorRegistry } from "../../typechain-types/ValidatorRegistry.js";
 export { KEY_TYPE, type KeyType } from "../base/statements/cose.js";
 export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
+export type { JointOrigin } from "../shards/core/joint/verify-entry.js";
+export type { ExpectedSigner, JointKey, OneTimeSigner } from "../shards/keys/one-time-signer.js";
 export type { OneTimeSignature } from "../shards/keys/one-time-keys.js";
 export type { CompanionAddresses, MeshFile } from "../base/runtime/mesh-file.js";

@@ -3,7 +3,8 @@
  * no network and no chain library.
  *
  * In the examples, `source` gives HMACs under a master, `context` names a device and a version of its map, `root` is the
- * device's root, `map` its fleet's map, and `kept` has the objects of its holders by CID.
+ * device's root, `map` its fleet's map, and `kept` has the objects of its holders by CID. `joint` has a signature of joint
+ * shards, and the values of a verifier from `swarmkeep/verify`.
  */
 export { cidOf, hashOfCid } from "../shards/keys/cid.js";
 export {
@@ -68,6 +69,8 @@ export {
   verifyOnce,
 } from "../shards/keys/one-time-keys.js";
 export { MAXIMUM_ONE_TIME_KEYS } from "../shards/core/joint/settings.js";
+export { type JointClaims, type JointEntry, decodeJointEntry } from "../shards/core/joint/entry.js";
+export { type JointSigner, type JointVerification, verifyJointSignature } from "../shards/keys/joint-signature.js";
 export { holdersOf } from "../shards/keys/placement.js";
 export {
   type FetchShard,
@@ -97,3 +100,21 @@ export type { PackedTree } from "../base/crypto/packed-tree.js";
 export { KEY_TYPE, type KeyType } from "../base/statements/cose.js";
 export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
 export type { Holder, ShardMapTerms } from "../shards/core/shard-map.js";
+export type { JointTurn } from "../shards/core/joint/name.js";
+export type { JointOrigin, JointTrust } from "../shards/core/joint/verify-entry.js";
+export type { ExpectedSigner, JointKey, OneTimeSigner } from "../shards/keys/one-time-signer.js";
+export type { CertifiedKey, TlsOnlyKey } from "../base/encoding/certified-key.js";
+export type { DeviceKey } from "../base/encoding/cose-key.js";
+export type {
+  DeviceSignatures,
+  GroupKeys,
+  SignatureChecks,
+  SignatureScheme,
+  SwarmSignatures,
+} from "../base/encoding/signatures.js";
+export type { CertificateTrust } from "../ca/core/certificate.js";
+export type { DrlHead, HeadDomains, HeadTrust, ProofVerifier } from "../ca/core/drl.js";
+export type { GraceUsed } from "../ca/core/grace.js";
+export type { DeviceProof, KnownList, KnownListing, KnownProof, SeenHead } from "../ca/core/head-mark.js";
+export type { HeadMark, HeadMemory, ShownHead } from "../ca/core/head-memory.js";
+export type { CertificateClaims, FormerKeys, GenerationTrust } from "../committee/core/succession.js";

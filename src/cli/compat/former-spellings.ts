@@ -31,7 +31,6 @@ export const FORMER_FLAGS: Readonly<Record<string, Readonly<Record<string, strin
   "shards generate": SHARDS,
   "shards run": SHARDS,
   "shards shorten": SHARDS,
-  "shards verify": { "--root": "--one-time-root" },
   "shards open": SEALING,
   "device recover": { "--certificate": "--fingerprint" },
   "device iv": SEALING,

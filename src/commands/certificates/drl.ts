@@ -1,13 +1,15 @@
 /**
  * `drl show` and `drl proof`: the head of the revocation list, and proofs. Answers are verified before they are shown.
  */
+import { resolve } from "node:path";
+
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { decodeSignedDrlHead, verifyDrlHead } from "../../ca/core/drl.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
-import { writeOutput } from "../../base/runtime/output.js";
+import { isStandardOutput, writeOutput } from "../../base/runtime/output.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
 import { parseCount } from "../../base/runtime/option-values.js";
@@ -24,6 +26,7 @@ interface ProofOptions extends TrustOptions, GraceOption {
   readonly device?: string;
   readonly alg: string;
   readonly out?: string;
+  readonly bundleOut?: string;
 }
 
 /** Adds options for the trust bundle and validators, for commands that need no device. */
@@ -71,8 +74,10 @@ export function register(group: Command): void {
     .option("--alg <name>", "signature on the head: bls or ed25519", "bls")
     .addOption(graceOption("use"))
     .option("--out <file>", "write the proof to this file")
+    .option("--bundle-out <file>", "write the trust bundle to this file, which an offline verifier needs too")
     .action(
       action<ProofOptions>(async (context, options) => {
+        expectOwnFile(options);
         const setting = await commandTrust(context, options);
         const index = options.device === undefined ? setting.index : parseCount(options.device, "--device");
         if (index === undefined) throw indexMissing();
@@ -86,10 +91,21 @@ export function register(group: Command): void {
           graceSeconds,
         );
         if (options.out !== undefined) await writeOutput(options.out, proof, PUBLIC_FILE);
+        if (options.bundleOut !== undefined) await writeOutput(options.bundleOut, setting.bundle, PUBLIC_FILE);
         const fields = describeProof(proof, index);
         context.print({ ...fields, proof }, `${describe(fields)}\nproof  ${bytesToHex(proof)}`);
       }),
     );
+}
+
+function expectOwnFile({ out, bundleOut }: ProofOptions): void {
+  if (bundleOut === undefined) return;
+  if (!isStandardOutput(bundleOut) && (out === undefined || resolve(out) !== resolve(bundleOut))) return;
+  throw new SwarmkeepError(`--bundle-out cannot be ${bundleOut}, where the proof is written`, {
+    kind: "usage",
+    code: "option-conflict",
+    advice: "Give the bundle a file of its own.",
+  });
 }
 
 function indexMissing(): SwarmkeepError {

@@ -1,6 +1,6 @@
 /**
- * `swarmkeep shards verify`: verifies a device's one-time signature against its mesh, or only against a given one-time
- * root.
+ * `swarmkeep shards verify`: verifies a device's one-time signature against its mesh, against a bundle and a
+ * revocation proof, or only against a given one-time root.
  */
 import { createReadStream } from "node:fs";
 
@@ -8,11 +8,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import * as v from "../../base/encoding/schema.js";
-import {
-  type OneTimeSigner,
-  type SignerOptions,
-  verifyDeviceSignature,
-} from "../../shards/client/one-time-verifier.js";
+import { type SignerOptions, verifyDeviceSignature } from "../../shards/client/one-time-verifier.js";
 import { withLedger } from "../../committee/client/ledger.js";
 import { readIfPresent, readLimited } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -28,8 +24,21 @@ import {
 } from "../../shards/keys/one-time-keys.js";
 import { type CommandContext, action, parseHex } from "../../terminal/command.js";
 import { MAXIMUM_INDEXES } from "../../ca/core/drl-tree.js";
+import { COSE_ALG } from "../../base/statements/cose.js";
+import { when } from "../../base/statements/time.js";
+import { decodeJointEntry } from "../../shards/core/joint/entry.js";
+import { type JointSigner, jointEntryOf, verifyJointSignature } from "../../shards/keys/joint-signature.js";
+import type { OneTimeSigner } from "../../shards/keys/one-time-signer.js";
+import { withTrustOptions } from "../certificates/drl.js";
+import { fetchNewestProof } from "../certificates/fetch-proof.js";
+import { type GraceOption, describeGrace, graceOf, graceOption } from "../certificates/grace-option.js";
+import { type ListAgeOption, listAgeOf, listAgeOption } from "../certificates/list-age-option.js";
+import { describeHead } from "../shared/describe-objects.js";
+import { type TrustOptions, commandTrust, nowSeconds, readObject } from "../shared/trust.js";
 
-interface VerifyOptions {
+interface VerifyOptions extends TrustOptions, GraceOption, ListAgeOption {
+  readonly proof?: string;
+  readonly retiredKeys?: boolean;
   readonly signature: string;
   readonly mesh?: string;
   readonly device?: string;
@@ -39,6 +48,8 @@ interface VerifyOptions {
   readonly used?: string;
 }
 
+type Signer = OneTimeSigner & Partial<JointSigner>;
+
 const STATUS: Readonly<Record<OneTimeSigner["status"], string>> = {
   active: "in force",
   grace: "in its grace period",
@@ -46,16 +57,25 @@ const STATUS: Readonly<Record<OneTimeSigner["status"], string>> = {
 };
 
 export function registerVerify(group: Command): void {
-  group
-    .command("verify")
+  withTrustOptions(group.command("verify"))
     .description(
-      "verify a signature by a device's one-time key: its device and version, and that neither was withdrawn",
+      "verify a signature by a device's one-time key: against the ledger, or with joint shards also offline, with a bundle and a revocation proof",
     )
     .argument("<file>", "the signed file")
     .requiredOption("--signature <file>", "the signature, as written by `device sign`")
     .option("--mesh <file>", "the mesh file, whose ledger is read")
-    .option("--device <index>", "with --mesh: accept only this device")
-    .option("--fleet <number>", "with --mesh: accept only devices of this fleet")
+    .option(
+      "--proof <file>",
+      "instead of --mesh: the signer's revocation proof, from `drl proof`; by default that of --validator",
+    )
+    .addOption(graceOption())
+    .addOption(listAgeOption())
+    .option(
+      "--retired-keys",
+      "accept a joint key from before a re-key, which a thief of the old group keys could forge",
+    )
+    .option("--device <index>", "accept only this device")
+    .option("--fleet <number>", "accept only devices of this fleet")
     .option("--scope <scope>", "with --mesh: scope in the device's certificate, if a part of its fleet is limited")
     .option(
       "--one-time-root <hex>",
@@ -66,13 +86,16 @@ export function registerVerify(group: Command): void {
 }
 
 async function verify(context: CommandContext, options: VerifyOptions, file = ""): Promise<void> {
-  const { mesh, oneTimeRoot: root, used } = options;
-  const expected = expectationsOf(options);
+  const { mesh, used } = options;
+  const root = oneTimeRootOf(options);
+  const expected = expectationsOf(options, root);
   const signed = decodeOneTimeSignature(await readLimited(options.signature, MAXIMUM_SIGNATURE_BYTES));
   const digest = await messageDigest(createReadStream(file) as AsyncIterable<Uint8Array>).catch((cause: unknown) => {
     throw unreadable(file, cause);
   });
-  const signer = mesh === undefined ? undefined : await signerOf(signed, digest, mesh, expected);
+  let signer: Signer | undefined;
+  if (mesh !== undefined) signer = await signerOnLedger(signed, digest, mesh, expected);
+  else if (root === undefined) signer = await signerUnderBundle(context, options, signed, digest, expected);
   const tree = signer?.root ?? parseHex(root ?? "", "--one-time-root", 32);
   const seen = used === undefined ? undefined : await readUsed(used);
   const name = bytesToHex(tree);
@@ -83,7 +106,8 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
       {
         kind: "refused",
         code: "bad-signature",
-        advice: "Compare the file and the root with those of the device; if they match, the signature was modified.",
+        advice:
+          "Compare the file and the root with those of the device; if they match, the signature was modified. The fingerprint of a mesh's root needs --bundle and --proof beside it.",
         details: { index: signed.index },
       },
     );
@@ -97,42 +121,113 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
       ? [
           "not proven   whose root this is, and whether its device is revoked or limited or its version invalidated: use --mesh",
         ]
-      : [
-          `device       ${signer.device} of fleet ${signer.fleetId}: not revoked, held or limited`,
-          `version      ${signer.version}: ${STATUS[signer.status]}`,
-          ...(expected.device === undefined && expected.fleetId === undefined
-            ? [
-                "not proven   that this is the signer you expect: any registrar's device passes without --device or --fleet",
-              ]
-            : []),
-        ];
+      : describeSigner(signer, expected);
+  const { head, grace, ...facts }: Partial<Signer> = signer ?? {};
+  const checked = { isSignerChecked: signer !== undefined, isLedgerChecked: mesh !== undefined };
   context.print(
-    { verified: true, index: signed.index, isSignerChecked: signer !== undefined, ...signer },
+    {
+      verified: true,
+      index: signed.index,
+      ...checked,
+      ...facts,
+      ...(head && { head: describeHead(head) }),
+      ...describeGrace(grace),
+    },
     [`good: signed once, with key ${signed.index} of ${signed.count}`, ...lines].join("\n"),
   );
 }
 
+function describeSigner(signer: Signer, expected: SignerOptions): string[] {
+  const { device, fleetId, version, status, period, turn, from, until, generation, origin, head, grace } = signer;
+  const standing = head === undefined ? "not revoked, held or limited" : `not revoked or held at ${when(head.issued)}`;
+  const key =
+    from === undefined || until === undefined
+      ? ""
+      : `, period ${period} (${when(from)} to ${when(until)}), turn ${turn}`;
+  const isAnyone = expected.device === undefined && expected.fleetId === undefined;
+  const unproven = [
+    head && "that its version was not invalidated or shortened, nor the device limited: use --mesh",
+    grace && "that the device was not revoked since: the revocation head has expired",
+    origin === "retired-keys" && `that no thief of the retired group keys of generation ${generation} forged it`,
+    isAnyone && "that this is the signer you expect: any registrar's device passes without --device or --fleet",
+  ];
+  return [
+    `device       ${device} of fleet ${fleetId}: ${standing}`,
+    `version      ${version}${key}: ${STATUS[status]}`,
+    ...unproven.flatMap((text) => (text ? [`not proven   ${text}`] : [])),
+  ];
+}
+
+function usesBundle(options: VerifyOptions): boolean {
+  return (options.proof ?? options.bundle ?? options.validator) !== undefined;
+}
+
+/** Without a bundle, `--root` is the former name of `--one-time-root`. */
+function oneTimeRootOf(options: VerifyOptions): string | undefined {
+  return options.oneTimeRoot ?? (usesBundle(options) ? undefined : options.root);
+}
+
 /** @throws SwarmkeepError `option-conflict` */
-function expectationsOf({ mesh, oneTimeRoot: root, device, fleet, scope }: VerifyOptions): SignerOptions {
-  const isBare = root !== undefined && [mesh, device, fleet, scope].every((one) => one === undefined);
-  if (!isBare && (mesh === undefined || root !== undefined)) {
-    throw new SwarmkeepError(
-      "either --mesh or --one-time-root is required, and only --mesh can check a device, fleet or scope",
-      {
-        kind: "usage",
-        code: "option-conflict",
-        advice: "Give the mesh file with --mesh.",
-      },
-    );
+function expectationsOf(options: VerifyOptions, root: string | undefined): SignerOptions {
+  const { mesh, device, fleet, scope, retiredKeys } = options;
+  if ([mesh !== undefined, usesBundle(options), root !== undefined].filter(Boolean).length !== 1) {
+    throw conflict("exactly one of --mesh, a bundle with a revocation proof, and --one-time-root is required");
   }
+  if (root !== undefined && (device ?? fleet ?? retiredKeys) !== undefined) {
+    throw conflict("a one-time root proves no signer, so --device, --fleet and --retired-keys cannot apply");
+  }
+  if (scope !== undefined && mesh === undefined) throw conflict("--scope is for limits, which only --mesh can check");
   return {
     device: device === undefined ? undefined : parseCount(device, "--device", MAXIMUM_INDEXES - 1),
     fleetId: fleet === undefined ? undefined : parseCount(fleet, "--fleet"),
     scope: scope === undefined ? undefined : checkedScope(scope),
+    retiredKeys,
   };
 }
 
-async function signerOf(
+function conflict(message: string): SwarmkeepError {
+  return new SwarmkeepError(message, {
+    kind: "usage",
+    code: "option-conflict",
+    advice:
+      "Give the mesh file with --mesh. To verify offline with joint shards, give --bundle, --root and --proof instead.",
+  });
+}
+
+async function signerUnderBundle(
+  context: CommandContext,
+  options: VerifyOptions,
+  signed: OneTimeSignature,
+  digest: Uint8Array,
+  expected: SignerOptions,
+): Promise<JointSigner> {
+  const ages = { graceSeconds: graceOf(options), maximumListAgeSeconds: listAgeOf(options) };
+  const { device } = decodeJointEntry(jointEntryOf(signed));
+  if (options.proof === undefined && options.validator === undefined) {
+    throw new SwarmkeepError(`the signature names device ${device}, whose revocation proof is missing`, {
+      kind: "usage",
+      code: "option-missing",
+      advice: `Give --validator, or --proof with the file of \`swarmkeep drl proof --device ${device} --out proof.cbor ...\`.`,
+      details: { device },
+    });
+  }
+  const setting = await commandTrust(context, options);
+  const drlProof = await (options.proof === undefined
+    ? fetchNewestProof(setting, device, COSE_ALG.bls, ages.graceSeconds)
+    : readObject(options.proof));
+  const { trust, checks, memory } = setting;
+  return verifyJointSignature(signed, digest, {
+    ...expected,
+    ...ages,
+    trust,
+    checks,
+    memory,
+    drlProof,
+    now: nowSeconds(),
+  });
+}
+
+async function signerOnLedger(
   signed: OneTimeSignature,
   digest: Uint8Array,
   path: string,

@@ -56,7 +56,7 @@ export async function commandTrust(
   context: CommandContext,
   options: TrustOptions,
   recovered?: Uint8Array,
-): Promise<CommandTrust> {
+): Promise<CommandTrust & { readonly bundle: Uint8Array }> {
   const checks = await loadChecks();
   const folder = context.dataFolder("device");
   const device = (await hasDataFolder(folder)) ? await readDeviceFiles(folder) : undefined;
@@ -76,7 +76,7 @@ export async function commandTrust(
   // A later root in --root may also be later than the delivery's.
   const isFirst = own !== undefined && equalBytes(own.provisioning.rootFingerprint, rootFingerprint);
   const delivered = { ...own?.provisioning, ...(!isFirst && { laterRoot: undefined }) };
-  const trust = await takeBundle(
+  const { trust, bundle } = await takeBundle(
     {
       offered,
       pins: { ...delivered, rootFingerprint, recovered, now: nowSeconds() },
@@ -89,6 +89,7 @@ export async function commandTrust(
   const listed = trust.committee?.members.map(({ endpoint }) => endpoint).filter((endpoint) => endpoint !== "") ?? [];
   return {
     trust,
+    bundle,
     rootFingerprint,
     checks,
     memory: await commandMemory(context, options, trust),

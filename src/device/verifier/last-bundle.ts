@@ -35,15 +35,15 @@ const FILE_NAME = /^bundle-.+\.cbor$/;
 const LOCK_MILLISECONDS = 30_000;
 
 /**
- * Returns the trust in force after an offer, and stores its bundle.
+ * Returns the bundle in force after an offer, and stores it.
  * @throws Refusal as `nextBundle`; SwarmkeepError `root-file-damaged`, `generation-file-damaged`, `folder-locked`, and
  * those of files
  */
-export async function takeBundle(offer: BundleOffer, checks: SignatureChecks): Promise<MeshTrust> {
+export async function takeBundle(offer: BundleOffer, checks: SignatureChecks): Promise<TrustedBundle> {
   const stem = join(dirname(offer.memory), `bundle-${basename(offer.memory, ".json")}`);
   const [path, lockFolder] = [`${stem}.cbor`, `${stem}.lock`];
   const unlocked = await decide(path, offer, checks);
-  if (!unlocked.isNew) return unlocked.trust;
+  if (!unlocked.isNew) return unlocked;
   // The lock has a folder of its own, since a running agent holds that of a device's folder.
   await makeFolder(lockFolder);
   const lock = await waitForLock(lockFolder, LOCK_MILLISECONDS);
@@ -53,7 +53,7 @@ export async function takeBundle(offer: BundleOffer, checks: SignatureChecks): P
     // A thief's heads can have any date. They go first: after a crash, the repeated recovery would otherwise keep them.
     if (isRecovery) forgetHeads(offer.memory);
     if (isNew) await writeAtomically(path, bundle);
-    return trust;
+    return { bundle, trust, isNew };
   } finally {
     await lock.release();
   }

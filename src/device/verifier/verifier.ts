@@ -86,7 +86,7 @@ export async function openVerifier(folder: string, options: VerifierOptions): Pr
     memory,
     isNamedByOffer: stored === undefined,
   };
-  const trust = await takeBundle({ ...offer, pins: { rootFingerprint, recovered, now } }, checks);
+  const { trust } = await takeBundle({ ...offer, pins: { rootFingerprint, recovered, now } }, checks);
   return { trust, memory: await openHeadMemory(memory), checks };
 }
 

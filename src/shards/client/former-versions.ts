@@ -8,7 +8,7 @@ import { BlockRanges } from "../../ledger/block-ranges.js";
 import { type MeshContracts, contractsAt } from "../../ledger/contracts.js";
 import type { LedgerEvent } from "../../ledger/events.js";
 import type { Place } from "../../ledger/places.js";
-import type { MapVersion, ShardMapState } from "../ledger/shard-map-state.js";
+import type { MapFields, MapVersion, ShardMapState } from "../ledger/shard-map-state.js";
 
 export interface FleetHistory {
   readonly fleetId: number;
@@ -22,19 +22,23 @@ export interface FleetHistory {
 
 /**
  * Returns a version that `book` no longer has, because it ended long ago or its number was used again after a move.
- * @param isWanted recognises the version by its root
+ * @param isWanted recognises the version by its terms
  */
 export async function formerVersion(
   fleet: FleetHistory,
   subject: bigint,
   version: number,
-  isWanted: (root: string) => boolean,
+  isWanted: (terms: MapFields) => boolean,
 ): Promise<MapVersion | undefined> {
   const { places, runner, book, events } = fleet;
   const fleetId = BigInt(fleet.fleetId);
   const isPosted = events.some(
     ({ name, args }) =>
-      name === "MapRotated" && args.fleetId === fleetId && args.subject === subject && isWanted(args.terms.root),
+      name === "MapRotated" &&
+      args.fleetId === fleetId &&
+      args.subject === subject &&
+      Number(args.terms.version) === version &&
+      isWanted(args.terms),
   );
   // Without this check, a node that silently drops old events would hide that a version was posted after the move.
   if (!isPosted && !book.isDropped(fleetId, subject, version)) return undefined;
@@ -42,7 +46,7 @@ export async function formerVersion(
   for (const [i, next] of places.slice(1).entries()) {
     const { shards } = contractsAt((places[i] as Place).addresses, runner);
     const { terms, invalidated } = await shards.mapOf(fleetId, subject, version);
-    if (!isWanted(terms.root)) continue;
+    if (!isWanted(terms)) continue;
     const late = await changesSince(shards, next, { fleetId, subject, version: BigInt(version) }, runner);
     if (late.isPosted) continue;
     const isInvalid = found?.invalidated === true || (invalidated && !late.isInvalidated);

@@ -2,16 +2,30 @@
 import type { ContractRunner } from "ethers";
 
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
+import { nobleBls } from "../../base/crypto/bls.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { checkEntry, decodeEntry, decodePlacedEntry } from "../keys/entry.js";
 import { type FleetHistory, formerVersion } from "./former-versions.js";
 import { ShardError } from "../core/errors.js";
-import { type OneTimeSignature, verifyOnce } from "../keys/one-time-keys.js";
+import { decodeJointEntry } from "../core/joint/entry.js";
+import { certifiedSigner } from "../keys/joint-signature.js";
+import type { OneTimeSignature } from "../keys/one-time-keys.js";
+import {
+  type ExpectedSigner,
+  type OneTimeSigner,
+  type Signer,
+  expectSigned,
+  expectSigner,
+  recordUse,
+  signedBy,
+} from "../keys/one-time-signer.js";
+import { ledgerJointTrust } from "./ledger-joint-trust.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { scopeContains, scopesOverlap } from "../../base/statements/scope.js";
 import { type MeshContracts, contractsAt } from "../../ledger/contracts.js";
 import { placesOf, type Places } from "../../ledger/places.js";
-import { ShardMapState, type MapVersion } from "../ledger/shard-map-state.js";
+import { ShardMapState, type MapFields, type MapVersion } from "../ledger/shard-map-state.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { withLedger } from "../../committee/client/ledger.js";
 import {
@@ -38,29 +52,11 @@ export interface VerifierMesh {
   readonly file?: MeshFile | undefined;
 }
 
-export interface SignerOptions {
-  /** The device that has to be the signer. Without it and `fleetId`, any device of any registrar is accepted. */
-  readonly device?: number | undefined;
-  readonly fleetId?: number | undefined;
+export interface SignerOptions extends ExpectedSigner {
   /** The scope in the device's certificate. Needed only while the registrar excludes some of the fleet's scopes. */
   readonly scope?: string | undefined;
-  /** One-time key indexes already accepted for this device and version. The signature's index is added on success. */
-  readonly used?: Set<number> | undefined;
   /** Seconds since 1970; by default this machine's time, or that of the newest block if it is later. */
   readonly now?: number | undefined;
-}
-
-export interface OneTimeSigner {
-  readonly device: number;
-  readonly fleetId: number;
-  readonly version: number;
-  /**
-   * The version's current status. Signatures carry no timestamp, so one under an ended version may have been made after
-   * the end.
-   */
-  readonly status: "active" | "grace" | "ended";
-  /** Root of the device's one-time keys. */
-  readonly root: Uint8Array;
 }
 
 interface Fleet extends FleetHistory {
@@ -68,9 +64,16 @@ interface Fleet extends FleetHistory {
   readonly contracts: MeshContracts;
   /** The scopes that the fleet's policy allows. */
   readonly scopes: readonly string[];
+  readonly projection: MeshState["projection"];
 }
 
-type Signer = Pick<OneTimeSigner, "device" | "fleetId" | "version">;
+/** The expected signer of a valid signature. Its status does not yet take the version into account. */
+interface Identified {
+  readonly fleet: Fleet;
+  readonly map: MapVersion;
+  readonly signer: OneTimeSigner;
+  readonly now: number;
+}
 
 /** Maps the `IShardMap.Status` values in which holders serve shards to their names. */
 const STATUS: Readonly<Record<number, OneTimeSigner["status"]>> = { 2: "active", 3: "grace" };
@@ -81,8 +84,8 @@ const STATUS: Readonly<Record<number, OneTimeSigner["status"]>> = { 2: "active",
  * earlier, since a signature carries no time.
  * @param digest result of `messageDigest` in `swarmkeep/shards`
  * @throws SwarmkeepError `no-entry`, `bad-signature`, `wrong-signer`, `revoked`, `on-hold`, `map-limited`,
- *   `scope-needed`; ShardError `map-mismatch`, `map-invalid`, `map-pending`, `key-used`; Refusal `malformed`; errors of
- * the provider
+ *   `scope-needed`; ShardError `map-mismatch`, `map-invalid`, `map-pending`, `key-used`; Refusal `malformed`, and with
+ *   joint shards `generation-old`, `generation-unknown`; errors of the provider
  * @example
  * ```ts
  * const signer = await verifyDeviceSignature(signature, digest, { anchor: address, provider }, { fleetId: 1 });
@@ -95,14 +98,41 @@ export async function verifyDeviceSignature(
   mesh: VerifierMesh,
   options: SignerOptions = {},
 ): Promise<OneTimeSigner> {
+  const { jointEntry } = signature;
+  const {
+    fleet,
+    map,
+    now,
+    signer: found,
+  } = await (jointEntry === undefined
+    ? identifyByMap(signature, digest, mesh, options)
+    : identifyByCommittee({ ...signature, jointEntry }, digest, mesh, options));
+  const { device, fleetId, version } = found;
+  const signer = { device, fleetId, version };
+  if (now < map.map.validFrom) throw new ShardError("map-pending", `${signedBy(signer)}, which has not begun`, signer);
+  await expectNotBarred(fleet, mesh, signer);
+  expectNotLimited(fleet, map, signer, options.scope, now);
+  // A version that was not copied when the mesh moved to new contracts has no status there, and counts as ended.
+  const stored = map.isLeft === true ? 0n : await fleet.contracts.shards.statusAt(fleetId, map.subject, version, now);
+  const status = STATUS[Number(stored)] ?? "ended";
+  recordUse(signature, found.root, digest, options.used);
+  return status === "active" || found.status === "ended" ? found : { ...found, status };
+}
+
+async function identifyByMap(
+  signature: OneTimeSignature,
+  digest: Uint8Array,
+  mesh: VerifierMesh,
+  options: SignerOptions,
+): Promise<Identified> {
   if (signature.entry === undefined) throw noEntry();
   const placed = decodePlacedEntry(signature.entry);
   const { device, version, oneTime } = decodeEntry(placed.entry);
-  if (!verifyOnce(signature, oneTime.root, digest)) throw badSignature(signature, device);
+  expectSigned(signature, oneTime.root, digest, device);
 
-  const fleet = await fleetOfDevice(mesh, device);
+  const fleet = await fleetOfDevice(mesh, device, ["shards"]);
   const signer = { device, fleetId: fleet.fleetId, version };
-  const isUnder = (root: string): boolean => {
+  const isUnder = ({ root }: MapFields): boolean => {
     try {
       checkEntry(placed, fromHex0x(root), { meshId: new Uint8Array(), device, version });
       return true;
@@ -111,29 +141,45 @@ export async function verifyDeviceSignature(
       throw error;
     }
   };
-  const map = await mapOfEntry(fleet, signer, isUnder);
+  const map = await mapOfEntry(fleet, signer, [0n, BigInt(device + 1)], isUnder);
   expectSigner(signer, options);
+  return { fleet, map, signer: { ...signer, status: "active", root: oneTime.root }, now: await timeOf(mesh, options) };
+}
+
+async function identifyByCommittee(
+  signature: OneTimeSignature & { readonly jointEntry: Uint8Array },
+  digest: Uint8Array,
+  mesh: VerifierMesh,
+  options: SignerOptions,
+): Promise<Identified> {
+  const { device, fleetId, version, mapRoot, from } = decodeJointEntry(signature.jointEntry);
+  const fleet = await fleetOfDevice(mesh, device, ["shards", "groupKeys", "generations"]);
+  const trust = ledgerJointTrust(fleet.projection, fromHex0x(await fleet.contracts.anchor.domainSeparator()));
+  const now = await timeOf(mesh, options);
+  const signer = certifiedSigner(signature, digest, { trust, now, bls: nobleBls }, options);
+  // Versions with the same settings have the same root, and a move can reuse a number. Their starts tell them apart.
+  const isUnder = ({ root, validFrom }: MapFields): boolean =>
+    fleetId === fleet.fleetId && equalBytes(fromHex0x(root), mapRoot) && validFrom <= from;
+  return { fleet, map: await mapOfEntry(fleet, { device, fleetId, version }, [0n], isUnder), signer, now };
+}
+
+async function timeOf(mesh: VerifierMesh, { now }: SignerOptions): Promise<number> {
+  if (now !== undefined) return now;
   const newest = await mesh.provider.provider?.getBlock("latest");
-  const now = options.now ?? Math.max(Math.floor(Date.now() / 1000), newest?.timestamp ?? 0);
-  if (now < map.map.validFrom) throw new ShardError("map-pending", `${signedBy(signer)}, which has not begun`, signer);
-  await expectNotBarred(fleet, mesh, signer);
-  expectNotLimited(fleet, map, signer, options.scope, now);
-  // A version that was not copied when the mesh moved to new contracts has no status there, and counts as ended.
-  const stored =
-    map.isLeft === true ? 0n : await fleet.contracts.shards.statusAt(fleet.fleetId, map.subject, version, now);
-  const status = STATUS[Number(stored)] ?? "ended";
-  // Mark the index as used last, so that a rejected signature does not consume it.
-  verifyOnce(signature, oneTime.root, digest, options.used);
-  return { ...signer, status, root: oneTime.root };
+  return Math.max(Math.floor(Date.now() / 1000), newest?.timestamp ?? 0);
 }
 
 /**
  * Looks up the device's fleet on the ledger. A map's claim is not trusted, since a registrar can put any device index
  * into its own map.
  */
-async function fleetOfDevice(mesh: VerifierMesh, device: number): Promise<Fleet> {
+async function fleetOfDevice(
+  mesh: VerifierMesh,
+  device: number,
+  contracts: Required<StateOptions>["contracts"],
+): Promise<Fleet> {
   const places = await placesOf(mesh.anchor, mesh.provider, mesh.file);
-  const { projection, events } = await fleetsOf(mesh, places);
+  const { projection, events } = await fleetsOf(mesh, places, { contracts, parts: [ShardMapState] });
   const fleet = projection.fleets.get(projection.batchOf(BigInt(device))?.fleetId ?? 0n);
   if (fleet === undefined) {
     throw new ShardError("map-mismatch", `the signature names device ${device}, which this mesh does not have`, {
@@ -149,12 +195,16 @@ async function fleetOfDevice(mesh: VerifierMesh, device: number): Promise<Fleet>
     places: places.all.slice(first),
     events,
     scopes: fleet.policy.scopes,
+    projection,
     book: projection.stateOf(ShardMapState),
   };
 }
 
-function fleetsOf({ file, provider, deployedBlock = 0 }: VerifierMesh, places: Places): Promise<MeshState> {
-  const options: StateOptions = { contracts: ["shards"], parts: [ShardMapState] };
+function fleetsOf(
+  { file, provider, deployedBlock = 0 }: VerifierMesh,
+  places: Places,
+  options: StateOptions,
+): Promise<MeshState> {
   return file === undefined
     ? readThroughProvider(provider, places, deployedBlock, options)
     : withLedger(file, (ledger) => readMeshState(ledger, options));
@@ -164,14 +214,19 @@ function fleetsOf({ file, provider, deployedBlock = 0 }: VerifierMesh, places: P
  * Finds the version in the fleet's map or the device's own. Searches earlier deployments too, because a move to new
  * contracts copies only the newest two versions.
  */
-async function mapOfEntry(fleet: Fleet, signer: Signer, isUnder: (root: string) => boolean): Promise<MapVersion> {
+async function mapOfEntry(
+  fleet: Fleet,
+  signer: Signer,
+  subjects: readonly bigint[],
+  isUnder: (terms: MapFields) => boolean,
+): Promise<MapVersion> {
   const fleetId = BigInt(fleet.fleetId);
-  for (const subject of [0n, BigInt(signer.device + 1)]) {
+  for (const subject of subjects) {
     const { terms, invalidated } = await fleet.contracts.shards.mapOf(fleetId, subject, signer.version);
-    const current = isUnder(terms.root) ? { fleetId, subject, map: terms, holders: "", invalidated } : undefined;
+    const current = isUnder(terms) ? { fleetId, subject, map: terms, holders: "", invalidated } : undefined;
     // The events may show an invalidation from just before a move, which the current contract has yet to copy.
     const known = fleet.book.version(fleetId, subject, signer.version);
-    const listed = known !== undefined && isUnder(known.map.root) ? known : undefined;
+    const listed = known !== undefined && isUnder(known.map) ? known : undefined;
     const map = current ?? listed ?? (await formerVersion(fleet, subject, signer.version, isUnder));
     if (map === undefined) continue;
     if (!map.invalidated && listed?.invalidated !== true) return map;
@@ -179,17 +234,6 @@ async function mapOfEntry(fleet: Fleet, signer: Signer, isUnder: (root: string) 
   }
   const claim = `version ${signer.version} of device ${signer.device}`;
   throw new ShardError("map-mismatch", `the signature names ${claim}, but no map of this mesh has its keys`, signer);
-}
-
-function expectSigner(signer: Signer, { device = signer.device, fleetId = signer.fleetId }: SignerOptions): void {
-  if (device === signer.device && fleetId === signer.fleetId) return;
-  const wanted = device === signer.device ? `a device of fleet ${fleetId}` : `device ${device}`;
-  throw new SwarmkeepError(`${signedBy(signer)}, not by ${wanted}`, {
-    kind: "refused",
-    code: "wrong-signer",
-    advice: "Do not trust the file: another device signed it.",
-    details: signer,
-  });
 }
 
 async function expectNotBarred(
@@ -263,24 +307,11 @@ function isInScopes(
   });
 }
 
-function signedBy({ device, fleetId, version }: Signer): string {
-  return `the signature is by device ${device} of fleet ${fleetId} under version ${version}`;
-}
-
 function noEntry(): SwarmkeepError {
   return new SwarmkeepError("the signature does not name its device and version", {
     kind: "refused",
     code: "no-entry",
     advice:
       "Have the device sign again with this version of Swarmkeep, or verify with --one-time-root, which does not check the signer.",
-  });
-}
-
-function badSignature({ index }: OneTimeSignature, device: number): SwarmkeepError {
-  return new SwarmkeepError(`the signature is not valid for this message and the one-time keys of device ${device}`, {
-    kind: "refused",
-    code: "bad-signature",
-    advice: "Compare the file with that of the device; if they match, the signature was modified.",
-    details: { index, device },
   });
 }

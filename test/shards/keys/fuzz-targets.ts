@@ -180,7 +180,7 @@ export const shardTargets: readonly FuzzTarget[] = [
   ...Object.values(KEY_TYPE).map((type) =>
     fuzzTarget(
       "decodeOneTimeSignature",
-      [{}, { entry: bytes(3, 40) }].map((form) =>
+      [{}, { entry: bytes(3, 40) }, { jointEntry: bytes(3, 40) }].map((form) =>
         encodeOneTimeSignature({ ...signOnce(bytes(1), 2, 5, type, bytes(2, 64)), ...form }),
       ),
       decodeOneTimeSignature,

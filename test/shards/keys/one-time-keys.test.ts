@@ -4,6 +4,7 @@ import { expect } from "chai";
 
 import {
   type OneTimeSignature,
+  OneTimeTree,
   decodeOneTimeSignature,
   encodeOneTimeSignature,
   messageDigest,
@@ -46,6 +47,15 @@ for (const [name, type] of Object.entries(KEY_TYPE)) {
       for (const bad of changed) expect(verifyOnce(bad, root, digest)).to.equal(false);
       expect(verifyOnce(signature, root, await messageDigest([Buffer.from("malware")]))).to.equal(false);
       expect(verifyOnce(signature, oneTimeRoot(seed, COUNT + 1, type), digest)).to.equal(false);
+    });
+
+    it("signs with a stored tree of public keys, and refuses a damaged one", async () => {
+      const [{ publicKeys }, digest] = [await OneTimeTree.derive(seed, COUNT, type), new Uint8Array(64)];
+      const restore = (stored: Uint8Array) => OneTimeTree.restore(stored, { count: COUNT, type, root });
+      expect(verifyOnce(restore(publicKeys)!.sign(seed, COUNT - 1, digest), root, digest)).to.equal(true);
+      for (const damaged of [publicKeys.toReversed(), Uint8Array.of(...publicKeys, 0), new Uint8Array()]) {
+        expect(restore(damaged)).to.equal(undefined);
+      }
     });
 
     it("detects the reuse of a one-time key if the verifier records used indexes", async () => {

@@ -89,7 +89,13 @@ export function encodeJointEntry(payload: Uint8Array, signature: Uint8Array): Ui
   return encodeSignedObject({ ...KIND, payload, signature });
 }
 
-/** Decodes a signed entry without verification. @throws Refusal `malformed` or `wrong-kind` */
+/**
+ * Decodes a signed entry without verification. @throws Refusal `malformed` or `wrong-kind`
+ * @example
+ * ```ts
+ * decodeJointEntry(joint.signature.jointEntry).device; // => 260
+ * ```
+ */
 export function decodeJointEntry(
   encoded: Uint8Array,
 ): JointEntry & { readonly payload: Uint8Array; readonly signature: Uint8Array } {

@@ -4,7 +4,7 @@ import type { GroupKeys, SwarmSignatures } from "../../../base/encoding/signatur
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { when } from "../../../base/statements/time.js";
 import type { CertificateTrust } from "../../../ca/core/certificate.js";
-import { type KnownGeneration, isReplaced, keysOf } from "../../../committee/core/succession.js";
+import { isReplaced, keysOf } from "../../../committee/core/succession.js";
 import { type JointEntry, decodeJointEntry, jointEntryToSign } from "./entry.js";
 
 /**
@@ -15,8 +15,12 @@ export type JointOrigin = "proven" | "retired-keys";
 
 /** The part of a verified bundle that an entry needs. */
 export interface JointTrust extends CertificateTrust {
-  /** All known generations, the oldest first. */
-  readonly generations: readonly KnownGeneration[];
+  /** All known generations, the oldest first. `link` is the succession from the previous one, if that signed it. */
+  readonly generations: readonly {
+    readonly generation: number;
+    readonly keys: GroupKeys;
+    readonly link: { readonly since: number } | undefined;
+  }[];
 }
 
 /**

@@ -1,0 +1,83 @@
+/** The signer of a one-time signature, and the checks that verifiers make both with the ledger and without it. */
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import type { JointOrigin } from "../core/joint/verify-entry.js";
+import { type OneTimeSignature, verifyOnce } from "./one-time-keys.js";
+
+export interface ExpectedSigner {
+  /** The device that has to be the signer. Without it and `fleetId`, any device of any registrar is accepted. */
+  readonly device?: number | undefined;
+  readonly fleetId?: number | undefined;
+  /**
+   * One-time key indexes already accepted under the signature's root, or a function that returns them for a root. The
+   * signature's index is added on success. A device has one root for each version, or with joint shards for each turn.
+   */
+  readonly used?: Set<number> | ((root: Uint8Array) => Set<number>) | undefined;
+  /** Accepts a joint key that retired group keys certified, although their thief could forge it. */
+  readonly retiredKeys?: boolean | undefined;
+}
+
+/** The fields that a signer has only with joint shards. */
+export interface JointKey {
+  /** Generation of the group keys that certified the key. */
+  readonly generation: number;
+  readonly origin: JointOrigin;
+  readonly period: number;
+  readonly turn: number;
+  /** Start of the period, in seconds since 1970. */
+  readonly from: number;
+  /** End of the period. */
+  readonly until: number;
+}
+
+export interface OneTimeSigner extends Partial<JointKey> {
+  readonly device: number;
+  readonly fleetId: number;
+  readonly version: number;
+  /**
+   * The current status of the version, or of a joint key's period if that ends earlier. Signatures carry no timestamp,
+   * so one may have been made after the end.
+   */
+  readonly status: "active" | "grace" | "ended";
+  /** Root of the device's one-time keys. */
+  readonly root: Uint8Array;
+}
+
+export type Signer = Pick<OneTimeSigner, "device" | "fleetId" | "version">;
+
+export function signedBy({ device, fleetId, version }: Signer): string {
+  return `the signature is by device ${device} of fleet ${fleetId} under version ${version}`;
+}
+
+export function expectSigner(
+  signer: Signer,
+  { device = signer.device, fleetId = signer.fleetId }: ExpectedSigner,
+): void {
+  if (device === signer.device && fleetId === signer.fleetId) return;
+  const wanted = device === signer.device ? `a device of fleet ${fleetId}` : `device ${device}`;
+  throw new SwarmkeepError(`${signedBy(signer)}, not by ${wanted}`, {
+    kind: "refused",
+    code: "wrong-signer",
+    advice: "Do not trust the file: another device signed it.",
+    details: signer,
+  });
+}
+
+export function expectSigned(signature: OneTimeSignature, root: Uint8Array, digest: Uint8Array, device: number): void {
+  if (verifyOnce(signature, root, digest)) return;
+  throw new SwarmkeepError(`the signature is not valid for this message and the one-time keys of device ${device}`, {
+    kind: "refused",
+    code: "bad-signature",
+    advice: "Compare the file with that of the device; if they match, the signature was modified.",
+    details: { index: signature.index, device },
+  });
+}
+
+/** Marks a key as used. Call it last, so that a rejected signature does not consume it. @throws ShardError `key-used` */
+export function recordUse(
+  signature: OneTimeSignature,
+  root: Uint8Array,
+  digest: Uint8Array,
+  used: ExpectedSigner["used"],
+): void {
+  if (used !== undefined) verifyOnce(signature, root, digest, typeof used === "function" ? used(root) : used);
+}
