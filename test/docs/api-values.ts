@@ -21,6 +21,7 @@ import { TestMesh } from "../device/mesh-fixture.js";
 import { PASSPHRASE as CLIENT_PASSPHRASE, keysClient, startCustodians } from "../custody/client/custodian-servers.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
 import { sampleTerms } from "../shards/keys/fuzz-targets.js";
+import { jointValues } from "./vectors/joint-values.js";
 
 const { NOW, checks, externalAad, meshId, seed } = fixtures;
 const bls = -65_601;
@@ -224,6 +225,7 @@ export async function shardsValues(): Promise<Record<string, unknown>> {
     root: await shards.deviceRoot(source, context.meshId, context.device),
     seed: fixtures.seed("seed"),
     map: { ...sampleTerms, threshold: 2, shards: 3, root: tree.root() },
+    joint: jointValues(),
     kept: new Map(objects.map(({ id, bytes }) => [shards.cidOf(id), bytes])),
   };
 }

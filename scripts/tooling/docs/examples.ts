@@ -99,6 +99,7 @@ import {
   spkiOf,
   t,
 } from "./example-mesh.js";
+import { jointShardsExample } from "./example-joint-shards.js";
 import { shardExamples } from "./example-shards.js";
 
 /** Content of an example's file. Byte strings are hexadecimal digits. */
@@ -290,6 +291,7 @@ export async function examples(): Promise<Record<string, Example>> {
     "pre-shared-key": preSharedKeyExample(),
     probe: await probeExample(),
     ...(await shardExamples(BATCH.fleetId, index)),
+    "joint-shards": await jointShardsExample(BATCH.fleetId, index),
   };
 }
 

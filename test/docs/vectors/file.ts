@@ -44,6 +44,17 @@ export interface MessageCase extends VerifierCase {
   readonly proof: Uint8Array | null;
   readonly message: Uint8Array;
 }
+export interface JointCase extends BundleCase {
+  readonly now: number;
+  readonly proof: Uint8Array;
+  readonly graceSeconds: number;
+  readonly device: number;
+  readonly fleetId: number;
+  readonly retiredKeys: boolean;
+  readonly used: readonly number[];
+  readonly message: Uint8Array;
+  readonly signature: Uint8Array;
+}
 
 export interface Keys {
   readonly generation: number;
@@ -112,6 +123,7 @@ export const SIGNATURES = casesOf<SignatureCase>("signatures");
 export const BUNDLES = casesOf<BundleCase>("bundles");
 export const PRESENTATIONS = casesOf<PresentationCase>("presentations");
 export const MESSAGES = casesOf<MessageCase>("messages");
+export const JOINT_SIGNATURES = casesOf<JointCase>("jointSignatures");
 export const UPDATES = sequencesOf<UpdateStep>("updates");
 export const MEMORIES = sequencesOf<MemoryStep>("memories");
 export const TIMES = sequencesOf<TimeStep>("times");

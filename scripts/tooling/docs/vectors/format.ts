@@ -3,6 +3,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { RefusalCode } from "../../../../src/base/encoding/refusal.js";
 
+type Result = RefusalCode | "accepted" | "wrong-signer" | "key-used" | "map-pending";
 type Value = string | number | boolean | null | Uint8Array | readonly Value[] | Fields;
 export interface Fields {
   readonly [field: string]: Value;
@@ -13,7 +14,7 @@ export interface Section {
 }
 
 /** A case. Its result is always written in the generator, and never computed by a verifier. */
-export function expecting(expect: RefusalCode | "accepted", name: string, fields: Fields = {}): Fields {
+export function expecting(expect: Result, name: string, fields: Fields = {}): Fields {
   return { name, expect, ...fields };
 }
 

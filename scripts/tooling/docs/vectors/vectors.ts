@@ -7,9 +7,10 @@ import { presentations } from "./presentations.js";
 import { signatures } from "./signatures.js";
 import { times } from "./times.js";
 import { updates } from "./updates.js";
+import { jointSignatures } from "./joint-signatures.js";
 
 export const VECTORS_PATH = "docs/protocol/vectors.json";
 
 export function vectorsText(): string {
-  return formatVectors({ signatures, bundles, updates, presentations, messages, memories, times });
+  return formatVectors({ signatures, bundles, updates, presentations, messages, memories, times, jointSignatures });
 }
