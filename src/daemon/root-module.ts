@@ -19,6 +19,7 @@ import { releaseOf } from "../ledger/compat/release.js";
 import { contractsAt } from "../ledger/contracts.js";
 import { MeshRecords } from "../ledger/mesh-records.js";
 import { readOpenRecovery } from "../ledger/open-recovery.js";
+import { JOINT_DEADLINES } from "../shards/ledger/joint-deadlines.js";
 import { RecoveryWatch } from "./recovery-watch.js";
 import { firstFailure, lifetimesOf } from "../ca/core/time-left.js";
 
@@ -55,7 +56,7 @@ export function rootModule(
         projection.stateOf(MeshRecords),
         crossCertificateOf(projection),
         runningOverlap(projection, projection.time),
-      ),
+      ).map((one) => JOINT_DEADLINES.amend(one, projection)),
       ...asDeadlines(ofDocuments()),
     ],
     nowSeconds,

@@ -6,9 +6,18 @@ import { existsSync } from "node:fs";
 import type { RegistrarFolder } from "../fleet/registrar-folder.js";
 import { describeEnding } from "../commands/shards/retention.js";
 import { isFleetLocked } from "../shards/client/registrar/fleet-lock.js";
+import { jointFleetsIn } from "../shards/client/registrar/joint/order.js";
+import {
+  type JointFleet,
+  type JointRegistrar,
+  expectStillJoint,
+  isRenewalDue,
+  readJointFleet,
+  renewJoint,
+} from "../shards/client/registrar/joint/rotation.js";
+import { masterFor } from "../shards/client/registrar/joint/unneeded-master.js";
 import { answerRootRequests } from "../shards/client/registrar/root-answers.js";
 import { keptRuns } from "../shards/client/registrar/shard-folder.js";
-import { openMaster } from "../shards/client/registrar/shard-master.js";
 import { versionInForce } from "../shards/client/registrar/shard-recovery.js";
 import { fleetsIn } from "../shards/client/registrar/shard-retention.js";
 import { generateShards } from "../shards/client/registrar/shard-runs.js";
@@ -17,7 +26,8 @@ import type { LocalMesh } from "./local-mesh.js";
 
 /** Returns the fleets for which the registrar has generated shards. */
 export async function fleetsWithShards({ folder }: RegistrarFolder): Promise<readonly number[]> {
-  return existsSync(folder.file("shards")) ? fleetsIn(folder.file("shards")) : [];
+  const path = folder.file("shards");
+  return existsSync(path) ? [...new Set([...(await fleetsIn(path)), ...(await jointFleetsIn(path))])] : [];
 }
 
 /** Erases the keys of a fleet's versions whose retention is over. */
@@ -37,11 +47,12 @@ export async function answerDevices(
   fleetId: number,
 ): Promise<undefined> {
   if (await isFleetLocked(registrar.folder.file("shards"), fleetId)) return;
-  const source = await openMaster(registrar);
+  const source = await masterFor(registrar, fleetId);
   const turn = generatorTurns(registrar, source, fleetId);
   await turn(async (generator) => {
     const run = (await keptRuns(generator.folder, fleetId)).findLast(({ isOnLedger }) => isOnLedger);
-    if (run !== undefined) await answerRootRequests(generator, run);
+    if (run !== undefined && (await readJointFleet(generator, fleetId)) === undefined)
+      await answerRootRequests(generator, run);
   }, running.stop.signal).finally(() => source.close());
 }
 
@@ -58,13 +69,15 @@ export async function renewShards(
   const grant = await fleets.grantOf((await fleets.fleetOf(fleetId)).grantId);
   // Skip a fleet that has another registrar now or whose grant has expired. A separate warning reports the expiry.
   if (grant.registrar !== registrar.address || grant.expiry < Date.now() / 1000) return undefined;
-  const source = await openMaster(registrar);
+  const source = await masterFor(registrar, fleetId);
   try {
     return await generatorTurns(
       registrar,
       source,
       fleetId,
     )(async (generator) => {
+      const joint = await readJointFleet(generator, fleetId);
+      if (joint !== undefined) return renewJointShards(generator, joint);
       const inForce = await versionInForce(generator, fleetId);
       // Skip the rotation if the retention is zero, because rotating would make sealed data unreadable at once.
       if (inForce?.run === undefined || inForce.run.retainSeconds === 0 || !(await isLate())) return undefined;
@@ -77,4 +90,11 @@ export async function renewShards(
   } finally {
     await source.close();
   }
+}
+
+async function renewJointShards(on: JointRegistrar, fleet: JointFleet): Promise<string | undefined> {
+  const newest = expectStillJoint(fleet);
+  const isEndedOnPurpose = newest.isInvalidated || newest.validUntil - newest.validFrom !== newest.order?.validSeconds;
+  if (isEndedOnPurpose || !isRenewalDue(newest, Date.now() / 1000)) return undefined;
+  return `The joint shards of fleet ${fleet.fleetId} were renewed as version ${(await renewJoint(on, fleet)).version}.`;
 }

@@ -5,6 +5,7 @@ import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
 import { type Deadline, describeDeadline, remedyOf, stateOf, deadlineOf } from "../base/statements/deadlines.js";
 import { visibleText } from "../base/statements/text.js";
 import { readDeadlines } from "../operator/mesh/mesh-deadlines.js";
+import { JOINT_DEADLINES } from "../shards/ledger/joint-deadlines.js";
 import { openSharedRegistrar } from "../fleet/registrar-folder.js";
 import { REPORTED_SECONDS, mostUrgent } from "../ca/core/ledger-deadlines.js";
 import type { Progress } from "../terminal/progress.js";
@@ -176,5 +177,5 @@ class Round {
 
 async function dueDeadlines(ledger: MeshLedger): Promise<Deadline[]> {
   const now = seconds(systemClock);
-  return mostUrgent(await readDeadlines(ledger), now).filter((one) => stateOf(one, now) !== "valid");
+  return mostUrgent(await readDeadlines(ledger, JOINT_DEADLINES), now).filter((one) => stateOf(one, now) !== "valid");
 }

@@ -116,7 +116,7 @@ export const DEADLINES = {
   },
   shards: {
     name: "a version of a fleet's shards",
-    lasts: "24 hours, and 1 hour of grace",
+    lasts: "24 hours, and 1 hour of grace; 365 days for joint shards",
     stops: "its devices cannot seal data or make one-time signatures",
     command: "shards generate",
     renewedBy: "`shards run`, `up`",
@@ -238,7 +238,7 @@ export const DEADLINES = {
   "one-time-keys": {
     name: "the one-time keys and sealed messages of a version",
     lasts: "1,024 keys; 2^32 messages",
-    stops: "the device cannot sign, or seal, until the next version",
+    stops: "the device cannot sign, or seal, until the next version; with joint shards, until its next turn or period",
     command: "shards generate",
     renewedBy: "`shards run`, `up`",
   },

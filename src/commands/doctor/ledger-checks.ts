@@ -12,6 +12,7 @@ import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { issuerStatus } from "../mesh/issuer.js";
 import { readEndings } from "../../operator/mesh/mesh-deadlines.js";
+import { JOINT_DEADLINES } from "../../shards/ledger/joint-deadlines.js";
 import { absentBatches } from "../../fleet/batch-places.js";
 import { checkKeys } from "../../fleet/channel-keys/service.js";
 import { mostUrgent } from "../../ca/core/ledger-deadlines.js";
@@ -185,7 +186,7 @@ async function checkDeadlines(
   status: MeshStatus,
   folders: readonly Examined[],
 ): Promise<Finding[]> {
-  const [{ deadlines: all, fleets }, now] = [await readEndings(ledger), nowSeconds()];
+  const [{ deadlines: all, fleets }, now] = [await readEndings(ledger, JOINT_DEADLINES), nowSeconds()];
   // `checkSwarm` reports validators that do not serve their documents.
   const ofDocuments = (await issuerStatus(ledger).catch(() => undefined))?.deadlines ?? [];
   const first = failureOfMesh(status, { deadlines: [...all, ...ofDocuments], fleets }, now);

@@ -42,7 +42,9 @@ export interface KeepOptions {
 export function registerAudit(group: Command): void {
   group
     .command("audit")
-    .description("export each issuance, revocation, hold and release, with names, key and who ordered it, and any gaps")
+    .description(
+      "export each issuance, revocation, hold, release and joint shard version, with names, key and who ordered it, and any gaps",
+    )
     .option("--fleet <number>", "only entries of this fleet")
     .option("--device <device>", `only entries of this device and its predecessors: ${DEVICE}`)
     .option("--since <time>", "only entries from this time on: a duration such as 2h, a date, or seconds since 1970")

@@ -103,7 +103,8 @@ function shardsInWords(shards: ShardStanding | null, now: number): string {
   const { version, state, threshold, validUntil } = shards;
   if (state === "excluded") return `excluded from version ${version}`;
   if (state === "invalidated") return `version ${version} is invalidated`;
-  return `version ${version}, ${state}; ${threshold} of ${shards.shards} rebuild its key; end ${moment(validUntil, now)}`;
+  const way = shards.joint === true ? "joint shards" : `${threshold} of ${shards.shards} rebuild its key`;
+  return `version ${version}, ${state}; ${way}; end ${moment(validUntil, now)}`;
 }
 
 export function deviceScreen(report: DeviceReport, now: number): string {

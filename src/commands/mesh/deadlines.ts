@@ -4,6 +4,7 @@ import { type Deadline, describeDeadline, remedyOf, reportOf, stateOf } from "..
 import { nowSeconds } from "../shared/trust.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { readEndings } from "../../operator/mesh/mesh-deadlines.js";
+import { JOINT_DEADLINES } from "../../shards/ledger/joint-deadlines.js";
 import { mostUrgent } from "../../ca/core/ledger-deadlines.js";
 
 /** @param ofDocuments the deadlines of the P-256 issuer and the root CRLs, which are printed separately */
@@ -14,7 +15,7 @@ export async function deadlineStatus(ledger: MeshLedger, ofDocuments: readonly D
       ? `deadline     ${describeDeadline(one, now)}`
       : `DEADLINE     ${describeDeadline(one, now)}. ${remedyOf(one)}`;
   try {
-    const { deadlines, fleets } = await readEndings(ledger);
+    const { deadlines, fleets } = await readEndings(ledger, JOINT_DEADLINES);
     const found = mostUrgent(deadlines, now);
     return {
       endings: { deadlines: [...deadlines, ...ofDocuments], fleets },

@@ -10,17 +10,16 @@ import { blockTime, withSender, withLedger } from "../../committee/client/ledger
 import { type Run } from "../../shards/client/registrar/shard-folder.js";
 import { checkHolders, replaceHolders } from "../../shards/client/registrar/shard-keeping.js";
 import { type VersionInForce, versionInForce } from "../../shards/client/registrar/shard-recovery.js";
-import { FIRST_SETTINGS, type SettingsChanges, nextSettings } from "../../shards/client/registrar/shard-settings.js";
-import { createMaster, createTokenMaster, openMaster } from "../../shards/client/registrar/shard-master.js";
+import { type SettingsChanges, nextSettings } from "../../shards/client/registrar/shard-settings.js";
+import { createMaster, createTokenMaster } from "../../shards/client/registrar/shard-master.js";
 import { answerRootRequests } from "../../shards/client/registrar/root-answers.js";
-import { eraseDue } from "../../shards/client/registrar/erasure.js";
+import { expectStillJoint, leaveJoint, readJointFleet } from "../../shards/client/registrar/joint/rotation.js";
 import { noVersion } from "../../shards/client/registrar/shard-retention.js";
 import { type Generator, countOf, generateShards } from "../../shards/client/registrar/shard-runs.js";
 import {
   type GeneratorTurn,
   type ShardEvent,
   eraseDueKeys,
-  generatorTurns,
   keepShards,
 } from "../../shards/client/registrar/shard-service.js";
 import {
@@ -31,46 +30,44 @@ import {
   shortenShards,
   withdrawHolder,
 } from "../../shards/client/registrar/map-changes.js";
-import { during } from "../../base/runtime/activity.js";
 import { systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readPin } from "../../base/runtime/passphrase.js";
 import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../shards/keys/retention.js";
-import { SCHEME } from "../../shards/keys/splitting.js";
+import { masterCode } from "../../shards/core/master-approval.js";
+import { signingMaster } from "../../shards/keys/root-signature.js";
 import { when } from "../../base/statements/time.js";
 import { parseCount, parseDuration, checkedScope } from "../../base/runtime/option-values.js";
-import { parseRetention, warnOfEnding } from "./retention.js";
+import { warnOfEnding } from "./retention.js";
 import { expectAgents } from "../../fleet/agent-need.js";
 import { type CommandContext, action, asSwarmkeepError, parseHex, renderError } from "../../terminal/command.js";
 import { type DailyFeesOptions, dailyFeesOf, dailyFeesOption } from "../shared/daily-fees.js";
-import { type TokenOptions, choose, parseKeyType, tokenKeyLocation, withTokenOptions } from "../shared/options.js";
+import { type TokenOptions, tokenKeyLocation, withTokenOptions } from "../shared/options.js";
 import { withRegistrar, withSharedRegistrar } from "../shared/sessions.js";
 import { YES } from "../shared/terminal.js";
 import { type DeliveryOptions, devicePassphraseOption, passphrasesOf, printKeyEvent } from "../fleet/channel-keys.js";
 import { keepKeys } from "../../fleet/channel-keys/service.js";
-import { DEVICE, confirmDevices, namedDevice, warn } from "../fleet/named-devices.js";
+import { DEVICE, confirmDevices, namedDevice } from "../fleet/named-devices.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
+import { approvalSteps, checkJoint, describeJoint, generateJointly, tellJoint, warnOfInvalidation } from "./joint.js";
+import {
+  type GenerateOptions,
+  type SettingsOptions,
+  changesOf,
+  expectOptionsOfWay,
+  generateOptions,
+  jointChangesOf,
+  settingsOptions,
+} from "./settings-options.js";
+import { warnOfUnerased, withGenerator, withTurns } from "./turns.js";
 import { registerVerify } from "./verify.js";
-
-interface SettingsOptions {
-  readonly fleet: string;
-  readonly scheme?: string;
-  readonly shards?: string;
-  readonly threshold?: string;
-  readonly replicas?: string;
-  readonly oneTimeKeys?: string;
-  readonly oneTimeType?: string;
-  readonly lifetime?: string;
-  readonly grace?: string;
-  readonly retain?: string;
-}
 
 export function registerGeneratorCommands(group: Command): void {
   withTokenOptions(
     group.command("init").description("create the master secret from which devices' keys are derived"),
     "it contains the registrar's account",
   ).action(action(init));
-  settingsOptions(
+  generateOptions(
     group
       .command("generate")
       .description("create the next version of a fleet's shards; repeat the command to continue after an interruption"),
@@ -96,7 +93,9 @@ export function registerGeneratorCommands(group: Command): void {
     .action(action(check));
   group
     .command("invalidate")
-    .description("end a version of a fleet's shards permanently")
+    .description(
+      "end a version of a fleet's shards permanently, which voids its earlier signatures; `shards shorten` only ends it",
+    )
     .requiredOption("--fleet <number>", "number of the fleet")
     .requiredOption("--version <number>", "version of the shards")
     .action(action(invalidate));
@@ -130,91 +129,6 @@ export function registerGeneratorCommands(group: Command): void {
     .requiredOption("--device <device>", `the gateway: ${DEVICE}`)
     .action(action(withdraw));
   registerVerify(group);
-}
-
-/**
- * Adds the options for a new version. They have no defaults, because an omitted option keeps the current version's
- * value.
- */
-function settingsOptions(command: Command): Command {
-  const kept = (first: string | number): string => `by default as in the version in force, at first ${first}`;
-  return command
-    .requiredOption("--fleet <number>", "number of the fleet")
-    .option(
-      "--scheme <name>",
-      `shamir: a threshold of shards rebuilds a key; segments: all shards are needed; ${kept("shamir")}`,
-    )
-    .option("--shards <number>", `number of shards for each key; ${kept(FIRST_SETTINGS.shards)}`)
-    .option("--threshold <number>", `shards that rebuild a key; ${kept(FIRST_SETTINGS.threshold)}, for segments all`)
-    .option("--replicas <number>", `number of holders for each shard; ${kept(FIRST_SETTINGS.replicas)}`)
-    .option("--one-time-keys <number>", `one-time keys for each device; ${kept(FIRST_SETTINGS.oneTimeKeys)}`)
-    .option("--one-time-type <type>", `type of the one-time keys: ed25519 or p256; ${kept("ed25519")}`)
-    .option("--lifetime <time>", `validity of the version; ${kept("24h")}`)
-    .option("--grace <time>", `grace period in which devices may still use the version; ${kept("1h")}`)
-    .option("--retain <time>", `time after the version's end for which its sealed data opens, or 0; ${kept("90d")}`);
-}
-
-function changesOf(options: SettingsOptions): SettingsChanges {
-  const { scheme, shards, threshold, replicas, oneTimeKeys, oneTimeType, lifetime, grace, retain } = options;
-  return {
-    fleetId: parseCount(options.fleet, "--fleet"),
-    ...(scheme !== undefined && { scheme: choose(SCHEME, scheme, "--scheme") }),
-    ...(shards !== undefined && { shards: parseCount(shards, "--shards", 32) }),
-    ...(threshold !== undefined && { threshold: parseCount(threshold, "--threshold", 32) }),
-    ...(replicas !== undefined && { replicas: parseCount(replicas, "--replicas", 16) }),
-    ...(oneTimeKeys !== undefined && { oneTimeKeys: parseCount(oneTimeKeys, "--one-time-keys", 16_384) }),
-    ...(oneTimeType !== undefined && { oneTimeType: parseKeyType(oneTimeType, "--one-time-type") }),
-    ...(lifetime !== undefined && { validSeconds: parseDuration(lifetime, "--lifetime") }),
-    ...(grace !== undefined && { graceSeconds: parseDuration(grace, "--grace") }),
-    ...(retain !== undefined && { retainSeconds: parseRetention(retain) }),
-  };
-}
-
-/**
- * Opens the registrar's folder and master secret, and gives `work` a function that runs steps under the fleet's lock.
- */
-async function withTurns(
-  context: CommandContext,
-  fleetId: number,
-  work: (turn: GeneratorTurn, registrar: RegistrarFolder) => Promise<void>,
-  limits?: { readonly dailyFees: bigint | undefined },
-): Promise<void> {
-  await withSharedRegistrar(context, async (registrar) => {
-    const source = await openMaster(registrar);
-    try {
-      await work(
-        (step, signal) =>
-          during(`shards of fleet ${fleetId}`, (report) => {
-            const onProgress: Generator["onProgress"] = (done, total, what) =>
-              report(`${what}, ${done.toLocaleString("en-US")} of ${total.toLocaleString("en-US")}`, done / total);
-            return generatorTurns(registrar, source, fleetId, onProgress, limits)(step, signal);
-          }),
-        registrar,
-      );
-    } finally {
-      await source.close();
-    }
-  });
-}
-
-/** Runs one step, and then erases the keys that are due, even if the step has failed. */
-function withGenerator(
-  context: CommandContext,
-  fleetId: number,
-  work: (generator: Generator) => Promise<void>,
-): Promise<void> {
-  const erase = (generator: Generator): Promise<void> =>
-    eraseDue(generator, fleetId, (ending) => warnOfEnding(context, ending)).catch((error: unknown) =>
-      warnOfUnerased(context, fleetId, error),
-    );
-  return withTurns(context, fleetId, (turn) => turn((generator) => work(generator).finally(() => erase(generator))));
-}
-
-function warnOfUnerased(context: CommandContext, fleetId: number, error: unknown): void {
-  warn(
-    context,
-    `no keys were erased, so run \`swarmkeep shards check --fleet ${fleetId}\`: ${asSwarmkeepError(error).message}`,
-  );
 }
 
 async function init(context: CommandContext, options: TokenOptions): Promise<void> {
@@ -272,10 +186,19 @@ export function describeRun(run: Run): { readonly fields: Record<string, number 
   };
 }
 
-async function generate(context: CommandContext, options: SettingsOptions): Promise<void> {
-  const changes = changesOf(options);
-  await withGenerator(context, changes.fleetId, async (generator) => {
-    await expectAgents(generator.batches, generator.ledger, changes.fleetId, "shards");
+async function generate(context: CommandContext, options: GenerateOptions): Promise<void> {
+  if (options.joint !== undefined) expectOptionsOfWay(options, options.joint);
+  const [changes, jointChanges] = [changesOf(options), await jointChangesOf(options)];
+  const { fleetId } = changes;
+  // An owner without --joint is refused below, which explains more than a missing master would.
+  await withGenerator(context, { fleetId, becomesJoint: options.joint ?? "owner" in options }, async (generator) => {
+    await expectAgents(generator.batches, generator.ledger, fleetId, "shards");
+    const fleet = await readJointFleet(generator, fleetId);
+    if (fleet !== undefined && options.joint === undefined) expectStillJoint(fleet);
+    const isJoint = options.joint ?? fleet !== undefined;
+    expectOptionsOfWay(options, isJoint);
+    if (isJoint) return generateJointly(context, generator, fleet, jointChanges);
+    if (fleet !== undefined) return goBack(context, generator, changes);
     const inForce = await versionInForce(generator, changes.fleetId);
     if (inForce !== undefined && inForce.run === undefined)
       process.stderr.write(`warning: ${describeUnknown(inForce)}\n`);
@@ -287,6 +210,14 @@ async function generate(context: CommandContext, options: SettingsOptions): Prom
     );
     context.print(fields, text);
   });
+}
+
+async function goBack(context: CommandContext, generator: Generator, changes: SettingsChanges): Promise<void> {
+  const code = masterCode((await signingMaster(generator.source)).publicKey);
+  const { fields, text } = describeRun(await leaveJoint(generator, changes, (ending) => warnOfEnding(context, ending)));
+  const note = "approval     a device that has used joint shards gets no key until this master is approved";
+  const steps = await approvalSteps(generator, code, changes.fleetId);
+  context.print({ ...fields, code, needsApproval: true }, [text, note, ...steps].join("\n"));
 }
 
 async function serve(
@@ -321,7 +252,7 @@ async function serve(
       await Promise.allSettled(loops.map((loop) => loop.finally(stop)));
       await Promise.all(loops);
     };
-    await withTurns(context, fleetId, keep, { dailyFees: dailyFeesOf(options) });
+    await withTurns(context, { fleetId }, keep, { dailyFees: dailyFeesOf(options) });
   } finally {
     process.off("SIGINT", stop).off("SIGTERM", stop);
   }
@@ -332,6 +263,12 @@ function tell(context: CommandContext, event: ShardEvent): void {
     case "rotated": {
       const { fields, text } = describeRun(event.run);
       return context.print({ event: event.event, ...fields }, text);
+    }
+    case "joint":
+      return tellJoint(context, event.fleet);
+    case "joint-renewed": {
+      const { fields, text } = describeJoint(event.posted);
+      return context.print({ event: "rotated", ...fields }, text);
     }
     case "version-recovered": {
       const { fields, text } = describeRun(event.run);
@@ -386,7 +323,9 @@ async function check(
   options: { readonly fleet: string; readonly replace?: boolean },
 ): Promise<void> {
   const fleetId = parseCount(options.fleet, "--fleet");
-  await withGenerator(context, fleetId, async (generator) => {
+  await withGenerator(context, { fleetId }, async (generator) => {
+    const fleet = await readJointFleet(generator, fleetId);
+    if (fleet !== undefined) return checkJoint(context, generator, fleet);
     const run = (await versionInForce(generator, fleetId))?.run;
     if (run === undefined) throw noVersion(fleetId);
     await answerRootRequests(generator, run);
@@ -430,6 +369,7 @@ async function invalidate(context: CommandContext, options: VersionOptions): Pro
   const name = nameOf(options);
   await withRegistrarOnLedger(context, async (on, registrar) => {
     const already = await isInvalidated(on.ledger, name);
+    if (!already) await warnOfInvalidation(context, on.ledger, name);
     if (!already) await invalidateShards(on, name);
     context.print(
       { ...name, invalidated: true, ...(already && { already }) },

@@ -110,8 +110,13 @@ export function registerApproveP256Root(group: Command): void {
 export function registerApproveShardMaster(group: Command): void {
   group
     .command("approve-shard-master")
-    .description("let the devices of fleets change to another master for shards, whose owner can read what they seal")
-    .argument("<code>", "as printed by `shards master-code`; confirm it with the fleets' owner over another channel")
+    .description(
+      "let the devices of fleets change to another master, or owner of joint shards, who can read what they seal",
+    )
+    .argument(
+      "<code>",
+      "as printed by `shards master-code` or `shards generate`; confirm it with the fleets' owner over another channel",
+    )
     .requiredOption("--fleet <number...>", "the fleets")
     .action(
       action(async (context: CommandContext, options: { readonly fleet: readonly string[] }, given: string) => {
@@ -125,7 +130,7 @@ export function registerApproveShardMaster(group: Command): void {
         }
         const folder = await approvalsFolder(await validatorPath(context));
         for (const fleetId of fleets) await approveMaster(folder, fleetId, code);
-        const verdict = `Approved: this validator confirms only that master to the devices of fleet ${fleets.join(", ")}.`;
+        const verdict = `Approved: this validator confirms only that master or owner to the devices of fleet ${fleets.join(", ")}.`;
         context.print({ code, fleets, approved: true }, verdict);
       }),
     );

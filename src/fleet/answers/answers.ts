@@ -119,6 +119,8 @@ export type ShardStanding = {
   readonly state: "pending" | "active" | "grace" | "ended" | "invalidated" | "excluded";
   readonly threshold: number;
   readonly shards: number;
+  /** Set for joint shards, which follow the committee's quorum: `threshold` and `shards` are then 0. */
+  readonly joint?: boolean;
   readonly validUntil: number;
 };
 

@@ -26,8 +26,9 @@ import { when } from "../../base/statements/time.js";
 export async function readCertifiedState(
   ledger: StateLedger,
   contracts: StateOptions["contracts"] = [],
+  parts: StateOptions["parts"] = [],
 ): Promise<MeshState> {
-  const state = await readMeshState(ledger, { contracts: ["groupKeys", ...contracts] });
+  const state = await readMeshState(ledger, { contracts: ["groupKeys", ...contracts], parts });
   state.projection.identity = { mesh: ledger.mesh, addresses: ledger.places.first.addresses };
   state.projection.time = await blockTime(ledger.endpoint);
   return state;

@@ -26,12 +26,12 @@ export type AuditFolder = Pick<DataFolder, "file">;
 const MAXIMUM = { devices: 16_384, bytes: 1 << 20, author: 200 } as const;
 
 const ORDER = v.object({
-  action: v.oneOf(["code", "acme-credential", "revocation", "hold", "release"] as const),
+  action: v.oneOf(["code", "acme-credential", "revocation", "hold", "release", "shard-rotation"] as const),
   orderedBy: v.string(),
   time: v.count,
-  /** The newest block before a transaction was sent; 0 for codes and credentials. */
+  /** The newest block before a transaction was sent; 0 for orders with a reference. */
   block: v.count,
-  /** Each index with the `codeReference` of its code or credential, or an empty text. */
+  /** Each index with the `codeReference` of its code or credential, or an empty text; for shards, the fleet. */
   devices: v.list(v.tuple([v.count, v.string()]), MAXIMUM.devices),
 });
 export type Order = v.InferOutput<typeof ORDER>;
@@ -82,6 +82,19 @@ export async function noteOrder(
 ): Promise<void> {
   const block = Number(await endpoint.send("eth_blockNumber"));
   await write(folder, { action, orderedBy, time, block, devices: indexes.map((index) => [index, ""]) });
+}
+
+type Rotation = Readonly<Record<"version" | "validFrom", number | bigint>>;
+
+/** The start distinguishes a version from a failed attempt with the same number. */
+export const rotationReference = ({ version, validFrom }: Rotation): string => `${version}@${validFrom}`;
+
+/** Returns a function that notes who posts a version of joint shards. */
+export function rotationNotes(folder: AuditFolder, orderedBy: string) {
+  return (fleet: number, rotation: Rotation): Promise<void> => {
+    const devices: Order["devices"] = [[fleet, rotationReference(rotation)]];
+    return write(folder, { action: "shard-rotation", orderedBy, time: seconds(systemClock), block: 0, devices });
+  };
 }
 
 async function write(folder: AuditFolder, { devices, ...order }: Order): Promise<void> {

@@ -2,7 +2,7 @@
 import { wipeFleetKey } from "../../keys/fleet-key.js";
 import { WHILE_IN_FORCE } from "../../keys/retention.js";
 import { type RetentionEnding, giveNotice, readChainMoment } from "./erasure-notices.js";
-import type { Run } from "./shard-folder.js";
+import { type Run, keptRuns } from "./shard-folder.js";
 import { endOf, eraseVersions, readRetention, retireChain, saveRetention } from "./shard-retention.js";
 import type { Generator } from "./shard-runs.js";
 
@@ -16,6 +16,8 @@ export async function eraseDue(
   fleetId: number,
   warn: (ending: RetentionEnding) => void,
 ): Promise<void> {
+  // A fleet that has had only joint shards needs no master.
+  if ((await keptRuns(folder, fleetId)).length === 0) return;
   const access = { sealer, folder, source, meshId: ledger.mesh.meshId };
   const now = await readChainMoment(ledger.endpoint);
   const retention = await readRetention(access, fleetId, now.time);

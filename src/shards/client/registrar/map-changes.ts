@@ -59,6 +59,14 @@ export function shortenShards(
   return sendRestriction(ledger, sender, { contract: "shards", data, action: "shorten the schedule" });
 }
 
+/** Ends a version now, without a grace period, unless it has ended already. */
+export async function endShards(on: RegistrarOnLedger, name: MapName): Promise<void> {
+  const { terms, invalidated } = await on.ledger.contracts.shards.mapOf(name.fleetId, name.subject, name.version);
+  const now = await blockTime(on.ledger.endpoint);
+  if (invalidated || terms.validUntil + terms.graceSeconds <= now) return;
+  await shortenShards(on, name, Math.min(now, Number(terms.validUntil)), 0);
+}
+
 /** Denies shards to a scope's devices after `until`. Applies only to versions that started before that time. */
 function limitScope(
   { ledger, sender }: RegistrarOnLedger,
@@ -108,6 +116,38 @@ export async function limitAfter(
   }
 }
 
+/** Returns the scopes and device indexes that a version excludes, and a version that begins at `start` would not. */
+export async function liftedLimits(
+  ledger: MeshLedger,
+  { fleetId, version }: Omit<MapName, "subject">,
+  start: number,
+): Promise<(string | bigint)[]> {
+  const { projection } = await readMeshState(ledger, { contracts: ["shards"], parts: [ShardMapState] });
+  const maps = projection.stateOf(ShardMapState);
+  const present = maps.version(BigInt(fleetId), 0n, version);
+  if (present === undefined) return [];
+  return maps.limited().flatMap(([fleet, target]) => {
+    const index = typeof target === "bigint" ? target : -1n;
+    const isLifted =
+      fleet === present.fleetId && maps.isLimited(present, index, (scope) => scope === target, start + 1);
+    return isLifted ? [target] : [];
+  });
+}
+
+/**
+ * Repeats a version's limits for the next version, with a transaction for each, and returns when that has to begin.
+ * A limit takes effect two seconds after a version's start at the earliest, so that start is then in the past.
+ */
+export async function carryLimits(on: RegistrarOnLedger, fleetId: number, version: number): Promise<number> {
+  const now = await blockTime(on.ledger.endpoint);
+  const lifted = await liftedLimits(on.ledger, { fleetId, version }, now);
+  for (const target of lifted) {
+    if (typeof target === "string") await limitScope(on, fleetId, target, now - 1);
+    else await limitDevice(on, Number(target), now - 1);
+  }
+  return lifted.length === 0 ? now : now - 2;
+}
+
 /**
  * Adds a gateway-class device as a holder for its fleet: later versions store shards on it.
  * @param tlsPin SHA-256 of the SubjectPublicKeyInfo of its TLS key
@@ -150,7 +190,7 @@ async function offerOf(ledger: MeshLedger, fleetId: bigint, index: number): Prom
 }
 
 /**
- * Invalidates the current and pending maps of a fleet's single devices, before the first version of another master.
+ * Invalidates the current and pending maps of a fleet's single devices, for another master or for joint shards.
  * They take precedence over the fleet's map, so they would keep these devices with the previous master.
  */
 export async function invalidateDeviceMaps(on: RegistrarOnLedger, fleetId: number): Promise<void> {

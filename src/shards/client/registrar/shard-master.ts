@@ -202,7 +202,7 @@ async function requireMaster(registrar: RegistrarFolder, pin?: () => Promise<str
   throw new SwarmkeepError("this registrar has no master secret for shards yet", {
     kind: "usage",
     code: "no-shard-master",
-    advice: "Create one with `swarmkeep shards init`.",
+    advice: "Create one with `swarmkeep shards init`. Joint shards need none: see `swarmkeep shards generate --joint`.",
     details: { path: pathOf(registrar) },
   });
 }

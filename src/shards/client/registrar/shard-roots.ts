@@ -12,7 +12,7 @@ import { SHARD_ROOT_FILE } from "../../../ca/client/provisioning/keystore.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { readIfPresent } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import { decodeRecord, deliveryPath, manifestOf, openBatchFolder } from "../../../fleet/batch-folder.js";
+import { batchNames, decodeRecord, deliveryPath, manifestOf, openBatchFolder } from "../../../fleet/batch-folder.js";
 import { isTlsOnly } from "../../../fleet/tls-only-keys.js";
 import type { Batch } from "../../../ledger/projection.js";
 import { batchesOfFleet } from "../../../committee/client/mesh-state.js";
@@ -97,6 +97,20 @@ export async function rootRecipients(
     const key = part && decodeRecord(part.records, device - part.base).key;
     return key && isTlsOnly(key) ? undefined : key;
   };
+}
+
+/** Returns false if the folder has all batches of a fleet, and none of their deliveries has a device root. */
+export async function mayHaveRoots(
+  { ledger, batches }: Pick<GeneratorFiles, "ledger"> & { readonly batches: string },
+  fleetId: number,
+): Promise<boolean> {
+  const without = new Set<string>();
+  for (const name of await batchNames(batches)) {
+    const batch = await openBatchFolder(join(batches, name)).catch(() => undefined);
+    if (batch !== undefined && (await readIfPresent(batch.file(...deliveryPath(0), SHARD_ROOT_FILE))) === undefined)
+      without.add(toHex0x(batch.facts.manifestRoot));
+  }
+  return (await batchesOfFleet(ledger, fleetId)).some(({ manifestRoot }) => !without.has(manifestRoot));
 }
 
 function otherManifest(name: string, root: Uint8Array, onLedger: string | undefined): SwarmkeepError {

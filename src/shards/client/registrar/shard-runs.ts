@@ -27,6 +27,7 @@ import { firstVersionOf } from "./carried-key.js";
 import { invalidateDeviceMaps } from "./map-changes.js";
 import { answerRootRequests } from "./root-answers.js";
 import { newestVersion } from "./newest-version.js";
+import { type SlowPace, slowPace } from "./pace.js";
 import { expectCurrentKey } from "./restored-key.js";
 import { type RetentionEnding, giveNotice, readChainMoment } from "./erasure-notices.js";
 import {
@@ -51,14 +52,13 @@ import {
 } from "./shard-holders.js";
 import { beginVersion, eraseVersions, readRetention, removeRows, retireChain, secretOf } from "./shard-retention.js";
 import { fleetRecipients, rootRows } from "./shard-roots.js";
+import { MAXIMUM_VALID_SECONDS, ROTATE_AT, checkRanges } from "./shard-settings.js";
 import { batchesOfFleet } from "../../../committee/client/mesh-state.js";
 
 /** Devices in one chunk. */
 const CHUNK = 256;
 /** Versions kept on disk: the active one, and the previous one, which may be in its grace period. */
 const KEPT_VERSIONS = 2;
-/** Fraction of a version's lifetime after which the next version is due. */
-export const ROTATE_AT = 0.8;
 export const MAXIMUM_REPLICAS = 16;
 
 export interface Generator extends HolderAccess {
@@ -73,6 +73,8 @@ export interface Generator extends HolderAccess {
    */
   readonly batches: string;
   readonly onProgress?: (done: number, total: number, what: "shards" | "entries") => void;
+  /** Called once for a version, as soon as its measured pace is too slow for the fleet's schedule. */
+  readonly onSlowPace?: (pace: SlowPace) => void;
 }
 
 /** Returns the devices of a fleet as [first, count]. @throws SwarmkeepError `no-such-fleet` */
@@ -184,20 +186,12 @@ async function isRetained(generator: Generator, { fleetId, version }: Run): Prom
 function checkSettings(order: ShardSettings): void {
   const { scheme, threshold, shards, replicas, oneTimeKeys, validSeconds } = order;
   checkSharing({ scheme, threshold, shards });
-  for (const [what, value, minimum, maximum] of [
+  checkRanges([
     ["replicas", replicas, 1, MAXIMUM_REPLICAS],
     ["one-time keys", oneTimeKeys, 0, MAXIMUM_ONE_TIME_KEYS],
-    ["seconds of validity", validSeconds, 1, 366 * 86_400],
+    ["seconds of validity", validSeconds, 1, MAXIMUM_VALID_SECONDS],
     ["seconds of retention", order.retainSeconds ?? 0, 0, MAXIMUM_RETAIN_SECONDS],
-  ] as const) {
-    if (Number.isInteger(value) && value >= minimum && value <= maximum) continue;
-    throw new SwarmkeepError(`a version has ${minimum} to ${maximum} ${what}, not ${value}`, {
-      kind: "usage",
-      code: "bad-order",
-      advice: "Choose another number.",
-      details: { value, minimum, maximum },
-    });
-  }
+  ]);
 }
 
 /**
@@ -267,6 +261,8 @@ async function generateAll(
   const total = countOf(begun);
   const recipient = await fleetRecipients(generator, begun.fleetId);
   const master = await signingMaster(source);
+  const began = performance.now();
+  let slow: SlowPace | undefined;
   let run = begun;
   while (run.generated < total) {
     const size = Math.min(CHUNK, total - run.generated);
@@ -287,6 +283,9 @@ async function generateAll(
     await entries.append(made.map(({ entry }) => entry));
     run = await saveRun(path, { ...run, generated: run.generated + size });
     onProgress?.(run.generated, total, "shards");
+    if (slow !== undefined) continue;
+    slow = slowPace(run, total, (1_000 * (run.generated - begun.generated)) / (performance.now() - began));
+    if (slow !== undefined) generator.onSlowPace?.(slow);
   }
   return run;
 }

@@ -3,6 +3,7 @@
  * that was shortened or invalidated or devices joined the fleet, or the master was replaced. Answers requests for
  * device roots. Challenges holders to return sample shards, and
  * replaces one that fails twice in a row. Erases keys whose retention is over, also while rotations fail.
+ * A joint version needs only its renewal.
  */
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { Allowance } from "../../../ledger/spending/allowance.js";
@@ -12,6 +13,8 @@ import { type RegistrarFolder, batchesFolder } from "../../../fleet/registrar-fo
 import { withLedger, withSender } from "../../../committee/client/ledger.js";
 import { eraseDue } from "./erasure.js";
 import { isFleetLocked, withFleetLock } from "./fleet-lock.js";
+import { type JointFleet, expectStillJoint, isRenewalDue, readJointFleet, renewJoint } from "./joint/rotation.js";
+import type { JointVersion } from "./joint/versions.js";
 import { type Run, keptRuns } from "./shard-folder.js";
 import { isOfFormerMaster } from "./carried-key.js";
 import { answerRootRequests } from "./root-answers.js";
@@ -19,11 +22,13 @@ import { type Master, openMaster } from "./shard-master.js";
 import { checkHolders, replaceHolders } from "./shard-keeping.js";
 import { type VersionInForce, versionInForce } from "./shard-recovery.js";
 import type { RetentionEnding } from "./erasure-notices.js";
-import { type Generator, ROTATE_AT, devicesOf, generateShards } from "./shard-runs.js";
-import { type SettingsChanges, nextSettings } from "./shard-settings.js";
+import { type Generator, devicesOf, generateShards } from "./shard-runs.js";
+import { ROTATE_AT, type SettingsChanges, nextSettings } from "./shard-settings.js";
 
 export type ShardEvent =
   | { readonly event: "rotated"; readonly run: Run }
+  | { readonly event: "joint"; readonly fleet: JointFleet }
+  | { readonly event: "joint-renewed"; readonly posted: JointVersion }
   | { readonly event: "version-recovered"; readonly run: Run }
   | { readonly event: "version-unknown"; readonly inForce: VersionInForce }
   | { readonly event: "retention-unconfirmed"; readonly inForce: VersionInForce }
@@ -134,6 +139,16 @@ async function look(
 ): Promise<void> {
   const { fleetId } = changes;
   const { failures } = watch;
+  const fleet = await readJointFleet(generator, fleetId);
+  if (fleet !== undefined) {
+    const newest = expectStillJoint(fleet);
+    if (newest.version !== watch.version) onEvent({ event: "joint", fleet });
+    watch.version = newest.version;
+    if (!isRenewalDue(newest, seconds(clock))) return;
+    const posted = await renewJoint(generator, fleet);
+    watch.version = posted.version;
+    return onEvent({ event: "joint-renewed", posted });
+  }
   const inForce = await versionInForce(generator, fleetId);
   if (inForce !== undefined) report(inForce, watch, onEvent);
   if (

@@ -1,8 +1,14 @@
 /** Settings of a fleet's next version: those of the version in force, except where the registrar gives others. */
 import { DEFAULT_ONE_TIME_KEYS } from "../../keys/one-time-keys.js";
 import { SCHEME } from "../../keys/splitting.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { KEY_TYPE } from "../../../base/statements/cose.js";
 import type { Run, ShardSettings } from "./shard-folder.js";
+
+/** Fraction of a version's lifetime after which the next version is due. */
+export const ROTATE_AT = 0.8;
+/** The contract's limit for a version's validity, and for its grace period. */
+export const MAXIMUM_VALID_SECONDS = 366 * 86_400;
 
 /** Settings of a fleet's first version. */
 export const FIRST_SETTINGS: Omit<ShardSettings, "fleetId"> = {
@@ -38,4 +44,17 @@ export function nextSettings(inForce: ShardSettings | undefined, changes: Settin
   // The scheme `segments` needs all shards, so its threshold equals the shard count. Reset it to the default when
   // switching to Shamir's scheme.
   return before.scheme === SCHEME.segments ? { ...order, threshold: FIRST_SETTINGS.threshold } : order;
+}
+
+/** @throws SwarmkeepError `bad-order` */
+export function checkRanges(ranges: readonly [what: string, value: number, minimum: number, maximum: number][]): void {
+  for (const [what, value, minimum, maximum] of ranges) {
+    if (Number.isInteger(value) && value >= minimum && value <= maximum) continue;
+    throw new SwarmkeepError(`a version has ${minimum} to ${maximum} ${what}, not ${value}`, {
+      kind: "usage",
+      code: "bad-order",
+      advice: "Choose another number.",
+      details: { value, minimum, maximum },
+    });
+  }
 }

@@ -1,6 +1,8 @@
 /** Reports whether a device gets shards, by the rules that holders apply. */
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { scopesOverlap } from "../../../base/statements/scope.js";
 import type { ShardStanding } from "../../../fleet/answers/answers.js";
+import { isJoint } from "../../core/joint/settings.js";
 import { SERVED, type ShardMapState } from "../../ledger/shard-map-state.js";
 
 /**
@@ -26,5 +28,6 @@ export function shardStanding(
     threshold: Number(threshold),
     shards: Number(shards),
     validUntil: Number(validUntil),
+    ...(isJoint(fromHex0x(current.holders)) && { joint: true, threshold: 0, shards: 0 }),
   };
 }

@@ -1,0 +1,158 @@
+/** Decides on a joint fleet's next version, from the ledger and the registrar's folder. Callers hold the fleet's lock. */
+import { equalBytes } from "../../../../base/crypto/bytes.js";
+import { SwarmkeepError } from "../../../../base/runtime/errors.js";
+import { jointRoot } from "../../../core/joint/settings.js";
+import type { RetentionEnding } from "../erasure-notices.js";
+import { carryLimits, invalidateDeviceMaps } from "../map-changes.js";
+import { type Run, keptRuns } from "../shard-folder.js";
+import { type Generator, generateShards } from "../shard-runs.js";
+import { ROTATE_AT, type SettingsChanges, nextSettings, settingsOfRun } from "../shard-settings.js";
+import {
+  FIRST_JOINT_ORDER,
+  type JointChanges,
+  type JointOrder,
+  type OwnOrder,
+  readOwnOrder,
+  removeOwnOrder,
+  saveOwnOrder,
+} from "./order.js";
+import {
+  type JointPoster,
+  type JointVersion,
+  type NewestJoint,
+  checkJointOrder,
+  expectCanPost,
+  newestJoint,
+  postJointVersion,
+} from "./versions.js";
+
+export interface JointRegistrar extends JointPoster {
+  /** The registrar's folder `shards`. */
+  readonly folder: string;
+}
+
+export interface JointFleet {
+  readonly fleetId: number;
+  readonly newest: NewestJoint | undefined;
+  readonly own: OwnOrder | undefined;
+}
+
+/** Returns undefined unless the ledger's newest version is joint, or the last one that this folder has posted. */
+export async function readJointFleet(
+  { ledger, folder }: Omit<JointRegistrar, "sender">,
+  fleetId: number,
+): Promise<JointFleet | undefined> {
+  const [newest, own] = [await newestJoint(ledger, fleetId), await readOwnOrder(folder, fleetId)];
+  return (newest ?? own) && { fleetId, newest, own };
+}
+
+/** Returns the ledger's newest version. @throws SwarmkeepError `shard-way-differs` if that is not joint */
+export function expectStillJoint({ fleetId, newest }: JointFleet): NewestJoint {
+  if (newest !== undefined) return newest;
+  throw new SwarmkeepError(
+    `this folder chose joint shards for fleet ${fleetId}, but the ledger has no such version now`,
+    {
+      kind: "refused",
+      code: "shard-way-differs",
+      advice: `Run \`swarmkeep shards generate --fleet ${fleetId}\` with --joint or --no-joint. If no copy of this folder made the change, the registrar's account may be stolen.`,
+      details: { fleetId },
+    },
+  );
+}
+
+/** Returns the owner that this folder chose, unless the ledger names another. Either of the two may be outdated. */
+function chosenOwner({ newest, own }: JointFleet): Uint8Array | undefined {
+  const [chosen, posted] = [own?.order.owner, newest?.order?.owner];
+  return chosen && equalBytes(chosen, posted ?? chosen) ? chosen : undefined;
+}
+
+/** Returns a warning if the ledger's newest version has other settings than this folder would pass on. */
+export function foreignSettings({ fleetId, newest, own }: JointFleet): string | undefined {
+  if (newest === undefined || own === undefined) return undefined;
+  const [posted, { order }] = [newest.order, own];
+  const times = ["periodSeconds", "validSeconds", "graceSeconds"] as const;
+  if (posted && equalBytes(jointRoot(posted), jointRoot(order)) && times.every((name) => posted[name] === order[name]))
+    return undefined;
+  return `version ${newest.version} of fleet ${fleetId} has settings that this folder did not choose, so later versions inherit those of its version ${own.version}`;
+}
+
+/**
+ * Returns the settings of the next version.
+ * @param fleet undefined if it has no joint shards yet
+ * @throws SwarmkeepError `owner-needed`, `bad-order`
+ */
+export function nextJointOrder(fleet: JointFleet | undefined, changes: JointChanges): JointOrder {
+  const { fleetId, owner = fleet && chosenOwner(fleet) } = changes;
+  if (owner === undefined) {
+    // The error omits the ledger's owner, so that nobody copies a thief's key from it.
+    const problem =
+      fleet === undefined
+        ? `joint shards need the public key of the owner of fleet ${fleetId}`
+        : `this folder did not choose the owner in the newest version of fleet ${fleetId}`;
+    throw new SwarmkeepError(problem, {
+      kind: "usage",
+      code: "owner-needed",
+      advice: `Run \`swarmkeep shards generate --joint --fleet ${fleetId} --owner KEY\` with the public key that the owner has from \`swarmkeep shards owner-key\`.`,
+      details: { fleetId },
+    });
+  }
+  const posted = fleet?.newest?.order;
+  const inherited = fleet?.own?.order ?? (posted && equalBytes(posted.owner, owner) ? posted : FIRST_JOINT_ORDER);
+  const order = { ...inherited, ...changes, owner };
+  checkJointOrder(order);
+  return order;
+}
+
+/**
+ * Posts an order, and records it in the folder.
+ * @param start the version's first second; by default the ledger's time, which lifts the limits in force
+ */
+export async function generateJoint(
+  on: JointRegistrar,
+  fleet: JointFleet | undefined,
+  order: JointOrder,
+  start?: number,
+): Promise<JointVersion & OwnOrder> {
+  const { fleetId } = order;
+  const own = fleet?.own;
+  const generated = (await keptRuns(on.folder, fleetId)).findLast(({ isOnLedger }) => isOnLedger);
+  // After a move, the ledger's numbering can be behind. It takes only consecutive numbers, and devices no lower ones.
+  let posted: JointVersion;
+  do posted = await postJointVersion(on, order, start);
+  while (posted.version <= Math.max(own?.version ?? 0, generated?.version ?? 0));
+  const { version } = posted;
+  const isContinued = own?.version === version - 1 && equalBytes(own.order.owner, order.owner);
+  const followsOthers = isContinued ? own.followsOthers : version > 1;
+  // The record comes second, since it would stop the daemon of a fleet that has stayed with the registrar's way.
+  await saveOwnOrder(on.folder, { version, order, followsOthers });
+  await invalidateDeviceMaps(on, fleetId);
+  return { ...posted, followsOthers };
+}
+
+/**
+ * Posts this folder's settings as a new version, which excludes the same devices as the present one.
+ * @throws SwarmkeepError `shard-way-differs`, `owner-needed`; errors from the ledger
+ */
+export async function renewJoint(on: JointRegistrar, fleet: JointFleet): Promise<JointVersion> {
+  const { fleetId } = fleet;
+  const { version } = expectStillJoint(fleet);
+  const order = nextJointOrder(fleet, { fleetId });
+  await expectCanPost(on, order);
+  return generateJoint(on, fleet, order, await carryLimits(on, fleetId, version));
+}
+
+export function isRenewalDue({ validFrom, validUntil, isInvalidated, isLeft }: NewestJoint, now: number): boolean {
+  return isInvalidated || isLeft || now >= validFrom + ROTATE_AT * (validUntil - validFrom);
+}
+
+/** Generates a version in the registrar's way, with the settings of the folder's last such version. */
+export async function leaveJoint(
+  generator: Generator,
+  changes: SettingsChanges,
+  onEnding: (ending: RetentionEnding) => void,
+): Promise<Run> {
+  const last = (await keptRuns(generator.folder, changes.fleetId)).findLast(({ isOnLedger }) => isOnLedger);
+  const run = await generateShards(generator, nextSettings(last && settingsOfRun(last), changes), onEnding);
+  await removeOwnOrder(generator.folder, changes.fleetId);
+  return run;
+}
