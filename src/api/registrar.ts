@@ -17,6 +17,11 @@ export { register } from "../registrar/operations/register.js";
 export { type ReleaseResult, release } from "../registrar/operations/release.js";
 export { replace } from "../registrar/operations/replace.js";
 export { type RevokeRequest, type RevokeResult, revoke } from "../registrar/operations/revoke.js";
+export {
+  type RotateShardsRequest,
+  type RotateShardsResult,
+  rotateShards,
+} from "../registrar/operations/rotate-shards.js";
 export { type ShowRequest, type ShowResult, show } from "../registrar/operations/show.js";
 export { type TightenRequest, type TightenResult, tighten } from "../registrar/operations/tighten.js";
 export { SwarmkeepError } from "../base/statements/errors.js";

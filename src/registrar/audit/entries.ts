@@ -2,11 +2,12 @@
 
 export type AuditEntry = {
   /** A `certificate-revocation` ends one certificate of an ACME client; the next three concern the whole device. */
-  readonly type: "issuance" | "certificate-revocation" | "revocation" | "hold" | "release";
+  readonly type: "issuance" | "certificate-revocation" | "revocation" | "hold" | "release" | "shard-rotation";
   /** The certificate's start, or the time of the block. */
   readonly time: number;
   readonly fleet: number;
-  readonly device: number;
+  /** Null for a `shard-rotation`, which is a new version of the whole fleet's joint shards. */
+  readonly device: number | null;
   /** Such as `user:alice`, `token:line-3`, `device` or `operators`; null if that is unknown. */
   readonly orderedBy: string | null;
   /** How the device has proved itself for an issuance. */
@@ -14,7 +15,7 @@ export type AuditEntry = {
   readonly protocol: string | null;
   /** False for a certificate that fewer than t members vouch for: it may never have been completed. */
   readonly isConfirmed: boolean;
-  /** The reason of a revocation, by its name in RFC 5280; `re-enrolment` for such an issuance. */
+  /** The reason of a revocation, by its name in RFC 5280; `re-enrolment` for such an issuance; a rotation's version. */
   readonly reason: string | null;
   /** The account that has sent the transaction, or the validators that have forwarded a request, with spaces between. */
   readonly account: string | null;

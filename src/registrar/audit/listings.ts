@@ -1,14 +1,17 @@
-/** Collects the revocations, holds and releases of a fleet's devices from the ledger's finalised events. */
+/** Collects a fleet's revocations, holds, releases and versions of joint shards from the ledger's finalised events. */
 import { ZeroHash, getAddress } from "ethers";
 
+import { fromHex0x } from "../../base/encoding/hex.js";
 import { findReason } from "../../base/statements/revocation-reason.js";
 import { WORD_BITS } from "../../ca/core/drl.js";
 import { digits } from "../../ca/record/entries.js";
 import { bitsOf, entriesOf } from "../../ledger/bitmap.js";
 import type { LedgerEvent, LedgerEventNamed } from "../../ledger/events.js";
+import { isJoint } from "../../shards/core/joint/settings.js";
 import type { Collection } from "./collection.js";
 import { type AuditGap, BLANK } from "./entries.js";
-import type { AuditStore, Progress, StoredEntry } from "./store.js";
+import { rotationReference } from "./orders.js";
+import { type AuditStore, NO_DEVICE, type Progress, type StoredEntry } from "./store.js";
 
 const TYPES = {
   Revoked: "revocation",
@@ -46,15 +49,36 @@ export async function collectListings(collection: Collection, progress: Progress
   const lost = (until: number): void =>
     void gaps.push({ type: "gap", fleet: progress.fleet, reason: "ledger-pruned", time: progress.blockTime, until });
   if (first > from) lost((await sources.timeOf(Math.min(first, final.number))) ?? final.timestamp);
-  for (const event of events.filter(isListing).filter(({ blockNumber }) => blockNumber <= final.number)) {
+  for (const event of events.filter(({ blockNumber }) => blockNumber <= final.number)) {
     signal.throwIfAborted();
-    const devices = devicesOf(event, fleet);
-    if (devices.length === 0) continue;
+    const devices = isListing(event) ? devicesOf(event, fleet) : [];
+    if (devices.length === 0 && !isJointRotation(event, fleet)) continue;
     const time = await sources.timeOf(event.blockNumber);
     if (time === undefined) lost(final.timestamp);
-    else await addEvent(collection, event, devices, time);
+    else if (isListing(event)) await addEvent(collection, event, devices, time);
+    else if (event.name === "MapRotated") await addRotation(collection, event, time);
   }
   await withStore((store) => store.advance({ ...progress, block: final.number, blockTime: final.timestamp }, gaps));
+}
+
+const idOf = ({ blockNumber, logIndex }: LedgerEvent): string => `l${digits(blockNumber, 6)}${digits(logIndex, 3)}`;
+
+function isJointRotation({ name, args }: LedgerEvent, { fleetId }: Collection["fleet"]): boolean {
+  return name === "MapRotated" && args.fleetId === fleetId && isJoint(fromHex0x(args.holders));
+}
+
+function addRotation(
+  { withStore, cutoff }: Collection,
+  event: LedgerEventNamed<"MapRotated">,
+  time: number,
+): Promise<void> {
+  const [type, fleet, { terms }] = ["shard-rotation", Number(event.args.fleetId), event.args] as const;
+  const details = { reason: `version ${terms.version}`, transaction: event.transactionHash };
+  return withStore((store) => {
+    const orderedBy = store.giverOf(fleet, type, rotationReference(terms));
+    const entry = { ...BLANK, ...details, id: idOf(event), type, time, fleet, device: NO_DEVICE, orderedBy };
+    return store.add([entry], (one) => one, cutoff);
+  });
 }
 
 function devicesOf({ args }: Listing, { batches }: Collection["fleet"]): number[] {
@@ -69,10 +93,10 @@ function devicesOf({ args }: Listing, { batches }: Collection["fleet"]): number[
 
 async function addEvent(collection: Collection, event: Listing, devices: number[], time: number): Promise<void> {
   const { sources, cutoff, withStore } = collection;
-  const { blockNumber, logIndex, transactionHash: transaction } = event;
+  const { blockNumber, transactionHash: transaction } = event;
   const { orderedBy, account } = await originOf(collection, event, devices, time);
   const common = {
-    id: `l${digits(blockNumber, 6)}${digits(logIndex, 3)}`,
+    id: idOf(event),
     type: TYPES[event.name],
     time,
     fleet: Number(collection.fleet.fleetId),

@@ -1,7 +1,7 @@
 /** Reads the audit record for an export. */
 import type { AuditEntry, AuditGap } from "./entries.js";
 import type { AuditFolder } from "./orders.js";
-import { type AuditFilter, AuditStore, type StoredEntry, collectedUntil } from "./store.js";
+import { type AuditFilter, AuditStore, NO_DEVICE, type StoredEntry, collectedUntil } from "./store.js";
 
 const PAGE_ENTRIES = 5_000;
 /** A collection that is older is reported as a gap. Finality takes up to a quarter of an hour on public chains. */
@@ -36,7 +36,7 @@ export async function* auditEntries(folder: AuditFolder, filter: AuditFilter = {
   do {
     const after = last;
     const page = await AuditStore.use(folder, (store) => store.page(filter, after, PAGE_ENTRIES));
-    for (const { id: _, ...entry } of page) yield entry;
+    for (const { id: _, ...entry } of page) yield entry.device === NO_DEVICE ? { ...entry, device: null } : entry;
     last = page[PAGE_ENTRIES - 1];
   } while (last !== undefined);
 }

@@ -43,7 +43,7 @@ export interface AuditSources {
   ): Promise<{ readonly account: string | null; readonly isApproved: boolean }>;
 }
 
-const LISTINGS = { contracts: ["revocations", "attestations"] } as const;
+const LISTINGS = { contracts: ["revocations", "attestations", "shards"] } as const;
 
 /** @throws LedgerError */
 export async function openAuditSources(

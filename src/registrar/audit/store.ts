@@ -51,7 +51,9 @@ const INSERT = `INSERT INTO entries VALUES (?${",?".repeat(FIELDS.length)}) ON C
     OR ${COMPLETED.map((name) => `(${name} IS NULL AND excluded.${name} IS NOT NULL)`).join(" OR ")}`;
 
 /** @param id distinguishes and orders the entries of one device in one second */
-export type StoredEntry = AuditEntry & { readonly id: string };
+export type StoredEntry = AuditEntry & { readonly id: string; readonly device: number };
+/** The stored device of an entry that has none, since SQL neither compares nor deduplicates nulls. */
+export const NO_DEVICE = -1;
 
 /** How far a fleet has been collected. */
 export interface Progress {
@@ -129,14 +131,14 @@ export class AuditStore {
     });
   }
 
-  /** Returns who has given out a code or a credential. */
+  /** Returns who has given out a code or a credential, or has posted a version of a fleet's shards. */
   giverOf(device: number, action: string, reference: string): string | null {
     const sql = "SELECT orderedBy FROM orders WHERE device = ? AND action = ? AND reference = ?";
     return (this.#all(sql, device, action, reference)[0]?.["orderedBy"] as string | undefined) ?? null;
   }
 
   /** Returns the author of the last such order before a block. */
-  ordererOf({ device, type, time }: Pick<AuditEntry, "device" | "type" | "time">, block: number): string | null {
+  ordererOf({ device, type, time }: Pick<StoredEntry, "device" | "type" | "time">, block: number): string | null {
     const sql = `SELECT orderedBy FROM orders WHERE device = ? AND action = ? AND reference = '' AND block < ? AND time > ?
       ORDER BY block DESC LIMIT 1`;
     return (this.#all(sql, device, type, block, time - ORDER_SECONDS)[0]?.["orderedBy"] as string | undefined) ?? null;
@@ -151,7 +153,7 @@ export class AuditStore {
   }
 
   /** Returns whether a revocation or a hold repeats one that is in force at its time. */
-  isInForce({ fleet, device, type, time }: Pick<AuditEntry, "fleet" | "device" | "type" | "time">): boolean {
+  isInForce({ fleet, device, type, time }: Pick<StoredEntry, "fleet" | "device" | "type" | "time">): boolean {
     const sql = `SELECT type FROM entries WHERE device = ? AND time <= ? AND fleet = ? AND type IN (?, ?)
       ORDER BY time DESC, id DESC LIMIT 1`;
     return this.#all(sql, device, time, fleet, type, type === "hold" ? "release" : type)[0]?.["type"] === type;
@@ -216,7 +218,7 @@ export class AuditStore {
     const selection = devices ? `INDEXED BY byDevice WHERE device IN (${devices.map(() => "?").join()}) AND` : "WHERE";
     const sql = `SELECT * FROM entries ${selection} (time, device, id) > (?, ?, ?) AND time < ?
       AND (? IS NULL OR fleet = ?) ORDER BY time, device, id LIMIT ?`;
-    const start = [...(devices ?? []), after?.time ?? since, after?.device ?? 0, after?.id ?? ""];
+    const start = [...(devices ?? []), after?.time ?? since, after?.device ?? NO_DEVICE, after?.id ?? ""];
     return this.#all(sql, ...start, until, fleet, fleet, limit).map(
       (row) =>
         ({ ...row, isConfirmed: row["isConfirmed"] === 1, names: listOf(row["names"]) }) as unknown as StoredEntry,

@@ -90,13 +90,16 @@ const ATTESTATION = s.object({
   deadline: s.nullable(s.integer("Time by which it has to attest again")),
 });
 
-const SHARDS = s.object({
-  version: s.integer("The newest version of the fleet's shards"),
-  state: s.oneOf("Its state", ["pending", "active", "grace", "ended", "invalidated", "excluded"]),
-  threshold: s.integer("Shards that rebuild a key"),
-  shards: s.integer("Shards of each key"),
-  validUntil: s.integer("End of the version"),
-});
+const SHARDS = s.object(
+  {
+    version: s.integer("The newest version of the fleet's shards"),
+    state: s.oneOf("Its state", ["pending", "active", "grace", "ended", "invalidated", "excluded"]),
+    threshold: s.integer("Shards that rebuild a key"),
+    shards: s.integer("Shards of each key"),
+    validUntil: s.integer("End of the version"),
+  },
+  { joint: s.boolean("Set for joint shards; threshold and shards are then 0") },
+);
 
 const RELATED = s.named(
   "RelatedDevice",

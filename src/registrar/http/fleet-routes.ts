@@ -227,4 +227,22 @@ const REPLACE = route({
   },
 });
 
-export const FLEET_ROUTES: readonly Route[] = [ADD, LIST, SHOW, CODE, HOLD, RELEASE, REVOKE, REPLACE];
+const ROTATE_SHARDS = route({
+  operation: "rotate-shards",
+  summary:
+    "After an alert, post the fleet's joint shards as a new version and end the previous one, without invalidating it",
+  method: "POST",
+  url: "/v1/fleets/:fleet/rotate-shards",
+  params: IN_FLEET,
+  body: s.object({}),
+  answer: s.object({
+    fleet: FLEET,
+    version: s.integer("The version in force, with the same settings and limits"),
+    validUntil: s.integer("Its end"),
+    endedVersion: s.integer("The version that has ended"),
+    warnings: WARNINGS,
+  }),
+  perform: (call) => write(call, "rotateShards", within(call.params, {})),
+});
+
+export const FLEET_ROUTES: readonly Route[] = [ADD, LIST, SHOW, CODE, HOLD, RELEASE, REVOKE, REPLACE, ROTATE_SHARDS];

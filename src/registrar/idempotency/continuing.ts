@@ -26,6 +26,7 @@ import { replace } from "../operations/replace.js";
 import { type RevokeRequest, type RevokeResult, revoke } from "../operations/revoke.js";
 import { lineageOf } from "../replacement/lineage.js";
 import type { RegistrarSession } from "../session.js";
+import { rotateOnAlert } from "../shard-alert.js";
 import { type HoldEvent, holdEventsAfter } from "./holds.js";
 import { untilNextSecond } from "./next-second.js";
 import type { WritingOperations } from "./once-types.js";
@@ -69,6 +70,8 @@ export const CONTINUABLE: { readonly [Name in keyof WritingOperations]: Continua
     });
     return replace(session, { ...request, device });
   },
+  rotateShards: (session, request, attempt) =>
+    rotateOnAlert(session, request, (newest) => noted(attempt, async () => newest)),
 };
 
 const NOTHING: ChangeResult = { already: [], transactions: [], warnings: [] };

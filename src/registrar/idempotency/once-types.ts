@@ -9,6 +9,7 @@ import type { RegisterRequest, RegisterResult } from "../operations/register-typ
 import type { ReleaseResult } from "../operations/release.js";
 import type { ReplaceRequest, ReplaceResult } from "../operations/replace-types.js";
 import type { RevokeRequest, RevokeResult } from "../operations/revoke.js";
+import type { RotateShardsRequest, RotateShardsResult } from "../operations/rotate-shards.js";
 
 /** Identifies a request and its repetitions. */
 export interface IdempotencyKey {
@@ -29,4 +30,5 @@ export interface WritingOperations {
   readonly release: { readonly request: DevicesRequest; readonly result: ReleaseResult };
   readonly revoke: { readonly request: RevokeRequest; readonly result: RevokeResult };
   readonly replace: { readonly request: ReplaceRequest; readonly result: ReplaceResult };
+  readonly rotateShards: { readonly request: RotateShardsRequest; readonly result: RotateShardsResult };
 }

@@ -1,15 +1,14 @@
 /** Turns the stricter rules on for a fleet. */
 import { toHex0x } from "../../base/encoding/hex.js";
-import { refused } from "../../base/statements/errors.js";
 import { batchNames } from "../../fleet/batch-folder.js";
 import { sendFirstBootProof } from "../../fleet/first-boot-proof.js";
-import { fleetIn, grantsAndFleets } from "../../fleet/grants.js";
 import { batchesFolder } from "../../fleet/registrar-folder.js";
 import { expectCanTighten, tightenFleet, tighteningOf } from "../../fleet/tightening.js";
 import type { Fleet } from "../../ledger/projection.js";
 import { openBatch } from "../batches.js";
 import type { Connection } from "../connections.js";
-import { type Confined, expectWhole, isWithin } from "../requests.js";
+import { ownFleet } from "../own-fleet.js";
+import { type Confined, expectWhole } from "../requests.js";
 import type { RegistrarSession } from "../session.js";
 
 export interface TightenRequest extends Confined {
@@ -39,15 +38,7 @@ export type TightenResult = {
 export async function tighten(session: RegistrarSession, request: TightenRequest): Promise<TightenResult> {
   const fleet = expectWhole(request.fleet, "fleet", undefined, 1);
   return session.connected(async ({ ledger, validators }) => {
-    const { fleets } = await grantsAndFleets(ledger);
-    const registered = fleetIn({ fleets: isWithin(request, fleet) ? fleets : new Map() }, BigInt(fleet));
-    if (registered.registrar.toLowerCase() !== session.account.toLowerCase()) {
-      throw refused(
-        "not-registrar",
-        `${session.account} is not the registrar of fleet ${fleet}`,
-        "Check the fleet's number, and use the folder of its registrar.",
-      );
-    }
+    const registered = await ownFleet(session, ledger, request, fleet);
     const { isTightened, missed } = await tighteningOf(await validators(), fleet);
     if (isTightened === true) return { fleet, already: true, missed };
     await expectCanTighten(await validators());
