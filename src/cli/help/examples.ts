@@ -187,9 +187,9 @@ export const EXAMPLES: readonly string[] = [
   'shards offer --device index:7 --pin "$PIN" --endpoint gateway.example.com:7500',
   "shards withdraw --device index:7",
   "shards verify report.pdf --signature report.sig --mesh mesh.json",
+  'shards verify report.pdf --signature report.sig --fleet 1 --bundle bundle.cbor --root "$ROOT" --proof proof.cbor',
   "shards owner-key --out owner.key",
   "shards open readings.sealed --key owner.key --out readings.csv",
-  'shards verify report.pdf --signature report.sig --fleet 1 --bundle bundle.cbor --root "$ROOT" --proof proof.cbor',
   "shards open readings.sealed --out readings.csv",
   "shards delegate --fleet 1 --out fleet-1.key",
 
