@@ -8,7 +8,7 @@ import { join } from "node:path";
 
 import { canShiftClock, shiftedClock } from "../../scripts/tooling/test-clock.mjs";
 import { LOCAL_CHAIN_ID, type LocalNode } from "../../src/ledger/local-node.js";
-import { areFree } from "../../src/base/net/free-ports.js";
+import { reservePorts } from "../../src/base/net/free-ports.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { openMeshLedger } from "../../src/committee/client/ledger.js";
 import { type Clock, systemClock } from "../../src/base/runtime/clock.js";
@@ -90,11 +90,16 @@ export class StoredMesh {
     return run("env", [...Object.entries(this.clockVariables).map((entry) => entry.join("=")), ...words]);
   }
 
-  /** The registry contains its validators' endpoints, so it can only run at its own ports. */
+  /**
+   * The registry contains its validators' endpoints, so it can only run at its own ports. They stay reserved until this
+   * process ends, since other scenarios run the same mesh, or draw ports from the same range.
+   */
   async untilPortsAreFree(): Promise<void> {
     const { chainPort, gatewayPort, validatorPorts } = this.#ports;
-    const ports = [chainPort, gatewayPort, ...validatorPorts];
-    await eventually("its ports are free", async () => (await areFree(ports)) || undefined, 900);
+    // The validators' settings have two further ports each, for EST and ACME.
+    const further = Array.from({ length: 2 * validatorPorts.length }, (_, i) => Math.max(...validatorPorts) + 1 + i);
+    const ports = [chainPort, gatewayPort, ...validatorPorts, ...further];
+    await eventually("its ports are free", async () => (await reservePorts(ports)) || undefined, 900);
   }
 
   /** Runs a command of the program on the data of one role. */

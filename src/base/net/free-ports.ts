@@ -16,7 +16,7 @@ import { systemCode } from "../runtime/errors.js";
 
 /**
  * The port range, with an exclusive end. `fetch` blocks some ports up to 10080 (WHATWG Fetch, port blocking). Ports
- * below 12000 are reserved for the stored test mesh, whose ports are fixed.
+ * below 12000 are reserved for the first stored test mesh, whose ports are fixed.
  */
 const RANGE = [12_000, 32_768] as const;
 const ATTEMPTS = 100;
@@ -36,18 +36,21 @@ export async function freePorts(
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
     const start = first(low, high - count + 1);
     const ports = Array.from({ length: count }, (_, index) => start + index);
-    if (await choose(ports)) return ports;
+    if (await reservePorts(ports)) return ports;
   }
   throw new Error(`no ${count} ports in a row are free between ${low} and ${high - 1}`);
 }
 
 /** Returns `ports` if they are all free, and otherwise the same number of other free ports. */
 export async function portsOrFree(ports: readonly number[]): Promise<readonly number[]> {
-  return (await choose(ports)) ? ports : freePorts(ports.length);
+  return (await reservePorts(ports)) ? ports : freePorts(ports.length);
 }
 
-async function choose(ports: readonly number[]): Promise<boolean> {
-  return (await areFree(ports)) && (await Promise.all(ports.map(reserve))).every(Boolean);
+/** Reserves ports for this process. @returns false if one is in use, or reserved by another process */
+export async function reservePorts(ports: readonly number[]): Promise<boolean> {
+  // In order, so that two processes cannot each get a part. The check comes last, since it occupies the ports briefly.
+  for (const port of ports) if (!(await reserve(port))) return false;
+  return areFree(ports);
 }
 
 /**
