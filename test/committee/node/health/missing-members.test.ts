@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { id } from "ethers";
 
 import { decodeError, encodeError } from "../../../../src/base/net/error-body.js";
-import { seconds, systemClock } from "../../../../src/base/runtime/clock.js";
+import { FakeClock, seconds } from "../../../../src/base/runtime/clock.js";
 import { createMetrics } from "../../../../src/base/runtime/metrics.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { gatherSwarmSignature } from "../../../../src/ca/client/swarm-signature.js";
@@ -66,19 +66,21 @@ describe("a lost quorum", () => {
   });
 
   it("does not name a member that only waits for the missing ones", async () => {
-    const time = seconds(systemClock);
+    const clock = new FakeClock();
+    const time = seconds(clock);
     const ledger = { finalisedBlock: 1, blockTime: time, certificatePeriodSeconds: 60 };
     const status = { ...ledger, time, generation: 1, epoch: 1, seat: 2, headNumber: 1, committee: [] };
     const report = encodeStatusReport(status, { state: "waits", cause: "quorum", reason: "too few", isAble: false });
     const get = (seat: number) => (seat === 2 ? Promise.resolve(report) : Promise.reject(failure("unreachable")));
     const { signal } = new AbortController();
-    const roll = await callRoll({
+    const roll = callRoll({
       peers: { seats: [2, 3, 4], get },
       quorum: { t: 3, f: 1 },
-      clock: systemClock,
+      clock,
       signal,
     });
-    expect(roll.missingSeats).to.deep.equal([3, 4]);
+    await clock.advance(8_000);
+    expect((await roll).missingSeats).to.deep.equal([3, 4]);
   });
 
   it("is the cause in the errors of commands and devices", async () => {
