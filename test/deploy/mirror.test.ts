@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
-import { Agent, type Server, createServer, get } from "node:http";
+import { Agent, type Server, type ServerResponse, createServer, get } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 
@@ -14,11 +14,27 @@ import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js"
 import { eventually } from "../e2e/waiting.js";
 import { IS_LONG_RUN } from "../long-run.js";
 import { withTool } from "../tools.js";
+import { seconds, systemClock } from "../../src/base/runtime/clock.js";
+import { fileAnswer } from "../../src/ca/node/revocation/x509-routes.js";
 
 const EXAMPLE = readFileSync(new URL("../../examples/nginx-mirror.conf", import.meta.url), "utf8");
 const DEVICES = IS_LONG_RUN ? 10_000 : 1_100;
 /** A device waits 3 s. The short form allows for a busy machine, and still ends before nginx's default of 60 s. */
 const PATIENCE_MILLISECONDS = IS_LONG_RUN ? 3_000 : 30_000;
+/** Whole lists that outlast the test, and that expire in it. */
+const SECONDS_LEFT = new Map([
+  ["/crl/mesh.crl", 3_600],
+  ["/crl/mesh-delta.crl", 13],
+]);
+
+/** Answers with a validator's headers, but has the cache ask again after 1 s instead of 10. */
+function sendWhole(response: ServerResponse, left: number): void {
+  const file = { content: new Uint8Array(), etag: '"1"', modified: 0, until: seconds(systemClock) + left };
+  const { headers = {} } = fileAnswer(file, "", { ifNoneMatch: undefined, ifModifiedSince: undefined });
+  response
+    .writeHead(200, { "cache-control": headers["cache-control"]?.replace("max-age=10", "max-age=1") })
+    .end("list");
+}
 
 describe("the example mirror", function () {
   this.timeout(300_000);
@@ -53,8 +69,10 @@ describe("the example mirror", function () {
 
     before(async () => {
       validators = [0, 1, 2, 3].map((i) =>
-        createServer((_, response) => {
-          if (i === 0 && isFirstSilent) unanswered++;
+        createServer(({ url = "" }, response) => {
+          const left = SECONDS_LEFT.get(url);
+          if (left !== undefined) sendWhole(response, left);
+          else if (i === 0 && isFirstSilent) unanswered++;
           else response.writeHead(200, { "cache-control": "public, max-age=10" }).end("list");
         }).listen(0, "127.0.0.1"),
       );
@@ -86,6 +104,18 @@ describe("the example mirror", function () {
       // None of these lists is in the cache.
       expect(await answersOfAll((device) => `b-${device % 12}`)).to.deep.equal(["200 kept"]);
       expect(unanswered).to.be.greaterThan(0);
+    });
+
+    it("keeps a list while it is cut off, but only until that expires", async () => {
+      const statusOf = async (path: string) =>
+        (await fetch(`http://127.0.0.1:${port}${path}`, { method: "HEAD" })).status;
+      for (const path of SECONDS_LEFT.keys()) expect(await statusOf(path)).to.equal(200);
+      for (const one of validators) one.close().closeAllConnections();
+      await eventually(
+        "the list has expired",
+        async () => (await statusOf("/crl/mesh-delta.crl")) === 502 || undefined,
+      );
+      expect(await statusOf("/crl/mesh.crl")).to.equal(200);
     });
   });
 });

@@ -7,6 +7,7 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { SINCE, encodeListChanges } from "../../core/x509/list-changes.js";
 import { changesSince } from "./list-history.js";
 import { type FileName, type PublishedFile, type X509Files, entityTag } from "./x509-files.js";
+import { seconds, systemClock } from "../../../base/runtime/clock.js";
 
 const PLACES: readonly { readonly path: string; readonly name: FileName; readonly type: string }[] = [
   { path: CA_PATH.authority, name: "authority", type: "application/pkix-cert" },
@@ -45,11 +46,13 @@ export function fileAnswer(
 ): Answer {
   const { ifNoneMatch, ifModifiedSince } = conditions;
   const { content, etag, modified, until } = file;
+  // A cache that is cut off may keep the file until it expires (RFC 5861, section 4).
+  const spare = until - seconds(systemClock) - MAXIMUM_AGE - 1;
   const headers = {
     etag,
     "last-modified": new Date(1000 * modified).toUTCString(),
     expires: new Date(1000 * until).toUTCString(),
-    "cache-control": `public, max-age=${MAXIMUM_AGE}`,
+    "cache-control": `public, max-age=${MAXIMUM_AGE}${spare > 0 ? `, stale-if-error=${spare}` : ""}`,
   };
   const isKnown =
     ifNoneMatch === undefined

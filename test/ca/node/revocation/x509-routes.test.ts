@@ -88,8 +88,8 @@ describe("revocation lists over HTTP", () => {
       "content-type": "application/pkix-crl",
       "last-modified": date(NOW + 7),
       expires: date(NOW + 907),
-      "cache-control": "public, max-age=10",
     });
+    expect(answer.headers.get("cache-control")).to.match(/^public, max-age=10(,|$)/);
     expect(answer.headers.get("etag")).to.match(/^"[A-Za-z0-9_-]{22}"$/);
     expect(new Uint8Array(await answer.arrayBuffer())).to.deep.equal(list(7));
     const head = await get(CA_PATH.crl, {}, "HEAD");
