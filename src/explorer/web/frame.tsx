@@ -7,7 +7,7 @@ import type { IndexStatus } from "../status.js";
 import { presentViews, serverAway, status } from "./data.js";
 import { capital, count, short, span } from "./format.js";
 import { returnToScroll, usePageLocation } from "./navigation.js";
-import { Empty, Failed, Loading, Time } from "./parts.js";
+import { Empty, Failed, Loading, Time, Marked } from "./parts.js";
 import { type Match, type PageModule, VIEWS, matchPath } from "./registry.js";
 import { Search } from "./search.js";
 import { now, theme, zone } from "./settings.js";
@@ -169,8 +169,8 @@ function StatusBar(): JSX.Element {
   }
   return (
     <div class="status bad" role="alert" data-phase={phase}>
-      <strong>{problem === undefined ? HEADINGS[phase] : capital(problem.message)}.</strong> {problem?.advice}{" "}
-      <AsOf state={state} />
+      <strong>{problem === undefined ? HEADINGS[phase] : capital(problem.message)}.</strong>{" "}
+      <Marked text={problem?.advice ?? ""} /> <AsOf state={state} />
     </div>
   );
 }

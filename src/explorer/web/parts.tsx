@@ -231,7 +231,7 @@ export function Empty({ children }: { children: ComponentChildren }): JSX.Elemen
 export function Failed({ error }: { error: ApiError }): JSX.Element {
   return (
     <div class="failed" role="alert">
-      <strong>{capital(error.message)}.</strong> {error.advice}
+      <strong>{capital(error.message)}.</strong> <Marked text={error.advice} />
     </div>
   );
 }
@@ -361,4 +361,9 @@ export function Raw({ path }: { path: string }): JSX.Element {
       ) : null}
     </details>
   );
+}
+
+/** Renders names between backquotes as code. */
+export function Marked({ text }: { text: string }): JSX.Element {
+  return <>{text.split("`").map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part))}</>;
 }

@@ -3,7 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 
 import { count } from "../../web/format.js";
 import { useData } from "../../web/data.js";
-import { Card, Copy, Loaded, Loading, Title } from "../../web/parts.js";
+import { Card, Copy, Loaded, Loading, Title, Marked } from "../../web/parts.js";
 import { type Column, Table } from "../../web/table.js";
 import type { ApiDescription, ApiErrorLine, ApiParameter, ApiRoute } from "./view.js";
 
@@ -24,11 +24,6 @@ const ERRORS: readonly Column<ApiErrorLine>[] = [
   { title: "Code", width: 1, cell: ({ code }) => <code>{code}</code> },
   { title: "When", width: 3.5, cell: ({ when }) => <Marked text={when} /> },
 ];
-
-/** Renders names between backquotes as code. */
-function Marked({ text }: { text: string }): JSX.Element {
-  return <>{text.split("`").map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part))}</>;
-}
 
 export function Page(): JSX.Element {
   const description = useData<ApiDescription>("/routes", "never");

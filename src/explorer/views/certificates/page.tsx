@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { useData } from "../../web/data.js";
 import { capital, count } from "../../web/format.js";
 import { MAXIMUM_INPUT, hexOf, hexOfFile, judge } from "../../web/judging.js";
-import { Badge, Card, Facts, From, Hex, Link, Loaded, Loading, Time, Title } from "../../web/parts.js";
+import { Badge, Card, Facts, From, Hex, Link, Loaded, Loading, Time, Title, Marked } from "../../web/parts.js";
 import type { Check, Verdict } from "../../web/verdict.js";
 import type { Trust } from "./view.js";
 
@@ -148,7 +148,14 @@ function Shown({ verdict }: { verdict: Verdict }): JSX.Element {
       <p class="answer">
         <Badge tone={accepted ? "good" : "bad"}>{accepted ? "valid" : (code ?? "refused")}</Badge>{" "}
         {kind === undefined ? "" : <strong>{capital(kind)}. </strong>}
-        {words} {advice === undefined ? "" : <span class="quiet">{advice}</span>}
+        {words}{" "}
+        {advice === undefined ? (
+          ""
+        ) : (
+          <span class="quiet">
+            <Marked text={advice} />
+          </span>
+        )}
       </p>
       <ul class="checks">
         {checks.map((one: Check) => (

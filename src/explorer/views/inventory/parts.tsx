@@ -4,7 +4,7 @@ import type { JSX } from "preact";
 import type { CertificateEntry, CloneWarning, DeviceStatus, RefusalEntry } from "../../../fleet/answers/answers.js";
 import { type Loaded as Answer, presentViews, useData } from "../../web/data.js";
 import { capital, plural } from "../../web/format.js";
-import { Badge, Card, Countdown, Facts, Folded, Loaded, Time } from "../../web/parts.js";
+import { Badge, Card, Countdown, Facts, Folded, Loaded, Time, Marked } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
 import { type Column, Table } from "../../web/table.js";
 import { type Basis, type Inventory, type InventoryDetail, TONES } from "./view.js";
@@ -46,7 +46,9 @@ function Clone({ clone: { keys, renewed, mayBeReplay, remedy } }: { clone: Clone
           <code title={key}>{key.slice(0, 16)}…</code> renewed <Time at={renewed[i] ?? 0} />
         </span>
       ))}
-      <span class="block quiet">{remedy}</span>
+      <span class="block quiet">
+        <Marked text={remedy} />
+      </span>
     </>
   );
 }
@@ -109,7 +111,9 @@ function Refusal({ refusal, lastIssued }: { refusal: RefusalEntry; lastIssued: n
       <Badge tone={isPast ? "note" : "bad"}>{code}</Badge> <Time at={time} />
       {isPast ? ", before its newest certificate" : ""}: <Text of={reason} />
       <span class="block quiet">
-        <Text of={remedy} />
+        <bdi>
+          <Marked text={remedy ?? ""} />
+        </bdi>
       </span>
       {isProven ? null : (
         <span class="block quiet">Unproven: the request only named the device, which anyone can do.</span>

@@ -18,6 +18,7 @@ import {
   Time,
   Title,
   Value,
+  Marked,
 } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
 import { Table } from "../../web/table.js";
@@ -283,7 +284,7 @@ function State({ overdue }: { overdue: number }): JSX.Element {
       </p>
       {remedy === undefined || isStale ? null : (
         <p>
-          <strong>What to do:</strong> {remedy}
+          <strong>What to do:</strong> <Marked text={remedy} />
         </p>
       )}
       {validatorsAsked || health.seats.length === 0 ? null : (

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 
 import { type KnownHealth, useHealth } from "../../web/health.js";
 import { span } from "../../web/format.js";
-import { Badge, Countdown, Time } from "../../web/parts.js";
+import { Badge, Countdown, Time, Marked } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
 import type { Level, Overview, Seat } from "./view.js";
 
@@ -54,7 +54,9 @@ export function Rotation({ office }: { office: NonNullable<Overview["office"]> }
 /** Renders a text with its shortened addresses in monospace, and without line breaks inside them. */
 export function Unbroken({ text }: { text: string }): JSX.Element {
   const parts = text.split(/(0x[0-9a-f]{6}…[0-9a-f]{4})/);
-  return <>{parts.map((part, i) => (i % 2 === 0 ? part : <span class="mono unbroken">{part}</span>))}</>;
+  return (
+    <>{parts.map((part, i) => (i % 2 === 0 ? <Marked text={part} /> : <span class="mono unbroken">{part}</span>))}</>
+  );
 }
 
 /** Whether the swarm signs, in one line. */
@@ -73,7 +75,7 @@ export function HealthLine(): JSX.Element | null {
           </>
         ) : null}
         <Unbroken text={health.words} />
-        {isStale || health.remedy === undefined ? "" : ` ${health.remedy}`}
+        {isStale || health.remedy === undefined ? null : <Marked text={` ${health.remedy}`} />}
       </span>
     </p>
   );
