@@ -25,6 +25,7 @@ import {
   type Signers,
   clientsOf,
   contactsOf,
+  expectAnyAnswer,
   fetchFrom,
   isBehind,
   retryWhileBehind,
@@ -65,7 +66,9 @@ async function newestList(contacts: readonly Contact[], trust: CertificateTrust)
   const lists = answers.flatMap((one) => (one.status === "fulfilled" ? (one.value ?? []) : []));
   const [newest] = lists.toSorted((a, b) => b.tick - a.tick);
   if (newest !== undefined) return newest;
-  throw noList(answers.flatMap((one) => (one.status === "rejected" ? [one.reason as unknown] : [])));
+  const errors = answers.flatMap((one) => (one.status === "rejected" ? [one.reason as unknown] : []));
+  expectAnyAnswer(contacts, errors);
+  throw noList(errors);
 }
 
 /** Returns a member with the endpoint and pin on the ledger, which may be newer than the list. */

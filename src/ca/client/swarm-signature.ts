@@ -36,6 +36,14 @@ import { QUORUM_ADVICE, isQuorumLost } from "../../committee/core/lost-quorum.js
  */
 const HANDOVER = { attempts: 20, pauseMilliseconds: 1_000 } as const;
 const HANDOVER_CODES: ReadonlySet<string> = new Set(["bad-part", "not-in-office", "place-in-doubt"]);
+/** A wrong TLS key, for example, is another fault than an outage. */
+const OF_ABSENCE: ReadonlySet<string> = new Set([
+  "connection-refused",
+  "connection-lost",
+  "host-unknown",
+  "host-unreachable",
+  "timeout",
+]);
 
 /** Access to the committee in office for clients outside it. */
 export interface Signers<Trust extends GenerationTrust = GenerationTrust> {
@@ -105,7 +113,7 @@ export function isBehind(problem: unknown): boolean {
 
 async function openOnce(ledger: MeshLedger): Promise<Validators> {
   const problems = new Set<string>();
-  let cause: unknown;
+  const errors: unknown[] = [];
   const [contacts, office, epochInOffice] = await Promise.all([
     contactsOf(ledger),
     keysInOffice(ledger),
@@ -129,17 +137,38 @@ async function openOnce(ledger: MeshLedger): Promise<Validators> {
         best = { validators: validatorsOf(trust, members), epoch, listed };
       if (epoch >= epochInOffice && listed === contacts.length) break;
     } catch (error) {
-      if (isBehind(error)) cause = error;
+      errors.push(error);
       problems.add(error instanceof Error ? error.message : String(error));
     }
   }
   if (best !== undefined) return { ...best.validators, reopen: () => openValidators(ledger) };
+  expectAnyAnswer(contacts, errors);
   const why = problems.size === 0 ? "the ledger has no committee in office" : [...problems].join("; ");
   throw new SwarmkeepError(`no validator has a trust bundle with a committee: ${why}`, {
     kind: "network",
     code: "no-committee",
     advice: "Start the validators, wait for their key ceremony, and run `swarmkeep mesh certify`.",
-    cause,
+    cause: errors.findLast(isBehind),
+  });
+}
+
+function isNoAnswer(error: unknown): error is SwarmkeepError {
+  return error instanceof SwarmkeepError && !(error instanceof RemoteError) && error.kind === "network";
+}
+
+/**
+ * Distinguishes an outage from a committee that has no list yet.
+ * @throws SwarmkeepError `no-committee`, the code that scripts know for both
+ */
+export function expectAnyAnswer(contacts: readonly Contact[], errors: readonly unknown[]): void {
+  const silent = errors.filter(isNoAnswer).filter(({ code }) => OF_ABSENCE.has(code));
+  if (contacts.length === 0 || silent.length < contacts.length) return;
+  const why = [...new Set(silent.map(({ message }) => message))].join("; ");
+  throw new SwarmkeepError(`the mesh has lost its quorum, or this machine is cut off: no member answers: ${why}`, {
+    kind: "network",
+    code: "no-committee",
+    advice: QUORUM_ADVICE,
+    details: { cause: "quorum" },
   });
 }
 
@@ -274,9 +303,7 @@ function withoutQuorum(cause: GatherError<CommitteeMember>, { members, quorum }:
   const answers = cause.failures.map(({ error }) => error).filter((error) => error instanceof RemoteError);
   if (answers.some(({ kind }) => kind !== "network")) return undefined;
   const away = cause.failures
-    .filter(
-      ({ error }) => error instanceof SwarmkeepError && !(error instanceof RemoteError) && error.kind === "network",
-    )
+    .filter(({ error }) => isNoAnswer(error))
     .map(({ member }) => visibleText(member.endpoint));
   const reported = answers.find(isQuorumLost);
   const left = members.filter(({ endpoint }) => endpoint !== "").length - away.length;

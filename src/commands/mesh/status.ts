@@ -15,6 +15,7 @@ import { leftOutStatus } from "./left-out.js";
 import { localNames } from "./operator-names.js";
 import { describeFailure } from "../../ca/core/time-left.js";
 import { nowSeconds } from "../shared/trust.js";
+import { LedgerError } from "../../ledger/errors.js";
 
 /** The time that the process has for printing its error after `--wait`. */
 const LAST_MILLISECONDS = 500;
@@ -69,7 +70,7 @@ async function status(context: CommandContext, { check = false, wait, ...options
   const mesh = await meshFileOf(context, options.mesh);
   const shown = withLedger(mesh, (ledger) => (check ? uplink.promptly(() => show(ledger)) : show(ledger)));
   await untilAborted(shown, deadline).catch((error: unknown) => {
-    if (deadline?.aborted !== true) throw error;
+    if (deadline?.aborted !== true) throw withoutLedger(error) ?? error;
     // Open requests would keep the process, and so its monitor, waiting.
     setTimeout(() => process.exit(), LAST_MILLISECONDS).unref();
     throw new SwarmkeepError(`the mesh has not answered within ${seconds} s`, {
@@ -79,4 +80,13 @@ async function status(context: CommandContext, { check = false, wait, ...options
       details: { seconds },
     });
   });
+}
+
+/** The ledger has the validators' addresses, so nothing is known about them without it. */
+function withoutLedger(error: unknown): LedgerError | undefined {
+  if (!(error instanceof LedgerError) || (error.code !== "refused" && error.code !== "timeout")) return undefined;
+  const advice =
+    `${error.advice} The validators were not asked; those that lack the ledger too sign no revocation lists. ` +
+    "A running explorer, and `swarmkeep doctor` on a device, still show the time left.";
+  return new LedgerError(error.code, error.message, error.details, error, advice);
 }
