@@ -39,6 +39,7 @@ import { tokenWithCode } from "./device/joining/tokens.js";
 import { TestMesh } from "./device/mesh-fixture.js";
 import { type FuzzTarget, fuzzTarget } from "./fuzz-target.js";
 import { AcmeClient } from "./acme/node/acme-client.js";
+import { parseServedEnd } from "../src/ca/core/served-end.js";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -124,6 +125,7 @@ export async function textTargets(): Promise<readonly FuzzTarget[]> {
     textTarget("parseParameters", formatParameters(LOCAL_PARAMETERS), (text) =>
       parseParameters(text, "parameters.json"),
     ),
+    textTarget("parseServedEnd", "p256-crl 1800000000", parseServedEnd),
     textTarget("decodeJoinToken", token, decodeJoinToken),
     fuzzTarget(
       "decodeTokenContent",

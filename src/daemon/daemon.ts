@@ -53,6 +53,7 @@ import { type FinalisedBlock, SigningStatus } from "../committee/node/signing-st
 import { type EndpointGroup, openEndpoints, sameAddress } from "../ledger/endpoints/group.js";
 import { RememberedMesh } from "../committee/node/chain/remembered-mesh.js";
 import { reachMesh } from "./reaching.js";
+import { readOperatorName } from "./settings.js";
 
 export interface ValidatorOptions {
   readonly folder: DataFolder;
@@ -210,6 +211,7 @@ class Validator implements RunningValidator {
       signal,
       onBroken: (error) => this.#stop.abort(error),
     });
+    const operatorName = await readOperatorName(folder.path);
     this.#listening = new Listening(ca.est);
     await this.#listening.open({
       settings,
@@ -227,6 +229,8 @@ class Validator implements RunningValidator {
         ...this.#health(),
         ...funds.health(),
         ...parts.root.health(),
+        operatorName,
+        missingMembers: signingStatus.missingMembers,
         crlWarning: crlWarning(),
         lostRevocations: parts.lost.report(),
       }),

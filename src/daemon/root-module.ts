@@ -22,6 +22,8 @@ import { readOpenRecovery } from "../ledger/open-recovery.js";
 import { JOINT_DEADLINES } from "../shards/ledger/joint-deadlines.js";
 import { RecoveryWatch } from "./recovery-watch.js";
 import { firstFailure, lifetimesOf } from "../ca/core/time-left.js";
+import { END_HEADER, type ServedEnd, formatServedEnd } from "../ca/core/served-end.js";
+import { firstServedEnd } from "./first-end.js";
 
 interface Member extends IssuingHost {
   readonly stores: Stores;
@@ -40,7 +42,7 @@ export function rootModule(
   { projection, log }: DaemonHost,
   { issuing, metrics, nowSeconds, stores, context, source }: Member,
   documents: RootDocumentsPart,
-  issuer: Pick<IssuerModule, "chain" | "status">,
+  issuer: Pick<IssuerModule, "chain" | "status" | "twins">,
 ): RootModule {
   function ofDocuments(): RootDeadline[] {
     const { committee } = issuing.signingStatus;
@@ -61,6 +63,26 @@ export function rootModule(
     ],
     nowSeconds,
   );
+  function servedEnd(): ServedEnd | undefined {
+    const { committee } = issuing.signingStatus;
+    if (committee === undefined) return undefined;
+    return firstServedEnd({
+      documents: { ...documents.current(), chain: issuer.chain.current() },
+      generation: committee.generation,
+      headEnd: stores.heads.newest?.head.expires ?? 0,
+      crlEnd: stores.files.get("crl")?.until,
+      twinCrlEnd: issuer.twins.crlEnd,
+      companyVersions: stores.roots.companyHistory?.().served ?? [],
+      overlapUntil: () => stores.roots.onLedger.overlapUntil,
+      longestLifetime: () => lifetimesOf(projection.fleets).reduce((most, one) => Math.max(most, one.lifetime), 0),
+      now: nowSeconds(),
+    });
+  }
+  function reportedAs(name: string): Record<string, string> {
+    const end = servedEnd();
+    return end === undefined ? {} : { [name]: formatServedEnd(end) };
+  }
+  issuing.signingStatus.reportHeaders = () => reportedAs(END_HEADER);
   const failure = metrics.gauge(
     "swarmkeep_devices_fail_timestamp_seconds",
     "Time from which devices fail if nothing more is signed; 0 before the first revocation head",
@@ -70,6 +92,7 @@ export function rootModule(
       head: stores.heads.newest?.head,
       fleets: lifetimesOf(projection.fleets),
       deadlines: deadlines.report(),
+      servedEnd: servedEnd(),
       isSigning: issuing.signingStatus.condition().state === "signs",
       now: nowSeconds(),
     });
@@ -84,7 +107,12 @@ export function rootModule(
   }
   const recovery = new RecoveryWatch({ read: readRecovery, nowSeconds, metrics, log });
   return {
-    health: () => ({ ...health.fields(), deadlines: deadlines.report(), recovery: recovery.report() }),
+    health: () => ({
+      ...health.fields(),
+      ...reportedAs("firstEnd"),
+      deadlines: deadlines.report(),
+      recovery: recovery.report(),
+    }),
     routes: withRootHeaders(documents.routes, stores.roots),
     openRoutes: [bundleRoute(issuing, stores)],
     files: documents.files,

@@ -18,7 +18,7 @@ import { Follower } from "./follower.js";
 import { FundsReader, watchedAccounts } from "./funds-reader.js";
 import { HealthReader } from "./health-reader.js";
 import type { Labels } from "./labels.js";
-import { askMembers } from "./member-reader.js";
+import { askMembers, nameMembers } from "./member-reader.js";
 import { Live } from "./live.js";
 import { RegistrarAccess, type WithAnswers } from "./registrar-access.js";
 import { RequestRecord } from "./requests/record.js";
@@ -121,6 +121,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
     options.metrics ?? [],
     now,
     options.asksValidators ? (time) => askMembers(database, time, labels) : undefined,
+    (names) => nameMembers(database, names, labels),
   );
   const funds = new FundsReader(endpoint, () => (follower.status.phase === "live" ? watchedAccounts(database) : []));
   const registrar = options.registrar && new RegistrarAccess(options.registrar);

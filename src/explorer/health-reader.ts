@@ -9,6 +9,7 @@ import { type Condition, conditionIn, isOfHandover } from "../committee/core/con
 import { type NodeCount, nodeCountItems, readNodeCount } from "../committee/core/margin.js";
 import { shownText } from "./decoding.js";
 import { fetched } from "./requests/fetched.js";
+import { type ServedEnd, parseServedEnd } from "../ca/core/served-end.js";
 
 export interface IssuerState {
   /**
@@ -39,8 +40,10 @@ export interface Report {
   readonly condition?: Condition | undefined;
   /** The votes on a consortium's ledger, as this validator sees them. */
   readonly nodes?: NodeCount | undefined;
-  /** The number of its newest revocation head, if it was asked at its registered endpoint. */
+  /** The number of its newest revocation head. */
   readonly headNumber?: number;
+  /** Kept from its last answer while it is away. */
+  readonly servedEnd?: ServedEnd | undefined;
   /** The reason that the validator gives for not signing. */
   readonly refusal?: string | undefined;
   /** Set if the validator has no key share: identifies the committee that it knows about. */
@@ -81,11 +84,20 @@ function nodesIn({ ledgerNodes }: Fields): Pick<Report, "nodes"> {
   }
 }
 
+/** Returns the unverified names of its operator, and of those whose members it misses. */
+function namesIn(health: Fields): string[] {
+  const missing: unknown[] = Array.isArray(health["missingMembers"]) ? health["missingMembers"] : [];
+  return [health, ...missing].map((one) => v.fieldsOf(one)["operatorName"]).filter(isSentence);
+}
+
 function reportIn(address: string, health: Fields): Report {
-  const { ok, account, silence, seat, generation, epoch } = health;
+  const { ok, account, silence, seat, generation, epoch, head, firstEnd } = health;
+  const servedEnd = parseServedEnd(firstEnd);
   return {
     condition: conditionIn(health),
     ...nodesIn(health),
+    ...(Number.isSafeInteger(head) && { headNumber: head as number }),
+    ...(servedEnd && { servedEnd }),
     address,
     account: typeof account === "string" && /^0x[0-9a-f]{40}$/i.test(account) ? account.toLowerCase() : undefined,
     refusal: ok !== false ? undefined : isSentence(silence) ? shownText(silence) : "it gives no reason",
@@ -98,7 +110,10 @@ function reportIn(address: string, health: Fields): Report {
  * handover has just begun.
  */
 function following(before: Report | undefined, report: Report): Report {
-  if (report.awaySince !== undefined) return { ...report, awaySince: before?.awaySince ?? report.awaySince };
+  if (report.awaySince !== undefined) {
+    const { awaySince = report.awaySince, servedEnd } = before ?? {};
+    return { ...report, awaySince, ...(servedEnd && { servedEnd }) };
+  }
   return { ...report, isPassing: isOfHandover(report.condition) && !isOfHandover(before?.condition) };
 }
 
@@ -108,6 +123,7 @@ export class HealthReader {
   readonly #stop = new AbortController();
   readonly #reports = new Map<string, Report>();
   readonly #askMembers: ((now: number) => Promise<readonly Report[]>) | undefined;
+  readonly #onNames: ((names: readonly string[]) => void) | undefined;
   #ofMembers: readonly Report[] = [];
   #issuer = NONE;
 
@@ -116,7 +132,9 @@ export class HealthReader {
     urls: readonly string[],
     now: () => number = () => Date.now() / 1000,
     askMembers?: (now: number) => Promise<readonly Report[]>,
+    onNames?: (names: readonly string[]) => void,
   ) {
+    this.#onNames = onNames;
     this.#askMembers = askMembers;
     this.#addresses = [...new Set(urls.map((url) => new URL(url).origin))];
     this.#now = now;
@@ -168,10 +186,14 @@ export class HealthReader {
       const body = await fetched(`${address}/health`, MAXIMUM_BYTES, this.#stop.signal, [503]);
       const health = v.readJson(v.anyObject, body, v.unexpected(address));
       this.#reports.set(address, following(this.#reports.get(address), reportIn(address, health)));
+      this.#onNames?.(namesIn(health));
       return [stateIn(health)];
     } catch {
-      const { account, awaySince = this.#now() } = this.#reports.get(address) ?? {};
-      this.#reports.set(address, { address, account, awaySince });
+      const before = this.#reports.get(address);
+      this.#reports.set(
+        address,
+        following(before, { address, account: before?.account, awaySince: before?.awaySince ?? this.#now() }),
+      );
       return [];
     }
   }

@@ -9,6 +9,9 @@ import { factsOf } from "../../src/explorer/views/overview/facts.js";
 import { healthOf } from "../../src/explorer/views/overview/health.js";
 import { accountOf } from "./large-chain.js";
 import { type OpenStage, StagedMesh, openStage } from "./staged.js";
+import { startSideServer } from "../../src/base/net/side-server.js";
+import { createMetrics } from "../../src/base/runtime/metrics.js";
+import { HealthReader } from "../../src/explorer/health-reader.js";
 
 const T = 1_700_000_000;
 
@@ -51,6 +54,33 @@ describe("the explorer in an outage", () => {
       new Map([["signatures-missing", {}]]),
     );
     expect(JSON.stringify([...found])).to.contain("Down: seats 1 (0x000000…0001 West), 2 and 3.");
+  });
+
+  it("reads names and the first end from a side port, and keeps that end while nobody answers", async () => {
+    const fields = {
+      operatorName: "West",
+      missingMembers: [{ operatorName: "East" }, 7],
+      firstEnd: `p256-crl ${T + 120}`,
+    };
+    const side = await startSideServer({
+      port: 0,
+      metrics: createMetrics(false),
+      health: () => ({ ok: true, account: accountOf(1), ...fields }),
+    });
+    const names: string[] = [];
+    const health = new HealthReader(
+      [`http://127.0.0.1:${side.port}`],
+      () => T + 105,
+      undefined,
+      (more) => names.push(...more),
+    );
+    await health.read().finally(() => side.close());
+    await health.read();
+    expect(names).to.deep.equal(["West", "East"]);
+    expect(healthOf(factsOf({ ...stage.context, health })).timeLeft).to.include({
+      name: "the P-256 issuer's CRL",
+      ends: T + 120,
+    });
   });
 
   it("lists events without routine heads, unless they are selected", async () => {

@@ -2,33 +2,31 @@
 import { DEADLINES, type Deadline, type DeadlineSubject } from "../../base/statements/deadlines.js";
 import { timeLeftText, when } from "../../base/statements/time.js";
 import { RENEWAL_DIVISOR } from "./outage-budget.js";
+import { SERVED_NAMES, type ServedEnd, isServed } from "./served-end.js";
 
-/** The deadlines at which peers refuse a device. A grant, for example, ends without that. */
-const OF_CHAINS: ReadonlySet<DeadlineSubject> = new Set([
-  "device-certificate",
-  "root",
-  "root-crl",
-  "company-chain",
-  "p256-root",
-  "p256-root-crl",
-  "p256-issuer",
-]);
+/** Whether peers refuse a device at this deadline. A grant, for example, ends without that. */
+const isOfChain = (subject: DeadlineSubject): boolean =>
+  subject === "device-certificate" || subject === "root" || isServed(subject);
 
 type HeadTimes = Readonly<Record<"issued" | "expires", number>>;
 export type FleetLifetime = Readonly<Record<"fleetId" | "lifetime", number>>;
-export type FirstFailure = Pick<Deadline, "subject" | "name" | "ends">;
+export type FirstFailure = Pick<Deadline, "name" | "ends"> & {
+  readonly subject: DeadlineSubject | ServedEnd["subject"];
+};
 
 export interface FailureSources {
   readonly head: HeadTimes | undefined;
   readonly fleets: readonly FleetLifetime[];
   readonly deadlines: readonly Pick<Deadline, "subject" | "ends">[];
+  readonly servedEnd?: ServedEnd | undefined;
   /** Whether devices can renew now. If not, they are taken to have done so until the head was issued. */
   readonly isSigning: boolean;
   readonly now: number;
 }
 
 /** Returns what ends first; undefined without a head. */
-export function firstFailure({ head, fleets, deadlines, isSigning, now }: FailureSources): FirstFailure | undefined {
+export function firstFailure(sources: FailureSources): FirstFailure | undefined {
+  const { head, fleets, deadlines, servedEnd, isSigning, now } = sources;
   if (head === undefined) return undefined;
   const renewedUntil = isSigning ? now : head.issued;
   const all: FirstFailure[] = [
@@ -39,8 +37,9 @@ export function firstFailure({ head, fleets, deadlines, isSigning, now }: Failur
       ends: Math.floor(renewedUntil + lifetime / RENEWAL_DIVISOR),
     })),
     ...deadlines
-      .filter(({ subject, ends }) => OF_CHAINS.has(subject) && ends > 0)
+      .filter(({ subject, ends }) => isOfChain(subject) && ends > 0)
       .map(({ subject, ends }) => ({ subject, name: DEADLINES[subject].name, ends })),
+    ...(servedEnd ? [{ ...servedEnd, name: SERVED_NAMES[servedEnd.subject] }] : []),
   ];
   return all.reduce((first, one) => (one.ends < first.ends ? one : first));
 }

@@ -103,7 +103,11 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
         const nodes = announces("ledger-nodes", query) ? signingStatus.nodes : undefined;
         return announces("condition", query)
           ? {
-              headers: { ...reportHeaders, ...missingHeaders(signingStatus.missingMembers) },
+              headers: {
+                ...reportHeaders,
+                ...missingHeaders(signingStatus.missingMembers),
+                ...signingStatus.reportHeaders(),
+              },
               body: encodeStatusReport(status, signingStatus.condition(), nodes),
             }
           : { headers: statusHeaders, body: encodeStatus(status) };

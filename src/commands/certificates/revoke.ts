@@ -13,6 +13,7 @@ import { withSession } from "../shared/sessions.js";
 import { YES } from "../shared/terminal.js";
 import { type FoundDevice, deviceInWords } from "../../fleet/answers/device-finder.js";
 import { DEVICE, confirmDevices, labelsOf, namedDevices } from "../fleet/named-devices.js";
+import { warnIfUnlisted } from "./unlisted-change.js";
 
 interface RevokeOptions {
   readonly device: readonly string[];
@@ -44,14 +45,15 @@ async function change(context: CommandContext, options: RevokeOptions): Promise<
     const [request, runPart] = [{ devices: devices.map(({ index }) => index) }, withProgress(context)];
     if (options.hold === true) {
       const result = await hold(session, request, runPart);
-      return printHolds(context, devices, result, { held: result.held });
-    }
-    if (options.release === true) {
+      printHolds(context, devices, result, { held: result.held });
+    } else if (options.release === true) {
       const result = await release(session, request, runPart);
-      return printHolds(context, devices, result, { released: result.released }, result.heldForAttestation);
+      printHolds(context, devices, result, { released: result.released }, result.heldForAttestation);
+    } else {
+      await confirmDevices(context, "revoke permanently", devices, options.yes === true);
+      printRevocation(context, devices, await revoke(session, { ...request, reason }, runPart));
     }
-    await confirmDevices(context, "revoke permanently", devices, options.yes === true);
-    printRevocation(context, devices, await revoke(session, { ...request, reason }, runPart));
+    await warnIfUnlisted(context, session);
   });
 }
 

@@ -62,6 +62,8 @@ export class SigningStatus {
   /** The other members that were not able to sign at the last roll call, and whether too few were left. */
   missingMembers: readonly NamedMember[] = [];
   lacksQuorum = false;
+  /** Returns the headers that other modules add to the report of its state. */
+  reportHeaders: () => Record<string, string> = () => ({});
   /** Checks a certificate of the previous group keys against the record of certificates (`retired-keys.ts`). */
   expectIssued: (certificate: CertificateClaims) => void = () => undefined;
   #silence: string | undefined = "the ledger has not been read yet";

@@ -33,7 +33,7 @@ export interface IssuerHost extends IssuingHost {
 }
 
 export interface IssuerModule extends ValidatorModule {
-  readonly twins: Pick<TwinsPart, "source" | "presentOn" | "crlWarning">;
+  readonly twins: Pick<TwinsPart, "source" | "presentOn" | "crlWarning" | "crlEnd">;
   readonly chain: ChainStore;
   /** Routes that are also served on the EST ports, the only ports that a CoAP gateway knows. */
   readonly openRoutes: readonly Route[];

@@ -31,6 +31,7 @@ import { describeWaitingRoot, pinOf, readRoots, waitingRoot } from "./root-state
 import { type FirstFailure, firstFailure, newestKnownHead } from "../../ca/core/time-left.js";
 import type { Endings } from "./mesh-deadlines.js";
 import { memberNamed } from "../../committee/core/operator-name.js";
+import { agreedEnd } from "../../ca/core/served-end.js";
 
 export const PHASES = ["none", "accept", "deal", "complain", "acknowledge", "active", "abandoned"] as const;
 
@@ -107,9 +108,12 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
     head.number === 0n
       ? undefined
       : { number: Number(head.number), issued: Number(head.issued), expires: Number(head.expires) };
-  const headNumbers = [...replies].flatMap(([account, reply]) =>
-    "seat" in reply && term.committee.includes(account) ? reply.headNumber : [],
+  const ofMembers = [...replies].flatMap(([account, reply]) =>
+    "seat" in reply && term.committee.includes(account) ? reply : [],
   );
+  const headNumbers = ofMembers.map(({ headNumber }) => headNumber);
+  const ends = ofMembers.map(({ servedEnd }) => servedEnd);
+  const { f } = quorumOf(term.committee.length || seats.n);
   return {
     meshId: toHex0x(mesh.meshId),
     chainId: mesh.chainId,
@@ -195,11 +199,13 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
     head: posted,
     /** The newest head, which may not be posted. */
     newestHead: newestKnownHead(posted, headNumbers, {
-      f: quorumOf(term.committee.length || seats.n).f,
+      f,
       start: Number(start),
       tickSeconds: Number(parameters.tickSeconds),
       headLifetimeSeconds: term.headLifetimeSeconds,
     }),
+    /** The first end among the lists and chains that the members serve. */
+    servedEnd: agreedEnd(f, ends),
     checkpoint:
       checkpoint.number === 0n
         ? undefined
@@ -231,11 +237,11 @@ export type MeshStatus = Awaited<ReturnType<typeof meshStatus>>;
 
 /** Returns what makes devices fail first; undefined if no head is known. */
 export function failureOfMesh(
-  { newestHead, signing }: MeshStatus,
+  { newestHead, servedEnd, signing }: MeshStatus,
   endings: Endings,
   now: number,
 ): FirstFailure | undefined {
-  return firstFailure({ ...endings, head: newestHead, isSigning: signing.canSign, now });
+  return firstFailure({ ...endings, head: newestHead, servedEnd, isSigning: signing.canSign, now });
 }
 
 function describeSigning({ signing: { canSign, ready, needed }, mayFail, ledgerNodes }: MeshStatus): string {

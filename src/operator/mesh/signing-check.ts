@@ -20,9 +20,11 @@ import {
 } from "../../committee/core/condition.js";
 import { reportedVersion } from "../../committee/core/compat/member-version.js";
 import { type NodeCount, agreedCount } from "../../committee/core/margin.js";
-import { reportedOperator, reportedMissing } from "../../committee/core/operator-name.js";
+import { type NamedMember, reportedOperator, reportedMissing } from "../../committee/core/operator-name.js";
 import { inferredCondition } from "../compat/inferred-condition.js";
 import type { Term } from "./term.js";
+import { END_HEADER, type ServedEnd, parseServedEnd } from "../../ca/core/served-end.js";
+import { operatorOf } from "./genesis.js";
 
 const TIMEOUT_MILLISECONDS = 10_000;
 /** Maximum number of validators that are asked, those in office first: an open mesh may have thousands. */
@@ -46,6 +48,7 @@ export type Reply =
       readonly version: string;
       readonly operatorName?: string;
       readonly missingNames?: readonly string[];
+      readonly servedEnd?: ServedEnd;
     })
   | { readonly failure: string };
 
@@ -92,16 +95,49 @@ export async function askUntilReady(
   return replies;
 }
 
+/**
+ * Returns the members that keep the committee from signing, or none as soon as `needed` are ready: unlike
+ * `askValidators`, it then waits for no silent member. A handover passes by itself, and counts as ready.
+ */
+export async function missingForQuorum(
+  members: readonly (Registration & { readonly operator: string })[],
+  needed: number,
+): Promise<NamedMember[]> {
+  const enough = new AbortController();
+  setMaxListeners(0, enough.signal);
+  const [ready, names] = [new Set<Registration>(), new Map<string | undefined, string>()];
+  const waiting = new Set<Registration>();
+  async function ask(member: Registration): Promise<void> {
+    const reply = await replyOf(member, enough.signal);
+    if ("failure" in reply) return;
+    for (const name of namesIn(reply)) names.set(operatorOf(name), name);
+    const { condition } = reply;
+    if (condition?.cause === "quorum") waiting.add(member);
+    else if (condition === undefined || isWell(condition) || isOfHandover(condition)) ready.add(member);
+    if (ready.size >= needed) enough.abort();
+  }
+  await Promise.all(members.map(ask));
+  if (enough.signal.aborted) return [];
+  const unready = members.filter((one) => !ready.has(one));
+  const causes = unready.filter((one) => !waiting.has(one));
+  return (causes.length > 0 ? causes : unready).map(({ account, endpoint, operator }) => ({
+    endpoint: endpoint || account,
+    operatorName: names.get(operator),
+  }));
+}
+
 async function replyOf({ endpoint, tlsPin }: Registration, signal: AbortSignal): Promise<Reply> {
   try {
     const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin: fromHex0x(tlsPin) } });
     const request = { method: "GET", path: REPORT_PATH, timeoutMilliseconds: TIMEOUT_MILLISECONDS, signal } as const;
     const { body, headers } = await client.request(request).finally(() => client.close());
     const [operatorName, missingNames] = [reportedOperator(headers), reportedMissing(headers)];
+    const servedEnd = parseServedEnd(headers?.[END_HEADER]);
     return {
       ...decodeStatusReport(body),
       version: reportedVersion(headers),
       ...(missingNames.length > 0 && { missingNames }),
+      ...(servedEnd && { servedEnd }),
       ...(operatorName && { operatorName }),
     };
   } catch (error) {

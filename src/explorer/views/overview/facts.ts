@@ -53,6 +53,7 @@ import type { Overview, Seat, SilentCandidate } from "./view.js";
 import { type FailureSources, newestKnownHead } from "../../../ca/core/time-left.js";
 import { freshnessSeconds } from "../../../base/statements/mesh-times.js";
 import { shortestLived } from "../fleets/table.js";
+import { agreedEnd } from "../../../ca/core/served-end.js";
 
 /** A seat of the current committee, with what its member has done and missed. */
 export interface SeatFacts extends Omit<Seat, "silent" | "isDown"> {
@@ -111,8 +112,8 @@ export interface Facts {
   readonly freshnessSeconds: number;
   /** Whether a member has answered, or all were asked. The ledger alone shows an outage late. */
   readonly validatorsAsked: boolean;
-  /** The newest head, which may not be posted, and the fleet with the shortest certificates. */
-  readonly lasting: Pick<FailureSources, "head" | "fleets">;
+  /** The newest head, which may not be posted, the fleet with the shortest certificates, and the members' first end. */
+  readonly lasting: Pick<FailureSources, "head" | "fleets" | "servedEnd">;
   readonly certified: boolean;
   /** Deadlines of the root and of grants. */
   readonly endings?: readonly Deadline[];
@@ -175,6 +176,9 @@ export function factsOf(context: ViewContext): Facts {
   const committee = office?.seats.map(({ account }) => account) ?? [];
   const head = newestHead(database)?.head;
   const ofMembers = reports.filter(({ account = "" }) => committee.includes(account));
+  const answering = ofMembers.filter(({ awaySince }) => awaySince === undefined);
+  // A member may be asked at two ports, and counts once.
+  const known = [...new Map((answering.length > 0 ? answering : ofMembers).map((one) => [one.account, one])).values()];
   const ticks = {
     f: office?.f ?? 0,
     start: genesis?.row.time ?? 0,
@@ -201,8 +205,12 @@ export function factsOf(context: ViewContext): Facts {
     lasting: {
       head: newestKnownHead(
         head,
-        ofMembers.flatMap(({ headNumber }) => headNumber ?? []),
+        known.flatMap(({ headNumber }) => headNumber ?? []),
         ticks,
+      ),
+      servedEnd: agreedEnd(
+        ticks.f,
+        known.map(({ servedEnd }) => servedEnd),
       ),
       fleets: views.has("fleets") ? shortestLived(database) : [],
     },

@@ -55,6 +55,8 @@ export interface TwinsPart {
   advance(): void;
   /** Returns a sentence if an issuer's CRL is overdue. */
   crlWarning(): string | null;
+  /** Returns the end of an issuer's newest CRL, in seconds since 1970. */
+  crlEnd(issuer: number): number | undefined;
 }
 
 export async function openTwins(host: DaemonHost, member: IssuingHost, parts: TwinsOptions): Promise<TwinsPart> {
@@ -116,6 +118,7 @@ export async function openTwins(host: DaemonHost, member: IssuingHost, parts: Tw
       own = new OwnTwins({ ...common, leaves, folder, onShown: (credentials) => server.renew(credentials) });
     },
     crlWarning: () => lists.warning(),
+    crlEnd: (issuer) => twins.get({ issuer, isDelta: false })?.until,
     advance() {
       lists.advance();
       void own?.advance();
