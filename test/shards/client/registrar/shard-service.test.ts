@@ -259,7 +259,9 @@ describe("the daemon of a fleet's shards", () => {
     resume();
     await rotating;
     await serve(turn);
-    expect(outcomes.map(({ stderr }) => stderr)).to.deep.equal(["", "", "", ""]);
+    // No committee signs lists here, of which the hold warns.
+    const errors = outcomes.map(({ stderr }) => stderr.replace(/^warning: .*\(cannot-sign\)\n.*\n/, ""));
+    expect(errors).to.deep.equal(["", "", "", ""]);
     expect(namesOf(other)).to.deep.equal(["rotated"]);
     expect(await world.mesh.revocations.isRevoked(1)).to.equal(true);
     expect(await shards().deviceLimit(1, 2)).to.not.equal(0n);
