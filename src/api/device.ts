@@ -215,7 +215,7 @@ export type { SealingShards } from "../device/sealing.js";
 export type { WriteSealed } from "../sealing/client/sealing.js";
 export type { DataContext, OpenedData, Origin } from "../sealing/keys/sealed-data.js";
 export type { UseOptions } from "../shards/client/key-user.js";
-export type { DeviceShards, Rebuilt } from "../device/shards/shards.js";
+export type { DeviceShards, Rebuilt } from "../device/shards/shards-interface.js";
 export type { Holder, ShardMapTerms } from "../shards/core/shard-map.js";
 export type { MessageBudget, MessageKeys, Source } from "../shards/keys/deterministic-aead.js";
 export type { ShardEntry } from "../shards/keys/entry.js";

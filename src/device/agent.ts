@@ -2,6 +2,8 @@
  * The device's agent: requests a certificate from the swarm, renews it, proves possession of it, and revokes it. It
  * needs no account, no gas and no ledger; it finds validators in the committee list of its trust bundle.
  */
+import { existsSync } from "node:fs";
+
 import { randomBytes } from "@noble/hashes/utils.js";
 
 import { type MeshTrust, newestFactsIn } from "../ca/core/bundle.js";
@@ -44,8 +46,8 @@ import { tooFewAnswers } from "./mesh/refusals.js";
 import { CRL_LIMITS, newerProof, proofPath, proofWithin, revocationReaders } from "./revocation/revocation-data.js";
 import { LISTING_FILE, clearListing, readListing, recordListing } from "./revocation/own-listing.js";
 import { revokeSelf } from "./revocation/revocation.js";
-import type { SealingShards } from "./sealing.js";
-import { damagedFile } from "./store.js";
+import type { SealingShards, createSealingShards } from "./sealing.js";
+import { JOINT_FOLDER, damagedFile } from "./store.js";
 import { followReturn, hasDataAhead } from "./time-return.js";
 import { companyRenewalTime } from "./certificates/company-chain.js";
 import { deviceCredentials, followCompany, keepAuthority, namesIn, storedNames } from "./certificates/x509-files.js";
@@ -132,6 +134,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       await dropRetiredAuthority(context);
       await clock.forget();
       await (await import("./shards/shard-recovery.js")).forgetShardMap(store.folder);
+      await shards?.forget();
     },
   });
   const news = new MemberNews({ mesh, clock, checks, onAnswer: (seat, answer) => announcedPolicy.hear(seat, answer) });
@@ -351,7 +354,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     return hasFailedLast(context);
   }
 
-  let shards: SealingShards | undefined;
+  let shards: ReturnType<typeof createSealingShards> | undefined;
+  const loadShards = async (): Promise<NonNullable<typeof shards>> => {
+    const { createSealingShards: create } = await import("./sealing.js");
+    return (shards ??= create({ store, mesh, transport, checks, clock, keystore, credentials, onWarning }, machine));
+  };
   let twins: DeviceTwins | undefined;
   let anonymous: AnonymousCredentials | undefined;
   const agent: Agent = {
@@ -416,6 +423,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       { byQuorum, byNews, news },
       usesX509,
       (signal) => proofs.keep(agent, signal),
+      async (signal) => (existsSync(store.folder.file(JOINT_FOLDER)) ? (await loadShards()).keepKey(signal) : Infinity),
     ),
 
     async revoke(nameOrNumber, given = {}) {
@@ -572,11 +580,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       return (anonymous ??= createAnonymousCredentials({ ...context, keystore, attest }));
     },
 
-    async shards() {
-      const { createSealingShards } = await import("./sealing.js");
-      shards ??= createSealingShards({ store, mesh, transport, checks, clock, keystore, credentials }, machine);
-      return shards;
-    },
+    shards: async () => (await loadShards()).methods,
 
     async serveNeighbours(given, signal) {
       const { serveNeighbours } = await import("./nearby/neighbour.js");
@@ -584,7 +588,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     },
 
     async close() {
-      shards?.close();
+      await shards?.close();
       clock.close();
       mesh.close();
       keystore.close();

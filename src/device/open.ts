@@ -102,6 +102,11 @@ export interface OpenOptions extends Pick<AgentOptions, "onWarning" | "mirrors">
   readonly evidence?: Settings.EvidenceSettings | undefined;
   /** Interfaces on which it asks for validators and neighbours, as for `openNearby`; by default none. */
   readonly discover?: readonly string[] | undefined;
+  /**
+   * Opens a folder that another process uses, such as `device run`, instead of failing with `folder-locked`. Use the
+   * agent only for joint shards then.
+   */
+  readonly mayShare?: boolean;
 }
 
 /**
@@ -179,9 +184,12 @@ export function withStoredEvidence(
 export async function openDevice(
   path: string,
   passphrase: string,
-  { evidence: given, discover, mirrors, onWarning }: OpenOptions = {},
+  { evidence: given, discover, mirrors, onWarning, mayShare = false }: OpenOptions = {},
 ): Promise<{ readonly agent: Agent; readonly keystore: SealedKeystore }> {
-  const store = await openDeviceStore(path);
+  const store = await openDeviceStore(path).catch((error: unknown) => {
+    if (!mayShare || !(error instanceof SwarmkeepError) || error.code !== "folder-locked") throw error;
+    return openDeviceStore(path, { isShared: true });
+  });
   try {
     if (given !== undefined) await (await loadSettings()).storeEvidenceSettings(evidenceFile(store), given);
     const machine = withStoredEvidence(store, await openSealedKeystore(store.folder, passphrase));

@@ -50,13 +50,17 @@ export interface ClockChecks {
   readonly news: Pick<MemberNews, "since" | "isDoubted">;
 }
 
-/** Creates the agent's functions for scheduled renewal. */
+/**
+ * Creates the agent's functions for scheduled renewal.
+ * @param keepKey fetches a key from joint shards if one is due, and returns when the next one is
+ */
 export function renewalSchedule(
   agent: () => Agent,
   clock: MeshClock,
   { byQuorum, byNews, news }: ClockChecks,
   usesX509: () => Promise<boolean>,
   keepProof: (signal: AbortSignal) => Promise<void>,
+  keepKey: (signal?: AbortSignal) => Promise<number>,
 ): Pick<Agent, "renewIfDue" | "keepCertified" | "newsTime"> {
   let unchecked = { from: 0, until: 0, isAnswered: false };
 
@@ -88,7 +92,11 @@ export function renewalSchedule(
   }
 
   return {
-    renewIfDue,
+    async renewIfDue(signal) {
+      const certificate = await renewIfDue(signal);
+      await keepKey(signal);
+      return certificate;
+    },
     newsTime: () =>
       unchecked.isAnswered && !news.isDoubted
         ? Math.max(unchecked.until, news.since + CLOCK_SECONDS.answered)
@@ -111,7 +119,8 @@ export function renewalSchedule(
         }
         // After a failure, the stored proof stays in use.
         await keepProof(signal).catch(() => signal.throwIfAborted());
-        const due = (await agent().renewalTime()) - seconds(clock);
+        const nextKey = await keepKey(signal);
+        const due = Math.min(await agent().renewalTime(), nextKey) - seconds(clock);
         // In short steps, since a device's clock may be set, or stop while it sleeps.
         const pause = retry ?? Math.min(due, RETRY_SECONDS);
         if (pause > 0) await clock.sleep(1000 * pause, signal);

@@ -186,10 +186,13 @@ export async function readProvisioning(file: string): Promise<Provisioning> {
   return decodeProvisioning(await readLimited(file, MAXIMUM_PROVISIONING_LENGTH), file);
 }
 
+/** The subfolder for joint shards, which has a lock of its own. */
+export const JOINT_FOLDER = "joint";
+
 /**
  * Opens an existing device's data folder.
- * @param options `isShared` takes no lock, for an agent that only signs messages: the bundle, proof and facts about
- *   validators that it learns are not stored
+ * @param options `isShared` takes no lock, for an agent that only signs messages or uses joint shards: the bundle, proof
+ *   and facts about validators that it learns are not stored
  * @throws SwarmkeepError `no-device`, `bad-provisioning`, and those of data folders.
  * @example
  * ```ts
@@ -204,7 +207,9 @@ export async function openDeviceStore(
 ): Promise<DeviceStore> {
   const { isShared = false } = options;
   if (!(await hasDataFolder(path))) throw noDevice(path);
-  const folder = await (isShared ? openSharedFolder : openDataFolder)(path, DEVICE_ROLE);
+  const folder = isShared
+    ? await openSharedFolder(path, DEVICE_ROLE)
+    : await openDataFolder(path, DEVICE_ROLE, ([name]) => name !== JOINT_FOLDER);
   try {
     const file = folder.file("provisioning.json");
     const content = await readIfPresent(file);

@@ -17,6 +17,7 @@ import { CHALLENGE_LENGTH } from "../../ca/core/presentation.js";
 import { finalEnrolment } from "../../ca/client/provisioning/early-delivery.js";
 import { type OpenOptions, openDevice } from "../../device/open.js";
 import { keyTypeName } from "../../ca/client/provisioning/provisioning.js";
+import { jointFiles, readCopy, summaryOf } from "../../device/shards/joint/files.js";
 import { EXCLUSION_FILE, recordedExclusion } from "../../device/shards/shard-exclusion.js";
 import { currentRoot } from "../../ca/client/roots/device-roots.js";
 import { readDeviceFiles } from "../../device/store.js";
@@ -64,7 +65,7 @@ import {
   withDiscoverOption,
 } from "./nearby.js";
 import { standingOf } from "./standing.js";
-import { type WithShards, registerShardCommands } from "../shards/device.js";
+import { type WithShards, jointFields, registerShardCommands } from "../shards/device.js";
 import { registerSealingCommands } from "../sealing/device.js";
 import type { SealingShards } from "../../device/sealing.js";
 import { type GraceOption, graceOf, graceOption } from "../certificates/grace-option.js";
@@ -197,7 +198,7 @@ export function register(group: Command): void {
     .action(action(recover));
 
   const withShards: WithShards<SealingShards> = (context, work) =>
-    withDevice(context, {}, async ({ agent }, signal) => work(await agent.shards(), signal));
+    withDevice(context, { mayShare: true }, async ({ agent }, signal) => work(await agent.shards(), signal));
   registerShardCommands(group, withShards);
   registerSealingCommands(group, withShards);
 
@@ -424,6 +425,7 @@ async function show(context: CommandContext, { offline }: { readonly offline?: b
   const list = bundle === undefined ? undefined : decodeBundle(bundle).committeeList;
   const committee = list === undefined ? undefined : decodeCommitteeList(list);
   const exclusion = await recordedExclusion(join(folder, EXCLUSION_FILE));
+  const joint = await readCopy(jointFiles({ file: (...names) => join(folder, ...names) }));
   const state = current === undefined ? "not enrolled" : current.expires > nowSeconds() ? "certified" : "expired";
   const { listed, checked } = await standingOf(context, index, offline !== true && bundle !== undefined);
   const fields = {
@@ -433,6 +435,7 @@ async function show(context: CommandContext, { offline }: { readonly offline?: b
     chainNotAfter: chainEnd === undefined ? undefined : when(chainEnd),
     revocationChecked: checked === undefined ? "not now" : when(checked),
     exclusion,
+    jointShards: joint && { version: joint.claims.version, ...jointFields(summaryOf(joint)) },
     meshId,
     rootFingerprint,
     currentRoot: bundle && currentRoot(bundle),

@@ -53,7 +53,7 @@ export function registerSealingCommands(group: Command, withShards: WithShards<S
       withShards(context, async (shards, signal) => {
         const source = await fileSource(file);
         const sealed = await shards.seal(source, (pieces) => writeOutput(out, pieces), sealOptions(options, signal));
-        context.print(fieldsOf(out, sealed), `sealed in ${out} under version ${sealed.version}\n${lifeOf(sealed)}`);
+        context.print(fieldsOf(out, sealed), `sealed in ${out} under ${keyOf(sealed)}\n${lifeOf(sealed)}`);
       }),
     ),
   );
@@ -83,7 +83,7 @@ export function registerSealingCommands(group: Command, withShards: WithShards<S
         const { from, ...sealed } = await shards.reseal(() => readPieces(file), write, sealOptions(options, signal));
         context.print(
           { ...fieldsOf(out, sealed), from },
-          `resealed in ${out} from version ${from} to version ${sealed.version}\n${lifeOf(sealed)}`,
+          `resealed in ${out} from version ${from} to ${keyOf(sealed)}\n${lifeOf(sealed)}`,
         );
       }),
     ),
@@ -112,11 +112,19 @@ function sealOptions(options: MessageOptions, signal: AbortSignal): SealOptions 
   return { ...dataContextOf(options), offline: options.offline === true, signal };
 }
 
-function fieldsOf(file: string, { version, retainedUntil, endsWithVersion }: SealedVersion) {
-  return { file, version, retainedUntil: when(retainedUntil), endsWithVersion };
+function fieldsOf(file: string, { version, retainedUntil, endsWithVersion, ...joint }: SealedVersion) {
+  return { file, version, retainedUntil: when(retainedUntil), endsWithVersion, ...joint };
 }
 
-function lifeOf({ retainedUntil, endsWithVersion }: SealedVersion): string {
+function keyOf({ version, period, turn }: SealedVersion): string {
+  return period === undefined ? `version ${version}` : `version ${version}, period ${period}, turn ${turn}`;
+}
+
+function lifeOf({ retainedUntil, endsWithVersion, period }: SealedVersion): string {
+  if (period !== undefined) {
+    const end = endsWithVersion ? "its next key" : when(retainedUntil);
+    return `opens on this device until ${end}, and with the owner's key at any time`;
+  }
   return endsWithVersion
     ? `opens until the next version, at the latest until ${when(retainedUntil)}: the registrar retains no versions`
     : `opens until ${when(retainedUntil)}; \`swarmkeep device reseal\` extends that`;

@@ -8,7 +8,7 @@ import { encodeOneTimeSignature, messageDigest } from "../../shards/keys/one-tim
 import { when } from "../../base/statements/time.js";
 import { shellWord } from "../../base/statements/shell.js";
 import { type CommandContext, action } from "../../terminal/command.js";
-import type { DeviceShards } from "../../device/shards/shards.js";
+import type { DeviceShards, Rebuilt } from "../../device/shards/shards-interface.js";
 import { readPieces } from "./read-pieces.js";
 
 /** Opens the device for a command and closes it afterwards. */
@@ -25,23 +25,50 @@ export function offlineOption(command: Command): Command {
   return command.option("--offline", "use only the stored map and shards, without a connection");
 }
 
+/** Returns the fields with which commands describe a key from joint shards. */
+export function jointFields({ period, turn, until, keepUntil, owner }: NonNullable<Rebuilt["joint"]>) {
+  return { period, turn, periodEnds: when(until), keepUntil: when(keepUntil), owner };
+}
+
 /** Adds the commands to the group `device`. */
 export function registerShardCommands(group: Command, withShards: WithShards): void {
   offlineOption(
     group
       .command("reconstruct")
-      .description("fetch and store this device's shards, and check that its key can be rebuilt"),
+      .description("fetch and store this device's shards, and check that its key can be rebuilt")
+      .option(
+        "--owner <code>",
+        "with joint shards: seal only for the owner with this code, or one that operators approve",
+      ),
   ).action(
-    action<UseOptions>((context, { offline = false }) =>
+    action<UseOptions & { owner?: string }>((context, { offline = false, owner }) =>
       withShards(context, async (shards, signal) => {
-        const { terms, entry } = await shards.withSeed((_, rebuilt) => rebuilt, { offline, signal });
+        if (owner !== undefined) await shards.pinOwner(owner);
+        const { terms, entry, joint } = await shards.withSeed((_, rebuilt) => rebuilt, { offline, signal });
         const { version, validUntil, threshold, shards: count } = terms;
         const root = bytesToHex(entry.oneTime.root);
+        const key = joint && jointFields(joint);
         context.print(
-          { version, validUntil: when(validUntil), threshold, shards: count, oneTimeKeys: entry.oneTime.count, root },
+          {
+            version,
+            validUntil: when(validUntil),
+            threshold,
+            shards: count,
+            oneTimeKeys: entry.oneTime.count,
+            root,
+            ...key,
+          },
           [
-            `rebuilt      from ${threshold} of ${count} shards of version ${version}, then erased`,
-            `valid until  ${when(validUntil)}`,
+            ...(key === undefined
+              ? [
+                  `rebuilt      from ${threshold} of ${count} shards of version ${version}, then erased`,
+                  `valid until  ${when(validUntil)}`,
+                ]
+              : [
+                  `combined     from the shards of ${threshold} of ${count} members: version ${version}, period ${key.period}, turn ${key.turn}`,
+                  `valid until  ${key.periodEnds}, and in an outage until ${key.keepUntil}`,
+                  `owner        ${key.owner}`,
+                ]),
             `one-time     ${entry.oneTime.count} keys under ${root}`,
           ].join("\n"),
         );
@@ -59,17 +86,19 @@ export function registerShardCommands(group: Command, withShards: WithShards): v
     action<UseOptions & { out: string }>((context, { out, offline = false }, file = "") =>
       withShards(context, async (shards, signal) => {
         const digest = await messageDigest(readPieces(file));
-        const { signature, root } = await shards.signOnce(digest, { offline, signal });
+        const { signature, root, ...joint } = await shards.signOnce(digest, { offline, signal });
         await writeOutput(out, encodeOneTimeSignature(signature), PUBLIC_FILE);
         const { index, count } = signature;
         const name = bytesToHex(root);
         const verify = `swarmkeep shards verify ${shellWord(file)} --signature ${shellWord(out)}`;
         context.print(
-          { index, count, root, file: out },
-          [
-            `signed with key ${index} of ${count}: ${verify} --mesh mesh.json`,
-            `without the mesh, and so without a check of the signer: ${verify} --one-time-root ${name}`,
-          ].join("\n"),
+          { index, count, root, file: out, ...joint },
+          joint.period !== undefined
+            ? `signed with key ${index} of ${count} of period ${joint.period}, turn ${joint.turn}: ${verify} --mesh mesh.json`
+            : [
+                `signed with key ${index} of ${count}: ${verify} --mesh mesh.json`,
+                `without the mesh, and so without a check of the signer: ${verify} --one-time-root ${name}`,
+              ].join("\n"),
         );
       }),
     ),

@@ -54,9 +54,9 @@ export interface AskingOptions<Part = unknown> extends Pick<GatherOptions<Commit
 
 /**
  * Whether a request authenticates the device in TLS. An enrolment is anonymous: it is authenticated by a pre-shared key
- * or a signature.
+ * or a signature. `pinned` is anonymous too, but never uses the pre-shared key, which the registrar also has.
  */
-export type Asking = "itself" | "anyone";
+export type Asking = "itself" | "anyone" | "pinned";
 
 /** Judges a fetched bundle, and returns whether it was stored. */
 type Take = (bundle: Uint8Array) => Promise<boolean>;
@@ -413,18 +413,19 @@ export class Mesh {
     return others.toSorted((a, b) => placeOf(a) - placeOf(b));
   }
 
-  async #client(member: CommitteeMember, showsItself: boolean, signal: AbortSignal | undefined): Promise<Client> {
+  async #client(member: CommitteeMember, as: Asking, signal: AbortSignal | undefined): Promise<Client> {
+    const showsItself = as === "itself" && this.#shown !== undefined;
     const { store, transport, preSharedKey } = this.#options;
     const { meshId, index } = store.provisioning;
     const trust: Trust =
-      preSharedKey === undefined || showsItself
+      preSharedKey === undefined || showsItself || as === "pinned"
         ? { kind: "pin", pin: member.tlsPin, judge: this.#servers.judgeOf(member.account) }
         : {
             kind: "psk",
             identity: preSharedKeyIdentity(meshId, index),
             key: validatorPreSharedKey(preSharedKey, meshId, member.account),
           };
-    const name = `${member.endpoint} ${bytesToHex(member.tlsPin)} ${showsItself}`;
+    const name = `${member.endpoint} ${bytesToHex(member.tlsPin)} ${trust.kind} ${showsItself}`;
     const isMet = trust.kind === "pin" && !showsItself;
     const met =
       isMet && !this.#clients.has(name) ? this.#introductions?.handOver(member.endpoint, trust, signal) : undefined;
@@ -454,11 +455,11 @@ export class Mesh {
     const isTimed = request.isHeld !== true;
     if (isTimed) signal?.addEventListener("abort", abandon, { once: true });
     try {
-      const client = await this.#client(member, as === "itself" && this.#shown !== undefined, signal);
+      const client = await this.#client(member, as, signal);
       const asked = { path: request.path, index: this.#options.store.provisioning.index };
       const answer = await anonymousOrIdentified(asked, client.request(request), async () => {
         this.#shown = await credentials?.();
-        return this.#shown && (await this.#client(member, true, signal)).request(request);
+        return this.#shown && (await this.#client(member, "itself", signal)).request(request);
       });
       if (isTimed) this.#times.answered(member, clock.now() - begun);
       this.rootNews.note(member.seat, answer);

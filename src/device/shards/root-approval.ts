@@ -36,19 +36,26 @@ export async function expectApprovedRoot(
   { fleetId, holders, replicas }: ShardMapTerms,
   { mesh, checks, fetch, signal = new AbortController().signal }: Access,
 ): Promise<void> {
-  const refuse =
-    (reason: string) =>
-    (error: unknown): never => {
-      throw error instanceof GatherError ? masterNotApproved(fleetId, reason, error) : error;
-    };
   const id = rootSignatureId(context);
   const master = await firstGood(holdersOf(id, holders, replicas), signal, async (holder) => {
     const signed = await fetch(holder, id);
     return signed && masterOfRoot(root, context, signed);
-  }).catch(refuse("no holder has shown its signature on this device's root"));
+  }).catch((error: unknown) => {
+    const reason = "no holder has shown its signature on this device's root";
+    throw error instanceof GatherError ? masterNotApproved(fleetId, reason, error) : error;
+  });
+  await expectApproved(master, { meshId: context.meshId, fleetId }, { mesh, checks, signal }, masterNotApproved);
+}
 
+/** Checks that more than f members confirm the approval of a master's key or an owner's fingerprint. */
+export async function expectApproved(
+  master: Uint8Array,
+  { meshId, fleetId }: { readonly meshId: Uint8Array; readonly fleetId: number },
+  { mesh, checks, signal }: Omit<Access, "fetch">,
+  refusal: typeof masterNotApproved,
+): Promise<void> {
   const question = Buffer.concat([master, randomBytes(QUESTION_NONCE_LENGTH)]);
-  const message = approvalToSign(context.meshId, fleetId, question);
+  const message = approvalToSign(meshId, fleetId, question);
   const signed = { message, digest: coseStatementDigest(message) };
   const request = { path: `${SHARD_PATH.master}/${fleetId}`, body: async () => question, signed };
   // The connection is no proof: it may rest on a channel key, which the registrar has too.
@@ -57,5 +64,8 @@ export async function expectApprovedRoot(
     if (!checks.bls.verify(member.blsKey, message, partial)) throw lied(member, "an invalid partial signature");
   };
   const needed = mesh.quorum.f + 1;
-  await mesh.ask(needed, ask, { signal }).catch(refuse(`fewer than ${needed} members confirm that it is approved`));
+  await mesh.ask(needed, ask, { signal }).catch((error: unknown) => {
+    const reason = `fewer than ${needed} members confirm that it is approved`;
+    throw error instanceof GatherError ? refusal(fleetId, reason, error) : error;
+  });
 }

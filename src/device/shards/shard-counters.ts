@@ -11,7 +11,8 @@ import { dirname } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { hmac, wipe } from "../../base/runtime/kdf.js";
+import { BoundedMap } from "../../base/collections/bounded-map.js";
+import { hmac } from "../../base/runtime/kdf.js";
 import { TAG } from "../../base/statements/tags.js";
 import * as v from "../../base/encoding/schema.js";
 import { readIfPresent, syncFolder, writeAtomically } from "../../base/runtime/atomic-file.js";
@@ -83,9 +84,9 @@ function parseCounts(path: string, content: Uint8Array): Map<number, number> {
   return new Map(Object.entries(counts).map(([version, count]) => [Number(version), count]));
 }
 
-/** Returns a limit on sealed messages that is persisted at `path`. Its `epoch` is the shard map's version. */
-export function durableBudget(path: string, readRoot: () => Promise<Uint8Array>): MessageBudget {
-  const left = new Map<number, number>();
+/** Returns a limit on sealed messages. @param reserve takes numbers of an epoch as `takeNumbers` does */
+export function durableBudget(reserve: (epoch: number, count: number) => Promise<number>): MessageBudget {
+  const left = new BoundedMap<number, number>(KEPT_VERSIONS);
   return {
     async take(epoch) {
       const spare = left.get(epoch) ?? 0;
@@ -93,8 +94,7 @@ export function durableBudget(path: string, readRoot: () => Promise<Uint8Array>)
         left.set(epoch, spare - 1);
         return;
       }
-      const root = await readRoot();
-      const first = await takeNumbers(path, root, epoch, RESERVED_MESSAGES).finally(() => wipe(root));
+      const first = await reserve(epoch, RESERVED_MESSAGES);
       if (first + RESERVED_MESSAGES > MAXIMUM_MESSAGES) throw budgetSpent(epoch, MAXIMUM_MESSAGES);
       left.set(epoch, RESERVED_MESSAGES - 1);
     },

@@ -2,6 +2,10 @@
  * Records that members exclude this device from its shards (docs/protocol/shards.md, section 5), so that it also
  * stops offline and after a restart. Only a revocation, which is permanent, erases anything: a hold or a limit may end.
  */
+import { existsSync } from "node:fs";
+
+import type { SwarmkeepError } from "../../base/runtime/errors.js";
+import { judgeFailures, tooFewAnswers } from "../mesh/refusals.js";
 import { RemoteError } from "../../base/net/error-body.js";
 import type { GatherError } from "../../committee/core/gather.js";
 import { EXCLUSIONS, type Exclusion, excluded } from "../../shards/core/exclusion.js";
@@ -14,8 +18,9 @@ export interface ShardStanding {
    * @throws SwarmkeepError `revoked`, `on-hold` or `map-limited` while an exclusion is recorded
    */
   expectGood(): Promise<void>;
-  record(exclusion: Exclusion): Promise<void>;
-  /** Lifts a hold or a limit. Called once the committee has signed a map for this device again. */
+  /** Records an exclusion, and returns its error. */
+  record(exclusion: Exclusion): Promise<SwarmkeepError>;
+  /** Lifts a hold or a limit. Called once members serve this device again. */
   clear(): Promise<void>;
 }
 
@@ -23,7 +28,8 @@ export interface ShardStanding {
 export const EXCLUSION_FILE = "shard-exclusion";
 
 export async function recordedExclusion(path: string): Promise<Exclusion | undefined> {
-  const content = await readIfPresent(path);
+  // Each signature asks, and a failed read takes longer than the signature.
+  const content = existsSync(path) ? await readIfPresent(path) : undefined;
   if (content === undefined) return undefined;
   const text = new TextDecoder().decode(content).trim();
   // Treat a damaged file as a hold, which stops the device without erasing anything.
@@ -33,11 +39,11 @@ export async function recordedExclusion(path: string): Promise<Exclusion | undef
 /**
  * Creates the store for a device's exclusion.
  * @param path file of the exclusion
- * @param erased files that a revocation erases
+ * @param erase erases the keys after a revocation
  */
-export function shardStanding(path: string, index: number, erased: readonly string[]): ShardStanding {
+export function shardStanding(path: string, index: number, erase: () => Promise<void>): ShardStanding {
   const eraseAfter = async (exclusion: Exclusion): Promise<void> => {
-    if (exclusion === "revoked") for (const file of erased) await eraseFile(file);
+    if (exclusion === "revoked") await erase();
   };
   const recorded = (): Promise<Exclusion | undefined> => recordedExclusion(path);
   return {
@@ -51,6 +57,7 @@ export function shardStanding(path: string, index: number, erased: readonly stri
     async record(exclusion) {
       if ((await recorded()) !== "revoked") await writeAtomically(path, `${exclusion}\n`);
       await eraseAfter(exclusion);
+      return excluded(index, exclusion);
     },
     async clear() {
       // Never clear a revocation: members keep signing maps for a self-revoked device until the revocation is final on
@@ -60,11 +67,23 @@ export function shardStanding(path: string, index: number, erased: readonly stri
   };
 }
 
+/** Returns the error on which more than f members agree, or else `too-few-validators`. Records an exclusion. */
+export async function refusalOf<Member>(
+  error: GatherError<Member>,
+  quorum: Quorum,
+  standing: ShardStanding,
+): Promise<SwarmkeepError> {
+  const exclusion = exclusionIn(error, quorum);
+  if (exclusion !== undefined) return standing.record(exclusion);
+  const verdict = judgeFailures(error, quorum, 0);
+  return verdict.next === "give-up" ? verdict.error : tooFewAnswers(error);
+}
+
 /**
  * Returns the exclusion if more than f members report one, so at least one honest member. It is a revocation only if
  * more than f say so: fewer must not be able to turn a hold into an erasure.
  */
-export function exclusionIn<Member>({ failures }: GatherError<Member>, { f }: Quorum): Exclusion | undefined {
+function exclusionIn<Member>({ failures }: GatherError<Member>, { f }: Quorum): Exclusion | undefined {
   const reported = failures.flatMap(({ error }) =>
     EXCLUSIONS.filter((one) => error instanceof RemoteError && error.details["exclusion"] === one),
   );

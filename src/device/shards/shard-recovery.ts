@@ -9,6 +9,7 @@ import type { DataFolder } from "../../base/runtime/data-folder.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { decodeShardMap } from "../../shards/core/shard-map.js";
 import type { DatedData } from "../store.js";
+import { forgetJointKey } from "./joint/files.js";
 import { EXCLUSION_FILE, recordedExclusion } from "./shard-exclusion.js";
 
 /** Name of the newest map's file in a device's folder. It exists if the device has ever used shards. */
@@ -20,6 +21,7 @@ export const MAP_FILE = "shard-map.cbor";
  */
 export async function forgetShardMap(folder: DataFolder): Promise<void> {
   if (existsSync(folder.file(MAP_FILE))) await writeAtomically(folder.file(MAP_FILE), "");
+  await forgetJointKey(folder);
   const exclusion = folder.file(EXCLUSION_FILE);
   if ((await recordedExclusion(exclusion)) === "revoked") await eraseFile(exclusion);
 }

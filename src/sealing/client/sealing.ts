@@ -9,8 +9,24 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { wipe } from "../../base/runtime/kdf.js";
 import { type ShardContext, deviceShardKeys, shardId } from "../../shards/keys/derivation.js";
 import { type Source, messageKeys } from "../../shards/keys/deterministic-aead.js";
-import { type VersionKeys, isSameVersion, openDeviceKeys, wipeDeviceKeys, withVersion } from "../keys/device-keys.js";
-import type { InForce, KeyAccess, RebuildOptions, Retaining, UseOptions } from "../../shards/client/key-user.js";
+import {
+  type VersionKeys,
+  isSameVersion,
+  keysOfSeed,
+  openDeviceKeys,
+  unexpired,
+  wipeDeviceKeys,
+  withVersion,
+} from "../keys/device-keys.js";
+import type {
+  AnyInForce,
+  InForce,
+  JointKeyInForce,
+  KeyAccess,
+  RebuildOptions,
+  Retaining,
+  UseOptions,
+} from "../../shards/client/key-user.js";
 import { joinKeys, splitKeys, unwrapKeys, wrapKeys } from "../../shards/keys/envelope.js";
 import { ShardError } from "../../shards/core/errors.js";
 import { firstGood } from "../../shards/keys/first-good.js";
@@ -28,10 +44,12 @@ import {
   openSealed,
   openWith,
   otherOrigin,
+  sealJoint,
   sealLabelled,
 } from "../keys/sealed-data.js";
 import { openShard } from "../../shards/keys/shard.js";
 import { when } from "../../base/statements/time.js";
+import { type JointKeys, jointRetention, keysOfJoint, namedKeys } from "./joint-keys.js";
 import { type RetainedKeys, isDamage } from "./retained-keys.js";
 
 export type SealOptions = UseOptions & DataContext;
@@ -42,9 +60,12 @@ export interface SealedVersion {
   readonly retainedUntil: number;
   /**
    * True if the registrar set a retention of zero, so that the data becomes unreadable as soon as the next version
-   * starts.
+   * starts. With joint shards that is the next key, and the owner can open the data at any time.
    */
   readonly endsWithVersion: boolean;
+  /** Only with joint shards. */
+  readonly period?: number;
+  readonly turn?: number;
 }
 
 /** Receives sealed data; the keys are erased when it returns. */
@@ -80,8 +101,9 @@ export function createSealing(
   options: KeyAccess,
   retained: RetainedKeys,
   believedTime: (isFirst: boolean) => Promise<number>,
+  jointKeys: JointKeys,
 ): DeviceSealing & Retaining {
-  const { own, clock, budget } = options;
+  const { own, clock } = options;
   const { meshId, device, fleetId } = own;
 
   /** Adds the decryption keys of the version whose shards the device has cached, if `versions` lacks them. */
@@ -112,11 +134,23 @@ export function createSealing(
     } finally {
       wipeDeviceKeys([{ ...current, opening }]);
     }
+    await options.withJointFiles((storageKey) => jointKeys.expire(storageKey, terms.validFrom));
+  };
+
+  const retainJoint: Retaining["retainJoint"] = async (key, storageKey) => {
+    const time = await jointKeys.retain(key, storageKey);
+    const root = await options.root().catch(unlessRootless);
+    if (root === undefined) return;
+    await retained
+      .change(root, (versions) => unexpired(versions, time))
+      .catch(unlessDamage)
+      .finally(() => wipe(root));
   };
 
   const seal: DeviceSealing["seal"] = (source, write, given = {}) =>
     options.rebuild(async (inForce) => {
-      const { root, seed, terms, entry } = inForce;
+      if ("signedEntry" in inForce) return sealUnderJoint(inForce, source, write, given);
+      const { root, seed, terms, entry, budget } = inForce;
       const { version } = terms;
       const versions = await retained.read(root);
       const keys = messageKeys(seed);
@@ -138,10 +172,10 @@ export function createSealing(
       }
     }, given);
 
-  /** Returns the current version's number if its seed can be rebuilt. The attempt also detects a revocation. */
-  const refresh = async (given: RebuildOptions): Promise<number | undefined> => {
+  /** Returns the result of `read` if the current seed can be rebuilt. The attempt also detects a revocation. */
+  const refresh = async <T>(read: (inForce: AnyInForce) => T, given: RebuildOptions): Promise<T | undefined> => {
     try {
-      return await options.rebuild(({ terms }) => terms.version, given);
+      return await options.rebuild(read, given);
     } catch (error) {
       given.signal?.throwIfAborted();
       if (!(error instanceof SwarmkeepError) || EXCLUDED.has(error.code)) throw error;
@@ -153,28 +187,40 @@ export function createSealing(
   const open: DeviceSealing["open"] = (sealed, given = {}) => openSealed(sealed, (data) => openData(data, given));
 
   const openData = async (data: SealedData, given: SealOptions): Promise<OpenedData> => {
-    const inForce = await refresh(given);
-    const root = await options.root();
+    const { label, joint } = data;
+    const inForce = await refresh((one) => ("signedEntry" in one ? keysOfJoint(one) : one.terms.version), given);
+    const ofJoint = typeof inForce === "object" ? [inForce] : [];
     let versions: readonly VersionKeys[] = [];
     try {
-      versions = await retained.read(root);
-      // Use the cached shards' keys without storing them. No signed shard map has confirmed the device's clock, and
-      // stored keys with an expiry from a wrong clock could be erased too early.
-      if (inForce === undefined) versions = await withStored(root, versions);
-      const { label } = data;
-      const usable = versions.filter(({ version, until }) => version === inForce || seconds(clock) < until);
-      if (label !== undefined) expectRetained(label, versions, usable);
+      if (label !== undefined && (label.fleetId !== fleetId || label.device !== device)) {
+        throw otherOrigin(label, `device ${device} of fleet ${fleetId}`);
+      }
+      // Data without a label can be of either way.
+      if (label === undefined || joint !== undefined)
+        ofJoint.push(...((await options.withJointFiles(jointKeys.read)) ?? []));
+      const isLive = (one: VersionKeys): boolean => one === inForce || seconds(clock) < one.until;
+      if (joint !== undefined) return openWith(data, given, candidates([namedKeys(joint, ofJoint, isLive)], label));
+      const root = await options
+        .root()
+        .catch((error: unknown) => (ofJoint.length > 0 ? unlessRootless(error) : Promise.reject(error)));
+      if (root !== undefined) versions = await readVersions(root, inForce !== undefined).finally(() => wipe(root));
+      const usable = versions.filter((one) => one.version === inForce || isLive(one));
+      if (label === undefined) usable.push(...ofJoint.filter(isLive));
+      else expectRetained(label, versions, usable);
       return openWith(data, given, candidates(usable, label));
     } finally {
-      wipe(root);
-      wipeDeviceKeys(versions);
+      wipeDeviceKeys([...versions, ...ofJoint]);
     }
   };
 
+  const readVersions = async (root: Uint8Array, isRefreshed: boolean): Promise<readonly VersionKeys[]> => {
+    const versions = await retained.read(root);
+    // Use the cached shards' keys without storing them. No signed shard map has confirmed the device's clock, and
+    // stored keys with an expiry from a wrong clock could be erased too early.
+    return isRefreshed ? versions : withStored(root, versions);
+  };
+
   function expectRetained(label: Label, versions: readonly VersionKeys[], usable: readonly VersionKeys[]): void {
-    if (label.fleetId !== fleetId || label.device !== device) {
-      throw otherOrigin(label, `device ${device} of fleet ${fleetId}`);
-    }
     const isNamed = ({ version }: VersionKeys): boolean => version === label.version;
     if (usable.some(isNamed)) return;
     const until = versions.find(isNamed)?.until;
@@ -195,6 +241,7 @@ export function createSealing(
 
   return {
     retain: (inForce) => retain(inForce).catch(unlessDamage),
+    retainJoint,
     retainStored: (root) => retained.change(root, (versions) => withStored(root, versions)).catch(unlessDamage),
     changeRoot: retained.changeRoot,
     seal,
@@ -212,7 +259,7 @@ export function createSealing(
     async restoreKeys(content, given = {}) {
       // Refresh first, because the device may receive its root with its shards. The file does not pass through
       // validators, so it can correct a planted root.
-      await refresh({ ...given, isConfirmed: (root) => isWrittenFor(root, content) });
+      await refresh(() => undefined, { ...given, isConfirmed: (root) => isWrittenFor(root, content) });
       const root = await options.root();
       let added: readonly VersionKeys[] = [];
       try {
@@ -236,13 +283,27 @@ const EXCLUDED: ReadonlySet<string> = new Set(["revoked", "map-limited"]);
 
 const endOf = ({ validUntil, graceSeconds }: ShardMapTerms): number => validUntil + graceSeconds;
 
-function keysOfSeed(seed: Uint8Array): Uint8Array {
-  const keys = messageKeys(seed);
+async function sealUnderJoint(
+  key: JointKeyInForce & Pick<InForce, "budget">,
+  source: Source,
+  write: WriteSealed,
+  context: DataContext,
+): Promise<SealedVersion> {
+  const keys = messageKeys(key.seed);
   try {
-    return joinKeys(keys);
+    await write(sealJoint(keys, key.signedEntry, context, source, key.budget));
   } finally {
     keys.wipe();
   }
+  const { version, period, turn, keepUntil } = key.claims;
+  const until = jointRetention(key);
+  return {
+    version,
+    retainedUntil: Math.max(until, keepUntil),
+    endsWithVersion: until === WHILE_IN_FORCE,
+    period,
+    turn,
+  };
 }
 
 function versionKeysOf({ seed, terms, entry }: InForce): VersionKeys {
@@ -279,6 +340,11 @@ async function fetchOpeningKey(
 
 function ifShardError(error: unknown): undefined {
   if (error instanceof ShardError) return undefined;
+  throw error;
+}
+
+function unlessRootless(error: unknown): undefined {
+  if (error instanceof SwarmkeepError && error.code === "no-shard-root") return undefined;
   throw error;
 }
 

@@ -9,6 +9,7 @@ import { TAG } from "../../base/statements/tags.js";
 import { hmac, plainView, wipe } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH } from "../../shards/keys/derivation.js";
 import { type MessageKeys, memoryBudget, messageKeys, open, seal } from "../../shards/keys/deterministic-aead.js";
+import { joinKeys } from "../../shards/keys/envelope.js";
 import { MAXIMUM_KEY_BYTES, MAXIMUM_RETAINED } from "../../shards/keys/fleet-key.js";
 
 export interface VersionKeys {
@@ -17,6 +18,7 @@ export interface VersionKeys {
   readonly until: number;
   /** The version's IV key and encryption key (`joinKeys`). They open data that carries no wrapped copy of them. */
   readonly message: Uint8Array | null;
+  /** The key that wraps them for the fleet's owner. For a joint key, the hash of the signed entry that names it. */
   readonly opening: Uint8Array | null;
 }
 
@@ -65,6 +67,22 @@ export async function openDeviceKeys(root: Uint8Array, sealed: Uint8Array): Prom
   } finally {
     wipe(encoded);
   }
+}
+
+/** Returns the `message` keys of a seed, which the caller erases. */
+export function keysOfSeed(seed: Uint8Array): Uint8Array {
+  const keys = messageKeys(seed);
+  try {
+    return joinKeys(keys);
+  } finally {
+    keys.wipe();
+  }
+}
+
+/** Returns the keys that are retained beyond `time`: the list itself if that is all of them. */
+export function unexpired(versions: readonly VersionKeys[], time: number): readonly VersionKeys[] {
+  const kept = versions.filter(({ until }) => until > time);
+  return kept.length === versions.length ? versions : kept;
 }
 
 export function wipeDeviceKeys(versions: readonly VersionKeys[]): void {

@@ -3,6 +3,7 @@
  * retains them.
  */
 import type { Clock } from "../../base/runtime/clock.js";
+import type { JointEntry } from "../core/joint/entry.js";
 import type { ShardMapTerms } from "../core/shard-map.js";
 import type { ShardContext } from "../keys/derivation.js";
 import type { MessageBudget } from "../keys/deterministic-aead.js";
@@ -29,17 +30,32 @@ export interface InForce {
   /** Prepares requests to holders. Undefined in offline mode. */
   readonly connect: (() => Promise<FetchShard>) | undefined;
   readonly signal: AbortSignal | undefined;
+  readonly budget: MessageBudget;
 }
+
+/** A key from joint shards, available only while its seed is in memory. */
+export interface JointKeyInForce {
+  readonly seed: Uint8Array;
+  readonly signedEntry: Uint8Array;
+  readonly claims: JointEntry;
+  readonly retainSeconds: number;
+}
+
+export type AnyInForce = InForce | (JointKeyInForce & Pick<InForce, "terms" | "budget">);
 
 /** Access to the device's secrets. */
 export interface KeyAccess {
   readonly own: Omit<ShardContext, "version"> & { readonly fleetId: number };
   readonly clock: Clock;
-  readonly budget: MessageBudget;
   /** Returns the device's root, which the caller erases. @throws SwarmkeepError `no-shard-root` */
   root(): Promise<Uint8Array>;
-  /** Rebuilds the seed, and calls `retain` before `use`. */
-  rebuild<T>(use: (inForce: InForce) => Promise<T> | T, options: RebuildOptions): Promise<T>;
+  /** Rebuilds the seed, and calls `retain` or `retainJoint` before `use`. */
+  rebuild<T>(use: (inForce: AnyInForce) => Promise<T> | T, options: RebuildOptions): Promise<T>;
+  /**
+   * Locks the files of joint shards, and passes the lasting key that encrypts them to `use`. Returns undefined if the
+   * device has never used joint shards.
+   */
+  withJointFiles<T>(use: (storageKey: Uint8Array) => Promise<T>): Promise<T | undefined>;
   /** Returns the shards that the device has cached, whichever version they belong to, unverified. */
   storedShards(): Promise<Pick<FetchedShards, "entry" | "sealed"> | undefined>;
   /**
@@ -53,6 +69,8 @@ export interface KeyAccess {
 export interface Retaining {
   /** Stores the current version's keys, and erases keys whose retention has expired. */
   retain(inForce: InForce): Promise<void>;
+  /** Same as `retain`, while the files of joint shards are locked. */
+  retainJoint(key: JointKeyInForce, storageKey: Uint8Array): Promise<void>;
   /**
    * Stores the decryption keys that derive from the cached shards, before newer shards replace them. Older software
    * kept no other copy of these keys. The caller must have checked the clock against a signed shard map.

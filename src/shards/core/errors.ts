@@ -69,12 +69,12 @@ export class ShardError extends SwarmkeepError {
     code: ShardErrorCode,
     message: string,
     details: Readonly<Record<string, unknown>> = {},
-    options: { readonly kind?: "usage" | "refused"; readonly cause?: unknown } = {},
+    options: { readonly kind?: "usage" | "refused"; readonly cause?: unknown; readonly advice?: string } = {},
   ) {
     super(message, {
       kind: options.kind ?? "refused",
       code,
-      advice: ADVICE[code],
+      advice: options.advice ?? ADVICE[code],
       details,
       ...(options.cause === undefined ? {} : { cause: options.cause }),
     });

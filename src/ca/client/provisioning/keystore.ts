@@ -14,7 +14,7 @@ import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { type KeyInToken, TOKEN_FILE, keyInToken, rememberTokenKey, storedTokenKey } from "./token-key.js";
 import { isSameKey } from "../../../base/encoding/same-key.js";
 import { PRE_SHARED_KEY_LENGTH } from "../../core/pre-shared-key.js";
-import { eraseFile, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { eraseFile, readIfPresent, replaceErasing, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { DataFolder } from "../../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
@@ -64,6 +64,10 @@ export interface DeviceKeystore {
   anonymousCredentials?(): Promise<Uint8Array | undefined>;
   /** Replaces the stored anonymous credentials. Implement it together with `anonymousCredentials`. */
   keepAnonymousCredentials?(encoded: Uint8Array): Promise<void>;
+  /** Returns the secrets of the device's joint shards, at most 1 kB, which the caller erases; undefined if it has none. */
+  jointSecrets?(): Promise<Uint8Array | undefined>;
+  /** Replaces them atomically and durably, and erases the previous ones. Implement it together with `jointSecrets`. */
+  keepJointSecrets?(encoded: Uint8Array | undefined): Promise<void>;
   /** Erases all keys except the identity key and `keys`. */
   keepOnly(keys: readonly DeviceKey[]): Promise<void>;
   /** Erases keys in memory. */
@@ -89,6 +93,7 @@ const PURPOSE = {
   shardRoot: "device shard root",
   recipient: "device recipient key",
   credentials: "device anonymous credentials",
+  joint: "device joint secrets",
 } as const;
 /** File name of the device's shard root in a delivery and a keystore. */
 export const SHARD_ROOT_FILE = "shard-root.sealed";
@@ -103,6 +108,7 @@ const FILE = {
   shardRoot: SHARD_ROOT_FILE,
   recipient: "recipient.sealed",
   credentials: "credentials.sealed",
+  joint: "joint/secrets.sealed",
 } as const;
 
 /** A file of a delivery whose content is sealed. */
@@ -251,6 +257,13 @@ export async function openSealedKeystore(folder: DataFolder, passphrase: string)
     },
     anonymousCredentials: () => sealer.readIfPresent(folder.file(FILE.credentials), PURPOSE.credentials),
     keepAnonymousCredentials: (encoded) => sealer.write(folder.file(FILE.credentials), PURPOSE.credentials, encoded),
+    jointSecrets: () => sealer.readIfPresent(folder.file(FILE.joint), PURPOSE.joint),
+    async keepJointSecrets(encoded) {
+      if (encoded === undefined) return eraseFile(folder.file(FILE.joint));
+      // A command that shares the folder with an agent does not keep the passphrase from changing.
+      sealer.expectCurrent();
+      await replaceErasing(folder.file(FILE.joint), sealer.seal(PURPOSE.joint, encoded));
+    },
     async keepOnly(keys) {
       const kept = new Set(keys.map((key) => basename(pathOf(key))));
       const files = await readdir(await folder.folder(FILE.keys));

@@ -1,0 +1,125 @@
+/** Reasons for which a device gets no new key from joint shards, and whether it then keeps its last one. */
+import { firstVersionWith, lacks } from "../../../base/compat/peer.js";
+import { RemoteError } from "../../../base/net/error-body.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import type { Quorum } from "../../../base/statements/quorum.js";
+import { when } from "../../../base/statements/time.js";
+import type { GatherError } from "../../../committee/core/gather.js";
+import { ShardError } from "../../../shards/core/errors.js";
+import type { JointClaims } from "../../../shards/core/joint/entry.js";
+import { JOINT_REFUSAL } from "../../../shards/core/joint/messages.js";
+import { type Certified, endsOf } from "./files.js";
+
+/** Refusals by which the ledger ends the use of a key. */
+const DECISIONS: ReadonlySet<string> = new Set([
+  JOINT_REFUSAL.noMap,
+  JOINT_REFUSAL.notJoint,
+  "revoked",
+  "on-hold",
+  "map-limited",
+  "mesh-dissolved",
+]);
+
+/**
+ * Whether a device keeps its last key after this error. Members also refuse in an outage, for example because their
+ * ledger is stale, or because the device could not renew its certificate.
+ */
+export function isOutage(error: unknown): error is SwarmkeepError {
+  if (!(error instanceof SwarmkeepError) || DECISIONS.has(error.code)) return false;
+  return (
+    error instanceof RemoteError ||
+    error.kind === "network" ||
+    ["budget-spent", "certificate-needed"].includes(error.code)
+  );
+}
+
+/** Returns an error if more than f members lack the routes, or if only such members were missing. */
+export function membersTooOld<Member>(cause: GatherError<Member>, { f }: Quorum): SwarmkeepError | undefined {
+  const old = cause.failures.filter(({ error }) => lacks("joint-shard-routes", error)).length;
+  if (old <= f && cause.good + old < cause.needed) return undefined;
+  return new SwarmkeepError(`too few members can generate joint shards: the software of at least ${old} is too old`, {
+    kind: "network",
+    code: "members-too-old",
+    advice: `Ask the validators' operators to upgrade to ${firstVersionWith("joint-shard-routes")} or later.`,
+    details: { old },
+    cause,
+  });
+}
+
+export function keyKept(certified: Certified, cause: SwarmkeepError): SwarmkeepError {
+  const { version, period } = certified.claims;
+  const { keepUntil } = endsOf(certified);
+  return new SwarmkeepError(
+    `this device keeps its key of version ${version}, period ${period}, at most until ${when(keepUntil)}: ${cause.message}`,
+    {
+      kind: "network",
+      code: "key-kept",
+      advice: cause.advice,
+      details: { version, period, keepUntil, reason: cause.code },
+      cause,
+    },
+  );
+}
+
+export function turnTaken({ version, period, turn }: JointClaims): SwarmkeepError {
+  return new SwarmkeepError(
+    `members report another key of this device for version ${version}, period ${period}, turn ${turn}`,
+    {
+      kind: "refused",
+      code: "turn-taken",
+      advice:
+        "That is expected after a restored or replaced folder. Otherwise the device's identity key may be stolen: have it revoked.",
+      details: { version, period, turn },
+    },
+  );
+}
+
+export function turnsSpent({ version, period, until, oneTimeKeys: count }: JointClaims, turns: number): ShardError {
+  const message = `this device has no turn left in period ${period} of version ${version}: its fleet allows ${turns}, with ${count} one-time keys each`;
+  const advice = `Wait for the next period at ${when(until)}, or ask the registrar for a version with more turns or keys.`;
+  return new ShardError("budget-spent", message, { count, turns, version, period, until }, { advice });
+}
+
+export function keysSpent({ version, period, turn, oneTimeKeys: count }: JointClaims): ShardError {
+  const message = `all ${count} one-time keys of version ${version}, period ${period}, turn ${turn} are used`;
+  const advice = "Sign with a connection to the validators, which gives the device its next turn.";
+  return new ShardError("budget-spent", message, { count, version, period, turn }, { advice });
+}
+
+export function noJointKey(): SwarmkeepError {
+  return new SwarmkeepError(
+    "this device has no current key from joint shards, as after a restore, a recovery or a change of owner",
+    {
+      kind: "usage",
+      code: "no-shard-map",
+      advice: "Run `swarmkeep device reconstruct` with a connection to the validators.",
+    },
+  );
+}
+
+/** The error omits the owner's code, so that nobody approves a thief's code from a log. */
+export function ownerNotApproved(fleetId: number, reason: string, cause?: unknown): SwarmkeepError {
+  return new SwarmkeepError(
+    `the joint shards of fleet ${fleetId} have an owner that is new to this device, and ${reason}`,
+    {
+      kind: "refused",
+      code: "master-not-approved",
+      advice:
+        "Get the code from the fleet's owner. Have the validators' operators approve it, or run `swarmkeep device reconstruct --owner CODE`. If no change was planned, the registrar's account may be stolen.",
+      details: { fleetId },
+      cause,
+    },
+  );
+}
+
+/** The error does not quote the text, which may be a private key. */
+export function badOwnerCode({ length }: string): SwarmkeepError {
+  return new SwarmkeepError(
+    `these ${length} characters are not an owner's code, which has 72 hexadecimal digits with a checksum`,
+    {
+      kind: "usage",
+      code: "bad-owner-code",
+      advice: "Copy the code that `swarmkeep shards owner-key` has printed, not the key.",
+    },
+  );
+}

@@ -1,0 +1,104 @@
+/** Obtains the key of a device's next turn. The current key stays until the new one is certified and stored. */
+import { existsSync } from "node:fs";
+
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import { RemoteError } from "../../../base/net/error-body.js";
+import { sha256, u64, wipe } from "../../../base/runtime/kdf.js";
+import { GatherError } from "../../../committee/core/gather.js";
+import type { Retaining } from "../../../shards/client/key-user.js";
+import { type JointClaims, jointClaims } from "../../../shards/core/joint/entry.js";
+import { JOINT_REFUSAL } from "../../../shards/core/joint/messages.js";
+import type { JointTerms } from "../../../shards/core/joint/terms.js";
+import { ownerFingerprint } from "../../../shards/core/master-approval.js";
+import { withEnvelope } from "../../../shards/keys/joint-key.js";
+import { OneTimeTree } from "../../../shards/keys/one-time-keys.js";
+import { expectApproved } from "../root-approval.js";
+import { takeNumbers } from "../shard-counters.js";
+import type { DeviceShardsOptions } from "../shards-interface.js";
+import { storeTree } from "../stored-tree.js";
+import { ownerNotApproved, turnTaken, turnsSpent } from "./failures.js";
+import { ownerCodeOf } from "./files.js";
+import type { LockedState } from "./locked-state.js";
+import { certify, fetchSeed } from "./members.js";
+import type { Turns } from "./secrets.js";
+
+export interface KeyOrder extends Pick<Retaining, "retainJoint"> {
+  readonly options: DeviceShardsOptions;
+  readonly state: LockedState;
+  readonly terms: JointTerms;
+  readonly period: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** Names the period in which members count turns. It omits the period's end, which the registrar can move. */
+export function periodName({ generation, version, mapRoot, from }: JointClaims): Uint8Array {
+  return sha256(u64(generation), u64(version), mapRoot, u64(from));
+}
+
+/** @throws GatherError; ShardError `budget-spent`; SwarmkeepError `master-not-approved` */
+export async function obtainKey(order: KeyOrder): Promise<void> {
+  const { options, state, terms } = order;
+  const first = jointClaims(terms, options.store.provisioning.index, order.period, 0);
+  const period = periodName(first);
+  await expectOwner(order);
+  const stored = state.secrets.turns;
+  let turns: Turns =
+    stored !== null && equalBytes(stored.period, period) ? stored : { period, next: 0, pending: 0, skipped: 0 };
+  while (turns.next < terms.settings.turns) {
+    const claims = { ...first, turn: turns.next };
+    // A repetition uses the same secret and gives the same root, so that a crash costs no turn.
+    if (turns.pending === 0) await state.advance({ turns: { ...turns, pending: 1 } });
+    turns = { ...turns, next: turns.next + 1, pending: 0 };
+    try {
+      return await takeTurn(order, claims, turns);
+    } catch (error) {
+      if (!(error instanceof GatherError)) throw error;
+      const taken = error.failures.filter(isTaken).length;
+      if (taken <= options.mesh.quorum.f) {
+        // So few members may be lying. If only their signatures are missing, they can cost one turn in each period.
+        if (turns.skipped === 1 || error.good + taken < error.needed) throw error;
+        turns = { ...turns, skipped: 1 };
+      }
+      options.onWarning?.(turnTaken(claims));
+      await state.advance({ turns });
+    }
+  }
+  throw turnsSpent(first, terms.settings.turns);
+}
+
+function isTaken({ error }: { readonly error: unknown }): boolean {
+  return error instanceof RemoteError && error.code === JOINT_REFUSAL.turnTaken;
+}
+
+/** The registrar's account alone can post a map, so only a device without any keys trusts its owner at first use. */
+async function expectOwner({ options, state, terms, signal }: KeyOrder): Promise<void> {
+  const { store, mesh, checks, keystore } = options;
+  if (state.owner === ownerCodeOf(terms)) return;
+  const root = await keystore.shardRoot?.();
+  wipe(root);
+  if (state.owner === undefined && root === undefined && !existsSync(state.files.certified)) return;
+  const fleet = { meshId: store.provisioning.meshId, fleetId: terms.fleetId };
+  await expectApproved(ownerFingerprint(terms.settings.owner), fleet, { mesh, checks, signal }, ownerNotApproved);
+}
+
+async function takeTurn(order: KeyOrder, claims: JointClaims, turns: Turns): Promise<void> {
+  const { options, state, terms, signal } = order;
+  const { own, storageKey, serial } = state.secrets;
+  const { owner, retainSeconds } = terms.settings;
+  const seed = await fetchSeed(options, claims, own, signal);
+  try {
+    const tree = await OneTimeTree.derive(seed, claims.oneTimeKeys, claims.oneTimeType);
+    const entry = await withEnvelope({ ...claims, oneTimeRoot: tree.root }, seed, owner);
+    const certified = { signedEntry: await certify(options, entry, signal), claims: entry, terms };
+    await order.retainJoint({ ...certified, seed, retainSeconds }, storageKey);
+    // A key whose counter has no file counts as used up.
+    await takeNumbers(state.files.oneTime, storageKey, serial + 1, 0);
+    await storeTree(state.files.tree, tree);
+    if (state.owner !== ownerCodeOf(terms)) await state.pin(ownerCodeOf(terms));
+    // Without the secret that went into it, t shares and a captured device do not give this seed once it is replaced.
+    await state.advance({ serial: serial + 1, key: { seed, certified }, turns });
+    state.tree = tree;
+  } finally {
+    wipe(seed);
+  }
+}

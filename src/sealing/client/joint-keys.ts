@@ -1,0 +1,88 @@
+/** The keys with which a device opens what it has sealed under joint shards. No signing key follows from them. */
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { sha256 } from "../../base/runtime/kdf.js";
+import { when } from "../../base/statements/time.js";
+import type { JointKeyInForce } from "../../shards/client/key-user.js";
+import { ShardError } from "../../shards/core/errors.js";
+import { MAXIMUM_RETAINED } from "../../shards/keys/fleet-key.js";
+import { retainedUntil } from "../../shards/keys/retention.js";
+import { type VersionKeys, keysOfSeed, unexpired, wipeDeviceKeys, withVersion } from "../keys/device-keys.js";
+import type { SealedData } from "../keys/sealed-data.js";
+import { isDamage, retainedKeys } from "./retained-keys.js";
+
+const ASK_OWNER = "The fleet's owner opens the data with `swarmkeep shards open FILE --key owner.key --out FILE`.";
+
+/** Keys are erased only when they have expired both by a time that the committee has signed and by the believed time. */
+export interface JointKeys {
+  /** Stores a key's message keys, and erases expired ones. Returns the time by which it has judged. */
+  retain(key: JointKeyInForce, storageKey: Uint8Array): Promise<number>;
+  expire(storageKey: Uint8Array, signedTime: number): Promise<void>;
+  /** The caller erases the result. @throws SwarmkeepError `retained-keys-damaged` */
+  read(storageKey: Uint8Array): Promise<readonly VersionKeys[]>;
+}
+
+/** @param believedTime see `erasureTime` */
+export function jointKeys(path: string, believedTime: (isFirst: boolean) => Promise<number>): JointKeys {
+  const retained = retainedKeys(path);
+  return {
+    async retain(key, storageKey) {
+      const current = keysOfJoint(key);
+      const time = Math.min(key.claims.from, await believedTime(false));
+      const change = (before: readonly VersionKeys[]): readonly VersionKeys[] => {
+        const all = unexpired(key.retainSeconds === 0 ? before : withVersion(before, current), time);
+        return all.length > MAXIMUM_RETAINED ? all.slice(1) : all;
+      };
+      // Nobody else can write these keys again, so a damaged file is replaced.
+      await retained.change(storageKey, change, { repair: true }).finally(() => wipeDeviceKeys([current]));
+      return time;
+    },
+    expire: (storageKey, signedTime) =>
+      retained.change(storageKey, async (all) => unexpired(all, Math.min(signedTime, await believedTime(false)))),
+    read: (storageKey) =>
+      retained.read(storageKey).catch((cause: unknown) => {
+        if (!isDamage(cause)) throw cause;
+        throw new SwarmkeepError(`${path} is damaged, or belongs to another device`, {
+          kind: "environment",
+          code: "retained-keys-damaged",
+          advice: ASK_OWNER,
+          details: { path },
+          cause,
+        });
+      }),
+  };
+}
+
+/** Returns the end of a key's retention in seconds since 1970, or `WHILE_IN_FORCE`. */
+export function jointRetention({ claims, retainSeconds }: JointKeyInForce): number {
+  return retainedUntil(claims.keepUntil, retainSeconds);
+}
+
+/** The caller erases the result. */
+export function keysOfJoint(key: JointKeyInForce): VersionKeys {
+  const { claims, seed, signedEntry } = key;
+  return {
+    version: claims.version,
+    until: jointRetention(key),
+    message: keysOfSeed(seed),
+    opening: sha256(signedEntry),
+  };
+}
+
+/**
+ * Finds the keys of exactly this entry, so that the device detects a modified envelope before the owner does.
+ * @throws ShardError `not-retained`
+ */
+export function namedKeys(
+  { entry, signed }: NonNullable<SealedData["joint"]>,
+  all: readonly VersionKeys[],
+  isLive: (keys: VersionKeys) => boolean,
+): VersionKeys {
+  const name = sha256(signed);
+  const found = all.find(({ opening }) => opening !== null && equalBytes(opening, name));
+  if (found !== undefined && isLive(found)) return found;
+  const { fleetId, device, version, period, turn } = entry;
+  const why = found === undefined ? "is not retained on this device" : `was retained until ${when(found.until)}`;
+  const message = `the data names the key of version ${version}, period ${period}, turn ${turn}, which ${why}`;
+  throw new ShardError("not-retained", message, { fleetId, device, version, period, turn }, { advice: ASK_OWNER });
+}
