@@ -94,7 +94,7 @@ export function noShardRoot(version?: number, state?: string, cause?: unknown): 
     kind: "usage",
     code: "no-shard-root",
     advice:
-      "Try again online after its registrar has answered, by `swarmkeep shards run`, `check` or `generate`. A first-boot device in a new folder first needs `shards delegate --fleet NUMBER --device index:N --another-key --out FILE`.",
+      "Try again online after its registrar has answered, by `swarmkeep shards run`, `check` or `generate`. A first-boot device in a new folder first needs `shards delegate --fleet NUMBER --device index:N --another-key --out FILE`. Joint shards need no root, only a connection at their first use.",
     details: { version },
     ...(cause === undefined ? {} : { cause }),
   });

@@ -56,6 +56,8 @@ export function createDeviceShards<Methods>(
       return await work(isJoint ? joint : registrar);
     } catch (error) {
       if (error instanceof SwarmkeepError && error.code === "revoked") await forget();
+      if (isShared && !joint.isUsed && error instanceof SwarmkeepError && error.kind === "network")
+        throw folderInUse(store.folder.path, error);
       if (!(error instanceof RemoteError && (isJoint ? TO_REGISTRAR : TO_JOINT).includes(error.code))) throw error;
       // Only the folder's lock protects the counters of a registrar's shards.
       if (isShared) throw folderInUse(store.folder.path);
@@ -114,11 +116,15 @@ export function createDeviceShards<Methods>(
   return { methods: { ...methods, ...shards }, keepKey, forget, close };
 }
 
-function folderInUse(folder: string): SwarmkeepError {
-  return new SwarmkeepError(`${folder} is in use by another process, and this device has no key from joint shards`, {
-    kind: "environment",
-    code: "folder-locked",
-    advice: "Stop that process first. If the fleet has joint shards, run the command once with a connection instead.",
-    details: { folder },
-  });
+function folderInUse(folder: string, cause?: unknown): SwarmkeepError {
+  return new SwarmkeepError(
+    `${folder} is in use by another process, and only a device with joint shards can share it`,
+    {
+      kind: "environment",
+      code: "folder-locked",
+      advice: "Stop that process first. If the fleet has joint shards, run the command once with a connection instead.",
+      details: { folder },
+      cause,
+    },
+  );
 }

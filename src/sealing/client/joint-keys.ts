@@ -15,8 +15,8 @@ const ASK_OWNER = "The fleet's owner opens the data with `swarmkeep shards open 
 
 /** Keys are erased only when they have expired both by a time that the committee has signed and by the believed time. */
 export interface JointKeys {
-  /** Stores a key's message keys, and erases expired ones. Returns the time by which it has judged. */
-  retain(key: JointKeyInForce, storageKey: Uint8Array): Promise<number>;
+  /** Stores a key's message keys, and erases expired ones. */
+  retain(key: JointKeyInForce, storageKey: Uint8Array): Promise<void>;
   expire(storageKey: Uint8Array, signedTime: number): Promise<void>;
   /** The caller erases the result. @throws SwarmkeepError `retained-keys-damaged` */
   read(storageKey: Uint8Array): Promise<readonly VersionKeys[]>;
@@ -28,14 +28,13 @@ export function jointKeys(path: string, believedTime: (isFirst: boolean) => Prom
   return {
     async retain(key, storageKey) {
       const current = keysOfJoint(key);
-      const time = Math.min(key.claims.from, await believedTime(false));
-      const change = (before: readonly VersionKeys[]): readonly VersionKeys[] => {
+      const change = async (before: readonly VersionKeys[]): Promise<readonly VersionKeys[]> => {
+        const time = Math.min(key.claims.from, await believedTime(before.length === 0));
         const all = unexpired(key.retainSeconds === 0 ? before : withVersion(before, current), time);
         return all.length > MAXIMUM_RETAINED ? all.slice(1) : all;
       };
       // Nobody else can write these keys again, so a damaged file is replaced.
       await retained.change(storageKey, change, { repair: true }).finally(() => wipeDeviceKeys([current]));
-      return time;
     },
     expire: (storageKey, signedTime) =>
       retained.change(storageKey, async (all) => unexpired(all, Math.min(signedTime, await believedTime(false)))),

@@ -138,11 +138,11 @@ export function createSealing(
   };
 
   const retainJoint: Retaining["retainJoint"] = async (key, storageKey) => {
-    const time = await jointKeys.retain(key, storageKey);
+    await jointKeys.retain(key, storageKey);
     const root = await options.root().catch(unlessRootless);
     if (root === undefined) return;
     await retained
-      .change(root, (versions) => unexpired(versions, time))
+      .change(root, async (versions) => unexpired(versions, Math.min(key.claims.from, await believedTime(false))))
       .catch(unlessDamage)
       .finally(() => wipe(root));
   };
@@ -178,7 +178,7 @@ export function createSealing(
       return await options.rebuild(read, given);
     } catch (error) {
       given.signal?.throwIfAborted();
-      if (!(error instanceof SwarmkeepError) || EXCLUDED.has(error.code)) throw error;
+      if (!(error instanceof SwarmkeepError) || EXCLUDED.has(error.code) || error.code === "folder-locked") throw error;
       await options.expectGood();
       return undefined;
     }

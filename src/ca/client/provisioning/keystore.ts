@@ -66,7 +66,10 @@ export interface DeviceKeystore {
   keepAnonymousCredentials?(encoded: Uint8Array): Promise<void>;
   /** Returns the secrets of the device's joint shards, at most 1 kB, which the caller erases; undefined if it has none. */
   jointSecrets?(): Promise<Uint8Array | undefined>;
-  /** Replaces them atomically and durably, and erases the previous ones. Implement it together with `jointSecrets`. */
+  /**
+   * Atomically replaces those secrets by a copy of `encoded`, or by none, and erases the previous ones. Implement it
+   * together with `jointSecrets`.
+   */
   keepJointSecrets?(encoded: Uint8Array | undefined): Promise<void>;
   /** Erases all keys except the identity key and `keys`. */
   keepOnly(keys: readonly DeviceKey[]): Promise<void>;

@@ -205,7 +205,8 @@ export class JointWay {
     const { mesh, clock } = this.#options;
     const { generation, version, period, from } = certified.claims;
     const [now, { keepUntil }] = [seconds(clock), endsOf(certified)];
-    keysOf(generation, mesh.trust, now);
+    // A command beside `device run` can have obtained a key under a newer bundle than the stored one.
+    if (generation < mesh.trust.generation) keysOf(generation, mesh.trust, now);
     if (!this.#isAhead(certified) && now < keepUntil) return;
     const key = `this device's key of version ${version}, period ${period}`;
     const details = { version, period, from, keepUntil, now };

@@ -1,0 +1,108 @@
+import { cp, rm, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { markAsRestored } from "../../../../src/base/runtime/data-folder.js";
+import { decodeJointSecrets } from "../../../../src/device/shards/joint/secrets.js";
+import { SHARD_PATH } from "../../../../src/shards/core/paths.js";
+import { scratchFolder } from "../../../base/runtime/scratch.js";
+import { expectFailure } from "../../device-fixture.js";
+import { JointWorld, OFFLINE, PERIOD } from "./world.js";
+
+describe("the folder of a device with joint shards", () => {
+  const world = new JointWorld();
+  const file = (name: string): string => join(world.path, "joint", name);
+
+  it("loses no turn if it stops before or after any write of its secrets, and erases the secret of a finished key", async () => {
+    await world.bring({ turns: 1 });
+    const written: string[] = [];
+    for (const [period, stop] of [4, 3, 2, 1].entries()) {
+      let steps = 0;
+      const step = (): void => {
+        if (++steps === stop) throw Object.assign(new Error("the process is killed"), { code: "killed" });
+      };
+      await world.restart(({ keystore }) => ({
+        keystore: {
+          ...keystore,
+          async keepJointSecrets(encoded) {
+            step();
+            written.push(decodeJointSecrets(encoded as Uint8Array).own.join());
+            await keystore.keepJointSecrets?.(encoded);
+            step();
+          },
+        },
+      }));
+      await expectFailure(world.sign(), "killed");
+      await world.restart();
+      expect([await world.sign(), await world.sign(OFFLINE)]).to.deep.equal([`${period}/0/0`, `${period}/0/1`]);
+      world.pass(PERIOD);
+    }
+    expect(new Set(written).size).to.equal(4);
+  });
+
+  it("never signs again with a joint key after a restore, or the loss of its counter or its folder", async () => {
+    await world.bring();
+    const sealed = await world.seal("before");
+    await world.stop();
+    const backup = await scratchFolder();
+    await cp(world.path, backup, { recursive: true });
+    await world.restart();
+    expect(await world.sign()).to.equal("0/0/0");
+    await markAsRestored((world.path = backup), 0);
+    await world.restart();
+    await expectFailure(world.sign(OFFLINE), "no-shard-map");
+    expect([await world.sign(), await world.open(sealed)]).to.deep.equal(["0/1/0", "before"]);
+    await rm(file("one-time.json"));
+    await world.restart();
+    expect(await world.sign()).to.equal("0/2/0");
+    await world.stop();
+    await rm(file(""), { recursive: true });
+    await world.restart();
+    expect(await world.sign()).to.equal("0/3/0");
+    expect(world.warnings).to.deep.equal(Array(3).fill("turn-taken"));
+    await expectFailure(world.open(sealed), "not-retained");
+  });
+
+  it("retains each key for the time of its own version, and then erases it", async () => {
+    await world.bring({ graceSeconds: 0, retainSeconds: PERIOD });
+    const first = await world.seal("first");
+    const { size } = await stat(file("retained-keys.sealed"));
+    world.post({ retainSeconds: 0 });
+    const second = await world.seal("second");
+    expect([await world.open(first), await world.open(second)]).to.deep.equal(["first", "second"]);
+    await expectFailure(world.open(Buffer.from(first).fill(0, 200, 208)), "not-retained");
+    world.pass(4 * PERIOD);
+    await expectFailure(world.open(first), "not-retained");
+    await expectFailure(world.open(second, {}), "not-retained");
+    expect((await stat(file("retained-keys.sealed"))).size).to.be.below(size - 64);
+    await writeFile(file("retained-keys.sealed"), "damaged");
+    expect(await world.open(await world.seal("third"))).to.equal("third");
+  });
+
+  it("lets commands sign and seal beside a running agent, which fetches the key of each period", async () => {
+    await world.bring();
+    const command = async () => (await world.openAgent(true)).shards();
+    const [one, other] = [await command(), await command()];
+    await expectFailure(world.sign(OFFLINE, one), "folder-locked");
+    expect(await Promise.all([one, other, one].map((shards) => world.sign({}, shards)))).to.have.members([
+      "0/0/0",
+      "0/0/1",
+      "0/1/0",
+    ]);
+    const paths: string[] = [];
+    for (const validator of world.mesh.validators) validator.onCall = ({ path }) => void paths.push(path);
+    await world.agent.renewIfDue();
+    expect(paths.join()).to.not.contain(SHARD_PATH.jointTerms);
+
+    const [{ clock }, stop] = [world.mesh, new AbortController()];
+    const end = clock.now() + 2_000 * PERIOD;
+    const sleep = async (time: number): Promise<void> =>
+      clock.now() >= end ? stop.abort() : clock.sleep(Math.min(time, end - clock.now()));
+    await world.restart(() => ({ clock: { now: clock.now, sleep } }));
+    await world.agent.keepCertified(stop.signal);
+    expect(await world.sign(OFFLINE, await command())).to.equal("2/0/0");
+    expect(await world.open(await world.seal("beside", OFFLINE, await command()))).to.equal("beside");
+    expect(world.warnings).to.deep.equal([]);
+  });
+});
