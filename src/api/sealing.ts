@@ -33,6 +33,15 @@ export type { ShardErrorCode } from "../shards/core/errors.js";
 export type { JointOrigin, JointTrust } from "../shards/core/joint/verify-entry.js";
 export type { GroupKeys, SwarmSignatures } from "../base/encoding/signatures.js";
 export type { CertificateTrust } from "../ca/core/certificate.js";
-export type { FormerKeys, GenerationTrust, KnownGeneration, Succession } from "../committee/core/succession.js";
+export type { Bls, SignatureSet } from "../base/crypto/bls.js";
+export type { CertifiedKey, DeviceKey, TlsOnlyKey } from "../base/encoding/certified-key.js";
+export { KEY_TYPE, type KeyType } from "../base/statements/cose.js";
+export type {
+  CertificateClaims,
+  FormerKeys,
+  GenerationTrust,
+  KnownGeneration,
+  Succession,
+} from "../committee/core/succession.js";
 export type { Retained, RetainedVersion } from "../shards/keys/fleet-key.js";
 export type { Pieces } from "../shards/keys/pieces.js";
