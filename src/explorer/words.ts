@@ -2,13 +2,15 @@
  * Descriptions of calls and events, one sentence for each. Unknown ones are described by their names and arguments, so
  * that nothing is hidden.
  */
+import { readHex } from "../base/encoding/hex.js";
 import { isJsonObject } from "../base/statements/json.js";
 import { nameSpaceOfScope } from "../ca/core/names/name-grants.js";
+import { isJoint } from "../shards/core/joint/settings.js";
 import type { Args, Json } from "./json.js";
 import { type Entry, bitsOf, entriesOf, runsOf } from "./entries.js";
 import { words } from "./purposes.js";
 import { type Part, type Sentence, link, say } from "./sentence.js";
-import { isNobody } from "./wording.js";
+import { isNobody, span } from "./wording.js";
 
 type Tell = (args: Args) => Part[];
 
@@ -89,7 +91,11 @@ const shards = (args: Args, terms?: Json): Part[] => {
     subject === "0" ? [] : [link("device", String(BigInt(subject) - 1n), `device ${BigInt(subject) - 1n}`), " of "];
   return [link("shards", place, `version ${version}`), " of the shards of ", ...whose, fleet(args)];
 };
-const sharing = (terms: Args): string => {
+const hasJointSettings = (args: Args): boolean =>
+  isJoint(readHex(text(args["holders"]).slice(0, "0x00".length)) ?? new Uint8Array());
+const sharing = (args: Args, terms: Args): string => {
+  if (hasJointSettings(args))
+    return `the committee generates them jointly, for a new key every ${span(Number(terms["rotationSeconds"]))}`;
   const [threshold, all, replicas] = [text(terms["threshold"]), text(terms["shards"]), text(terms["replicas"])];
   const rebuilt = terms["scheme"] === "2" ? `any ${threshold} of ${all} shards` : `all ${all} segments`;
   return `${rebuilt} rebuild a key, and ${replicas === "1" ? "one holder keeps" : `${replicas} holders keep`} each`;
@@ -296,12 +302,13 @@ const EVENTS: Readonly<Record<string, Tell>> = {
   CheckpointPosted: (args) => say`Checkpoint ${text(args["number"])} was posted`,
   MapRotated: (args) => {
     const terms = (args["terms"] ?? {}) as Args;
-    return say`${shards(args, terms)} is valid from ${utc(terms["validFrom"])} until ${utc(terms["validUntil"])}: ${sharing(terms)}`;
+    return say`${shards(args, terms)} is valid from ${utc(terms["validFrom"])} until ${utc(terms["validUntil"])}: ${sharing(args, terms)}`;
   },
   MapShortened: (args) =>
     say`${shards(args)} was shortened: it ends at ${utc(args["validUntil"])}, with a grace period of ${text(args["graceSeconds"])} s`,
-  MapInvalidated: (args) => say`${shards(args)} was invalidated, and holders delete its shards`,
-  HoldersReplaced: (args) => say`${shards(args)} has other holders`,
+  MapInvalidated: (args) => say`${shards(args)} was invalidated, and its shards are no longer available`,
+  HoldersReplaced: (args) =>
+    say`${shards(args)} has other ${hasJointSettings(args) ? "joint settings, which count only if they match its root" : "holders"}`,
   ScopeLimited: (args) =>
     say`Devices of ${fleet(args)} certified within ${text(args["scope"])} are excluded from earlier versions of the shards from ${utc(args["until"])} on`,
   DeviceLimited: (args) =>

@@ -227,7 +227,8 @@ describe("the explorer's shard maps", () => {
   });
 
   it("tolerate an invalid list of holders, and subjects that do not exist", async () => {
-    const junk = randomBytes(8_192);
+    // Some first bytes would mark the settings of joint shards.
+    const junk = randomBytes(8_192).fill(0xff, 0, 1);
     const valid = { validFrom: BigInt(now), validUntil: BigInt(now + 3_600) };
     await mesh.shards.connect(mesh.registrar).rotateDevice(BATCH, 9, mapOf(valid), junk);
     const most = 2n ** 64n - 1n;

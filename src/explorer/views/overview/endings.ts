@@ -1,4 +1,4 @@
-/** Computes when the root certificate and the grants expire. */
+/** Computes when the root certificate, the grants and joint shards expire. */
 import * as v from "../../../base/encoding/schema.js";
 import { DEADLINES, type Deadline, deadlineOf, remedyOf, stateOf } from "../../../base/statements/deadlines.js";
 import {
@@ -11,6 +11,7 @@ import {
 import { storedJson } from "../../stored-json.js";
 import type { ViewContext } from "../../view.js";
 import { capital, span } from "../../wording.js";
+import type { Schedule } from "../shards/view.js";
 import type { Finding } from "./view.js";
 
 /**
@@ -46,7 +47,22 @@ export function endingsOf(
   return mostUrgent([...root, ...grantDeadlines(grants, fleets)], now);
 }
 
-const pathOfEnding = ({ id }: Deadline): string => (id === undefined ? "/certificates" : `/grants/${id}`);
+/** Returns the ends of the fleets' joint shards, which may have no daemon that renews them. */
+export function jointEndings(schedules: readonly Schedule[], now: number): Deadline[] {
+  return schedules.flatMap(({ fleetId: id, latest: { joint, status, validFrom, validUntil: ends } }) => {
+    if (joint === undefined || status === "invalidated" || now >= ends + REPORTED_SECONDS) return [];
+    const name = `the newest version of the joint shards of fleet ${id}`;
+    const warnsFrom = ends - Math.floor((ends - validFrom) / 10);
+    return deadlineOf("shards", ends, { id, name, warnsFrom, commands: [`shards generate --joint --fleet ${id}`] });
+  });
+}
+
+function placeOf({ subject, id }: Deadline): Pick<Finding, "title" | "path"> {
+  if (subject === "shards") return { title: `Shards of fleet ${id}`, path: `/shards/${id}/0` };
+  return id === undefined
+    ? { title: "Root CA", path: "/certificates" }
+    : { title: `Grant ${id}`, path: `/grants/${id}` };
+}
 
 export function endingFindings(endings: readonly Deadline[], now: number): Finding[] {
   return endings.flatMap((one): Finding | [] => {
@@ -56,9 +72,8 @@ export function endingFindings(endings: readonly Deadline[], now: number): Findi
     const time = state === "due" ? `expires in ${span(ends - now)}; then` : `expired ${span(now - ends)} ago:`;
     return {
       level: state === "ended" && id === undefined ? "bad" : "warning",
-      title: id === undefined ? "Root CA" : `Grant ${id}`,
+      ...placeOf(one),
       detail: `${capital(name)} ${time} ${DEADLINES[subject].stops}.`,
-      path: pathOfEnding(one),
       remedy: remedyOf(one),
     };
   });

@@ -44,7 +44,7 @@ import { schedulesOfFleets } from "../shards/schedule.js";
 import type { Schedule } from "../shards/view.js";
 import { firstClause, isNobody } from "../../wording.js";
 import { type ValidatorRow, isEligible, minimumStake, validatorNow } from "../validators/table.js";
-import { endingsOf } from "./endings.js";
+import { endingsOf, jointEndings } from "./endings.js";
 import { type LowFunds, lowFundsOf } from "./funds.js";
 import { nodesOf } from "./nodes.js";
 import { type Outage, type Outages, outagesOf } from "./outages.js";
@@ -179,6 +179,7 @@ export function factsOf(context: ViewContext): Facts {
   const answering = ofMembers.filter(({ awaySince }) => awaySince === undefined);
   // A member may be asked at two ports, and counts once.
   const known = [...new Map((answering.length > 0 ? answering : ofMembers).map((one) => [one.account, one])).values()];
+  const shards = views.has("shards") ? schedulesOfFleets(database, now) : [];
   const ticks = {
     f: office?.f ?? 0,
     start: genesis?.row.time ?? 0,
@@ -220,13 +221,13 @@ export function factsOf(context: ViewContext): Facts {
       certification && certificateEnd(argsOf(certification)),
       now,
       overlapEnd(database, office?.generation, now),
-    ),
+    ).concat(jointEndings(shards, now)),
     successor: isWithdrawn ? undefined : textOf(successor.args, "anchor"),
     areKeysDisabled: disabled !== undefined && textOf(disabled.args, "generation") === String(office?.generation),
     isDissolved: newest(database, "Dissolved") !== undefined,
     recovery: storedRecovery(database),
     successorObstacle: storedJson(SUCCESSOR, readMeta(database, NAMED_SUCCESSOR) ?? "{}").obstacle,
-    shards: views.has("shards") ? schedulesOfFleets(database, now) : [],
+    shards,
     issuer: context.health?.issuer(),
     lowFunds: balances && lowFundsOf(balances, mesh, committee, heads.length === 0 ? 0 : postedEvery),
   };

@@ -319,9 +319,21 @@ function shards({ shards: all, now, labels }: Facts): Finding | undefined {
       path: many ? "/shards" : `/shards/${one.fleetId}/0`,
     };
   };
+  const invalid = all.filter(({ current }) => current?.joint !== undefined && current.joint.settings === undefined);
+  if (invalid.length > 0) {
+    const { fleets, ...place } = told(invalid);
+    return {
+      level: "warning",
+      ...place,
+      detail: `The joint shards of ${fleets} have invalid settings: devices get no new keys.`,
+      remedy: "Post a new version with `swarmkeep shards generate --joint ...`.",
+    };
+  }
   // Find fleets whose next version of shards is overdue. Their generator is probably not running, and can still be
-  // started in time while the current version is valid.
-  const late = all.filter(({ current, turn }) => current !== undefined && (turn?.at ?? 0) < now);
+  // started in time while the current version is valid. `endingFindings` reports the end of a joint version.
+  const late = all.filter(
+    ({ current, latest, turn }) => current !== undefined && latest.joint === undefined && (turn?.at ?? 0) < now,
+  );
   if (late.length > 0) {
     const { fleets, ...place } = told(late);
     return {
@@ -340,13 +352,16 @@ function shards({ shards: all, now, labels }: Facts): Finding | undefined {
       detail: `No version of the shards of ${fleets} is valid: devices cannot rebuild their keys.`,
     };
   }
-  const { fleets, ...place } = told(all);
-  const next = Math.min(...all.flatMap(({ turn }) => turn?.at ?? []));
-  return {
-    level: "good",
-    ...place,
-    detail: `Keys of ${fleets} are kept in shards; the next version starts in ${span(next - now)}.`,
-  };
+  const joint = all.filter(({ latest }) => latest.joint !== undefined);
+  const kept = all.filter(({ latest }) => latest.joint === undefined);
+  const next = Math.min(...kept.flatMap(({ turn }) => turn?.at ?? []));
+  const sentences = [
+    joint.length > 0 && `The committee generates the shards of ${told(joint).fleets} jointly.`,
+    kept.length > 0 &&
+      `Keys of ${told(kept).fleets} are kept in shards; the next version starts in ${span(next - now)}.`,
+  ];
+  const { fleets: _, ...place } = told(all);
+  return { level: "good", ...place, detail: sentences.filter(Boolean).join(" ") };
 }
 
 function successor({ successor: next, successorObstacle: obstacle }: Facts): Finding | undefined {

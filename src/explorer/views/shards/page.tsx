@@ -8,6 +8,7 @@ import { Badge, Card, Countdown, Digest, Empty, Facts, From, Hex, Link, Loaded, 
 import type { PageProps } from "../../web/registry.js";
 import { now } from "../../web/settings.js";
 import { type Column, LongTable, Table } from "../../web/table.js";
+import { jointFacts } from "./joint-facts.js";
 import { MEANINGS, MapLink, Status, Subject, Term, VersionLink, inForce, nameOf, pathOf, sharing } from "./parts.js";
 import type {
   HolderLine,
@@ -64,12 +65,24 @@ const MAPS: readonly Column<Schedule>[] = [
         </>
       ),
   },
-  { title: "Rotates", width: 1.3, cell: ({ turn }) => <Due turn={turn} /> },
+  {
+    title: "Rotates",
+    width: 1.7,
+    cell: ({ turn, current }) =>
+      current?.joint === undefined ? (
+        <Due turn={turn} />
+      ) : (
+        <>
+          every {span(current.rotationSeconds)}; ends <Countdown to={current.validUntil} />
+        </>
+      ),
+  },
   {
     title: "Shares",
-    width: 1.2,
+    width: 1.4,
     cell: ({ current, latest }) => {
-      const { threshold, shards, replicas } = current ?? latest;
+      const { threshold, shards, replicas, joint } = current ?? latest;
+      if (joint !== undefined) return shards === 0 ? "joint" : `joint, ${threshold} of ${shards} signers`;
       return `${threshold} of ${shards}, ${plural(replicas, "copy", "copies")}`;
     },
   },
@@ -88,11 +101,12 @@ function All(): JSX.Element {
     <>
       <Title>Shards</Title>
       <p class="lead">
-        Devices rebuild their keys for a single use from shards, which are stored by holders.{" "}
+        Devices rebuild their keys from shards, which the committee generates jointly, or which holders store for a
+        registrar.{" "}
         {totals.value === undefined
           ? ""
           : `${plural(totals.value.maps, "shard map")} in ${plural(totals.value.versions, "version")}: `}
-        each is a single hash on the ledger for a fleet of any size, with its validity and holders.
+        each is a single hash on the ledger for a fleet of any size, with its validity, and its settings or holders.
       </p>
       <Card title="Shard maps in force">
         <LongTable
@@ -132,7 +146,8 @@ const HOLDERS: readonly Column<HolderLine>[] = [
   },
 ];
 
-function Keepers({ of: { keepers, keepersSource, replicas } }: { of: VersionDetail }): JSX.Element {
+function Keepers({ of: { keepers, keepersSource, replicas, joint } }: { of: VersionDetail }): JSX.Element | null {
+  if (joint !== undefined) return null;
   return (
     <Card title="Holders" aside={<From source={keepersSource} />}>
       {keepers === undefined ? (
@@ -156,6 +171,7 @@ function Keepers({ of: { keepers, keepersSource, replicas } }: { of: VersionDeta
 const VERSIONS: readonly Column<VersionLine>[] = [
   { title: "Version", width: 0.8, cell: (line) => <VersionLink of={line} /> },
   { title: "Status", width: 0.9, cell: ({ status }) => <Status status={status} /> },
+  { title: "Scheme", width: 0.8, cell: ({ scheme }) => scheme },
   { title: "From", width: 1.5, cell: ({ validFrom }) => <Time at={validFrom} /> },
   { title: "Until", width: 1.5, cell: ({ validUntil }) => <Time at={validUntil} /> },
   { title: "Grace", width: 0.7, cell: ({ graceSeconds }) => (graceSeconds === 0 ? "none" : span(graceSeconds)) },
@@ -225,15 +241,17 @@ function Map({ schedule, path }: { schedule: Schedule; path: string }): JSX.Elem
           empty="No device or scope of the fleet is excluded."
         />
       </Card>
-      <Card title="Gateways that offer to keep shards">
-        <LongTable
-          label="Offers"
-          columns={OFFERS}
-          keyOf={({ id }) => id}
-          list={offers}
-          empty="None; the shards are kept by validators."
-        />
-      </Card>
+      {shown.joint === undefined && (
+        <Card title="Gateways that offer to keep shards">
+          <LongTable
+            label="Offers"
+            columns={OFFERS}
+            keyOf={({ id }) => id}
+            list={offers}
+            empty="None; the shards are kept by validators."
+          />
+        </Card>
+      )}
       <Changes list={changes} title="Events of this map" />
     </>
   );
@@ -274,8 +292,13 @@ function Version({ fleet, subject, version }: { fleet: string; subject: string; 
                     </>,
                   ],
                   ["Valid", <Term of={line} />],
-                  ["Schedule", `the next version is due ${span(line.rotationSeconds)} after its start`],
-                  ["Scheme", capital(sharing(line))],
+                  line.joint === undefined && [
+                    "Schedule",
+                    `the next version is due ${span(line.rotationSeconds)} after its start`,
+                  ],
+                  ...(line.joint === undefined
+                    ? [["Scheme", capital(sharing(line))] as const]
+                    : jointFacts(line, line.joint)),
                   ["Map root", <Hex value={line.root} />],
                   ["On the ledger", <From source={line.source} />],
                   ["Shard map", <MapLink of={line} />],
@@ -304,9 +327,9 @@ const PLACES: readonly Column<Place>[] = [
   {
     title: "Holders",
     width: 3,
-    cell: ({ keepers }) =>
+    cell: ({ keepers, isJoint }) =>
       keepers.length === 0 ? (
-        <Empty>the list of holders is invalid</Empty>
+        <Empty>{isJoint ? "none: joint shards are not stored" : "the list of holders is invalid"}</Empty>
       ) : (
         <ol class="plain">
           {keepers.map(({ tlsPin, endpoint, who }) => (

@@ -6,6 +6,7 @@ import { presentViews, useData } from "../../web/data.js";
 import { count, plural, span } from "../../web/format.js";
 import { Badge, Card, Countdown, Empty, Facts, From, Link, Loaded, Time } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
+import { jointFacts } from "./joint-facts.js";
 import type { Schedule, ShardsOf, Turn, VersionLine, Whose } from "./view.js";
 
 const TONES: Readonly<Record<MapStatus, "good" | "warning" | "bad" | "note">> = {
@@ -20,7 +21,7 @@ export const MEANINGS: Readonly<Record<MapStatus, string>> = {
   pending: "it is not valid yet",
   active: "it is in force",
   grace: "it has ended, but can still be used during the grace period",
-  ended: "it has ended, and holders delete its shards",
+  ended: "it has ended, and its shards are no longer available",
   invalidated: "its registrar ended it permanently, without a grace period",
 };
 
@@ -90,6 +91,7 @@ export function NextTurn({ turn }: { turn: Turn | undefined }): JSX.Element {
 /** The current version and its validity, for the pages of devices and maps. */
 export function inForce({ current, latest, turn }: Schedule): readonly (readonly [string, ComponentChildren])[] {
   const shown = current ?? latest;
+  const holders = shown.holders === undefined ? "" : `, by ${plural(shown.holders, "holder")}`;
   return [
     [
       "In force",
@@ -105,9 +107,9 @@ export function inForce({ current, latest, turn }: Schedule): readonly (readonly
         </>
       ),
     ],
-    ["Rotates", <NextTurn turn={turn} />],
+    [shown.joint === undefined ? "Rotates" : "Next version", <NextTurn turn={turn} />],
     ["Valid", <Term of={shown} />],
-    ["Scheme", `${sharing(shown)}${shown.holders === undefined ? "" : `, by ${plural(shown.holders, "holder")}`}`],
+    ...(shown.joint === undefined ? [["Scheme", sharing(shown) + holders] as const] : jointFacts(shown, shown.joint)),
   ];
 }
 
@@ -162,7 +164,7 @@ export function ShardsCard({
   return (
     <Card title="Shard map">
       <Loaded of={shards} what="its shards">
-        {({ schedule, limits }) =>
+        {({ schedule, limits, period }) =>
           schedule === undefined ? (
             <Empty>
               There is no shard map on the ledger for {of === "device" ? "it or its fleet" : "it"}: its keys are not
@@ -172,8 +174,8 @@ export function ShardsCard({
             <>
               {isRefused ? (
                 <p>
-                  <Badge tone="bad">refused</Badge> Holders return no shards while the device is revoked or held,
-                  whatever the map says.
+                  <Badge tone="bad">refused</Badge> The device gets no shards while it is revoked or held, whatever the
+                  map says.
                 </p>
               ) : null}
               <Facts
@@ -183,6 +185,12 @@ export function ShardsCard({
                     <>
                       {of === "fleet" ? "" : schedule.subject === "0" ? "of its fleet: " : "its own: "}
                       <MapLink of={schedule} />
+                    </>,
+                  ],
+                  period && [
+                    "Period",
+                    <>
+                      number {count(period.number)}, from <Time at={period.from} /> to <Time at={period.until} />
                     </>,
                   ],
                   ...inForce(schedule),

@@ -3,9 +3,11 @@
  * map's subject is a whole fleet or a single device.
  */
 import { type MapStatus, SERVED, limitConcerns, mapStatus } from "../../../shards/ledger/shard-map-state.js";
+import { isJoint } from "../../../shards/core/joint/settings.js";
 import { SCHEME } from "../../../shards/keys/splitting.js";
 import type { Database } from "../../database.js";
 import { sourceOf } from "../../records.js";
+import { jointFields } from "./joint.js";
 import { type LimitRow, type VersionRow, holdersOfRow, sourceOfChange, versionNow } from "./table.js";
 import type { Limit, Schedule, ShardsOf, Turn, VersionLine } from "./view.js";
 
@@ -39,6 +41,7 @@ export function versionLine(database: Database, row: VersionRow, now: number): V
     root,
     holders: holdersOfRow(row)?.length,
     source: sourceOfChange(database, row.putId),
+    ...(isJoint(row.holders) && jointFields(database, row, end + graceSeconds)),
   };
 }
 
@@ -53,7 +56,7 @@ export function scheduleOf(database: Database, fleetId: number, subject: string,
   const lines = rows.map((row) => versionLine(database, row, now));
   const [latest] = lines;
   if (latest === undefined) return undefined;
-  const current = lines.find(({ status }) => SERVED.has(status));
+  const current = currentOf(lines.filter(({ validFrom }) => validFrom <= now));
   const turn = turnOf(latest, lines);
   return {
     fleetId,
@@ -64,13 +67,21 @@ export function scheduleOf(database: Database, fleetId: number, subject: string,
   };
 }
 
+/** Members never fall back from a joint version to an older one, or to an older joint one. @param begun newest first */
+function currentOf(begun: readonly VersionLine[]): VersionLine | undefined {
+  const found = begun.find(({ status, joint }) => SERVED.has(status) || joint !== undefined);
+  return found?.joint === undefined || (found === begun[0] && SERVED.has(found.status)) ? found : undefined;
+}
+
 function turnOf(latest: VersionLine, lines: readonly VersionLine[]): Turn | undefined {
   // The earliest of several pending versions.
   const coming = lines.findLast(({ status }) => status === "pending");
   if (coming !== undefined)
     return { kind: "begins", version: coming.version, at: coming.validFrom, source: coming.source };
   if (latest.status === "invalidated") return undefined;
-  const at = Math.min(latest.validFrom + latest.rotationSeconds, latest.validUntil);
+  // Joint keys rotate within their version.
+  const planned = latest.joint === undefined ? latest.validFrom + latest.rotationSeconds : Infinity;
+  const at = Math.min(planned, latest.validUntil);
   return { kind: "due", version: latest.version + 1, at };
 }
 

@@ -5,6 +5,7 @@
 import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
+import { periodAt, periodTimes } from "../../../shards/core/joint/terms.js";
 import type { Holder } from "../../../shards/core/shard-map.js";
 import { holdersOf } from "../../../shards/keys/placement.js";
 import type { Database } from "../../database.js";
@@ -88,7 +89,7 @@ function detailOf({ database, now }: ViewContext, row: VersionRow): VersionDetai
 
 function placeOf({ database, now }: ViewContext, id: Uint8Array, row: VersionRow): Place {
   const { fleetId, subject, version, replicas } = row;
-  const { status } = versionLine(database, row, now());
+  const { status, joint } = versionLine(database, row, now());
   const keepers = holdersOf(id, holdersOfRow(row) ?? [], replicas);
   return {
     id: row.id,
@@ -96,6 +97,7 @@ function placeOf({ database, now }: ViewContext, id: Uint8Array, row: VersionRow
     subject,
     version,
     status,
+    ...(joint && { isJoint: true }),
     keepers: keepers.map((holder) => holderLine(database, fleetId, holder)),
   };
 }
@@ -106,7 +108,19 @@ function shardsOfDevice({ database, now }: ViewContext, index: number): ShardsOf
   const { fleetId } = batch;
   const schedule = scheduleOfDevice(database, fleetId, index, now());
   const limits = limitsOn(database, { fleetId, index, validFrom: schedule?.current?.validFrom, now: now() });
-  return { fleetId, limits, ...(schedule === undefined ? {} : { schedule }) };
+  return {
+    fleetId,
+    limits,
+    ...(schedule === undefined ? {} : { schedule }),
+    ...periodOf(schedule?.current, index, now()),
+  };
+}
+
+function periodOf(line: VersionLine | undefined, device: number, now: number): Pick<ShardsOf, "period"> {
+  if (line?.joint?.settings === undefined || line.rotationSeconds === 0) return {};
+  const schedule = { ...line, periodSeconds: line.rotationSeconds };
+  const number = periodAt(schedule, device, now);
+  return { period: { number, ...periodTimes(schedule, device, number) } };
 }
 
 function shardsOfFleet({ database, now }: ViewContext, fleetId: number): ShardsOf {
@@ -221,7 +235,7 @@ export const view: ViewServer = {
     },
     {
       path: "/shards/:fleet/:subject/:version",
-      about: "A version of a shard map with its holders",
+      about: "A version of a shard map with its holders, or with its joint settings and signers",
       missing: "there is no such version",
       parameters: { ...WHOSE, version: VERSION },
       answer(context, query): VersionDetail {

@@ -3,6 +3,7 @@
  * map's subject is a whole fleet or a single device.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
+import { isJoint } from "../../../shards/core/joint/settings.js";
 import { type Holder, decodeHolders } from "../../../shards/core/shard-map.js";
 import { INTERFACES } from "../../../ledger/contracts.js";
 import type { Database } from "../../database.js";
@@ -90,8 +91,9 @@ export function sourceOfChange(database: Database, id: number): Source {
   return sourceOf(database.get<Source>(sql, id) as Source);
 }
 
-/** The list of holders; undefined if it is invalid. */
+/** The list of holders, which is empty for joint shards; undefined if it is invalid. */
 export function holdersOfRow({ holders }: Pick<VersionRow, "holders">): readonly Holder[] | undefined {
+  if (isJoint(holders)) return [];
   try {
     return decodeHolders(holders);
   } catch {

@@ -1,4 +1,5 @@
 /** Shard maps: current versions, their validity, holders and limits. */
+import type { JointSettings } from "../../../shards/core/joint/settings.js";
 import type { ShardMapTerms } from "../../../shards/core/shard-map.js";
 import type { MapStatus } from "../../../shards/ledger/shard-map-state.js";
 import type { Source } from "../../lines.js";
@@ -32,11 +33,25 @@ export interface VersionTerms
  */
 export interface VersionLine extends VersionTerms {
   readonly status: MapStatus;
-  readonly scheme: "segments" | "Shamir";
+  /** If `joint`, `threshold` and `shards` are those of the signers, and `rotationSeconds` is the period. */
+  readonly scheme: "segments" | "Shamir" | "joint";
+  readonly joint?: JointLine;
   /** Number of holders; undefined if the list on the ledger is invalid. */
   readonly holders: number | undefined;
   /** Transaction that published it. */
   readonly source: Source;
+}
+
+/** The details of a version of joint shards. */
+export interface JointLine {
+  /** Undefined if those on the ledger are invalid. */
+  readonly settings:
+    | (Omit<JointSettings, "oneTimeType" | "owner"> & Readonly<Record<"oneTimeType" | "owner" | "ownerCode", string>>)
+    | undefined;
+  /** Epoch of the version's newest committee; undefined if the index has none. */
+  readonly epoch: number | undefined;
+  /** Accounts of that committee. */
+  readonly signers: readonly string[];
 }
 
 /** Start of the next version: from the ledger if it is published, otherwise according to the generator's schedule. */
@@ -101,6 +116,8 @@ export interface ShardsOf {
   readonly fleetId: number;
   /** The device's own map, or its fleet's; undefined if there is none. */
   readonly schedule?: Schedule;
+  /** The current period of a device with joint shards. */
+  readonly period?: { readonly number: number; readonly from: number; readonly until: number };
   /** The device's own limit, followed by the fleet's scope limits. */
   readonly limits: readonly (Limit & {
     /** Whether it currently excludes the affected devices from the version in force. */
@@ -113,6 +130,8 @@ export interface Place extends Whose {
   readonly id: number;
   readonly version: number;
   readonly status: MapStatus;
+  /** Joint shards have neither ids nor holders. */
+  readonly isJoint?: true;
   readonly keepers: readonly HolderLine[];
 }
 
