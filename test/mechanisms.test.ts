@@ -119,6 +119,7 @@ const RULES: readonly Rule[] = [
       "attestation/evidence/dcap-quote.ts": "a field of a quote, which has one encoding",
       "commands/device/device.ts": "a certificate request",
       "commands/device/init.ts": "a private key",
+      "shards/keys/owner-public-key.ts": "a public key",
       "demo/software-tpm.ts": "the output of a program that it runs",
       "base/runtime/mesh-file.ts": OWN_PEM,
       "commands/doctor/role-checks.ts": OWN_PEM,
