@@ -14,7 +14,7 @@ export function createSealingShards(options: DeviceShardsOptions, machine: Clock
   const path = options.store.folder.file("retained-keys.sealed");
   const believedTime = erasureTime(options.store.folder.file("erasure-time.json"), options.clock, machine);
   const joint = jointFiles(options.store.folder);
-  const ofJoint = jointKeys(joint.retained, erasureTime(joint.erasureTime, options.clock, machine));
+  const ofJoint = jointKeys(joint.retained, erasureTime(joint.erasureTime, options.clock, machine), options.onWarning);
   return createDeviceShards(options, {
     files: [path, nextKeysPath(path), joint.retained],
     open(access) {

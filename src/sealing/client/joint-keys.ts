@@ -1,5 +1,6 @@
 /** The keys with which a device opens what it has sealed under joint shards. No signing key follows from them. */
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { eraseFile } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { sha256 } from "../../base/runtime/kdf.js";
 import { when } from "../../base/statements/time.js";
@@ -23,8 +24,20 @@ export interface JointKeys {
 }
 
 /** @param believedTime see `erasureTime` */
-export function jointKeys(path: string, believedTime: (isFirst: boolean) => Promise<number>): JointKeys {
+export function jointKeys(
+  path: string,
+  believedTime: (isFirst: boolean) => Promise<number>,
+  onWarning: ((warning: SwarmkeepError) => void) | undefined,
+): JointKeys {
   const retained = retainedKeys(path);
+  const damaged = (cause: unknown): SwarmkeepError =>
+    new SwarmkeepError(`${path} is damaged, or belongs to another device`, {
+      kind: "environment",
+      code: "retained-keys-damaged",
+      advice: ASK_OWNER,
+      details: { path },
+      cause,
+    });
   return {
     async retain(key, storageKey) {
       const current = keysOfJoint(key);
@@ -33,21 +46,23 @@ export function jointKeys(path: string, believedTime: (isFirst: boolean) => Prom
         const all = unexpired(key.retainSeconds === 0 ? before : withVersion(before, current), time);
         return all.length > MAXIMUM_RETAINED ? all.slice(1) : all;
       };
-      // Nobody else can write these keys again, so a damaged file is replaced.
-      await retained.change(storageKey, change, { repair: true }).finally(() => wipeDeviceKeys([current]));
+      try {
+        await retained.change(storageKey, change);
+      } catch (error) {
+        if (!isDamage(error)) throw error;
+        // Nobody can write these keys again, so the device begins a new file.
+        onWarning?.(damaged(error));
+        await eraseFile(path);
+        await retained.change(storageKey, change);
+      } finally {
+        wipeDeviceKeys([current]);
+      }
     },
     expire: (storageKey, signedTime) =>
       retained.change(storageKey, async (all) => unexpired(all, Math.min(signedTime, await believedTime(false)))),
     read: (storageKey) =>
       retained.read(storageKey).catch((cause: unknown) => {
-        if (!isDamage(cause)) throw cause;
-        throw new SwarmkeepError(`${path} is damaged, or belongs to another device`, {
-          kind: "environment",
-          code: "retained-keys-damaged",
-          advice: ASK_OWNER,
-          details: { path },
-          cause,
-        });
+        throw isDamage(cause) ? damaged(cause) : cause;
       }),
   };
 }

@@ -43,6 +43,7 @@ import {
   encodeJointShardRequest,
 } from "../../../src/shards/core/joint/messages.js";
 import { decodeJointSettings, encodeJointSettings } from "../../../src/shards/core/joint/settings.js";
+import { decodeJointSecrets, encodeJointSecrets } from "../../../src/device/shards/joint/secrets.js";
 import { decodeJointTerms, encodeJointTerms } from "../../../src/shards/core/joint/terms.js";
 import { jointTerms, sampleEntry } from "../joint/samples.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
@@ -155,6 +156,7 @@ export const shardTargets: readonly FuzzTarget[] = [
     decodeJointShard,
     encodeJointShard,
   ),
+  fuzzTarget("decodeJointSecrets", [jointSecrets()], decodeJointSecrets, encodeJointSecrets),
   fuzzTarget("decodeJointTerms", [encodeJointTerms(jointTerms)], decodeJointTerms, encodeJointTerms),
   fuzzTarget("decodeJointEntryPayload", [jointEntryPayload(sampleEntry)], decodeJointEntryPayload, jointEntryPayload),
   fuzzTarget(
@@ -188,3 +190,11 @@ export const shardTargets: readonly FuzzTarget[] = [
     ),
   ),
 ];
+
+function jointSecrets(): Uint8Array {
+  const secret = new Uint8Array(32).fill(4);
+  const signedEntry = encodeJointEntry(jointEntryPayload(sampleEntry), new Uint8Array(96));
+  const key = { seed: secret, certified: { signedEntry, claims: sampleEntry, terms: jointTerms } };
+  const turns = { period: secret, next: 1, pending: 0, skipped: 1 } as const;
+  return encodeJointSecrets({ storageKey: secret, own: secret, restoredAt: 0, serial: 1, key, turns });
+}

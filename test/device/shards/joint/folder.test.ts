@@ -78,6 +78,7 @@ describe("the folder of a device with joint shards", () => {
     expect((await stat(file("retained-keys.sealed"))).size).to.be.below(size - 64);
     await writeFile(file("retained-keys.sealed"), "damaged");
     expect(await world.open(await world.seal("third"))).to.equal("third");
+    expect(world.warnings).to.deep.equal(["retained-keys-damaged"]);
   });
 
   it("lets commands sign and seal beside a running agent, which fetches the key of each period", async () => {
