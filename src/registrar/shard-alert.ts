@@ -9,6 +9,7 @@ import {
 } from "../shards/client/registrar/joint/rotation.js";
 import { endShards } from "../shards/client/registrar/map-changes.js";
 import { authorOf, rotationNotes } from "./audit/orders.js";
+import type { PartRunner } from "./operations/changes.js";
 import { ownFleet } from "./own-fleet.js";
 import { type Confined, expectWhole } from "./requests.js";
 import type { RegistrarSession } from "./session.js";
@@ -18,6 +19,7 @@ export async function rotateOnAlert(
   session: RegistrarSession,
   request: Confined & { readonly fleet: number },
   versionToEnd: (newest: number) => Promise<number>,
+  run: PartRunner = (_part, send) => send(),
 ) {
   const fleetId = expectWhole(request.fleet, "fleet", undefined, 1);
   const beforePosting = rotationNotes(session.registrar.folder, authorOf(request));
@@ -32,8 +34,9 @@ export async function rotateOnAlert(
         const [on, fleet] = [{ ledger, sender, folder, beforePosting }, await readFleet()];
         const newest = expectStillJoint(fleet);
         const endedVersion = await versionToEnd(newest.version);
+        const renew = () => run({ number: 1, parts: 1, devices: [] }, () => renewJoint(on, fleet));
         // The new version comes first, so that a failure never leaves the fleet without one.
-        const { version, validUntil } = newest.version > endedVersion ? newest : await renewJoint(on, fleet);
+        const { version, validUntil } = newest.version > endedVersion ? newest : await renew();
         if (endedVersion < version) await endShards(on, { fleetId, subject: 0, version: endedVersion });
         return { fleet: fleetId, version, validUntil, endedVersion, warnings: [foreignSettings(fleet) ?? []].flat() };
       }),

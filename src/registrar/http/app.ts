@@ -16,7 +16,7 @@ import type { RegistrarSession } from "../session.js";
 import { Logins, expectNoBrowser, expectRight } from "./access.js";
 import { refuseUnparsed, sendRefusal, wasRefused } from "./early-refusals.js";
 import { JSON_ERRORS, answerTo, arrivedLate, noRoute, stopped } from "./errors.js";
-import { HoldAllowances } from "./hold-allowances.js";
+import { TokenAllowances } from "./allowances.js";
 import { LIMITS } from "./limits.js";
 import type { OpenOperations, OperationRequest } from "./open-operations.js";
 import { DESCRIPTION_PATH, openApiText } from "./openapi.js";
@@ -41,7 +41,7 @@ export interface AppOptions {
 export function createApp(options: AppOptions): FastifyInstance {
   const { server, hasTls, session, log, stopping } = options;
   const logins = new Logins(session.registrar.folder);
-  const allowances = new HoldAllowances();
+  const allowances = new TokenAllowances();
   const callers = new WeakMap<FastifyRequest, string>();
 
   function refuse(raised: unknown, request: FastifyRequest, reply: FastifyReply): void {
@@ -100,7 +100,7 @@ function addRoute(
   app: FastifyInstance,
   route: Route,
   options: AppOptions,
-  allowances: HoldAllowances,
+  allowances: TokenAllowances,
   tokenOf: (request: FastifyRequest) => Promise<Token>,
 ): void {
   const { session, connections, open, log, stopping } = options;
@@ -144,7 +144,7 @@ function addRoute(
             caller,
             operations,
             idempotencyKey: key,
-            chargeHold: allowances.of(caller),
+            charge: operation === "rotate-shards" ? allowances.ofRotations(caller) : allowances.of(caller),
           }),
         onUnattended(outcome) {
           if (outcome.status === "fulfilled") return log[level](fields, "operation completed without a client");

@@ -35,7 +35,7 @@ export const STATUS_MEANINGS = {
   415: "The body is not application/json, is compressed, or has an unknown charset",
   421: "Without TLS, the Host header does not name loopback",
   422: "A value cannot be used, or the idempotency key belongs to another request",
-  429: "Too many failed logins, connections, operations, repetitions, keys, or holds and releases; repeat after Retry-After",
+  429: "Too many failed logins, connections, operations, repetitions, keys, holds and releases, or rotations; repeat after Retry-After",
   431: "The URL and the header fields are too large",
   500: "The daemon has a fault; its log has the cause",
   503: "The ledger, the validators or the registrar's folder are unavailable; repeat with the same idempotency key",

@@ -8,6 +8,9 @@ export const LIMITS = {
   /** A token's allowance for holds and releases. It covers any one request, and regains one unit in `holdSeconds`. */
   holds: 1_000,
   holdSeconds: 600,
+  /** A token's allowance for rotations of shards, which regains one in `rotationSeconds`. */
+  rotations: 20,
+  rotationSeconds: 3_600,
   /** Operations in progress, other than revocations. */
   open: 256,
   openPerToken: 64,

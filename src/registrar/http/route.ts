@@ -31,8 +31,8 @@ export interface Call<Params, Query, Body> {
   /** The operations that the token permits. */
   readonly operations: readonly string[];
   readonly idempotencyKey: string | undefined;
-  /** Charges a transaction of a hold or release to the token. */
-  readonly chargeHold: PartRunner;
+  /** Charges a transaction of a hold or release, or a rotation of shards, to the token. */
+  readonly charge: PartRunner;
 }
 
 export interface Route<Params = unknown, Query = unknown, Body = unknown, Answer = unknown> {
@@ -56,11 +56,11 @@ export function route<Params, Query, Body, Answer>(definition: Route<Params, Que
 
 /** Runs a writing operation in the name of the token, and only once for an idempotency key. */
 export function write<Name extends keyof WritingOperations>(
-  { session, caller, idempotencyKey: key, chargeHold }: Call<unknown, unknown, unknown>,
+  { session, caller, idempotencyKey: key, charge }: Call<unknown, unknown, unknown>,
   operation: Name,
   request: WritingOperations[Name]["request"],
 ): Promise<WritingOperations[Name]["result"]> {
   const orderedBy = `token:${caller}`;
   const id = key === undefined ? undefined : { caller: orderedBy, key };
-  return onceInParts(session, id, operation, { ...request, orderedBy }, chargeHold);
+  return onceInParts(session, id, operation, { ...request, orderedBy }, charge);
 }

@@ -70,8 +70,8 @@ export const CONTINUABLE: { readonly [Name in keyof WritingOperations]: Continua
     });
     return replace(session, { ...request, device });
   },
-  rotateShards: (session, request, attempt) =>
-    rotateOnAlert(session, request, (newest) => noted(attempt, async () => newest)),
+  rotateShards: (session, request, attempt, run) =>
+    rotateOnAlert(session, request, (newest) => noted(attempt, async () => newest), run),
 };
 
 const NOTHING: ChangeResult = { already: [], transactions: [], warnings: [] };

@@ -36,7 +36,7 @@ export function once<Name extends keyof WritingOperations>(
   return onceInParts(outer, id, operation, request, undefined);
 }
 
-/** @internal The same as `once`. @param runHold wraps each transaction of a hold or release */
+/** @internal The same as `once`. @param runHold wraps each transaction of a hold or release, and a rotation */
 export function onceInParts<Name extends keyof WritingOperations>(
   outer: RegistrarSession,
   id: IdempotencyKey | undefined,

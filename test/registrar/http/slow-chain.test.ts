@@ -62,6 +62,7 @@ describe("the registrar's API with slow operations", () => {
     const bodies: Record<string, unknown> = {
       provision: { batch: "b", scope: "grp:a" },
       register: {},
+      "rotate-shards": {},
       onboard: { name: "b", devices },
       add: { devices },
       code: { device: "M-1" },

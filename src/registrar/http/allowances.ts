@@ -1,6 +1,6 @@
 /**
- * Limits what a token's holds and releases cost the account. Only these two operations can be repeated without end: a
- * device is revoked once, and the grant limits the batches of the other operations.
+ * Limits what a token's holds, releases and rotations of shards cost the account. Only these can be repeated without
+ * end: a device is revoked once, and the grant limits the batches of the other operations.
  */
 import { HttpError } from "../../base/net/error-body.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
@@ -8,8 +8,27 @@ import { revocationEntries } from "../../ca/core/revocation.js";
 import type { PartRunner } from "../operations/changes.js";
 import { LIMITS } from "./limits.js";
 
-export class HoldAllowances {
+export class TokenAllowances {
   readonly #left = new TokenBuckets({ burst: LIMITS.holds, perSecond: 1 / LIMITS.holdSeconds });
+  readonly #rotations = new TokenBuckets({ burst: LIMITS.rotations, perSecond: 1 / LIMITS.rotationSeconds });
+
+  /** Returns a function that charges a rotation before it is sent, or throws HttpError `token-spending-limit`. */
+  ofRotations(token: string): PartRunner {
+    return async (_part, send) => {
+      const retryAfter = this.#rotations.take(token);
+      if (retryAfter === 0) return send();
+      throw new HttpError(
+        `the token ${token} has used up its allowance for rotations of shards: ${LIMITS.rotations}, and one more every ${LIMITS.rotationSeconds} s`,
+        {
+          status: 429,
+          kind: "refused",
+          code: "token-spending-limit",
+          advice: "Repeat the request after the time in Retry-After, or with another token.",
+          retryAfter,
+        },
+      );
+    };
+  }
 
   /**
    * Returns a function that charges each transaction before it is sent. Its gas grows with the words of the revocation
