@@ -15,6 +15,7 @@ import type { JointChanges } from "../../shards/client/registrar/joint/order.js"
 import {
   type JointFleet,
   expectStillJoint,
+  firstJointOrder,
   foreignSettings,
   generateJoint,
   nextJointOrder,
@@ -54,7 +55,7 @@ export async function generateJointly(
 ): Promise<void> {
   const { fleetId } = changes;
   await devicesOf(generator.ledger, fleetId);
-  const order = nextJointOrder(fleet, changes);
+  const order = nextJointOrder(fleet, changes, await firstJointOrder(generator.folder, fleetId));
   if (fleet?.newest === undefined) await expectAbleMembers(context, generator);
   else warnOfForeign(context, fleet);
   const hasRoots = await mayHaveRoots(generator, fleetId);

@@ -14,6 +14,7 @@ import type { KeySource } from "../../keys/derivation.js";
 import { newChain, wipeFleetKey } from "../../keys/fleet-key.js";
 import { carryKey, fleetKeyOf } from "./carried-key.js";
 import { withFleetLock } from "./fleet-lock.js";
+import { newestJoint } from "./joint/versions.js";
 import { newestVersion } from "./newest-version.js";
 import { noteReplacement } from "./restored-key.js";
 import { keptRuns, removeRun } from "./shard-folder.js";
@@ -56,7 +57,8 @@ export async function replaceMaster(
         const firstVersion = used.includes(fleetId) ? await restartChain(access, ledger, fleetId, newest) : newest + 1;
         const { key } = await fleetKeyOf(access, fleetId);
         await carryKey({ ...access, source: successor }, fleetId, { key, firstVersion }).finally(() => wipe(key));
-        if (firstVersion > 1 && own.includes(fleetId)) due.push(fleetId);
+        // For a joint fleet, the master's approval would withdraw that of its owner.
+        if (firstVersion > 1 && own.includes(fleetId) && !(await newestJoint(ledger, fleetId))) due.push(fleetId);
       }
       failpoint("master.before-commit");
       await draft.commit({ keepsPrevious: isLost });

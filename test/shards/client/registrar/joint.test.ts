@@ -1,5 +1,5 @@
 /** The registrar's commands and API for joint shards, on a chain in this process. */
-import { cp, rm, writeFile } from "node:fs/promises";
+import { cp, mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -15,6 +15,7 @@ import { readDeadlines } from "../../../../src/operator/mesh/mesh-deadlines.js";
 import { collectAudit } from "../../../../src/registrar/audit/collect.js";
 import { auditEntries } from "../../../../src/registrar/audit/read.js";
 import { openAuditSources } from "../../../../src/registrar/audit/sources.js";
+import { LIMITS } from "../../../../src/registrar/http/limits.js";
 import { startApi } from "../../../../src/registrar/http/server.js";
 import { createToken } from "../../../../src/registrar/http/tokens.js";
 import { rotateShards } from "../../../../src/registrar/operations/rotate-shards.js";
@@ -85,6 +86,12 @@ describe("a registrar of joint shards", () => {
     expect(await shards("generate")).to.equal("folder-damaged");
   });
 
+  it("prints the approval for each validator of a local mesh", async () => {
+    await mkdir(join(session.folder, "..", "validators", "1"), { recursive: true });
+    await writeFile(join(session.folder, "..", "start.json"), "{}");
+    expect((await run(`${JOINT} --fleet 1`)).stdout).to.match(/approve-shard-master .* --data .*validators.1/);
+  });
+
   it("refuses orders that no device could use", async () => {
     for (const [line, code] of [
       ["generate --joint", "owner-needed"],
@@ -117,7 +124,8 @@ describe("a registrar of joint shards", () => {
   it("goes back to its earlier settings with --no-joint", async () => {
     await run("init");
     await shards("generate --one-time-keys 1 --shards 4");
-    expect(await shards(JOINT)).to.include({ version: 2, oneTimeKeys: 1_024, needsApproval: true });
+    expect(await shards(JOINT)).to.include({ version: 2, oneTimeKeys: 1, needsApproval: true });
+    expect(JSON.parse((await run("replace-master --yes --json")).stdout).fleets).to.deep.equal([]);
     expect(await shards("generate --no-joint")).to.include({ version: 3, shards: 4, needsApproval: true });
     expect(await alert()).to.equal("not-joint");
   });
@@ -137,9 +145,14 @@ describe("a registrar of joint shards", () => {
     await shards(JOINT);
     const { folder } = session.registrar;
     const token = await createToken(folder, "siem", { fleets: [1], operations: ["rotate-shards"] });
+    const { rotations } = LIMITS;
+    Object.assign(LIMITS, { rotations: 1 });
     const api = await startApi(session, { host: "127.0.0.1", port: 0 }, silentLogger, systemClock);
-    const call = () => callerOf(api.url, token)("POST /v1/fleets/1/rotate-shards", {}, { "idempotency-key": "a" });
-    const [first, again] = [await call(), await call().finally(() => api.close())];
+    Object.assign(LIMITS, { rotations });
+    const call = (key: string) =>
+      callerOf(api.url, token)("POST /v1/fleets/1/rotate-shards", {}, { "idempotency-key": key });
+    const [first, again, next] = [await call("a"), await call("a"), await call("b").finally(() => api.close())];
+    expect(next.outcome).to.equal("429 token-spending-limit");
     expect(first.body).to.include({ version: 2, endedVersion: 1 }).and.deep.equal(again.body);
     const { terms, invalidated } = await world.mesh.shards.mapOf(1, 0, 1);
     expect([terms.validUntil <= (await now()), terms.graceSeconds, invalidated]).to.deep.equal([true, 0n, false]);

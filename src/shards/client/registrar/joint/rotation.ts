@@ -76,12 +76,33 @@ export function foreignSettings({ fleetId, newest, own }: JointFleet): string | 
   return `version ${newest.version} of fleet ${fleetId} has settings that this folder did not choose, so later versions inherit those of its version ${own.version}`;
 }
 
+async function lastGenerated(folder: string, fleetId: number): Promise<Run | undefined> {
+  return (await keptRuns(folder, fleetId)).findLast(({ isOnLedger }) => isOnLedger);
+}
+
+/** Returns the defaults of a first joint version. A fleet of the registrar's way keeps the settings that both share. */
+export async function firstJointOrder(folder: string, fleetId: number): Promise<typeof FIRST_JOINT_ORDER> {
+  const last = await lastGenerated(folder, fleetId);
+  if (last === undefined) return FIRST_JOINT_ORDER;
+  const {
+    oneTimeKeys,
+    oneTimeType,
+    graceSeconds,
+    retainSeconds = FIRST_JOINT_ORDER.retainSeconds,
+  } = settingsOfRun(last);
+  return { ...FIRST_JOINT_ORDER, oneTimeKeys: Math.max(1, oneTimeKeys), oneTimeType, graceSeconds, retainSeconds };
+}
+
 /**
  * Returns the settings of the next version.
  * @param fleet undefined if it has no joint shards yet
  * @throws SwarmkeepError `owner-needed`, `bad-order`
  */
-export function nextJointOrder(fleet: JointFleet | undefined, changes: JointChanges): JointOrder {
+export function nextJointOrder(
+  fleet: JointFleet | undefined,
+  changes: JointChanges,
+  first = FIRST_JOINT_ORDER,
+): JointOrder {
   const { fleetId, owner = fleet && chosenOwner(fleet) } = changes;
   if (owner === undefined) {
     // The error omits the ledger's owner, so that nobody copies a thief's key from it.
@@ -97,7 +118,7 @@ export function nextJointOrder(fleet: JointFleet | undefined, changes: JointChan
     });
   }
   const posted = fleet?.newest?.order;
-  const inherited = fleet?.own?.order ?? (posted && equalBytes(posted.owner, owner) ? posted : FIRST_JOINT_ORDER);
+  const inherited = fleet?.own?.order ?? (posted && equalBytes(posted.owner, owner) ? posted : first);
   const order = { ...inherited, ...changes, owner };
   checkJointOrder(order);
   return order;
@@ -115,7 +136,7 @@ export async function generateJoint(
 ): Promise<JointVersion & OwnOrder> {
   const { fleetId } = order;
   const own = fleet?.own;
-  const generated = (await keptRuns(on.folder, fleetId)).findLast(({ isOnLedger }) => isOnLedger);
+  const generated = await lastGenerated(on.folder, fleetId);
   // After a move, the ledger's numbering can be behind. It takes only consecutive numbers, and devices no lower ones.
   let posted: JointVersion;
   do posted = await postJointVersion(on, order, start);
@@ -151,7 +172,7 @@ export async function leaveJoint(
   changes: SettingsChanges,
   onEnding: (ending: RetentionEnding) => void,
 ): Promise<Run> {
-  const last = (await keptRuns(generator.folder, changes.fleetId)).findLast(({ isOnLedger }) => isOnLedger);
+  const last = await lastGenerated(generator.folder, changes.fleetId);
   const run = await generateShards(generator, nextSettings(last && settingsOfRun(last), changes), onEnding);
   await removeOwnOrder(generator.folder, changes.fleetId);
   return run;
