@@ -42,6 +42,7 @@ import { burstLostOf10000, overloadOverPeak } from "./offchain/overload.js";
 import { overVault } from "./offchain/overVault.js";
 import { provisionedPerSecond } from "./offchain/provisionedPerSecond.js";
 import { rebuildOverRoundTrip } from "./offchain/rebuildOverRoundTrip.js";
+import { jointShardCoresAt1M } from "./offchain/jointShardCoresAt1M.js";
 import { recordsAt1M } from "./offchain/recordsAt1M.js";
 import { registrarDevicesPerSecond } from "./offchain/registrarDevicesPerSecond.js";
 import { renewedPerSecondOverBareSign } from "./offchain/renewedPerSecondOverBareSign.js";
@@ -132,6 +133,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   ...ledgerTraffic,
   ...upIdle,
   consortiumIdleKilobytesPerSecond,
+  jointShardCoresAt1M,
   ...recordsAt1M,
   ...handoverOverSteady,
   ...start5Years,
