@@ -217,6 +217,13 @@ units of 2^20 bytes, is that of generating 10,240 devices and building a tree of
 without rate limits or load shedding. It has no one-time keys. The value is the median of 15 turns of 20.`,
   },
   {
+    title: "One-time signatures",
+    operations: /^oneTimeSign/,
+    text: `An open agent with joint shards and 1,024 one-time keys signs **with \`offline\`; by default it first asks the
+members**. The counter's update on disk is timed separately and subtracted. With the update's read the ratio is
+about 16, and with its write too about 34. The value is the median of 47 turns of 20, on the Xeon with Node 20.`,
+  },
+  {
     title: "Sealing in memory",
     operations: /^(seal|gcmSiv)/,
     text: `The message, the keys and the count of their uses are in memory. The value is the median of 15 turns, or of 151

@@ -36,6 +36,7 @@ import { inventoryMegabytes1M } from "./offchain/inventoryMegabytes1M.js";
 import { issuedPerSecondOverBareSign } from "./offchain/issuedPerSecondOverBareSign.js";
 import { ledgerTraffic } from "./offchain/ledgerTraffic.js";
 import { mutualTlsHandshakesOverPlain } from "./offchain/mutualTlsHandshakesOverPlain.js";
+import { oneTimeSignOverPlain } from "./offchain/oneTimeSignOverPlain.js";
 import { p256Sign } from "./offchain/p256Sign.js";
 import { p256TwinOverPlain } from "./offchain/p256TwinOverPlain.js";
 import { burstLostOf10000, overloadOverPeak } from "./offchain/overload.js";
@@ -107,6 +108,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   shardDevicesPerSecondAtDefaults,
   shardGeneratorPeakMegabytes,
   rebuildOverRoundTrip,
+  oneTimeSignOverPlain,
   ...custodyOperations,
   sealOverTwoPasses1MiB,
   ...sealOverBareGcm,
