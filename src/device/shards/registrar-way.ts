@@ -91,6 +91,8 @@ export function registrarWay(
   const holders = holderRequests(options);
   const signedMap = signedMaps(options, standing);
   let signer: Signer | undefined;
+  /** A signature that began before the map changed can leave a signer of an earlier version. */
+  let mapVersion = 0;
 
   const forget = (): void => {
     wipe(signer?.seed, signer?.root);
@@ -99,7 +101,9 @@ export function registrarWay(
   const currentMap: RegistrarWay["map"] = async (given) => {
     // The request can replace the stored map, even if it fails.
     const { offline = false } = given ?? {};
-    return offline ? signedMap(given) : signedMap(given).finally(forget);
+    const terms = await (offline ? signedMap(given) : signedMap(given).finally(forget));
+    mapVersion = terms.version;
+    return terms;
   };
 
   /** Stores fetched shards, and their root if it is not `known`. */
@@ -234,7 +238,7 @@ export function registrarWay(
     storedShards: () => storedShards(({ entry }) => decodeEntry(entry)),
     async signOnce(digest, given) {
       if (given?.offline === true) await standing.expectGood();
-      if (given?.offline !== true || signer === undefined) return rebuildAndSign(digest, given);
+      if (given?.offline !== true || signer?.terms.version !== mapVersion) return rebuildAndSign(digest, given);
       keysOf(signer.terms.generation, mesh.trust, seconds(clock));
       checkMapTime(signer.terms, seconds(clock));
       return sign(signer, digest);
