@@ -326,13 +326,13 @@ and three such runs differed by up to 23%.`,
     title: "Joint keys",
     operations: /^jointShardCores/,
     text: `The value is calculated: a validator's processor time for one key, less its idle time, times a million keys a
-day. In each round, a fleet of 100 agents with P-256 keys gets a new version with the default settings, at a local
-mesh of four. The agents then take their keys one after the other, at most 11.6 a second, on new connections. This
-counts the handshakes, the terms, the shard, the certification and its write to disk. Each validator's cost is the
-median of five rounds after two rounds of warm-up.
+day. In each round, 120 agents with P-256 keys take the key of a new period from a local mesh of four. They do so one
+after the other, at most 11.6 a second, on new connections. This counts the handshakes, the terms, the shard, the
+certification and its write to disk. Each validator's cost is the median of five rounds after three rounds of warm-up.
 
-Blocks take 1 s, phases 60 s and unbonding a day; heads come every 3,000 s and last an hour. The record of turns has
-200 rows, not a million. **Further online uses of a key are not included:** each asks for the terms again.`,
+A period of 10 s stands for the day; the map's other settings are the defaults. Blocks take 1 s, phases 60 s and
+unbonding a day; heads come every 3,000 s and last an hour. The record of turns has under a thousand rows, not a
+million. **Further online uses of a key are not included:** each asks for the terms again.`,
   },
   {
     title: "Flash writes",

@@ -1,16 +1,16 @@
 /** A validator's processor time for the daily joint keys of a million devices (docs/design/figures.md). */
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { seconds, systemClock } from "../../src/base/runtime/clock.js";
+import { toHex0x } from "../../src/base/encoding/hex.js";
 import { retry } from "../../src/base/runtime/retry.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { withSender } from "../../src/committee/client/ledger.js";
+import type { Agent } from "../../src/device/agent.js";
 import { tlsTransport } from "../../src/device/open.js";
 import type { LocalMesh } from "../../src/local/local-mesh.js";
 import { FIRST_JOINT_ORDER } from "../../src/shards/client/registrar/joint/order.js";
 import { postJointVersion } from "../../src/shards/client/registrar/joint/versions.js";
-import { jointTermsPath } from "../../src/shards/core/joint/messages.js";
-import { decodeJointTerms } from "../../src/shards/core/joint/terms.js";
+import { MINIMUM_PERIOD_SECONDS, jointTermsPath } from "../../src/shards/core/joint/messages.js";
 import { jointTerms } from "../../test/shards/joint/samples.js";
 import type { OffchainFigure } from "../figure.js";
 import { median } from "../ratio.js";
@@ -23,36 +23,28 @@ import { fetched } from "./revoked-million.js";
 
 const DAY = 86_400;
 const KEYS_PER_SECOND = 1_000_000 / DAY;
-const AGENTS = 100;
-const WARM_UP_ROUNDS = 2;
+const AGENTS = 120;
+const WARM_UP_ROUNDS = 3;
 const ROUNDS = 5;
 
-/** Returns when all validators serve a version, so that no agent has to repeat a request. */
-async function served(local: LocalMesh, path: string, version: number): Promise<void> {
+/** Returns when all validators answer at a path. */
+async function served(local: LocalMesh, path: string): Promise<void> {
   for (const { endpoint } of (await local.validators()).members) {
     const client = tlsTransport(endpoint, { kind: "unverified" });
-    const ask = async (): Promise<void> => {
-      const terms = decodeJointTerms((await client.request({ method: "GET", path })).body);
-      if (terms.version !== version) throw new Error(`${endpoint} still serves version ${terms.version}`);
-    };
+    const ask = () => client.request({ method: "GET", path });
     await retry(ask, { attempts: 240, delayAfter: () => 250 }).finally(() => client.close());
   }
 }
 
-async function coresOfBusiest(local: LocalMesh, count: number): Promise<number> {
-  const { ledger, running } = local;
+/** Enrols the agents of a new fleet with joint shards, and returns the functions that open them. */
+async function jointFleet(local: LocalMesh, count: number): Promise<(() => Promise<Agent>)[]> {
+  const { ledger } = local;
   const { devices, registrar } = await provisionFleet(local, count);
   const { enrolment, index, scope } = (devices[0] as ProvisionedDevice).provisioning;
-  const order = { ...FIRST_JOINT_ORDER, fleetId: enrolment.fleetId, owner: jointTerms.settings.owner };
-  const nextVersion = async (): Promise<number> => {
-    const { version } = await withSender(ledger.endpoint, registrar.wallet, (sender) =>
-      postJointVersion({ ledger, sender }, order, seconds(systemClock)),
-    );
-    await served(local, jointTermsPath(order.fleetId, index, scope), version);
-    return version;
-  };
-  // This also waits until the validators know the fleet.
-  await nextVersion();
+  const [{ fleetId }, { owner }] = [enrolment, jointTerms.settings];
+  const order = { ...FIRST_JOINT_ORDER, fleetId, owner, periodSeconds: MINIMUM_PERIOD_SECONDS };
+  await withSender(ledger.endpoint, registrar.wallet, (sender) => postJointVersion({ ledger, sender }, order));
+  await served(local, jointTermsPath(fleetId, index, scope));
   const bundle = await fetched(local, CA_PATH.bundle);
   const agents = await Promise.all(devices.map((device, i) => installAgent(local, device, addressOf(i))));
   for (const open of agents) {
@@ -60,23 +52,33 @@ async function coresOfBusiest(local: LocalMesh, count: number): Promise<number> 
     await agent.adoptBundle(bundle);
     await agent.enrol().finally(() => agent.close());
   }
+  return agents;
+}
 
+async function coresOfBusiest(local: LocalMesh, count: number): Promise<number> {
+  const { running } = local;
+  const agents = await jointFleet(local, count);
+  const periodEnds: Promise<void>[] = [];
+  const roots = new Set<string>();
   /** Opens each agent anew, since keys are a day apart. A faster pace would keep the validators' caches too warm. */
-  const takeKeys = async (version: number): Promise<void> => {
-    for (const open of agents) {
+  const takeKeys = async (): Promise<void> => {
+    for (const [i, open] of agents.entries()) {
+      await periodEnds[i];
       const paced = sleep(1000 / KEYS_PER_SECOND);
       const agent = await open();
       const shards = await agent.shards();
-      const taken = await shards.withSeed((_, { terms }) => terms.version).finally(() => agent.close());
-      if (taken !== version) throw new Error(`an agent has kept its key of version ${taken}`);
+      const { root } = await shards.signOnce(new Uint8Array(32)).finally(() => agent.close());
+      if (roots.has(toHex0x(root))) throw new Error("an agent has kept its previous key");
+      roots.add(toHex0x(root));
+      periodEnds[i] = sleep(1000 * MINIMUM_PERIOD_SECONDS);
       await paced;
     }
   };
   const timed = await eachServersTime(running.validators.map(({ pid }) => pid));
   const rounds: number[][] = [];
   for (let round = -WARM_UP_ROUNDS; round < ROUNDS; round++) {
-    const version = await nextVersion();
-    const milliseconds = (await timed(() => takeKeys(version))).map((time) => time / count);
+    await periodEnds[0];
+    const milliseconds = (await timed(takeKeys)).map((time) => time / count);
     console.error(`round ${round}: ${milliseconds.map((time) => time.toFixed(1)).join(", ")} ms for a key`);
     if (round >= 0) rounds.push(milliseconds);
   }
