@@ -4,6 +4,7 @@ import type { Command } from "commander";
 
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
+import { masterCode, ownerFingerprint } from "../../shards/core/master-approval.js";
 import { encodeOneTimeSignature, messageDigest } from "../../shards/keys/one-time-keys.js";
 import { when } from "../../base/statements/time.js";
 import { shellWord } from "../../base/statements/shell.js";
@@ -30,6 +31,13 @@ export function jointFields({ period, turn, until, keepUntil, owner }: NonNullab
   return { period, turn, periodEnds: when(until), keepUntil: when(keepUntil), owner };
 }
 
+/** A code has more digits than a key, so a mistyped one is reported as a code. */
+async function ownerCode(given: string): Promise<string> {
+  if (/^\w{67,}$/.test(given.trim()) && !given.trim().startsWith("age1")) return given;
+  const { readOwnerOption } = await import("./owner-option.js");
+  return masterCode(ownerFingerprint(await readOwnerOption(given)));
+}
+
 /** Adds the commands to the group `device`. */
 export function registerShardCommands(group: Command, withShards: WithShards): void {
   offlineOption(
@@ -37,13 +45,13 @@ export function registerShardCommands(group: Command, withShards: WithShards): v
       .command("reconstruct")
       .description("fetch and store this device's shards, and check that its key can be rebuilt")
       .option(
-        "--owner <code>",
-        "with joint shards: seal only for the owner with this code, or one that operators approve",
+        "--owner <key>",
+        "with joint shards: seal only for the owner with this public key or code, or one that operators approve",
       ),
   ).action(
     action<UseOptions & { owner?: string }>((context, { offline = false, owner }) =>
       withShards(context, async (shards, signal) => {
-        if (owner !== undefined) await shards.pinOwner(owner);
+        if (owner !== undefined) await shards.pinOwner(await ownerCode(owner));
         const { terms, entry, joint } = await shards.withSeed((_, rebuilt) => rebuilt, { offline, signal });
         const { version, validUntil, threshold, shards: count } = terms;
         const root = bytesToHex(entry.oneTime.root);

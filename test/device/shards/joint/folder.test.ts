@@ -4,10 +4,11 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { markAsRestored } from "../../../../src/base/runtime/data-folder.js";
+import { openDevice } from "../../../../src/device/open.js";
 import { decodeJointSecrets } from "../../../../src/device/shards/joint/secrets.js";
 import { SHARD_PATH } from "../../../../src/shards/core/paths.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
-import { expectFailure } from "../../device-fixture.js";
+import { PASSPHRASE, expectFailure } from "../../device-fixture.js";
 import { JointWorld, OFFLINE, PERIOD } from "./world.js";
 
 describe("the folder of a device with joint shards", () => {
@@ -83,6 +84,8 @@ describe("the folder of a device with joint shards", () => {
 
   it("lets commands sign and seal beside a running agent, which fetches the key of each period", async () => {
     await world.bring();
+    await expectFailure(openDevice(world.path, PASSPHRASE), "folder-locked");
+    await (await openDevice(world.path, PASSPHRASE, { mayShare: true })).agent.close();
     const command = async () => (await world.openAgent(true)).shards();
     const [one, other] = [await command(), await command()];
     await expectFailure(world.sign(OFFLINE, one), "folder-locked");
