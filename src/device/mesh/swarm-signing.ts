@@ -33,11 +33,11 @@ export interface SigningRequest {
 export async function signByBls(
   mesh: Mesh,
   path: string,
-  { signed, body, as, signal }: SigningRequest,
+  { signed, body, as, ...asking }: SigningRequest & Pick<AskingOptions, "gathering">,
   checks: SigningChecks,
 ): Promise<Uint8Array> {
   const ask: AskPartial = (member, stop) => askPartial(mesh, member, { path, body, signed, as, signal: stop }, checks);
-  return combineByBls(mesh, signed.message, ask, { checks, signal, isIssuance: path === CA_PATH.issue });
+  return combineByBls(mesh, signed.message, ask, { ...asking, checks, isIssuance: path === CA_PATH.issue });
 }
 
 /** Requests a partial signature from a member. */
@@ -48,7 +48,10 @@ export async function combineByBls(
   mesh: Mesh,
   message: Uint8Array,
   ask: AskPartial,
-  { checks, ...asking }: { readonly checks: SigningChecks } & Pick<AskingOptions, "isIssuance" | "signal">,
+  {
+    checks,
+    ...asking
+  }: { readonly checks: SigningChecks } & Pick<AskingOptions, "isIssuance" | "signal" | "gathering">,
 ): Promise<Uint8Array> {
   const combiner = blsCombiner<Uint8Array>(mesh, checks, message, (partial) => partial);
   await mesh.ask(mesh.quorum.t, ask, { ...asking, findInvalid: combiner.findInvalid });

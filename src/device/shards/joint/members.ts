@@ -26,6 +26,9 @@ import type { DeviceShardsOptions } from "../shards-interface.js";
 import { ownScope } from "../signed-map.js";
 import { signedBody, signingDevice } from "../signed-request.js";
 
+/** Cancelling a spare request closes its connection, which would double the members' handshakes for a key. */
+const WITHOUT_SPARE = { gathering: { spare: 0 } } as const;
+
 /** A move to new contracts can reuse a version's number, but with a later start. */
 export function isOlder(terms: JointTerms, known: JointTerms): boolean {
   return terms.version < known.version && terms.validFrom <= known.validFrom;
@@ -59,6 +62,7 @@ export async function agreedTerms(
     answers.push(terms);
   };
   await mesh.ask(f + 1, ask, {
+    ...WITHOUT_SPARE,
     signal,
     // Giving up one member makes `gather` ask the next. Its answer still counts, since it may be an honest one.
     findInvalid: (parts) =>
@@ -90,7 +94,7 @@ export async function fetchSeed(
     return partial;
   };
   try {
-    const signature = await combineByBls(mesh, name, ask, { checks, signal });
+    const signature = await combineByBls(mesh, name, ask, { ...WITHOUT_SPARE, checks, signal });
     secrets.push(signature);
     return jointSeed(signature, ownSecret, name);
   } finally {
@@ -109,5 +113,8 @@ export async function certify(
   const message = jointEntryToSign(mesh.trust.externalAad, payload);
   const body = signedBody(store.provisioning.meshId, payload, await signingDevice(options));
   const request = { signed: { message, digest: coseStatementDigest(message) }, body, as: "pinned", signal } as const;
-  return encodeJointEntry(payload, await signByBls(mesh, SHARD_PATH.jointEntry, request, checks));
+  return encodeJointEntry(
+    payload,
+    await signByBls(mesh, SHARD_PATH.jointEntry, { ...WITHOUT_SPARE, ...request }, checks),
+  );
 }
