@@ -1,6 +1,7 @@
 // The life of one device, checked against the contracts. Run it while deploy.ts is running:
 //   npx hardhat run scripts/device-agent.ts --network localhost
 import assert from "node:assert/strict";
+import { generateKeyPairSync } from "node:crypto";
 
 import { network } from "hardhat";
 import { addressesOf, blsPublicKey, contractsAt } from "swarmkeep/contracts";
@@ -39,14 +40,18 @@ async function main(): Promise<void> {
       `/certificates#verify=${encoded}`,
     );
 
-    // The agent checks each shard against a Merkle root, which has to be the one on the chain. `key` is erased afterwards.
-    await mesh.generateShards(fleet);
+    // The registrar posts only a schedule, and the public key for which the device would seal data.
+    const owner = generateKeyPairSync("x25519").publicKey.export({ format: "pem", type: "spki" }).toString();
+    const ownerCode = await mesh.generateJointShards(fleet, owner);
     const deviceShards = await agent.shards();
-    await deviceShards.withSeed(async (key, { terms: { subject, version, root } }) => {
+    await deviceShards.pinOwner(ownerCode);
+
+    // Each shard is a member's partial signature. No server learns `key`, and this copy is erased afterwards.
+    await deviceShards.withSeed(async (key, { terms: { subject, version, root, threshold, shards: members } }) => {
       const { terms } = await shards.mapOf(fleet, subject, version);
       assert.equal(ethers.hexlify(root), terms.root);
       show(
-        `3. The device rebuilt its ${key.length}-byte key from ${terms.threshold} of ${terms.shards} shards that match ShardMap.`,
+        `3. The device derived its ${key.length}-byte key from its own secret and ${threshold} of ${members} joint shards, as ShardMap schedules.`,
         `/shards/${fleet}/${subject}/${version}`,
       );
     });
@@ -54,7 +59,11 @@ async function main(): Promise<void> {
     const transaction = await mesh.revoke(index, "keyCompromise");
     assert(await revocations.isRevoked(index));
     await assert.rejects(agent.renew(), { code: "revoked" });
-    show("4. The device is revoked in RevocationList, and the validators refuse to renew it.", `/tx/${transaction}`);
+    await assert.rejects(deviceShards.map(), { code: "revoked" });
+    show(
+      "4. The device is revoked in RevocationList, and the validators refuse it certificates and shards.",
+      `/tx/${transaction}`,
+    );
   } finally {
     await agent.close();
   }

@@ -89,13 +89,18 @@ export async function bringFleet(local: LocalMesh, progress: Progress): Promise<
  * Returns whether the fleet's grant is valid, which new shards require. Contracts of releases 1 and 2 cannot transfer a
  * fleet to a renewed grant.
  */
-export async function hasValidGrant({ ledger }: LocalMesh, { lamp }: Fleet, progress: Progress): Promise<boolean> {
+export async function hasValidGrant(
+  { ledger }: LocalMesh,
+  fleetId: number,
+  story: string,
+  progress: Progress,
+): Promise<boolean> {
   const { fleets } = ledger.contracts;
-  const { grantId } = await fleets.fleetOf(lamp.agent.provisioning.enrolment.fleetId);
+  const { grantId } = await fleets.fleetOf(fleetId);
   const { expiry } = await fleets.grantOf(grantId);
   if (expiry >= (await blockTime(ledger.endpoint))) return true;
   const remedy = RELEASES[await ledger.release()].hasRemedies ? "fleet take" : "mesh migrate";
-  progress.say(`  Shards are left out: the fleet's grant has expired. Run \`swarmkeep ${remedy}\`, and start again.`);
+  progress.say(`  ${story} are left out: the fleet's grant has expired. Run \`swarmkeep ${remedy}\`, and start again.`);
   return false;
 }
 

@@ -31,14 +31,14 @@ const BATCH = "gateways";
 /** Ten times the stake of others, so that the draw passes it over only once in a thousand times. */
 const STAKE = 10n * ETHER;
 
-function deviceFolder({ workspace }: LocalMesh): string {
+export function gatewayDeviceFolder({ workspace }: LocalMesh): string {
   return workspace.folder.file("devices", NAME);
 }
 
 export async function enrolGateway(local: LocalMesh, { registrar }: Fleet, progress: Progress): Promise<void> {
   const { workspace, ledger, mesh } = local;
   await progress.step("enrol", async () => {
-    const path = deviceFolder(local);
+    const path = gatewayDeviceFolder(local);
     if (!(await hasDataFolder(path))) {
       const folder = join(batchesFolder(registrar), BATCH);
       const { certificatePeriodSeconds } = await ledger.contracts.anchor.parameters();
@@ -103,7 +103,7 @@ export async function startCandidate(local: LocalMesh, progress: Progress): Prom
     const isNew = (await registry.validator(address)).state === 0n;
     if (isNew) {
       await fundFromNode(ledger.endpoint, [address], STAKE + 10n * ETHER);
-      const { agent } = await openDevice(deviceFolder(local), workspace.passphrase);
+      const { agent } = await openDevice(gatewayDeviceFolder(local), workspace.passphrase);
       try {
         await withSender(ledger.endpoint, privateKey, (sender) =>
           patiently(() => applyAsCandidate(ledger, agent, sender)),

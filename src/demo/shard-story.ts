@@ -1,5 +1,5 @@
 /**
- * Demonstrates keys in shards: the tenant's generator splits a key for each device of its fleet into shards, the
+ * Demonstrates the registrar's way: its generator splits a key for each device of its fleet into shards, the
  * validators store them, and the lamp reconstructs its own to sign and to seal. Then the next version replaces the old
  * one, and a lost holder is replaced.
  */
@@ -9,7 +9,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { fromHex0x } from "../base/encoding/hex.js";
 import { decodeHolders } from "../shards/core/shard-map.js";
-import type { DeviceShards } from "../device/shards/shards.js";
+import type { DeviceShards } from "../device/shards/shards-interface.js";
 import { withSender } from "../committee/client/ledger.js";
 import { type Run, type ShardSettings } from "../shards/client/registrar/shard-folder.js";
 import { checkHolders, replaceHolders } from "../shards/client/registrar/shard-keeping.js";
@@ -73,7 +73,7 @@ async function generate(generator: Generator, order: ShardSettings, progress: Pr
 }
 
 /** Waits until the members that a device contacts have read a version. */
-async function awaitVersion({ running }: LocalMesh, shards: DeviceShards, version: number): Promise<void> {
+export async function awaitVersion({ running }: LocalMesh, shards: DeviceShards, version: number): Promise<void> {
   await until(running, `the committee signs version ${version} of the shard map`, 60, async () => {
     try {
       return (await shards.map()).version >= version;

@@ -15,6 +15,7 @@ import { tellDeviceStory } from "./device-story.js";
 import { startExplorerProcess } from "../local/explorer-process.js";
 import { bringFleet, hasValidGrant } from "./fleet-story.js";
 import { enrolGateway, startCandidate } from "./gateway-story.js";
+import { postJointShards, tellJointStory } from "./joint-story.js";
 import { tellRotationStory } from "./rotation-story.js";
 import { tellShardStory } from "./shard-story.js";
 import { provideIssuer } from "../local/local-issuer.js";
@@ -87,8 +88,12 @@ async function tell(workspace: Workspace, running: Running, progress: Progress):
   const kiosk = createKiosk(workspace, running);
   const [fleet] = await together(bringFleet(local, progress), provideIssuer(local, progress));
   await enrolGateway(local, fleet, progress);
+  // The version becomes final during the next steps.
+  const joint = await postJointShards(local, fleet, progress);
   const [, gateway] = await together(tellDeviceStory(local, fleet, progress), startCandidate(local, progress));
-  if (await hasValidGrant(local, fleet, progress)) await tellShardStory(local, fleet, progress);
+  if (joint !== undefined) await tellJointStory(local, joint, progress);
+  const { fleetId } = fleet.lamp.agent.provisioning.enrolment;
+  if (await hasValidGrant(local, fleetId, "Shards", progress)) await tellShardStory(local, fleet, progress);
   // A mesh founded by an older version has no attestation log, which stores the fleets' appraisal policies. Skip the
   // attestation demo there.
   const isLogged = local.mesh.attestationLog !== undefined;
@@ -128,6 +133,7 @@ function commandsToTry({ workspace, running }: LocalMesh): string {
     command("operator", "beacon", "verify"),
     command("devices/lamp", "device", "renew"),
     command("devices/meter", "device", "show"),
+    command("devices/gateway", "device", "reconstruct"),
     command("devices/lamp", "device", "reconstruct"),
     command("registrar", "shards", "check", "--fleet", "1"),
     command("registrar", "revoke", "--device", "9"),

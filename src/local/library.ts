@@ -85,6 +85,12 @@ export interface OpenMesh extends LocalMeshAddresses {
   registerDevice(): Promise<RegisteredDevice>;
   /** Splits a new key for each device of a fleet into shards, and posts their map: `swarmkeep shards generate`. */
   generateShards(fleet: number): Promise<void>;
+  /**
+   * Gives a fleet joint shards: `swarmkeep shards generate --joint`.
+   * @param owner the X25519 public key that opens the fleet's sealed data, in PEM or hexadecimal
+   * @returns the owner's code, which a device from `registerDevice` needs for `pinOwner`
+   */
+  generateJointShards(fleet: number, owner: string): Promise<string>;
   /** Revokes a device for good. @returns the hash of the transaction; undefined if the device was already revoked */
   revoke(index: number, reason?: RevocationReasonName): Promise<string | undefined>;
   /**
@@ -165,6 +171,10 @@ export async function openLocalMesh(folder: string): Promise<OpenMesh> {
     },
     async generateShards(fleet) {
       await transact(shardCommands, ["generate", `--fleet=${fleet}`]);
+    },
+    async generateJointShards(fleet, owner) {
+      const { code } = await transact(shardCommands, ["generate", "--joint", `--fleet=${fleet}`, `--owner=${owner}`]);
+      return code as string;
     },
     async revoke(index, reason = "unspecified") {
       const words = [`--device=index:${index}`, `--reason=${reason}`, "--yes"];

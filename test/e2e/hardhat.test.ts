@@ -88,7 +88,7 @@ describe("the Hardhat workflow", function () {
 
   async function lifeOfDevice(): Promise<string> {
     const output = await outputOf(type(AGENT));
-    expect(output).to.match(/1\. Device \d+ is enrolled[^]*2\..*BLS[^]*3\..*3 of 5 shards[^]*4\..*revoked/);
+    expect(output).to.match(/1\. Device \d+ is enrolled[^]*2\..*BLS[^]*3\..*3 of 4 joint shards[^]*4\..*revoked/);
     return output;
   }
 
@@ -230,7 +230,7 @@ describe("the Hardhat workflow", function () {
         await expectLinks(browser, "agent", life, [
           [`Device ${device}`, serial],
           [/passed:\s+Signature/, serial, key],
-          ["3 of 5"],
+          ["joint: each device combines its key"],
           [`revoked device ${device} permanently`],
         ]);
         await expectLinks(browser, "rotation", rotated, [

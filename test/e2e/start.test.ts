@@ -41,6 +41,7 @@ describe("swarmkeep start", () => {
       expect(stdout).to.match(/✓ mutual TLS +the (gate|meter) connects to the lamp in TLSv1.3/);
       expect(stdout).to.match(/✓ mutual TLS +the gate is refused with the next revocation list/);
       expect(stdout).to.match(/✓ candidate +the gateway runs a validator/);
+      expect(stdout).to.match(/✓ joint key .*5 of 7[^]+✓ joint sign[^]+"23.5 degrees".*origin proven[^]+✓ rebuild/);
       expect(stdout).to.match(/✓ rotation +epoch \d+: .*; the gateway has seat \d/);
       expect(stdout).to.match(
         /✓ attested +the kiosk gets certificate and shards[^]+✓ repaired +it boots the approved one/,
