@@ -1,5 +1,6 @@
 /** The steps of `rotateShards`. */
 import { refused } from "../base/statements/errors.js";
+import { blockTime } from "../committee/client/ledger.js";
 import { withFleetLock } from "../shards/client/registrar/fleet-lock.js";
 import {
   expectStillJoint,
@@ -7,7 +8,7 @@ import {
   readJointFleet,
   renewJoint,
 } from "../shards/client/registrar/joint/rotation.js";
-import { endShards } from "../shards/client/registrar/map-changes.js";
+import { endShards, liftedLimits } from "../shards/client/registrar/map-changes.js";
 import { authorOf, rotationNotes } from "./audit/orders.js";
 import type { PartRunner } from "./operations/changes.js";
 import { ownFleet } from "./own-fleet.js";
@@ -34,7 +35,14 @@ export async function rotateOnAlert(
         const [on, fleet] = [{ ledger, sender, folder, beforePosting }, await readFleet()];
         const newest = expectStillJoint(fleet);
         const endedVersion = await versionToEnd(newest.version);
-        const renew = () => run({ number: 1, parts: 1, devices: [] }, () => renewJoint(on, fleet));
+        const renew = async () => {
+          const limits = await liftedLimits(
+            ledger,
+            { fleetId, version: newest.version },
+            await blockTime(ledger.endpoint),
+          );
+          return run({ number: 1, parts: 1 + limits.length, devices: [] }, () => renewJoint(on, fleet));
+        };
         // The new version comes first, so that a failure never leaves the fleet without one.
         const { version, validUntil } = newest.version > endedVersion ? newest : await renew();
         if (endedVersion < version) await endShards(on, { fleetId, subject: 0, version: endedVersion });

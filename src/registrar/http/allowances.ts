@@ -12,13 +12,23 @@ export class TokenAllowances {
   readonly #left = new TokenBuckets({ burst: LIMITS.holds, perSecond: 1 / LIMITS.holdSeconds });
   readonly #rotations = new TokenBuckets({ burst: LIMITS.rotations, perSecond: 1 / LIMITS.rotationSeconds });
 
-  /** Returns a function that charges a rotation before it is sent, or throws HttpError `token-spending-limit`. */
+  /**
+   * Returns a function that charges a rotation before it is sent, or throws HttpError `token-spending-limit`. Each part
+   * beyond the first repeats a limit, and costs a unit of the allowance for holds. A full allowance covers any rotation,
+   * and is then overdrawn.
+   */
   ofRotations(token: string): PartRunner {
-    return async (_part, send) => {
-      const retryAfter = this.#rotations.take(token);
-      if (retryAfter === 0) return send();
+    return async ({ parts }, send) => {
+      const limits = parts - 1;
+      const wait = limits === 0 ? 0 : this.#left.wait(token, Math.min(limits, LIMITS.holds));
+      const retryAfter = Math.max(wait, this.#rotations.wait(token));
+      if (retryAfter === 0) {
+        this.#rotations.take(token);
+        this.#left.giveBack(token, -limits);
+        return send();
+      }
       throw new HttpError(
-        `the token ${token} has used up its allowance for rotations of shards: ${LIMITS.rotations}, and one more every ${LIMITS.rotationSeconds} s`,
+        `the token ${token} has used up its allowance for rotations of shards: ${LIMITS.rotations}, and one more every ${LIMITS.rotationSeconds} s, or fewer while devices or scopes are limited`,
         {
           status: 429,
           kind: "refused",
