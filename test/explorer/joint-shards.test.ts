@@ -108,6 +108,12 @@ describe("the explorer's joint shards", () => {
     expect((await schedule()).current).to.equal(undefined);
   });
 
+  it("shows no version as in force that was shortened to before its start", async () => {
+    await emit(T + 1, ofMap("MapShortened", { version: 1, validUntil: T - 1, graceSeconds: 3_600 }));
+    stage.set({ now: T + 2 });
+    expect([(await detail("1")).status, (await schedule()).current]).to.deep.equal(["grace", undefined]);
+  });
+
   it("shows no owner from settings that do not match the root", async () => {
     const holders = encodeJointSettings({ ...settings, owner: new Uint8Array(32).fill(9) });
     await emit(T + 1, ofMap("HoldersReplaced", { version: 1, holders }));
@@ -121,7 +127,7 @@ describe("the explorer's joint shards", () => {
     const browser = await startBrowser();
     try {
       const { page, complaints } = await openPage(await browser.newContext(), server.url);
-      for (const path of ["/shards", "/shards/1/0", ...(IS_LONG_RUN ? ["/shards/1/0/1", "/devices/7"] : [])]) {
+      for (const path of ["/shards/1/0", ...(IS_LONG_RUN ? ["/shards", "/shards/1/0/1", "/devices/7"] : [])]) {
         await page.setViewportSize(DESK);
         await page.goto(server.url + path);
         await settled(page);

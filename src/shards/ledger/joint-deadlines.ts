@@ -8,6 +8,12 @@ import type { Projection } from "../../ledger/projection.js";
 import { isJoint } from "../core/joint/settings.js";
 import { ShardMapState } from "./shard-map-state.js";
 
+/** Returns the name and times of a joint version's deadline, which warns in its last tenth. */
+export function jointEnding(fleetId: number, validFrom: number, ends: number) {
+  const warnsFrom = ends - Math.max(0, Math.floor((ends - validFrom) / 10));
+  return { name: `the newest version of the joint shards of fleet ${fleetId}`, ends, warnsFrom };
+}
+
 export const JOINT_DEADLINES = {
   State: ShardMapState,
   amend(deadline: Deadline, projection: Projection): Deadline {
@@ -16,9 +22,8 @@ export const JOINT_DEADLINES = {
     const newest = projection.stateOf(ShardMapState).versions(BigInt(id), 0n).at(-1);
     if (newest === undefined || !isJoint(fromHex0x(newest.holders))) return deadline;
     const { map, invalidated, isLeft } = newest;
-    // Members give no keys in the grace period. The state lacks the time of an invalidation.
+    // Keys no longer rotate in the grace period. The state lacks the time of an invalidation.
     const ends = Math.min(Number(map.validUntil), invalidated || isLeft ? projection.time : Infinity);
-    const warnsFrom = ends - Math.max(0, Math.floor((ends - Number(map.validFrom)) / 10));
-    return { ...deadline, name: `the newest version of the joint shards of fleet ${id}`, ends, warnsFrom };
+    return { ...deadline, ...jointEnding(id, Number(map.validFrom), ends) };
   },
 };

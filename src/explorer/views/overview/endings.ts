@@ -8,6 +8,7 @@ import {
   mostUrgent,
   REPORTED_SECONDS,
 } from "../../../ca/core/ledger-deadlines.js";
+import { jointEnding } from "../../../shards/ledger/joint-deadlines.js";
 import { storedJson } from "../../stored-json.js";
 import type { ViewContext } from "../../view.js";
 import { capital, span } from "../../wording.js";
@@ -51,8 +52,7 @@ export function endingsOf(
 export function jointEndings(schedules: readonly Schedule[], now: number): Deadline[] {
   return schedules.flatMap(({ fleetId: id, latest: { joint, status, validFrom, validUntil: ends } }) => {
     if (joint === undefined || status === "invalidated" || now >= ends + REPORTED_SECONDS) return [];
-    const name = `the newest version of the joint shards of fleet ${id}`;
-    const warnsFrom = ends - Math.floor((ends - validFrom) / 10);
+    const { name, warnsFrom } = jointEnding(id, validFrom, ends);
     return deadlineOf("shards", ends, { id, name, warnsFrom, commands: [`shards generate --joint --fleet ${id}`] });
   });
 }

@@ -2,7 +2,8 @@
  * Determines the current version of a subject's shards by the rules of `IShardMap`, and the time of the next one. A
  * map's subject is a whole fleet or a single device.
  */
-import { type MapStatus, SERVED, limitConcerns, mapStatus } from "../../../shards/ledger/shard-map-state.js";
+import { servedVersion } from "../../../shards/ledger/served-version.js";
+import { type MapStatus, limitConcerns, mapStatus } from "../../../shards/ledger/shard-map-state.js";
 import { isJoint } from "../../../shards/core/joint/settings.js";
 import { SCHEME } from "../../../shards/keys/splitting.js";
 import type { Database } from "../../database.js";
@@ -56,7 +57,7 @@ export function scheduleOf(database: Database, fleetId: number, subject: string,
   const lines = rows.map((row) => versionLine(database, row, now));
   const [latest] = lines;
   if (latest === undefined) return undefined;
-  const current = currentOf(lines.filter(({ validFrom }) => validFrom <= now));
+  const current = servedVersion(lines.toReversed(), now, (line) => ({ ...line, isJoint: line.joint !== undefined }));
   const turn = turnOf(latest, lines);
   return {
     fleetId,
@@ -65,12 +66,6 @@ export function scheduleOf(database: Database, fleetId: number, subject: string,
     ...(current === undefined ? {} : { current }),
     ...(turn === undefined ? {} : { turn }),
   };
-}
-
-/** Members never fall back from a joint version to an older one, or to an older joint one. @param begun newest first */
-function currentOf(begun: readonly VersionLine[]): VersionLine | undefined {
-  const found = begun.find(({ status, joint }) => SERVED.has(status) || joint !== undefined);
-  return found?.joint === undefined || (found === begun[0] && SERVED.has(found.status)) ? found : undefined;
 }
 
 function turnOf(latest: VersionLine, lines: readonly VersionLine[]): Turn | undefined {
