@@ -7,10 +7,12 @@ import { expect } from "chai";
 import { type OwnerOpenOptions, ShardError, openWithOwnerKey } from "../../src/api/sealing.js";
 import { toHex0x } from "../../src/base/encoding/hex.js";
 import type { Succession } from "../../src/committee/core/succession.js";
+import { FORMAT, type OpenedData, openSealed } from "../../src/sealing/keys/sealed-data.js";
 import type { JointTrust } from "../../src/shards/core/joint/verify-entry.js";
 import { parseOwnerPublicKey } from "../../src/shards/keys/owner-public-key.js";
 import { codeOf, codeOfCall } from "../errors.js";
 import { IS_LONG_RUN } from "../long-run.js";
+import { drawBytes, mutate, numbers } from "../fuzz-inputs.js";
 import { jointTerms, ownerKey, sampleEntry } from "../shards/joint/samples.js";
 import { READING, jointMesh, publicForms, sealedJointly } from "./joint-data.js";
 
@@ -89,6 +91,27 @@ describe("opening with an owner's key", () => {
     expect(await codeOf(open(data, { fleetId: 2 }))).to.equal("other-origin");
     expect(await codeOf(open(data, { device: 0 }))).to.equal("other-origin");
     expect(await codeOf(open(data, { domain: "log" }))).to.equal("not-sealed");
+  });
+
+  // The reader is asynchronous, unlike the targets of test/fuzz.test.ts.
+  it("reads a random or mutated header without losing a byte, or refuses it as not sealed", async () => {
+    const [sample, below] = [(await sealedJointly()).subarray(1), numbers(3)];
+    const outcomes = new Set<string>();
+    for (let run = 0; run < (IS_LONG_RUN ? 20_000 : 1_000); run++) {
+      const rest = run % 4 === 0 ? drawBytes(below(500), below) : mutate(sample, below);
+      const [data, cut] = [Buffer.concat([Uint8Array.of(FORMAT.joint), rest]), below(rest.length + 1)];
+      const reading = openSealed([data.subarray(0, cut), data.subarray(cut)], async ({ joint, chunks }) => {
+        expect(Buffer.concat([joint!.signed, await buffer(chunks)]).equals(data.subarray(51))).to.equal(true);
+        return {} as OpenedData;
+      });
+      outcomes.add(
+        await reading.then(
+          () => "read",
+          (error: unknown) => (error instanceof ShardError ? error.code : String(error)),
+        ),
+      );
+    }
+    expect([...outcomes]).to.have.members(["read", "not-sealed"]);
   });
 
   it("refuses truncated data, and any modified byte outside the committee's signature", async () => {

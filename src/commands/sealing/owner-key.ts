@@ -5,13 +5,12 @@ import { dirname } from "node:path";
 
 import type { Command } from "commander";
 
-import { toHex0x } from "../../base/encoding/hex.js";
 import { writeIfAbsent } from "../../base/runtime/atomic-file.js";
 import { hasDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { outputFile, writeKeyOutput } from "../../base/runtime/output.js";
 import { masterCode, ownerFingerprint } from "../../shards/core/master-approval.js";
-import { parseOwnerPublicKey } from "../../shards/keys/owner-public-key.js";
+import { ownerKeyText, parseOwnerPublicKey } from "../../shards/keys/owner-public-key.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 
 export function registerOwnerKey(group: Command): void {
@@ -33,7 +32,7 @@ async function create(context: CommandContext, { out }: { readonly out: string }
   const isCreated = path !== undefined && (await writeIfAbsent(path, pair.privateKey));
   if (!isCreated) await writeKeyOutput(out, Buffer.from(pair.privateKey));
   const owner = parseOwnerPublicKey(pair.publicKey);
-  const [publicKey, code] = [toHex0x(owner), masterCode(ownerFingerprint(owner))];
+  const [publicKey, code] = [ownerKeyText(owner), masterCode(ownerFingerprint(owner))];
   context.print(
     { file: out, publicKey, code },
     [

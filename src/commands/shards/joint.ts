@@ -3,8 +3,6 @@ import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { bytesToHex } from "@noble/hashes/utils.js";
-
 import { firstVersionWith } from "../../base/compat/peer.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { shellWord } from "../../base/statements/shell.js";
@@ -26,13 +24,14 @@ import { mayHaveRoots } from "../../shards/client/registrar/shard-roots.js";
 import { type Generator, devicesOf } from "../../shards/client/registrar/shard-runs.js";
 import { masterCode, ownerFingerprint } from "../../shards/core/master-approval.js";
 import type { MapName } from "../../shards/core/messages.js";
+import { ownerKeyText } from "../../shards/keys/owner-public-key.js";
 import type { CommandContext } from "../../terminal/command.js";
 import { warn } from "../fleet/named-devices.js";
 import { withValidators } from "../shared/sessions.js";
 
 export function describeJoint({ version, order, validUntil }: JointVersion) {
   const { fleetId, periodSeconds, turns, oneTimeKeys, graceSeconds, retainSeconds } = order;
-  const [owner, until] = [bytesToHex(order.owner), when(validUntil)];
+  const [owner, until] = [ownerKeyText(order.owner), when(validUntil)];
   const settings = { owner, periodSeconds, turns, oneTimeKeys, graceSeconds, retainSeconds };
   const retained = retainSeconds === 0 ? "until" : `for ${durationText(retainSeconds)} after`;
   return {
@@ -52,11 +51,12 @@ export async function generateJointly(
   generator: Generator,
   fleet: JointFleet | undefined,
   changes: JointChanges,
+  withMembers = withValidators,
 ): Promise<void> {
   const { fleetId } = changes;
   await devicesOf(generator.ledger, fleetId);
   const order = nextJointOrder(fleet, changes, await firstJointOrder(generator.folder, fleetId));
-  if (fleet?.newest === undefined) await expectAbleMembers(context, generator);
+  if (fleet?.newest === undefined) await expectAbleMembers(context, generator, withMembers);
   else warnOfForeign(context, fleet);
   const hasRoots = await mayHaveRoots(generator, fleetId);
   const posted = await generateJoint(generator, fleet, order);
@@ -92,9 +92,13 @@ export async function approvalSteps({ folder }: Generator, code: string, fleetId
 }
 
 /** @throws SwarmkeepError `members-outdated` */
-async function expectAbleMembers(context: CommandContext, { ledger }: Generator): Promise<void> {
+async function expectAbleMembers(
+  context: CommandContext,
+  { ledger }: Generator,
+  withMembers = withValidators,
+): Promise<void> {
   try {
-    await withValidators(ledger, (validators) => expectMembersAble(validators, "joint-shards"));
+    await withMembers(ledger, (validators) => expectMembersAble(validators, "joint-shards"));
   } catch (error) {
     if (!(error instanceof SwarmkeepError) || error.kind !== "network") throw error;
     const needed = `joint shards need validators of Swarmkeep ${firstVersionWith("joint-shards")} or later`;

@@ -81,7 +81,7 @@ export function generateOptions(command: Command): Command {
     .option("--no-joint", "go back to keys that this registrar generates")
     .option(
       "--owner <key>",
-      "joint: the public key that opens the fleet's sealed data, or its file; see `shards owner-key`",
+      "joint: the public key (age1... or PEM) of the owner, who opens the fleet's sealed data, or its file; see `shards owner-key`",
     )
     .option("--period <time>", `joint: time after which each device takes a new key; ${kept("24h")}`)
     .option("--turns <number>", `joint: keys that a device can get in one period; ${kept(FIRST_JOINT_ORDER.turns)}`);

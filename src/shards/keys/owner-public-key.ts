@@ -14,18 +14,24 @@ const KEY_LENGTH = 32;
 /** The recipients of age itself, and of a key in custody. */
 const AGE_PREFIXES = ["age", "age1swarmkeep"];
 
+/** Returns the key as an age recipient, which has a checksum and cannot be mistaken for a private key. */
+export function ownerKeyText(key: Uint8Array): string {
+  return bech32.encodeFromBytes("age", key);
+}
+
 /**
  * Returns the 32 bytes of a key in hexadecimal, of an age recipient, or of a SubjectPublicKeyInfo in PEM or DER. Errors
  * never quote the input, which may be a secret.
  * @param given the text, or the content of a file
  * @param source names the input in errors
+ * @param acceptsHex false for a key that a user gives
  * @throws SwarmkeepError `owner-key-private`, `bad-owner-key`
  */
-export function parseOwnerPublicKey(given: string | Uint8Array, source = "--owner"): Uint8Array {
+export function parseOwnerPublicKey(given: string | Uint8Array, source = "--owner", acceptsHex = true): Uint8Array {
   let key: Uint8Array;
   try {
-    if (typeof given === "string") key = fromText(given, source);
-    else key = isDer(given) ? fromDer(given, source) : fromText(decodeText(given), source);
+    if (typeof given === "string") key = fromText(given, source, acceptsHex);
+    else key = isDer(given) ? fromDer(given, source) : fromText(decodeText(given), source, acceptsHex);
   } catch (error) {
     throw error instanceof Refusal ? badKey(source, error.message) : error;
   }
@@ -39,15 +45,18 @@ function isDer(file: Uint8Array): boolean {
   return file[0] === DER.sequence && file.some((byte) => byte === DER.oid || byte === DER.integer);
 }
 
-function fromText(text: string, source: string): Uint8Array {
+function fromText(text: string, source: string, acceptsHex: boolean): Uint8Array {
   if (/PRIVATE KEY-|AGE-SECRET-KEY-/i.test(text)) throw privateKeyGiven(source);
   if (isPem(text)) return fromDer(parseSinglePem(text, "PUBLIC KEY"), source);
   const lines = text.split(/[\r\n]/).filter((line) => /^\s*[^#\s]/.test(line));
   if (lines.length !== 1) throw badKey(source, `it has ${lines.length} lines, and a fleet has one owner's key`);
   // `keys list` prints the name after the recipient.
   const [word = ""] = lines.join("").trim().split(/\s/);
-  const key = readHex(word, KEY_LENGTH) ?? fromRecipient(word);
-  if (key === undefined) throw badKey(source, "it is neither 64 hexadecimal digits, a whole age recipient nor PEM");
+  const bare = readHex(word, KEY_LENGTH);
+  // One in 16 private or mistyped keys is also a valid public key, and would be published on the ledger.
+  if (bare !== undefined && !acceptsHex) throw badKey(source, "hexadecimal digits could be a private or mistyped key");
+  const key = bare ?? fromRecipient(word);
+  if (key === undefined) throw badKey(source, "it is neither a whole age recipient nor PEM");
   return key;
 }
 
@@ -74,10 +83,10 @@ function privateKeyGiven(source: string): SwarmkeepError {
 }
 
 function badKey(source: string, problem: string): SwarmkeepError {
-  return new SwarmkeepError(`${source} is not an X25519 public key: ${problem}`, {
+  return new SwarmkeepError(`${source} is not usable as an X25519 public key: ${problem}`, {
     kind: "usage",
     code: "bad-owner-key",
     advice:
-      "Give the public key that `swarmkeep shards owner-key` printed, or that `swarmkeep keys show` prints for a key of the kind x25519.",
+      "Give the public key (age1...) that `swarmkeep shards owner-key` printed, the recipient that `swarmkeep keys show` prints for a key of the kind x25519, or the file of `openssl pkey -in FILE -pubout`.",
   });
 }

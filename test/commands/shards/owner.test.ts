@@ -15,6 +15,7 @@ import { makeCrossCertificate, makeRoot, rootHolder, seed } from "../../ca/core/
 import { type Outcome, expectSentence } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { startCustodians } from "../../custody/client/custodian-servers.js";
+import { codeOf } from "../../errors.js";
 import { READING, publicForms, sealedJointly } from "../../sealing/joint-data.js";
 import { ownerKey } from "../../shards/joint/samples.js";
 
@@ -47,6 +48,14 @@ describe("the commands of a fleet's owner", () => {
     expect((await open("--key", file("new"))).stdout).to.match(/claims to be sealed by device 7 .*\norigin unproven/);
     expect(await readFile(file("opened"), "utf8")).to.equal(READING);
     expectSentence(await open("--key", file("key")), "refused", "other-key");
+  });
+
+  it("takes no owner in hexadecimal, which could be a private key, and does not quote it", async () => {
+    const digits = publicForms.hex.slice(2);
+    for (const given of [digits, publicForms.hex, await put("hex", `# owner\n${digits}\n`)]) {
+      expect(await codeOf(readOwnerOption(given))).to.equal("bad-owner-key");
+      expect(await readOwnerOption(given).catch(String)).not.to.contain(digits);
+    }
   });
 
   it("writes no owner's key into a data folder, even through links", async () => {
@@ -117,7 +126,7 @@ describe("the commands of a fleet's owner", () => {
     try {
       const named = servers.map(({ identity, endpoint }) => `${Buffer.from(identity.pin).toString("hex")}@${endpoint}`);
       await keys("create", "owner", "--kind", "x25519", "--daily", "1", "--custodian", ...named);
-      await sealFor((await keys("show", "owner"))["publicKey"]);
+      await sealFor((await keys("show", "owner"))["recipient"]);
       const inCustody = ["--custody", file("client"), "--owner-key", "owner", "--json"];
       expect(json(await shards("open", file("sealed"), "--out", "/dev/null", ...inCustody))).to.include({ device: 7 });
     } finally {

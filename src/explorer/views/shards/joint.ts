@@ -1,9 +1,10 @@
 /** The settings and signers of a version of joint shards. */
-import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { KEY_TYPE } from "../../../base/statements/cose.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import { jointSettingsOf } from "../../../shards/core/joint/settings.js";
 import { masterCode, ownerFingerprint } from "../../../shards/core/master-approval.js";
+import { ownerKeyText } from "../../../shards/keys/owner-public-key.js";
 import type { Database } from "../../database.js";
 import { type EventRow, argsOf, listOf, numberOf } from "../../records.js";
 import type { VersionRow } from "./table.js";
@@ -37,7 +38,7 @@ function settingsOf({ root, holders }: VersionRow): JointLine["settings"] {
     return {
       ...numbers,
       oneTimeType: oneTimeType === KEY_TYPE.ed25519 ? "Ed25519" : "P-256",
-      owner: toHex0x(owner),
+      owner: ownerKeyText(owner),
       ownerCode: masterCode(ownerFingerprint(owner)),
     };
   } catch {

@@ -3,10 +3,12 @@ import { cp, mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
-import { hexlify } from "ethers";
 
+import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { systemClock } from "../../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
+import type { Validators } from "../../../../src/ca/client/swarm-signature.js";
+import { generateJointly } from "../../../../src/commands/shards/joint.js";
 import { type MeshLedger, blockTime } from "../../../../src/committee/client/ledger.js";
 import { readMeshState } from "../../../../src/committee/client/mesh-state.js";
 import type { LocalMesh } from "../../../../src/local/local-mesh.js";
@@ -15,6 +17,7 @@ import { readDeadlines } from "../../../../src/operator/mesh/mesh-deadlines.js";
 import { collectAudit } from "../../../../src/registrar/audit/collect.js";
 import { auditEntries } from "../../../../src/registrar/audit/read.js";
 import { openAuditSources } from "../../../../src/registrar/audit/sources.js";
+import { TokenAllowances } from "../../../../src/registrar/http/allowances.js";
 import { LIMITS } from "../../../../src/registrar/http/limits.js";
 import { startApi } from "../../../../src/registrar/http/server.js";
 import { createToken } from "../../../../src/registrar/http/tokens.js";
@@ -28,18 +31,21 @@ import { slowPace } from "../../../../src/shards/client/registrar/pace.js";
 import { generatorTurns, keepShards } from "../../../../src/shards/client/registrar/shard-service.js";
 import { FIRST_SETTINGS } from "../../../../src/shards/client/registrar/shard-settings.js";
 import { shardStanding } from "../../../../src/shards/client/registrar/shard-standing.js";
+import { ownerKeyText } from "../../../../src/shards/keys/owner-public-key.js";
 import { JOINT_DEADLINES } from "../../../../src/shards/ledger/joint-deadlines.js";
 import { ShardMapState } from "../../../../src/shards/ledger/shard-map-state.js";
+import type { CommandContext } from "../../../../src/terminal/command.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { PASSPHRASE } from "../../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../../cli/in-process.js";
+import { codeOf } from "../../../errors.js";
 import { type Json, callerOf } from "../../../registrar/http/client.js";
 import { jointTerms } from "../../joint/samples.js";
 import { FIRST, type ShardWorld, openShardWorld } from "./shard-world.js";
 
 const DAY = 86_400;
 const ORDER = { ...FIRST_JOINT_ORDER, fleetId: 1, owner: jointTerms.settings.owner };
-const OWNER = hexlify(ORDER.owner).slice(2);
+const OWNER = ownerKeyText(ORDER.owner);
 const JOINT = `generate --joint --owner ${OWNER}`;
 
 describe("a registrar of joint shards", () => {
@@ -103,6 +109,21 @@ describe("a registrar of joint shards", () => {
     ] as const)
       expect(await shards(line), line).to.equal(code);
     expect(await alert()).to.equal("not-joint");
+  });
+
+  it("posts nothing while no quorum of members knows joint shards", async () => {
+    const outdated = {
+      members: [1, 2, 3, 4].map((seat) => ({ seat })),
+      quorum: { n: 4, t: 3 },
+      client: ({ seat = 0 }) => ({ request: async () => ({ body: encodeCbor(seat > 2 ? [] : ["joint-shards"]) }) }),
+    } as unknown as Validators;
+    const turn = generatorTurns(session.registrar, await masterFor(session.registrar, 1, true), 1);
+    const generating = turn((generator) =>
+      generateJointly({} as CommandContext, generator, undefined, ORDER, (_ledger, work) => work(outdated)),
+    );
+    expect(await codeOf(generating)).to.equal("members-outdated");
+    expect(await generating.catch(String)).to.contain("seats: 3, 4");
+    expect(await world.mesh.shards.latestVersion(1, 0)).to.equal(0n);
   });
 
   it("inherits no owner or setting that its folder did not choose", async () => {
@@ -178,7 +199,12 @@ describe("a registrar of joint shards", () => {
     await post(ORDER, time - 100).then(() => choose(1));
     await world.mesh.shards.connect(world.mesh.registrar).limitDevice(FIRST, 0, time - 50);
     await world.mesh.shards.connect(world.mesh.registrar).limitScope(1, "grp:s1", time - 50);
-    expect(await alert()).to.include({ version: 2 });
+    const charge = new TokenAllowances().ofRotations("siem");
+    await charge({ number: 1, parts: LIMITS.holds - 2, devices: [] }, async () => undefined);
+    // The three units that are left cover both limits once.
+    const charged = () => rotateOnAlert(session, { fleet: 1 }, async (newest) => newest, charge);
+    expect(await charged()).to.include({ version: 2 });
+    expect(await codeOf(charged())).to.equal("token-spending-limit");
     const read = await onLedger((ledger) => readMeshState(ledger, { contracts: ["shards"], parts: [ShardMapState] }));
     const [maps, later] = [read.projection.stateOf(ShardMapState), await now()];
     const states = [0, 1, 2].map(
@@ -224,6 +250,17 @@ describe("a registrar of joint shards", () => {
       expect(await shards("check")).to.include({ joint: true, version: 1 + renewals.length });
     });
   }
+});
+
+describe("a token's allowance for rotations", () => {
+  it("covers one rotation with any number of limits, and then waits until they are paid for", async () => {
+    const charge = new TokenAllowances().ofRotations("siem");
+    const rotate = (limits: number) => charge({ number: 1, parts: 1 + limits, devices: [] }, async () => 0);
+    await rotate(3 * LIMITS.holds);
+    const wait = await rotate(1).catch((error: { retryAfter: number }) => error.retryAfter);
+    expect(wait).to.be.above(2 * LIMITS.holds * LIMITS.holdSeconds);
+    await rotate(0);
+  });
 });
 
 describe("the pace of a registrar's own shards", () => {
