@@ -29,7 +29,7 @@ export function jointTermsFor(options: MapSigningOptions, fleetId: number, devic
   const { committee, projection } = options.signingStatus.inOffice();
   const { index } = device;
   if (projection.batchOf(BigInt(index))?.fleetId !== BigInt(fleetId)) {
-    const advice = "Compare both numbers with `swarmkeep device status`.";
+    const advice = "Compare both numbers with `swarmkeep device show`.";
     throw refused("wrong-fleet", `device ${index} is not registered in fleet ${fleetId}`, advice, { index, fleetId });
   }
   expectNotListed(options, index);
