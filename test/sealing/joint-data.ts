@@ -4,7 +4,6 @@ import { buffer } from "node:stream/consumers";
 
 import { bech32 } from "@scure/base";
 
-import { toHex0x } from "../../src/base/encoding/hex.js";
 import { COSE_ALG } from "../../src/base/statements/cose.js";
 import { sealJoint } from "../../src/sealing/keys/sealed-data.js";
 import {
@@ -22,7 +21,6 @@ export const READING = "23.5 degrees";
 export const jointMesh = { trust: { ...trust, generations: [] }, checks };
 
 export const publicForms = {
-  hex: toHex0x(jointTerms.settings.owner),
   age: bech32.encodeFromBytes("age", jointTerms.settings.owner),
   pem: createPublicKey(ownerKey).export({ format: "pem", type: "spki" }) as string,
   der: createPublicKey(ownerKey).export({ format: "der", type: "spki" }),

@@ -5,11 +5,10 @@ import { bech32 } from "@scure/base";
 import { expect } from "chai";
 
 import { type OwnerOpenOptions, ShardError, openWithOwnerKey } from "../../src/api/sealing.js";
-import { toHex0x } from "../../src/base/encoding/hex.js";
 import type { Succession } from "../../src/committee/core/succession.js";
 import { FORMAT, type OpenedData, openSealed } from "../../src/sealing/keys/sealed-data.js";
 import type { JointTrust } from "../../src/shards/core/joint/verify-entry.js";
-import { parseOwnerPublicKey } from "../../src/shards/keys/owner-public-key.js";
+import { ownerKeyText, parseOwnerPublicKey } from "../../src/shards/keys/owner-public-key.js";
 import { codeOf, codeOfCall } from "../errors.js";
 import { IS_LONG_RUN } from "../long-run.js";
 import { drawBytes, mutate, numbers } from "../fuzz-inputs.js";
@@ -21,9 +20,9 @@ describe("an owner's public key", () => {
   const refusalOf = (given: string | Uint8Array) => codeOfCall(() => parseOwnerPublicKey(given));
 
   it("reads the public keys of OpenSSL, age and custody, also from files of Windows", () => {
-    const { hex, age, pem } = publicForms;
-    const others = [hex.slice(2), `# owner\n${age} archive\n`, bech32.encodeFromBytes("age1swarmkeep", owner)];
-    const files = [Buffer.from(`${hex}\r\n`), Buffer.from(`\ufeff${pem}`, "utf16le")];
+    const { age, pem } = publicForms;
+    const others = [`# owner\n${age} archive\n`, bech32.encodeFromBytes("age1swarmkeep", owner)];
+    const files = [Buffer.from(`${age}\r\n`), Buffer.from(`\ufeff${pem}`, "utf16le")];
     for (const form of [...Object.values(publicForms), ...others, ...files]) {
       expect(parseOwnerPublicKey(form)).to.deep.equal(owner);
     }
@@ -40,9 +39,9 @@ describe("an owner's public key", () => {
   it("refuses keys of small order, other encodings of a point, other types, and several keys", () => {
     const { age } = publicForms;
     const small = ["00", "01", "e0eb7a7c3b41b8ae1656e3faf19fc46ada098deb9c32b1fd866205165f49b8"];
-    const points = [...small.map((hex) => hex.padEnd(64, "0")), toHex0x(owner.with(31, owner[31]! | 0x80))];
+    const points = [...small.map((hex) => Buffer.from(hex.padEnd(64, "0"), "hex")), owner.with(31, owner[31]! | 0x80)];
     const ed25519 = Uint8Array.from(publicForms.der).with(8, 112);
-    for (const given of [...points, ed25519, "", age.slice(0, -1), `${age}\n ${age}`]) {
+    for (const given of [...points.map(ownerKeyText), ed25519, "", age.slice(0, -1), `${age}\n ${age}`]) {
       expect(refusalOf(given), String(given)).to.equal("bad-owner-key");
     }
   });

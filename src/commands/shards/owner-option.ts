@@ -10,7 +10,5 @@ const MAXIMUM_FILE_BYTES = 65_536;
 export async function readOwnerOption(value: string): Promise<Uint8Array> {
   // The error for a missing file quotes its path, so a value that may be a pasted secret is never taken for one.
   const isPath = existsSync(value) || (value.includes(".") && !/\n|KEY-/i.test(value));
-  return isPath
-    ? parseOwnerPublicKey(await readInput(value, MAXIMUM_FILE_BYTES), value, false)
-    : parseOwnerPublicKey(value, "--owner", false);
+  return isPath ? parseOwnerPublicKey(await readInput(value, MAXIMUM_FILE_BYTES), value) : parseOwnerPublicKey(value);
 }

@@ -20,21 +20,25 @@ export function ownerKeyText(key: Uint8Array): string {
 }
 
 /**
- * Returns the 32 bytes of a key in hexadecimal, of an age recipient, or of a SubjectPublicKeyInfo in PEM or DER. Errors
+ * Returns the 32 bytes of an age recipient, or of a SubjectPublicKeyInfo in PEM or DER. Errors
  * never quote the input, which may be a secret.
  * @param given the text, or the content of a file
  * @param source names the input in errors
- * @param acceptsHex false for a key that a user gives
  * @throws SwarmkeepError `owner-key-private`, `bad-owner-key`
  */
-export function parseOwnerPublicKey(given: string | Uint8Array, source = "--owner", acceptsHex = true): Uint8Array {
+export function parseOwnerPublicKey(given: string | Uint8Array, source = "--owner"): Uint8Array {
   let key: Uint8Array;
   try {
-    if (typeof given === "string") key = fromText(given, source, acceptsHex);
-    else key = isDer(given) ? fromDer(given, source) : fromText(decodeText(given), source, acceptsHex);
+    if (typeof given === "string") key = fromText(given, source);
+    else key = isDer(given) ? fromDer(given, source) : fromText(decodeText(given), source);
   } catch (error) {
     throw error instanceof Refusal ? badKey(source, error.message) : error;
   }
+  return expectOwnerKey(key, source);
+}
+
+/** @throws SwarmkeepError `bad-owner-key` */
+export function expectOwnerKey(key: Uint8Array, source: string): Uint8Array {
   // Anybody could open data for a point of small order, and nobody that for other invalid keys.
   if (!isX25519PublicKey(key)) throw badKey(source, "no X25519 private key has this public key");
   return key;
@@ -45,17 +49,16 @@ function isDer(file: Uint8Array): boolean {
   return file[0] === DER.sequence && file.some((byte) => byte === DER.oid || byte === DER.integer);
 }
 
-function fromText(text: string, source: string, acceptsHex: boolean): Uint8Array {
+function fromText(text: string, source: string): Uint8Array {
   if (/PRIVATE KEY-|AGE-SECRET-KEY-/i.test(text)) throw privateKeyGiven(source);
   if (isPem(text)) return fromDer(parseSinglePem(text, "PUBLIC KEY"), source);
   const lines = text.split(/[\r\n]/).filter((line) => /^\s*[^#\s]/.test(line));
   if (lines.length !== 1) throw badKey(source, `it has ${lines.length} lines, and a fleet has one owner's key`);
   // `keys list` prints the name after the recipient.
   const [word = ""] = lines.join("").trim().split(/\s/);
-  const bare = readHex(word, KEY_LENGTH);
   // One in 16 private or mistyped keys is also a valid public key, and would be published on the ledger.
-  if (bare !== undefined && !acceptsHex) throw badKey(source, "hexadecimal digits could be a private or mistyped key");
-  const key = bare ?? fromRecipient(word);
+  if (readHex(word, KEY_LENGTH)) throw badKey(source, "hexadecimal digits could be a private or mistyped key");
+  const key = fromRecipient(word);
   if (key === undefined) throw badKey(source, "it is neither a whole age recipient nor PEM");
   return key;
 }

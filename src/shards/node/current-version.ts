@@ -6,7 +6,8 @@ import { scopesOverlap } from "../../base/statements/scope.js";
 import type { MeshContext, SigningStatus } from "../../committee/node/published.js";
 import { excluded } from "../core/exclusion.js";
 import { isJoint } from "../core/joint/settings.js";
-import { type MapVersion, SERVED, ShardMapState } from "../ledger/shard-map-state.js";
+import { servedVersion } from "../ledger/served-version.js";
+import { type MapVersion, ShardMapState } from "../ledger/shard-map-state.js";
 import type { MapProver } from "./map-prover.js";
 
 export interface MapSigningOptions {
@@ -38,18 +39,13 @@ export function currentVersion(options: MapSigningOptions, fleetId: number, subj
   });
 }
 
-/**
- * A registrar's version in its grace period stands in for an invalidated successor. There is no such fallback from or
- * to a joint version, since it would undo an alert or a change of the owner.
- */
 function newestServed(options: MapSigningOptions, fleetId: number, subject: number): MapVersion | undefined {
   const [shards, now] = [options.signingStatus.projection.stateOf(ShardMapState), options.nowSeconds()];
-  const isServed = (version: MapVersion): boolean => SERVED.has(shards.statusAt(version, now));
-  const begun = shards.versions(BigInt(fleetId), BigInt(subject)).filter(({ map }) => map.validFrom <= now);
-  const found = begun.findLast((version) => isServed(version) || isJointVersion(version));
-  if (found === undefined || !isJointVersion(found)) return found;
-  // A version that was shortened to before its start has no period.
-  return found === begun.at(-1) && isServed(found) && found.map.validUntil > found.map.validFrom ? found : undefined;
+  return servedVersion(shards.versions(BigInt(fleetId), BigInt(subject)), now, (version) => ({
+    ...version.map,
+    status: shards.statusAt(version, now),
+    isJoint: isJointVersion(version),
+  }));
 }
 
 /** Returns a version's own end, or the start of the next version if that is earlier. */

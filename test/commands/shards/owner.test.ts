@@ -51,8 +51,8 @@ describe("the commands of a fleet's owner", () => {
   });
 
   it("takes no owner in hexadecimal, which could be a private key, and does not quote it", async () => {
-    const digits = publicForms.hex.slice(2);
-    for (const given of [digits, publicForms.hex, await put("hex", `# owner\n${digits}\n`)]) {
+    const digits = publicForms.der.subarray(-32).toString("hex");
+    for (const given of [digits, `0x${digits}`, await put("hex", `# owner\n${digits}\n`)]) {
       expect(await codeOf(readOwnerOption(given))).to.equal("bad-owner-key");
       expect(await readOwnerOption(given).catch(String)).not.to.contain(digits);
     }

@@ -2,7 +2,6 @@
 import { existsSync } from "node:fs";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { toHex0x } from "../../../base/encoding/hex.js";
 import { RemoteError } from "../../../base/net/error-body.js";
 import { sha256, u64, wipe } from "../../../base/runtime/kdf.js";
 import { GatherError } from "../../../committee/core/gather.js";
@@ -13,7 +12,7 @@ import type { JointTerms } from "../../../shards/core/joint/terms.js";
 import { ownerFingerprint } from "../../../shards/core/master-approval.js";
 import { withEnvelope } from "../../../shards/keys/joint-key.js";
 import { OneTimeTree } from "../../../shards/keys/one-time-keys.js";
-import { parseOwnerPublicKey } from "../../../shards/keys/owner-public-key.js";
+import { expectOwnerKey } from "../../../shards/keys/owner-public-key.js";
 import { expectApproved } from "../root-approval.js";
 import { takeNumbers } from "../shard-counters.js";
 import type { DeviceShardsOptions } from "../shards-interface.js";
@@ -75,10 +74,7 @@ function isTaken({ error }: { readonly error: unknown }): boolean {
 /** The registrar's account alone can post a map, so only a device without any keys trusts its owner at first use. */
 async function expectOwner({ options, state, terms, signal }: KeyOrder): Promise<void> {
   const { store, mesh, checks, keystore } = options;
-  parseOwnerPublicKey(
-    toHex0x(terms.settings.owner),
-    `the owner that the registrar of fleet ${terms.fleetId} has posted`,
-  );
+  expectOwnerKey(terms.settings.owner, `the owner that the registrar of fleet ${terms.fleetId} has posted`);
   if (state.owner === ownerCodeOf(terms)) return;
   const root = await keystore.shardRoot?.();
   wipe(root);
