@@ -92,6 +92,7 @@ describe("docs/protocol", () => {
       attestationRequest: "attestation request",
       attestationRecord: "attestation record",
       tpmActivation: "activation of a TPM's key",
+      jointEntry: "entry of a joint key",
       credentialPeriod: "period of anonymous credentials",
       claimCommitments: "commitments to measurements",
       issuerRecord: "issuer record",

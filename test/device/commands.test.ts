@@ -153,7 +153,7 @@ describe("commands of a device", function () {
       ...root,
     ]);
 
-    await shardStanding(join(folder, "device", EXCLUSION_FILE), 0, []).record("revoked");
+    await shardStanding(join(folder, "device", EXCLUSION_FILE), 0, async () => {}).record("revoked");
     expect(JSON.parse(await succeed(["device", "show", "--json"]))).to.include({ state: "revoked" });
   });
 
