@@ -1,6 +1,6 @@
 /**
  * Decrypts devices' sealed data with a registrar's master secret, and exports keys with which others can do so
- * (docs/options/sealing.md). Works offline, except to replace a key in a restored folder.
+ * (docs/options/registrar-shards.md). Works offline, except to replace a key in a restored folder.
  */
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
 import { restoredAt } from "../../base/runtime/data-folder.js";
