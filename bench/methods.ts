@@ -220,8 +220,9 @@ without rate limits or load shedding. It has no one-time keys. The value is the 
     title: "One-time signatures",
     operations: /^oneTimeSign/,
     text: `An open agent with joint shards and 1,024 one-time keys signs **with \`offline\`; by default it first asks the
-members**. The counter's update on disk is timed separately and subtracted. With the update's read the ratio is
-about 16, and with its write too about 34. The value is the median of 47 turns of 20, on the Xeon with Node 20.`,
+members**. Only the counter's write is timed separately and subtracted. A run gives the median of 47 turns of 20. The
+value is the median of six runs, which gave 7.0 to 10.3 on the busy Xeon with Node 20. With shards from the registrar, each
+signature also reads its counter.`,
   },
   {
     title: "Sealing in memory",
@@ -332,7 +333,8 @@ certification and its write to disk. Each validator's cost is the median of five
 
 A period of 10 s stands for the day; the map's other settings are the defaults. Blocks take 1 s, phases 60 s and
 unbonding a day; heads come every 3,000 s and last an hour. The record of turns has under a thousand rows, not a
-million. **Further online uses of a key are not included:** each asks for the terms again.`,
+million. **Further online uses of a key are not included:** each asks for the terms again, as do a running agent's
+regular checks.`,
   },
   {
     title: "Flash writes",

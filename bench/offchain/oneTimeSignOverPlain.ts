@@ -1,7 +1,7 @@
 /** A later one-time signature of a period by a device's agent, relative to one Ed25519 signature of node:crypto. */
 import { generateKeyPairSync, randomBytes, sign } from "node:crypto";
 
-import { takeNumbers } from "../../src/device/shards/shard-counters.js";
+import { writeAtomically } from "../../src/base/runtime/atomic-file.js";
 import { DEFAULT_ONE_TIME_KEYS } from "../../src/shards/keys/one-time-keys.js";
 import { removeScratchFolders } from "../../test/base/runtime/scratch.js";
 import { makeDevice } from "../../test/device/device-fixture.js";
@@ -16,7 +16,7 @@ const [TURNS, COUNT] = [47, 20];
 
 export const oneTimeSignOverPlain: OffchainFigure = {
   operation: "oneTimeSignOverPlain",
-  unit: "x the processor time of one Ed25519 signature of node:crypto: a later one-time signature, without its counter",
+  unit: "x the processor time of one Ed25519 signature of node:crypto: a later one-time signature, without the counter's write",
   goal: 10,
   best: undefined,
   source: undefined,
@@ -38,13 +38,14 @@ async function measure(): Promise<number> {
     await agent.enrol({ x509: true, validators: [mesh.validator(1).endpoint] });
     const shards = await agent.shards();
     const [digest, { privateKey }] = [randomBytes(64), generateKeyPairSync("ed25519")];
-    const { root } = await shards.signOnce(digest);
+    const counter = store.folder.file("joint", "counter.json");
+    await shards.signOnce(digest);
     const ratios: number[] = [];
     for (let turn = -WARM_UP_TURNS; turn < TURNS; turn++) {
       const whole = await timeOfTurn(() => shards.signOnce(digest, { offline: true }));
-      const counter = await timeOfTurn(() => takeNumbers(store.folder.file("counter.json"), root, 1, 1));
+      const write = await timeOfTurn(() => writeAtomically(counter, '{"1":100}\n'));
       const plain = await timeOfTurn(() => sign(null, digest, privateKey));
-      if (turn >= 0) ratios.push((whole - counter) / plain);
+      if (turn >= 0) ratios.push((whole - write) / plain);
     }
     return median(ratios);
   } finally {

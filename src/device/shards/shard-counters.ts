@@ -52,9 +52,18 @@ export function takeNumbers(path: string, root: Uint8Array, version: number, cou
   return files.run(path, () => takeNow(existsSync(own) ? own : path, version, count));
 }
 
-async function takeNow(path: string, version: number, count: number): Promise<number> {
+/** @throws SwarmkeepError `device-folder-damaged` */
+export async function readCounts(path: string): Promise<Map<number, number>> {
   const content = await readIfPresent(path, 65_536);
-  const taken = content === undefined ? new Map<number, number>() : parseCounts(path, content);
+  return content === undefined ? new Map() : parseCounts(path, content);
+}
+
+export function writeCounts(path: string, counts: Iterable<readonly [number, number]>): Promise<void> {
+  return writeAtomically(path, `${JSON.stringify(Object.fromEntries(counts))}\n`);
+}
+
+async function takeNow(path: string, version: number, count: number): Promise<number> {
+  const taken = await readCounts(path);
   const oldest = Math.min(...taken.keys());
   if (taken.size >= KEPT_VERSIONS && version < oldest) {
     const message = `version ${version} may be used up: this device has counters only from version ${oldest} on`;
@@ -63,7 +72,7 @@ async function takeNow(path: string, version: number, count: number): Promise<nu
   const first = taken.get(version) ?? 0;
   taken.set(version, first + count);
   const kept = [...taken].sort(([a], [b]) => a - b).slice(-KEPT_VERSIONS);
-  await writeAtomically(path, `${JSON.stringify(Object.fromEntries(kept))}\n`);
+  await writeCounts(path, kept);
   return first;
 }
 

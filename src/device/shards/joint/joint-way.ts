@@ -105,12 +105,12 @@ export class JointWay {
 
   async signOnce(digest: Uint8Array, given: UseOptions = {}): ReturnType<DeviceShards["signOnce"]> {
     const sign = async ({ seed, certified: { claims, signedEntry } }: JointKey, state: LockedState) => {
-      const { storageKey, serial } = state.secrets;
+      const { serial } = state.secrets;
       if (state.tree === undefined || !equalBytes(state.tree.root, claims.oneTimeRoot)) {
         state.tree = await storedTree(this.#files.tree, seed, oneTimeOf(claims));
       }
-      const index = await takeNumbers(this.#files.oneTime, storageKey, serial, 1);
-      const signature = index < claims.oneTimeKeys ? state.tree.sign(seed, index, digest, signedEntry) : undefined;
+      const index = await state.takeOneTime(claims.oneTimeKeys);
+      const signature = index === undefined ? undefined : state.tree.sign(seed, index, digest, signedEntry);
       return { signature, claims, serial };
     };
     // Concurrent signatures can also use up the next turn. The fleet's limit ends the loop.

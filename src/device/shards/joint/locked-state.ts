@@ -16,6 +16,7 @@ import { type Lock, waitForLock } from "../../../base/runtime/lock.js";
 import type { DeviceKeystore } from "../../../ca/client/provisioning/keystore.js";
 import { KEY_LENGTH } from "../../../shards/keys/derivation.js";
 import type { OneTimeTree } from "../../../shards/keys/one-time-keys.js";
+import { readCounts, writeCounts } from "../shard-counters.js";
 import type { DeviceShardsOptions } from "../shards-interface.js";
 import { type JointFiles, jointFiles, ownerCodeOf } from "./files.js";
 import { type JointKey, type JointSecrets, decodeJointSecrets, encodeJointSecrets, wipeSecrets } from "./secrets.js";
@@ -37,6 +38,7 @@ export class LockedState {
   };
   #owner: string | undefined;
   #ownerOfKey: string | undefined;
+  #counter: { readonly serial: number; next: number } | undefined;
   /** The public keys that were last used. */
   tree: OneTimeTree | undefined;
 
@@ -123,6 +125,18 @@ export class LockedState {
   advance(changes: Partial<JointSecrets>): Promise<void> {
     const own = hmac(this.#secrets.own, randomBytes(KEY_LENGTH));
     return this.save({ ...changes, own }).finally(() => wipe(own));
+  }
+
+  /** Records the use of the next of `count` one-time keys on disk, and returns its index; undefined if none is left. */
+  async takeOneTime(count: number): Promise<number | undefined> {
+    const [{ serial }, path] = [this.#secrets, this.files.oneTime];
+    // A counter is written before its key, so a key without one counts as used up.
+    if (this.#counter?.serial !== serial)
+      this.#counter = { serial, next: (await readCounts(path)).get(serial) ?? count };
+    if (this.#counter.next >= count) return undefined;
+    const index = this.#counter.next++;
+    await writeCounts(path, [[serial, index + 1]]);
+    return index;
   }
 
   /** Erases the current and the pending key. */
