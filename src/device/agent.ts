@@ -2,8 +2,6 @@
  * The device's agent: requests a certificate from the swarm, renews it, proves possession of it, and revokes it. It
  * needs no account, no gas and no ledger; it finds validators in the committee list of its trust bundle.
  */
-import { existsSync } from "node:fs";
-
 import { randomBytes } from "@noble/hashes/utils.js";
 
 import { type MeshTrust, newestFactsIn } from "../ca/core/bundle.js";
@@ -46,8 +44,9 @@ import { tooFewAnswers } from "./mesh/refusals.js";
 import { CRL_LIMITS, newerProof, proofPath, proofWithin, revocationReaders } from "./revocation/revocation-data.js";
 import { LISTING_FILE, clearListing, readListing, recordListing } from "./revocation/own-listing.js";
 import { revokeSelf } from "./revocation/revocation.js";
-import type { SealingShards, createSealingShards } from "./sealing.js";
-import { JOINT_FOLDER, damagedFile } from "./store.js";
+import { lazyShards } from "./lazy-shards.js";
+import type { SealingShards } from "./sealing.js";
+import { damagedFile } from "./store.js";
 import { followReturn, hasDataAhead } from "./time-return.js";
 import { companyRenewalTime } from "./certificates/company-chain.js";
 import { deviceCredentials, followCompany, keepAuthority, namesIn, storedNames } from "./certificates/x509-files.js";
@@ -93,6 +92,10 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   );
   const machine = options.clock ?? systemClock;
   const announcedPolicy = new AnnouncedPolicy();
+  const onNews: AnnouncedPolicy["hear"] = (seat, answer) => {
+    announcedPolicy.hear(seat, answer);
+    shards.hear(seat);
+  };
   const clock: MeshClock = new MeshClock({
     machine,
     transport,
@@ -102,7 +105,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     device: store.provisioning.index,
     onAnswer(seat, answer) {
       mesh.rootNews.note(seat, answer);
-      announcedPolicy.hear(seat, answer);
+      onNews(seat, answer);
     },
   });
   const { provisioning } = store;
@@ -134,10 +137,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       await dropRetiredAuthority(context);
       await clock.forget();
       await (await import("./shards/shard-recovery.js")).forgetShardMap(store.folder);
-      await shards?.forget();
+      await shards.forget();
     },
   });
-  const news = new MemberNews({ mesh, clock, checks, onAnswer: (seat, answer) => announcedPolicy.hear(seat, answer) });
+  const news = new MemberNews({ mesh, clock, checks, onAnswer: onNews });
+  const shards = lazyShards({ store, mesh, transport, checks, clock, keystore, credentials, onWarning }, machine);
   const byQuorum = async (signal?: AbortSignal): Promise<boolean> => {
     news.forget();
     const isAnswered =
@@ -354,11 +358,6 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     return hasFailedLast(context);
   }
 
-  let shards: ReturnType<typeof createSealingShards> | undefined;
-  const loadShards = async (): Promise<NonNullable<typeof shards>> => {
-    const { createSealingShards: create } = await import("./sealing.js");
-    return (shards ??= create({ store, mesh, transport, checks, clock, keystore, credentials, onWarning }, machine));
-  };
   let twins: DeviceTwins | undefined;
   let anonymous: AnonymousCredentials | undefined;
   const agent: Agent = {
@@ -423,7 +422,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       { byQuorum, byNews, news },
       usesX509,
       (signal) => proofs.keep(agent, signal),
-      async (signal) => (existsSync(store.folder.file(JOINT_FOLDER)) ? (await loadShards()).keepKey(signal) : Infinity),
+      shards.keepKey,
     ),
 
     async revoke(nameOrNumber, given = {}) {
@@ -476,6 +475,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     async checkStanding(signal) {
       const isListed = await askStanding(signal);
       await followRoots(signal);
+      if (!isListed) await shards.keepKey(signal);
       return { isListed };
     },
 
@@ -580,7 +580,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       return (anonymous ??= createAnonymousCredentials({ ...context, keystore, attest }));
     },
 
-    shards: async () => (await loadShards()).methods,
+    shards: shards.methods,
 
     async serveNeighbours(given, signal) {
       const { serveNeighbours } = await import("./nearby/neighbour.js");
@@ -588,7 +588,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     },
 
     async close() {
-      await shards?.close();
+      await shards.close();
       clock.close();
       mesh.close();
       keystore.close();

@@ -9,7 +9,7 @@ import type { AnyInForce, KeyUser, RebuildOptions, UseOptions } from "../../shar
 import { JOINT_REFUSAL } from "../../shards/core/joint/messages.js";
 import { messageKeys } from "../../shards/keys/deterministic-aead.js";
 import { JointWay } from "./joint/joint-way.js";
-import { keyKeeper } from "./joint/key-keeper.js";
+import { type KeepKey, keyKeeper } from "./joint/key-keeper.js";
 import { type RegistrarWay, SHARDS_FILE, registrarWay } from "./registrar-way.js";
 import { EXCLUSION_FILE, shardStanding } from "./shard-exclusion.js";
 import type { DeviceShards, DeviceShardsOptions, Rebuilt } from "./shards-interface.js";
@@ -17,8 +17,7 @@ import type { DeviceShards, DeviceShardsOptions, Rebuilt } from "./shards-interf
 /** The shards as the agent manages them. */
 export interface AgentShards<Methods> {
   readonly methods: DeviceShards & Methods;
-  /** See `keyKeeper`. */
-  keepKey(signal?: AbortSignal): Promise<number>;
+  readonly keepKey: KeepKey;
   /** Erases the secrets in memory. */
   forget(): Promise<void>;
   close(): Promise<void>;

@@ -34,25 +34,37 @@ export function isOlder(terms: JointTerms, known: JointTerms): boolean {
   return terms.version < known.version && terms.validFrom <= known.validFrom;
 }
 
+/** Returns one member's terms, which may be false. */
+export async function termsFrom(
+  { store, mesh }: DeviceShardsOptions,
+  member: CommitteeMember,
+  signal: AbortSignal | undefined,
+): Promise<JointTerms> {
+  const { index, enrolment } = store.provisioning;
+  const path = jointTermsPath(enrolment.fleetId, index, await ownScope(store));
+  const { body } = await mesh.request(member, { method: "GET", path, ...(signal && { signal }) }, "pinned");
+  const terms = decodeJointTerms(body);
+  if (terms.fleetId !== enrolment.fleetId) throw lied(member, `the terms of fleet ${terms.fleetId}`);
+  return terms;
+}
+
 /**
  * Returns the terms on which more than f members agree.
  * @param known terms that an answer must not precede
  * @throws GatherError
  */
 export async function agreedTerms(
-  { store, mesh }: DeviceShardsOptions,
+  options: DeviceShardsOptions,
   known: JointTerms | undefined,
   signal: AbortSignal | undefined,
 ): Promise<JointTerms> {
-  const { index, enrolment } = store.provisioning;
-  const path = jointTermsPath(enrolment.fleetId, index, await ownScope(store));
+  const { mesh } = options;
   const { f } = mesh.quorum;
   const answers: JointTerms[] = [];
   const agreed = (): JointTerms | undefined =>
     agreedByMoreThan(f, answers, (terms) => bytesToHex(encodeJointTerms(terms)))[0];
   const ask = async (member: CommitteeMember, stop: AbortSignal): Promise<void> => {
-    const terms = decodeJointTerms((await mesh.request(member, { method: "GET", path, signal: stop }, "pinned")).body);
-    if (terms.fleetId !== enrolment.fleetId) throw lied(member, `the terms of fleet ${terms.fleetId}`);
+    const terms = await termsFrom(options, member, stop);
     if (known !== undefined && isOlder(terms, known)) {
       throw new ShardError(
         "map-mismatch",

@@ -9,7 +9,7 @@ import { decodeJointSecrets } from "../../../../src/device/shards/joint/secrets.
 import { SHARD_PATH } from "../../../../src/shards/core/paths.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { PASSPHRASE, expectFailure } from "../../device-fixture.js";
-import { JointWorld, OFFLINE, PERIOD } from "./world.js";
+import { INDEX, JointWorld, OFFLINE, PERIOD } from "./world.js";
 
 describe("the folder of a device with joint shards", () => {
   const world = new JointWorld();
@@ -65,6 +65,35 @@ describe("the folder of a device with joint shards", () => {
     await expectFailure(world.open(sealed), "not-retained");
   });
 
+  it("reuses no one-time key if its counter is removed while it runs, or replaced by an earlier key's", async () => {
+    await world.bring();
+    await world.sign();
+    await rm(file("one-time.json"));
+    expect([await world.sign(OFFLINE), await world.sign()]).to.deep.equal(["0/0/1", "0/1/0"]);
+    await writeFile(file("one-time.json"), '{"1":1}');
+    await world.restart();
+    expect(await world.sign()).to.equal("0/2/0");
+  });
+
+  it("learns of an alert or a limit at a regular check, which otherwise costs one request", async () => {
+    await world.bring();
+    const command = await (await world.openAgent(true)).shards();
+    await world.sign({}, command);
+    for (const check of [() => world.agent.renewIfDue(), () => world.agent.checkStanding()]) {
+      const version = world.post();
+      await check();
+      expect(await command.withSeed((_, { terms }) => terms.version, OFFLINE)).to.equal(version);
+    }
+    const seats: number[] = [];
+    for (const validator of world.mesh.validators) validator.onCall = () => void seats.push(validator.seat);
+    await world.agent.checkStanding();
+    expect(seats).to.deep.equal([seats[0], seats[0]]);
+    world.members.emit("DeviceLimited", { index: INDEX, until: world.agent.now() + 1 });
+    world.pass(2);
+    await world.agent.checkStanding();
+    await expectFailure(world.sign(OFFLINE, command), "map-limited");
+  });
+
   it("retains each key for the time of its own version, and then erases it", async () => {
     await world.bring({ graceSeconds: 0, retainSeconds: PERIOD });
     const first = await world.seal("first");
@@ -94,6 +123,7 @@ describe("the folder of a device with joint shards", () => {
       "0/0/1",
       "0/1/0",
     ]);
+    await world.agent.renewIfDue();
     const paths: string[] = [];
     for (const validator of world.mesh.validators) validator.onCall = ({ path }) => void paths.push(path);
     await world.agent.renewIfDue();

@@ -102,6 +102,22 @@ describe("the owner of a device's joint shards", () => {
     expect([await ownerInUse(), await world.open(sealed)]).to.deep.equal([codeOf(first), "first"]);
   });
 
+  it("returns to service after a thief's versions, even if the thief chose its first owner and the highest number", async () => {
+    await world.bring({ owner: second, version: 2 ** 31, turns: 1, oneTimeKeys: 1 });
+    await world.sign();
+    world.post();
+    approved = { code: codeOf(first), by: 2 };
+    const sealed = await world.seal("before");
+    approved = undefined;
+    for (const steal of [async () => world.post({ owner: second }), () => generate(2 ** 31 + 4)]) {
+      await steal();
+      await expectFailure(world.sign(), "master-not-approved");
+      world.post();
+      expect([await world.sign(), await ownerInUse()]).to.deep.equal(["0/0/0", codeOf(first)]);
+    }
+    expect(await world.open(sealed)).to.equal("before");
+  });
+
   it("takes neither another first owner nor a first root once an owner is pinned", async () => {
     await world.bring();
     await world.shards.pinOwner(codeOf(second));
