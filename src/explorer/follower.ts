@@ -213,7 +213,8 @@ export class Follower {
       prepare(database, `${endpoint.chainId}/${anchor.toLowerCase()}`, views);
     }
     writeMeta(database, CONTRACTS, JSON.stringify(known));
-    writeMeta(database, NAMED_SUCCESSOR, JSON.stringify(places.next ?? {}));
+    const movedTo = places.all.length > 1 ? places.current.addresses.anchor.toLowerCase() : undefined;
+    writeMeta(database, NAMED_SUCCESSOR, JSON.stringify({ ...places.next, movedTo }));
     writeMeta(database, ROOT_KEY, rootKey);
     this.#mesh = meshOf(known, views);
     this.#mayRecover = true;

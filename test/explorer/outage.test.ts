@@ -12,6 +12,7 @@ import { type OpenStage, StagedMesh, openStage } from "./staged.js";
 import { startSideServer } from "../../src/base/net/side-server.js";
 import { createMetrics } from "../../src/base/runtime/metrics.js";
 import { HealthReader } from "../../src/explorer/health-reader.js";
+import { NAMED_SUCCESSOR, writeMeta } from "../../src/explorer/schema.js";
 
 const T = 1_700_000_000;
 
@@ -81,6 +82,25 @@ describe("the explorer in an outage", () => {
       name: "the P-256 issuer's CRL",
       ends: T + 120,
     });
+  });
+
+  it("stops warning of a successor once the mesh has moved there", async () => {
+    const anchor = accountOf(9);
+    const moved = await openStage(
+      new StagedMesh().found(T).at(T + 5, {
+        from: anchor,
+        contract: "anchor",
+        method: "nameSuccessor",
+        events: [["anchor", "SuccessorNamed", { chainId: 1, anchor, meshId: id("mesh") }]],
+      }),
+    );
+    try {
+      expect(factsOf(moved.context).successor).to.equal(anchor);
+      writeMeta(moved.database, NAMED_SUCCESSOR, JSON.stringify({ movedTo: anchor }));
+      expect(factsOf(moved.context).successor).to.equal(undefined);
+    } finally {
+      await moved.close();
+    }
   });
 
   it("lists events without routine heads, unless they are selected", async () => {

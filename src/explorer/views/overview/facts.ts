@@ -136,6 +136,8 @@ const COUNTED = 64;
 const HEADS = 64;
 
 const SUCCESSOR = v.object({
+  /** The trust anchor of the last completed move, in lower case. */
+  movedTo: v.optional(v.string()),
   obstacle: v.optional(v.object({ kind: v.oneOf(["false", "newer", "unproven", "ended"]), reason: v.string() })),
 });
 
@@ -157,6 +159,8 @@ export function factsOf(context: ViewContext): Facts {
   const successor = newest(database, "SuccessorNamed");
   const disabled = newest(database, "KeysDisabled");
   const isWithdrawn = successor === undefined || /^0x0+$/.test(textOf(successor.args, "meshId"));
+  const named = isWithdrawn ? undefined : textOf(successor.args, "anchor");
+  const { movedTo, obstacle } = storedJson(SUCCESSOR, readMeta(database, NAMED_SUCCESSOR) ?? "{}");
   const mesh: RunningMesh = {
     chainId: BigInt(status().chainId),
     seats: office?.n ?? nextSeatsOf(database),
@@ -222,11 +226,11 @@ export function factsOf(context: ViewContext): Facts {
       now,
       overlapEnd(database, office?.generation, now),
     ).concat(jointEndings(shards, now)),
-    successor: isWithdrawn ? undefined : textOf(successor.args, "anchor"),
+    successor: named?.toLowerCase() === movedTo ? undefined : named,
     areKeysDisabled: disabled !== undefined && textOf(disabled.args, "generation") === String(office?.generation),
     isDissolved: newest(database, "Dissolved") !== undefined,
     recovery: storedRecovery(database),
-    successorObstacle: storedJson(SUCCESSOR, readMeta(database, NAMED_SUCCESSOR) ?? "{}").obstacle,
+    successorObstacle: obstacle,
     shards,
     issuer: context.health?.issuer(),
     lowFunds: balances && lowFundsOf(balances, mesh, committee, heads.length === 0 ? 0 : postedEvery),
