@@ -117,7 +117,8 @@ export async function missingForQuorum(
     if (ready.size >= needed) enough.abort();
   }
   await Promise.all(members.map(ask));
-  if (enough.signal.aborted) return [];
+  // Others wait for a member that rebuilds its records, although it signs lists with them.
+  if (ready.size > 0 && ready.size + waiting.size >= needed) return [];
   const unready = members.filter((one) => !ready.has(one));
   const causes = unready.filter((one) => !waiting.has(one));
   return (causes.length > 0 ? causes : unready).map(({ account, endpoint, operator }) => ({

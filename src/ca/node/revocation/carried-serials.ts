@@ -62,8 +62,11 @@ export class CarriedSerials {
       .catch((error: unknown) => this.#options.log.warn({ error }, "the serials of a CRL were not stored"));
   }
 
-  /** Returns undefined if the file is missing, damaged, or not of an earlier head on this ledger. */
-  async read(listed: ListedDevices): Promise<Carried | undefined> {
+  /**
+   * Returns undefined if the file is missing, damaged, or not of an earlier head on this ledger.
+   * @param earliest the earliest time of that head, in seconds since 1970
+   */
+  async read(listed: ListedDevices, earliest = 0): Promise<Carried | undefined> {
     const stored = await this.#disk
       .run(() => readIfPresent(this.#options.path, MAXIMUM_REPORT_LENGTH))
       .catch(() => undefined);
@@ -71,7 +74,7 @@ export class CarriedSerials {
     const file = Buffer.from(stored);
     if (!file.subarray(0, AT.issued).equals(await this.#digest(file, listed))) return undefined;
     const [issued, block] = [file.readDoubleBE(AT.issued), file.readDoubleBE(AT.block)];
-    if (issued > listed.head.issued || block > listed.head.blockNumber) return undefined;
+    if (issued < earliest || issued > listed.head.issued || block > listed.head.blockNumber) return undefined;
     const places = decodePlaces(file.subarray(AT.places));
     return (device) => {
       const { index, state, listedIn, since, periods, quota } = device;

@@ -48,7 +48,7 @@ const SHORTEST_READING_SECONDS = 2;
 export interface SerialAgreementOptions extends Pick<FrostSigning, "committee" | "signer" | "peers" | "clock"> {
   readonly context: Pick<MemberRecord, "meshId">;
   readonly issued: MemberRecord["issued"];
-  readonly inheritance: Pick<Inheritance, "isCopying" | "recordGaps" | "previousRecords">;
+  readonly inheritance: Pick<Inheritance, "isCopying" | "recordGaps" | "previousRecords" | "warning">;
   /** Shared by all heads of a term. */
   readonly previous: PreviousSerials;
   readonly wait: HandoverWait;
@@ -248,7 +248,7 @@ export class SerialAgreement {
     if (inheritance.isCopying) await this.#readAhead();
     const { isCopying, recordGaps: gaps } = inheritance;
     const isReadAhead = previous.covers(this.head) && previous.doubtful <= TOLERATED_ENTRIES;
-    if (isCopying && this.#isTermYoung() && !isReadAhead) {
+    if (isCopying && this.#isTermYoung() && !isReadAhead && !(await this.#replacesLostRecord())) {
       throw pending("this member is still copying records of certificates");
     }
     const carried = gaps.length === 0 ? undefined : await this.#options.carried.read(await this.#listed());
@@ -259,6 +259,12 @@ export class SerialAgreement {
     const signature = signer.barePartial(reportToSign(this.head, seat, nativeSha256(packed)));
     const encoded = encodeCrlReport({ seat, packed, signature });
     return { seat, ...reported, encoded, digest: nativeSha256(encoded) };
+  }
+
+  /** Whether the database is lost, and a CRL of this term stands in for it. Waiting for a stopped member would be futile. */
+  async #replacesLostRecord(): Promise<boolean> {
+    const { inheritance, carried, since } = this.#options;
+    return inheritance.warning !== undefined && (await carried.read(await this.#listed(), since)) !== undefined;
   }
 
   /** Does not begin at once, so that a quick handover causes no second reading. */

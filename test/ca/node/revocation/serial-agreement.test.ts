@@ -148,9 +148,9 @@ describe("the serials of a CRL", function () {
   it("stay the same when one member loses its database while another one is stopped", async () => {
     ledger.flip("revoked", LARGE, 100_000);
     await signed();
-    Object.assign(at(1).inheritance, { isCopying: true, recordGaps: [[0, Infinity]] });
+    Object.assign(at(1).inheritance, { isCopying: true, recordGaps: [[0, Infinity]], warning: "rebuilding" });
     at(4).member.isAway = true;
-    Object.assign(ledger.head, { number: 11, blockNumber: 11, issued: (now += 600) });
+    Object.assign(ledger.head, { number: 11, blockNumber: 11, issued: (now += 60) });
     expect(await signed()).to.deep.equal([serialOf(CERTIFICATE)]);
     expect(readCrlFrame(at(1).list()).number).to.equal(11);
   });
