@@ -34,11 +34,6 @@ export function parseOwnerPublicKey(given: string | Uint8Array, source = "--owne
   } catch (error) {
     throw error instanceof Refusal ? badKey(source, error.message) : error;
   }
-  return expectOwnerKey(key, source);
-}
-
-/** @throws SwarmkeepError `bad-owner-key` */
-export function expectOwnerKey(key: Uint8Array, source: string): Uint8Array {
   // Anybody could open data for a point of small order, and nobody that for other invalid keys.
   if (!isX25519PublicKey(key)) throw badKey(source, "no X25519 private key has this public key");
   return key;

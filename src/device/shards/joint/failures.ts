@@ -86,6 +86,15 @@ export function keysSpent({ version, period, turn, oneTimeKeys: count }: JointCl
   return new ShardError("budget-spent", message, { count, version, period, turn }, { advice });
 }
 
+export function unusableOwner(fleetId: number): SwarmkeepError {
+  return new SwarmkeepError(`the owner's key in the joint shards of fleet ${fleetId} is no valid X25519 public key`, {
+    kind: "refused",
+    code: "bad-owner-key",
+    advice: "Ask the fleet's registrar for a version with the key from `swarmkeep shards owner-key`.",
+    details: { fleetId },
+  });
+}
+
 export function noJointKey(): SwarmkeepError {
   return new SwarmkeepError(
     "this device has no current key from joint shards, as after a restore, a recovery or a change of owner",

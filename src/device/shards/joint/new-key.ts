@@ -12,12 +12,12 @@ import type { JointTerms } from "../../../shards/core/joint/terms.js";
 import { ownerFingerprint } from "../../../shards/core/master-approval.js";
 import { withEnvelope } from "../../../shards/keys/joint-key.js";
 import { OneTimeTree } from "../../../shards/keys/one-time-keys.js";
-import { expectOwnerKey } from "../../../shards/keys/owner-public-key.js";
+import { isX25519PublicKey } from "../../../base/crypto/x25519.js";
 import { expectApproved } from "../root-approval.js";
 import { takeNumbers } from "../shard-counters.js";
 import type { DeviceShardsOptions } from "../shards-interface.js";
 import { storeTree } from "../stored-tree.js";
-import { ownerNotApproved, turnTaken, turnsSpent } from "./failures.js";
+import { ownerNotApproved, turnTaken, turnsSpent, unusableOwner } from "./failures.js";
 import { ownerCodeOf } from "./files.js";
 import type { LockedState } from "./locked-state.js";
 import { certify, fetchSeed } from "./members.js";
@@ -74,7 +74,7 @@ function isTaken({ error }: { readonly error: unknown }): boolean {
 /** The registrar's account alone can post a map, so only a device without any keys trusts its owner at first use. */
 async function expectOwner({ options, state, terms, signal }: KeyOrder): Promise<void> {
   const { store, mesh, checks, keystore } = options;
-  expectOwnerKey(terms.settings.owner, `the owner that the registrar of fleet ${terms.fleetId} has posted`);
+  if (!isX25519PublicKey(terms.settings.owner)) throw unusableOwner(terms.fleetId);
   if (state.owner === ownerCodeOf(terms)) return;
   const root = await keystore.shardRoot?.();
   wipe(root);
