@@ -87,7 +87,7 @@ export async function noteOrder(
 type Rotation = Readonly<Record<"version" | "validFrom", number | bigint>>;
 
 /** The start distinguishes a version from a failed attempt with the same number. */
-export const rotationReference = ({ version, validFrom }: Rotation): string => `${version}@${validFrom}`;
+export const rotationReference = ({ version, validFrom }: Rotation): string => [version, validFrom].join("@");
 
 /** Returns a function that notes who posts a version of joint shards. */
 export function rotationNotes(folder: AuditFolder, orderedBy: string) {
