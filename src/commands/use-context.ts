@@ -10,7 +10,9 @@ import { type ChosenContext, OWN_MESH, chosen, findContext, readContext } from "
 /** Command groups that ignore contexts, and must work even if SWARMKEEP_CONTEXT names a deleted context. */
 const WITHOUT = ["start", "context", "completion", "man"];
 /** Options that a command takes in place of `--mesh`. */
-const INSTEAD_OF_MESH = ["anchor", "file", "oneTimeRoot"];
+const INSTEAD_OF_MESH = ["anchor", "file"];
+/** The same for `shards verify`. Other commands may take options of these names together with a mesh. */
+const INSTEAD_OF_LEDGER = ["oneTimeRoot", "root", "bundle", "proof", "validator"];
 
 /**
  * Returns the context of `--context`, else that of SWARMKEEP_CONTEXT. The latter does not apply to a command that is given
@@ -42,8 +44,11 @@ export async function useContext(program: Command, group: Command): Promise<void
 function offerMesh(command: Command, mesh: string): void {
   for (const inner of command.commands) offerMesh(inner, mesh);
   if (!command.options.some(({ long }) => long === "--mesh")) return;
+  const isVerifier = command.parent?.name() === "shards" && command.name() === "verify";
   command.setOptionValueWithSource("mesh", mesh, "default").hook("preAction", () => {
-    const isReplaced = INSTEAD_OF_MESH.some((name) => typeof command.getOptionValue(name) === "string");
+    const isReplaced = isVerifier
+      ? INSTEAD_OF_LEDGER.some((name) => command.getOptionValue(name) !== undefined)
+      : INSTEAD_OF_MESH.some((name) => typeof command.getOptionValue(name) === "string");
     if (isReplaced && command.getOptionValueSource("mesh") === "default") command.setOptionValue("mesh", undefined);
   });
 }
