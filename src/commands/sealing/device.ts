@@ -15,7 +15,7 @@ import { MAXIMUM_KEY_BYTES } from "../../shards/keys/fleet-key.js";
 import { contextAt } from "../../sealing/keys/sealed-data.js";
 import { when } from "../../base/statements/time.js";
 import { action, readInput } from "../../terminal/command.js";
-import { type ContextOptions, contextOptions, dataContextOf, writeOpened } from "./sealed-files.js";
+import { type ContextOptions, contextOptions, dataContextOf, namingSealed, writeOpened } from "./sealed-files.js";
 
 interface MessageOptions extends ContextOptions {
   readonly offline?: boolean;
@@ -80,7 +80,9 @@ export function registerSealingCommands(group: Command, withShards: WithShards<S
       withShards(context, async (shards, signal) => {
         const { out = file } = options;
         const write = (pieces: AsyncIterable<Uint8Array>): Promise<void> => writeOutput(out, pieces);
-        const { from, ...sealed } = await shards.reseal(() => readPieces(file), write, sealOptions(options, signal));
+        const { from, ...sealed } = await shards
+          .reseal(() => readPieces(file), write, sealOptions(options, signal))
+          .catch(namingSealed(file));
         context.print(
           { ...fieldsOf(out, sealed), from },
           `resealed in ${out} from version ${from} to ${keyOf(sealed)}\n${lifeOf(sealed)}`,

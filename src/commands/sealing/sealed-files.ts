@@ -6,6 +6,7 @@ import type { Command } from "commander";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { writeCheckedOutput } from "../../base/runtime/output.js";
 import { DEFAULT_DOMAIN, type DataContext, type OpenedData } from "../../sealing/keys/sealed-data.js";
+import { ShardError } from "../../shards/core/errors.js";
 import { readPieces } from "../shards/read-pieces.js";
 import { parseHex } from "../../terminal/command.js";
 
@@ -35,15 +36,25 @@ export async function writeOpened<Opened extends OpenedData>(
   out: string,
   open: (sealed: AsyncIterable<Uint8Array>) => Promise<Opened>,
 ): Promise<Omit<Opened, "pieces">> {
-  const { pieces: first, ...origin } = await open(readPieces(file));
+  const { pieces: first, ...origin } = await open(readPieces(file)).catch(namingSealed(file));
   let unread: OpenedData["pieces"] | undefined = first;
   await writeCheckedOutput(out, async function* () {
     if (unread === undefined) await expectRereadable(file);
     const pieces = unread ?? (await open(readPieces(file))).pieces;
     unread = undefined;
     yield* pieces;
-  });
+  }).catch(namingSealed(file));
   return origin;
+}
+
+/** Returns a handler that rethrows errors, and gives `not-sealed` the file's name and advice for the command line. */
+export function namingSealed(path: string): (cause: unknown) => never {
+  return (cause) => {
+    if (!(cause instanceof ShardError) || cause.code !== "not-sealed") throw cause;
+    const advice =
+      "Give a file that `swarmkeep device seal` wrote, with the same --seal-domain and --associated-data. If these and the key are correct, the file was modified.";
+    throw new ShardError(cause.code, `${path}: ${cause.message}`, { ...cause.details, path }, { advice, cause });
+  };
 }
 
 /** Rejects inputs such as pipes, where a second read would block or find no data. */

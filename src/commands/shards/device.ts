@@ -94,17 +94,19 @@ export function registerShardCommands(group: Command, withShards: WithShards): v
     action<UseOptions & { out: string }>((context, { out, offline = false }, file = "") =>
       withShards(context, async (shards, signal) => {
         const digest = await messageDigest(readPieces(file));
-        const { signature, root, ...joint } = await shards.signOnce(digest, { offline, signal });
+        const { signature, root, fleetId, version, ...joint } = await shards.signOnce(digest, { offline, signal });
         await writeOutput(out, encodeOneTimeSignature(signature), PUBLIC_FILE);
         const { index, count } = signature;
         const name = bytesToHex(root);
         const verify = `swarmkeep shards verify ${shellWord(file)} --signature ${shellWord(out)}`;
+        const signed = `signed with key ${index} of ${count} of version ${version}`;
+        const onLedger = `${verify} --mesh mesh.json --fleet ${fleetId}`;
         context.print(
-          { index, count, root, file: out, ...joint },
+          { index, count, root, file: out, fleetId, version, ...joint },
           joint.period !== undefined
-            ? `signed with key ${index} of ${count} of period ${joint.period}, turn ${joint.turn}: ${verify} --mesh mesh.json`
+            ? `${signed}, period ${joint.period}, turn ${joint.turn}: ${onLedger}`
             : [
-                `signed with key ${index} of ${count}: ${verify} --mesh mesh.json`,
+                `${signed}: ${onLedger}`,
                 `without the mesh, and so without a check of the signer: ${verify} --one-time-root ${name}`,
               ].join("\n"),
         );

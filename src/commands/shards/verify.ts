@@ -23,6 +23,7 @@ import {
   verifyOnce,
 } from "../../shards/keys/one-time-keys.js";
 import { type CommandContext, action, parseHex } from "../../terminal/command.js";
+import { decodeDrlProof } from "../../ca/core/drl.js";
 import { MAXIMUM_INDEXES } from "../../ca/core/drl-tree.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
@@ -35,6 +36,7 @@ import { type GraceOption, describeGrace, graceOf, graceOption } from "../certif
 import { type ListAgeOption, listAgeOf, listAgeOption } from "../certificates/list-age-option.js";
 import { describeHead } from "../shared/describe-objects.js";
 import { type TrustOptions, commandTrust, nowSeconds, readObject } from "../shared/trust.js";
+import { decodeFile } from "../shared/wrong-file.js";
 
 interface VerifyOptions extends TrustOptions, GraceOption, ListAgeOption {
   readonly proof?: string;
@@ -54,6 +56,13 @@ const STATUS: Readonly<Record<OneTimeSigner["status"], string>> = {
   active: "in force",
   grace: "in its grace period",
   ended: "ended; the signature does not show that it was made before the end",
+};
+
+/** Without the ledger, only the key's certified times are known. */
+const OFFLINE_STATUS: typeof STATUS = {
+  ...STATUS,
+  active: "within its period",
+  grace: "past its period, but within the time allowed for an outage",
 };
 
 export function registerVerify(group: Command): void {
@@ -89,7 +98,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
   const { mesh, used } = options;
   const root = oneTimeRootOf(options);
   const expected = expectationsOf(options, root);
-  const signed = decodeOneTimeSignature(await readLimited(options.signature, MAXIMUM_SIGNATURE_BYTES));
+  const signed = await readSignature(options.signature);
   const digest = await messageDigest(createReadStream(file) as AsyncIterable<Uint8Array>).catch((cause: unknown) => {
     throw unreadable(file, cause);
   });
@@ -153,7 +162,7 @@ function describeSigner(signer: Signer, expected: SignerOptions): string[] {
   ];
   return [
     `device       ${device} of fleet ${fleetId}: ${standing}`,
-    `version      ${version}${key}: ${STATUS[status]}`,
+    `version      ${version}${key}: ${(head === undefined ? STATUS : OFFLINE_STATUS)[status]}`,
     ...unproven.flatMap((text) => (text ? [`not proven   ${text}`] : [])),
   ];
 }
@@ -214,7 +223,7 @@ async function signerUnderBundle(
   const setting = await commandTrust(context, options);
   const drlProof = await (options.proof === undefined
     ? fetchNewestProof(setting, device, COSE_ALG.bls, ages.graceSeconds)
-    : readObject(options.proof));
+    : readProof(options.proof));
   const { trust, checks, memory } = setting;
   return verifyJointSignature(signed, digest, {
     ...expected,
@@ -237,6 +246,19 @@ async function signerOnLedger(
   return withLedger(mesh, ({ endpoint }) =>
     verifyDeviceSignature(signed, digest, { ...mesh, file: mesh, provider: endpoint.provider }, expected),
   );
+}
+
+async function readSignature(path: string): Promise<OneTimeSignature> {
+  const content = await readLimited(path, MAXIMUM_SIGNATURE_BYTES);
+  const advice = "Give --signature the file that `swarmkeep device sign` wrote.";
+  return decodeFile(path, "a one-time signature", advice, () => decodeOneTimeSignature(content));
+}
+
+async function readProof(path: string): Promise<Uint8Array> {
+  const content = await readObject(path);
+  const advice = "Give --proof the file that `swarmkeep drl proof` wrote to --out.";
+  decodeFile(path, "a revocation proof", advice, () => decodeDrlProof(content));
+  return content;
 }
 
 async function readUsed(path: string): Promise<Record<string, number[]>> {

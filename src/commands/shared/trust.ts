@@ -18,6 +18,7 @@ import { decodeText } from "../../base/statements/text.js";
 import { type CommandContext, parseHex, readInput, warnAfterSuccess } from "../../terminal/command.js";
 import { takeBundle } from "../../device/verifier/last-bundle.js";
 import { commandMemory, memoryPath } from "./verifier-memory.js";
+import { decodeFile } from "./wrong-file.js";
 
 export interface TrustOptions {
   readonly bundle?: string;
@@ -113,7 +114,12 @@ async function bundleFrom(
   options: TrustOptions,
   stored: Uint8Array | undefined,
 ): Promise<Uint8Array> {
-  if (options.bundle !== undefined) return readObject(options.bundle);
+  if (options.bundle !== undefined) {
+    const content = await readObject(options.bundle);
+    const advice = "Give --bundle the mesh's trust bundle, which `swarmkeep drl proof` writes to --bundle-out.";
+    decodeFile(options.bundle, "a trust bundle", advice, () => newestFactsIn(content));
+    return content;
+  }
   if (options.validator !== undefined) {
     try {
       return await fetchFromAny(options.validator, WHOLE_BUNDLE, (body) => (newestFactsIn(body), body));

@@ -210,7 +210,8 @@ export function registrarWay(
     try {
       const used = await takeNumbers(file.oneTime, from.root, terms.version, 1);
       if (used >= tree.count) throw keysSpent(tree.count, terms.version);
-      return { signature: { ...tree.sign(seed, used, digest), entry: placed }, root: tree.root };
+      const { fleetId, version } = terms;
+      return { signature: { ...tree.sign(seed, used, digest), entry: placed }, root: tree.root, fleetId, version };
     } finally {
       wipe(seed);
     }

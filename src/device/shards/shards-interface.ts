@@ -66,7 +66,14 @@ export interface DeviceShards {
   signOnce(
     digest: Uint8Array,
     options?: UseOptions,
-  ): Promise<{ signature: OneTimeSignature; root: Uint8Array; period?: number; turn?: number }>;
+  ): Promise<{
+    signature: OneTimeSignature;
+    root: Uint8Array;
+    fleetId: number;
+    version: number;
+    period?: number;
+    turn?: number;
+  }>;
   /**
    * Sets the owner for whom the device seals under joint shards. It then needs no approval by operators to change to
    * this owner, and needs one for any other.

@@ -1,6 +1,6 @@
 /** A verifier without a device's folder gets its bundle and revocation proof from a validator. */
 import { randomBytes } from "node:crypto";
-import { writeFile } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { sha512 } from "@noble/hashes/sha2.js";
@@ -18,6 +18,7 @@ import { sampleEntry } from "../../shards/joint/samples.js";
 describe("the bundle and proof for a joint signature", () => {
   let tls: TlsMesh;
   let folder: string;
+  let oneTimeRoot: string;
   const file = (name: string): string => join(folder, name);
   const run = async (...words: string[]) =>
     swarmkeepInProcess([...words, "--root", hex(tls.mesh.rootFingerprint), "--data", await scratchFolder()]);
@@ -30,7 +31,9 @@ describe("the bundle and proof for a joint signature", () => {
     [tls, folder] = [await startTlsMesh(4), await scratchFolder()];
     const [seed, content] = [randomBytes(32), randomBytes(8)];
     const tree = await OneTimeTree.derive(seed, sampleEntry.oneTimeKeys, sampleEntry.oneTimeType);
-    const payload = jointEntryPayload({ ...sampleEntry, from: 0, oneTimeRoot: tree.root });
+    oneTimeRoot = hex(tree.root);
+    const until = Math.floor(Date.now() / 1000) + 3_600;
+    const payload = jointEntryPayload({ ...sampleEntry, from: 0, until, keepUntil: until, oneTimeRoot: tree.root });
     const entry = encodeJointEntry(payload, tls.mesh.groupSign(jointEntryToSign(externalAad, payload)));
     await writeFile(file("log"), content);
     await writeFile(file("log.sig"), encodeOneTimeSignature(tree.sign(seed, 0, sha512(content), entry)));
@@ -44,6 +47,54 @@ describe("the bundle and proof for a joint signature", () => {
     expect(await fetchTo(file("bundle"))).to.include({ code: 0, stderr: "" });
     expect(await verify("--bundle", file("bundle"), "--proof", file("proof"))).to.include({ code: 0, stderr: "" });
     expect(await verify(...validator())).to.include({ code: 0, stderr: "" });
+  });
+
+  it("does not call a version in force without the ledger", async () => {
+    expect((await verify(...validator())).stdout)
+      .to.contain("within its period")
+      .and.not.contain("in force");
+  });
+
+  it("uses a context's mesh only if no other way to verify is typed", async () => {
+    const variables = { SWARMKEEP_CONTEXTS: file("contexts"), SWARMKEEP_CONTEXT: "local" };
+    await mkdir(file("contexts"));
+    await writeFile(file("contexts/local.json"), JSON.stringify({ mesh: file("context-mesh") }));
+    await fetchTo(file("bundle"));
+    const inContext = (...words: string[]) =>
+      swarmkeepInProcess(["shards", "verify", file("log"), "--signature", file("log.sig"), ...words], variables);
+    const pinned = ["--fleet", "1", "--root", hex(tls.mesh.rootFingerprint)];
+    const offline = [...pinned, "--bundle", file("bundle"), "--proof", file("proof")];
+    for (const words of [
+      offline,
+      [...pinned, ...validator()],
+      ["--one-time-root", oneTimeRoot],
+      ["--root", oneTimeRoot],
+    ]) {
+      expect(await inContext(...words), words.join(" ")).to.include({ stderr: "", code: 0 });
+    }
+    expect((await inContext()).stderr).to.contain("context-mesh");
+    expect((await inContext("--mesh", file("typed-mesh"))).stderr).to.contain("typed-mesh");
+    expectSentence(await inContext("--mesh", file("typed-mesh"), ...offline), "usage", "option-conflict");
+  });
+
+  it("names a file of another kind", async () => {
+    await fetchTo(file("bundle"));
+    const twice = async (name: string) => (await verify("--bundle", file(name), "--proof", file(name))).stderr;
+    expect(await twice("bundle")).to.contain(`${file("bundle")} is not a revocation proof`);
+    expect(await twice("proof")).to.contain(`${file("proof")} is not a trust bundle`);
+    const { stderr } = await run("shards", "verify", file("log"), "--signature", file("proof"));
+    expect(stderr).to.contain(`${file("proof")} is not a one-time signature`);
+    await swarmkeepInProcess(["shards", "owner-key", "--out", file("key")]);
+    const opened = await swarmkeepInProcess([
+      "shards",
+      "open",
+      file("log.sig"),
+      "--key",
+      file("key"),
+      "--out",
+      file("out"),
+    ]);
+    expect(opened.stderr).to.contain(file("log.sig")).and.contain("device seal");
   });
 
   it("refuses to write the bundle where the proof goes", async () => {

@@ -54,7 +54,10 @@ export function keyKept(certified: Certified, cause: SwarmkeepError): SwarmkeepE
     {
       kind: "network",
       code: "key-kept",
-      advice: cause.advice,
+      advice:
+        cause.kind === "network" && cause.code !== "members-too-old"
+          ? "Nothing has to be repeated. Check the network and this device's clock: it needs the validators for a new key by then."
+          : cause.advice,
       details: { version, period, keepUntil, reason: cause.code },
       cause,
     },
@@ -121,14 +124,34 @@ export function ownerNotApproved(fleetId: number, reason: string, cause?: unknow
   );
 }
 
+/** Like `ownerNotApproved`, for a device that has pinned the owner with the code `pin`. */
+export function ownerNotPinned(pin: string): typeof ownerNotApproved {
+  return (fleetId, reason, cause) =>
+    new SwarmkeepError(
+      `this device has pinned the owner ${pin.slice(0, 16)}..., but the joint shards of fleet ${fleetId} have another, and ${reason}`,
+      {
+        kind: "refused",
+        code: "master-not-approved",
+        advice:
+          "Get the code from the fleet's owner. If the pin differs, correct it with `swarmkeep device reconstruct --owner CODE`, or have the validators' operators approve that code. If the pin is right, the registrar has posted a wrong owner, and its account may be stolen.",
+        details: { fleetId },
+        cause,
+      },
+    );
+}
+
 /** The error does not quote the text, which may be a private key. */
-export function badOwnerCode({ length }: string): SwarmkeepError {
+export function badOwnerCode(text: string): SwarmkeepError {
   return new SwarmkeepError(
-    `these ${length} characters are not an owner's code, which has 72 hexadecimal digits with a checksum`,
+    /^[0-9a-f]{72}$/.test(text)
+      ? "the checksum of this owner's code fails, so a digit is wrong"
+      : text.length === 72
+        ? "this owner's code has a character that is not a hexadecimal digit"
+        : `these ${text.length} characters are not an owner's code, which has 72 hexadecimal digits with a checksum`,
     {
       kind: "usage",
       code: "bad-owner-code",
-      advice: "Copy the code that `swarmkeep shards owner-key` has printed, not the key.",
+      advice: "Copy the code that `swarmkeep shards owner-key` has printed.",
     },
   );
 }

@@ -116,8 +116,8 @@ export class JointWay {
     // Concurrent signatures can also use up the next turn. The fleet's limit ends the loop.
     for (let spent: number | undefined; ;) {
       const { signature, claims, serial } = await this.#withKey(given, sign, spent);
-      if (signature !== undefined)
-        return { signature, root: claims.oneTimeRoot, period: claims.period, turn: claims.turn };
+      const { oneTimeRoot: root, fleetId, version, period, turn } = claims;
+      if (signature !== undefined) return { signature, root, fleetId, version, period, turn };
       if (given.offline === true || serial === spent) throw keysSpent(claims);
       spent = serial;
     }

@@ -17,7 +17,7 @@ import { expectApproved } from "../root-approval.js";
 import { takeNumbers } from "../shard-counters.js";
 import type { DeviceShardsOptions } from "../shards-interface.js";
 import { storeTree } from "../stored-tree.js";
-import { ownerNotApproved, turnTaken, turnsSpent, unusableOwner } from "./failures.js";
+import { ownerNotApproved, ownerNotPinned, turnTaken, turnsSpent, unusableOwner } from "./failures.js";
 import { ownerCodeOf } from "./files.js";
 import type { LockedState } from "./locked-state.js";
 import { certify, fetchSeed } from "./members.js";
@@ -80,7 +80,8 @@ async function expectOwner({ options, state, terms, signal }: KeyOrder): Promise
   wipe(root);
   if (state.owner === undefined && root === undefined && !existsSync(state.files.certified)) return;
   const fleet = { meshId: store.provisioning.meshId, fleetId: terms.fleetId };
-  await expectApproved(ownerFingerprint(terms.settings.owner), fleet, { mesh, checks, signal }, ownerNotApproved);
+  const refusal = state.owner === undefined ? ownerNotApproved : ownerNotPinned(state.owner);
+  await expectApproved(ownerFingerprint(terms.settings.owner), fleet, { mesh, checks, signal }, refusal);
 }
 
 async function takeTurn(order: KeyOrder, claims: JointClaims, turns: Turns): Promise<void> {

@@ -121,7 +121,13 @@ describe("the owner of a device's joint shards", () => {
   it("takes neither another first owner nor a first root once an owner is pinned", async () => {
     await world.bring();
     await world.shards.pinOwner(codeOf(second));
-    await expectFailure(world.sign(), "master-not-approved");
+    const { message } = await expectFailure(world.sign(), "master-not-approved");
+    expect(message).to.contain(`has pinned the owner ${codeOf(second).slice(0, 16)}`);
+    expect(message).not.to.contain(codeOf(first).slice(0, 16));
+    const mistyped = codeOf(first).replace(/^./, (digit) => (digit === "0" ? "1" : "0"));
+    expect((await expectFailure(world.shards.pinOwner(mistyped), "bad-owner-code")).message).to.match(
+      /checksum .* fails/,
+    );
     await generate(2);
     await expectFailure(world.sign(), "master-not-approved");
   });
