@@ -18,6 +18,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   "account-closed": "the ACME account is deactivated, or the request uses a key that the account no longer has",
   "account-unknown": "the request names no valid ACME account",
   "bad-chain-data": "a file or option of a consortium's ledger has an invalid value",
+  "bad-owner-code": "the text is not an owner's code, or its checksum fails",
   "bad-session": "the options do not say for which verifier or contract the presentation is made",
   "bad-validity": "an ACME order asks for a validity period that is not permitted",
   "cometbft-missing": "a usable CometBFT program was not found",
