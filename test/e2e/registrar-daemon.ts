@@ -14,6 +14,14 @@ import type { ScenarioMesh } from "./harness.js";
 import { daemon } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
+/** Creates a folder with the account of the mesh's registrar, and returns its path. */
+export async function makeRegistrarFolder(mesh: ScenarioMesh): Promise<string> {
+  const folder = await mkdtemp(join(mesh.folder, "backend-"));
+  await (await createRegistrarFolder(folder, PASSPHRASE, mesh.mesh, LIGHT_KDF)).close();
+  await writeAccountKeystore(join(folder, "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
+  return folder;
+}
+
 export class RegistrarDaemon {
   readonly mesh: ScenarioMesh;
   readonly folder: string;
@@ -29,9 +37,7 @@ export class RegistrarDaemon {
   }
 
   static async start(mesh: ScenarioMesh): Promise<RegistrarDaemon> {
-    const [folder, [port = 0]] = [await mkdtemp(join(mesh.folder, "backend-")), await freePorts(1)];
-    await (await createRegistrarFolder(folder, PASSPHRASE, mesh.mesh, LIGHT_KDF)).close();
-    await writeAccountKeystore(join(folder, "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
+    const [folder, [port = 0]] = [await makeRegistrarFolder(mesh), await freePorts(1)];
     const registrar = new RegistrarDaemon(mesh, folder, port);
     await registrar.run();
     return registrar;
