@@ -12,6 +12,7 @@ import { EVENTS } from "./events.js";
 import type { Mesh } from "./mesh.js";
 import { PARTS, failureOf, setPolicy } from "./parts.js";
 import { type Life, kindOf, titleOf } from "./plan.js";
+import { checkRecovery } from "./recovery.js";
 import { AcmeDevice, EstDevice } from "./stock-devices.js";
 import { Verifier } from "./verifiers.js";
 
@@ -143,5 +144,11 @@ export class Campaign {
     // The manual requires a renewal within a day.
     const others = [...this.#lives].filter(([device, events]) => events.length > 0 && !devices.includes(device));
     await sift(new Set(others.map(([device]) => device)), (device) => device.renew(), this.#drop);
+  }
+
+  /** Has to come last. */
+  async recover(): Promise<void> {
+    const joint = [...this.#lives.keys()].filter(({ setup }) => setup.part === "joint shards");
+    this.#report("recovery", await checkRecovery(this.#mesh, this.#verifier, joint).then(() => null, String));
   }
 }

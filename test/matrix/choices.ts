@@ -8,7 +8,7 @@ export const CHOICES = {
   enrolment: [...BY_AGENT, ...BY_STOCK_CLIENT],
   issuer: ["ed25519", "p256"],
   lifetime: ["1d", "365d"],
-  part: ["TLS", "messages", "shards", "sealing", "custody", "attestation"],
+  part: ["TLS", "messages", "shards", "sealing", "joint shards", "custody", "attestation"],
   event: ["hold", "new policy", "transfer", "move", "new name", "replacement", "new root", "re-key", "rotation"],
 } as const;
 
@@ -56,7 +56,7 @@ export const REFUSALS: readonly Refusal[] = [
   },
   {
     these: [...BY_STOCK_CLIENT, "RSA key"],
-    those: ["shards", "sealing"],
+    those: ["shards", "sealing", "joint shards"],
     command: "shards generate",
     code: "needs-agent",
     reason: /need Swarmkeep's agent/,

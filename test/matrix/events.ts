@@ -1,6 +1,8 @@
 /** The events, by the steps of the manual. Each checks that it has taken place. */
+import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { rename } from "node:fs/promises";
+import { connect } from "node:tls";
 
 import { expect } from "chai";
 import { Wallet } from "ethers";
@@ -99,6 +101,17 @@ async function hasNewRoot(device: Device): Promise<boolean> {
     device.setup.issuer === "p256" ? ["p256/root.pem", "tls/root.pem"] : ["root.pem", "agent/root.pem"];
   const [root] = await certificatesIn(device.mesh.path("founder", made));
   return (await certificatesIn(device.path(kept))).some(({ publicKey }) => publicKey.equals(root.publicKey));
+}
+
+/** Until a validator has its certificate, its port shows one without its address. */
+async function isCertified(port: number): Promise<boolean> {
+  const socket = connect({ host: "127.0.0.1", port, rejectUnauthorized: false });
+  try {
+    await once(socket, "secureConnect");
+    return socket.getPeerX509Certificate()?.checkIP("127.0.0.1") !== undefined;
+  } finally {
+    socket.destroy();
+  }
 }
 
 export const EVENTS: Readonly<Record<Case["event"], MeshEvent>> = {
@@ -282,6 +295,10 @@ export const EVENTS: Readonly<Record<Case["event"], MeshEvent>> = {
         await mesh.until("the next committee is in office", async () => (await groupKeys.epoch()) > epoch);
       });
       await mesh.untilServing();
+      for (const issuer of CHOICES.issuer)
+        await mesh.until(`the new member has a certificate by ${issuer}`, () =>
+          isCertified(mesh.contact.ports[issuer]),
+        );
     },
   },
 };

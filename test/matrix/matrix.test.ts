@@ -33,9 +33,10 @@ function defineCases(): void {
   });
   after(removeScratchFolders);
 
-  function outcomeOf(one: Case): string {
-    if (!outcomes.has(titleOf(one))) expect.fail(`the run ended before this case: ${crash}`);
-    return outcomes.get(titleOf(one)) ?? "works";
+  function outcomeOf(one: Case | "recovery"): string {
+    const title = one === "recovery" ? one : titleOf(one);
+    if (!outcomes.has(title)) expect.fail(`the run ended before this case: ${crash}`);
+    return outcomes.get(title) ?? "works";
   }
 
   for (const one of lives.flatMap(casesOf)) {
@@ -43,6 +44,10 @@ function defineCases(): void {
       if (outcomeOf(one) !== "works") expect.fail(outcomeOf(one));
     });
   }
+
+  it("opens data of joint shards after a recovery, and reports its origin as unproven", () => {
+    if (outcomeOf("recovery") !== "works") expect.fail(outcomeOf("recovery"));
+  });
 
   for (const { command, code, reason, ...pairs } of REFUSALS) {
     for (const one of refused.filter((chosen) => appliesTo(pairs, Object.values(chosen)))) {

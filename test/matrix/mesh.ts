@@ -249,13 +249,14 @@ export class Mesh {
     );
   }
 
-  /** Waits for a generation of group keys, and certifies it. */
-  async certify(generation: bigint): Promise<void> {
+  /** Waits for a generation of group keys, and certifies it. @returns the certificate, in hexadecimal */
+  async certify(generation: bigint): Promise<string> {
     await this.onLedger(({ contracts }) =>
       this.until("the keys are made", async () => (await contracts.groupKeys.generation()) === generation),
     );
-    await this.as("founder", "mesh certify --yes");
+    const { certificate } = await this.as<{ certificate: string }>("founder", "mesh certify --yes");
     await this.untilServing();
+    return certificate;
   }
 
   /** Has only a quorum approve, since `mesh migrate` goes on after that, and a further review would race with it. */

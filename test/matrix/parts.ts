@@ -6,6 +6,7 @@ import { expect } from "chai";
 
 import { type Case, hasAgent } from "./choices.js";
 import type { Device } from "./device.js";
+import { prepareJoint, useJoint } from "./joint-shards.js";
 import { SCOPE } from "./mesh.js";
 import type { Verifier } from "./verifiers.js";
 
@@ -139,6 +140,8 @@ export const PARTS: Readonly<Record<Case["part"], Part>> = {
       expect(await readFile(opened, "utf8")).to.equal(device.name);
     },
   },
+
+  "joint shards": { prepare: prepareJoint, use: useJoint },
 
   custody: {
     async prepare(device) {

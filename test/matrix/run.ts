@@ -19,4 +19,5 @@ const campaign = new Campaign(mesh, lives, (...outcome) => console.log(JSON.stri
 await campaign.setUp();
 for (const [i, one] of refused.entries()) await campaign.attempt(one, `refused-${i}`);
 for (const event of events) await campaign.undergo(event);
+await campaign.recover();
 process.exit();
