@@ -174,6 +174,8 @@ function recoveredKeys(
     // The thief of the trusted keys could otherwise answer with a newer bundle of its own, as if it were the recovery.
     throw new Refusal("wrong-mesh", "the bundle has no certificate with the confirmed fingerprint", {
       field: "bundle.crossCertificates",
+      advice:
+        "Compare the fingerprint with the one that `swarmkeep mesh certify` printed. If the root has changed since this bundle, repeat the command after the new committee's next revocation head.",
     });
   }
   const { generation, keys } = readMeshFacts(decodeX509Certificate(cross, "crossCertificate"), "crossCertificate");
