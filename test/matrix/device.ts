@@ -10,6 +10,8 @@ import type { Setup } from "./choices.js";
 import { type Credentials, TOKEN } from "./gnutls.js";
 import { type Mesh, SCOPE } from "./mesh.js";
 
+export const QUOTA = 10;
+
 const KEY_PAIRS = {
   "Ed25519 key": () => generateKeyPairSync("ed25519"),
   "P-256 key": () => generateKeyPairSync("ec", { namedCurve: "P-256" }),
@@ -121,7 +123,7 @@ export abstract class Device {
       ...options,
     );
     const { fleet, base } = await this.byRegistrar<{ fleet: string; base: string }>(
-      `fleet register ${this.name} --quota 10`,
+      `fleet register ${this.name} --quota ${QUOTA}`,
     );
     [this.fleet, this.index] = [Number(fleet), Number(base)];
   }

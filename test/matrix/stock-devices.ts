@@ -5,8 +5,9 @@ import { X509Certificate } from "node:crypto";
 
 import { parseSinglePem } from "../../src/base/encoding/pem.js";
 import { decodeCertsOnly } from "../../src/ca/core/x509/cms.js";
+import { identifierOf } from "../acme/node/acme-mesh.js";
 import { AcmeUser, type Binding, type Directory, type Reply, send } from "../acme/node/acme-user.js";
-import { Device } from "./device.js";
+import { Device, QUOTA } from "./device.js";
 import { type Credentials, exchange, generate } from "./gnutls.js";
 
 const ROOT_FILES = { ed25519: "root.pem", p256: "p256-root.pem" } as const;
@@ -122,6 +123,8 @@ function accepted(reply: Reply): Reply {
 export class AcmeDevice extends StockDevice {
   #user!: AcmeUser;
   #domain = "";
+  /** Orders of the device under its present index. */
+  #orders = 0;
 
   async #directory() {
     const agent = new Agent({ ca: await readFile(this.server.roots), keepAlive: true });
@@ -145,6 +148,7 @@ export class AcmeDevice extends StockDevice {
 
   protected override async reset(): Promise<void> {
     await super.reset();
+    this.#orders = 0;
     this.#domain = this.#domain.replace(/\d+/, String(this.index));
     await this.#createAccount(this.handed?.acme as Binding);
   }
@@ -167,7 +171,13 @@ export class AcmeDevice extends StockDevice {
     const user = this.#user.at(await this.#directory());
     user.kid = accepted(await user.find()).location;
     const name = this.ownName ?? `www.${this.#domain}`;
-    const order = await user.ready([name]);
+    // Once half of the quota is used, an order without `replaces` gets the existing certificate.
+    const isForced = this.#orders >= QUOTA / 2;
+    const order = await user.ready(
+      [name],
+      isForced ? { replaces: identifierOf(String(await this.certificate())) } : {},
+    );
+    this.#orders++;
     const csr = (await this.request({ cn: name, dns_name: name })).toString("base64url");
     accepted(await user.post(order.json.finalize, { csr }));
     await this.write(
