@@ -13,8 +13,9 @@ describe("the measured delay of the event loop", () => {
       for (const end = performance.now() + 300; performance.now() < end;);
       await setImmediate();
     }
-    // Timers count whole milliseconds, and may end up to one early.
-    await setTimeout(1_010);
+    // The second begins when the last request has been measured. A timer counts from the loop's cached, earlier time.
+    await setImmediate();
+    for (const end = performance.now() + 1_000; performance.now() <= end;) await setTimeout(100);
     expect(delay.atRequest()).to.equal(0);
   });
 });
