@@ -221,7 +221,7 @@ without rate limits or load shedding. It has no one-time keys. The value is the 
     operations: /^oneTimeSign/,
     text: `An open agent with joint shards and 1,024 one-time keys signs **with \`offline\`; by default it first asks the
 members**. Only the counter's write is timed separately and subtracted. A run gives the median of 47 turns of 20. The
-value is the median of six runs, which gave 7.0 to 10.3 on the busy Xeon with Node 20. With shards from the registrar, each
+value is one run on the idle Xeon; six runs on the busy one gave 7.0 to 10.3. With shards from the registrar, each
 signature also reads its counter.`,
   },
   {
@@ -320,8 +320,9 @@ verifying device, \`device run\` also waits through a simulated day, and loses i
 request is not counted as processor time.
 
 Each cost, and the idle time, is the median of five rounds after a round of warm-up. A median leaves out rare work,
-such as a full garbage collection. **Rows of 0.5.0 are imprecise:** they come from one cold round with groups of 500,
-and three such runs differed by up to 23%.`,
+such as a full garbage collection. The same method gave 0.65 cores for 0.5.0, with the SQL fix that it needs on Node 22.18.
+**The difference is within the noise:** both runs shared the machine with other work, and the cost of a renewal varied
+by half between rounds.`,
   },
   {
     title: "Joint keys",

@@ -3,7 +3,7 @@
 export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] = [
   [
     /^fleetCoresAt1M$/,
-    "a client has to hear from f + 1 members in six hours, which takes eight TLS handshakes a day. On the Xeon of this row, those and the renewals each take about 0.2 cores, and verifying devices about 0.1. The profile is flat",
+    "a client has to hear from f + 1 members in six hours, which takes eight TLS handshakes a day. On the Xeon of this row, those and the renewals take about 0.6 cores together, and verifying devices under 0.1. The profile is flat",
   ],
   [
     /^enrolOverHandshake$/,
