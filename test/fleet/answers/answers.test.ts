@@ -232,7 +232,7 @@ describe("a registrar's answers", () => {
     const times = { validFrom: BigInt(NOW - 9), validUntil: BigInt(NOW + 9), graceSeconds: 0n };
     const terms = { version: 1n, threshold: 2n, shards: 3n, ...times };
     const events = [
-      event("shards", "MapRotated", { fleetId, subject: 0n, terms }),
+      event("shards", "MapRotated", { fleetId, subject: 0n, holders: "0x80", terms }),
       event("shards", "DeviceLimited", { fleetId, index: 1n, until }),
     ];
     const wanted = { version: 1, state: "active", threshold: 2, shards: 3, validUntil: NOW + 9 };
