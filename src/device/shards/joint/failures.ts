@@ -90,12 +90,15 @@ export function keysSpent({ version, period, turn, oneTimeKeys: count }: JointCl
 }
 
 export function unusableOwner(fleetId: number): SwarmkeepError {
-  return new SwarmkeepError(`the owner's key in the joint shards of fleet ${fleetId} is no valid X25519 public key`, {
-    kind: "refused",
-    code: "bad-owner-key",
-    advice: "Ask the fleet's registrar for a version with the key from `swarmkeep shards owner-key`.",
-    details: { fleetId },
-  });
+  return new SwarmkeepError(
+    `the owner's key in the joint shards of fleet ${fleetId} is not a valid X25519 public key`,
+    {
+      kind: "refused",
+      code: "bad-owner-key",
+      advice: "Ask the fleet's registrar for a version with the key from `swarmkeep shards owner-key`.",
+      details: { fleetId },
+    },
+  );
 }
 
 export function noJointKey(): SwarmkeepError {
