@@ -17,6 +17,7 @@ import {
   type CertificateDetails,
   type Forwarder,
   type RevocationNote,
+  certificateReference,
   detailsIn,
   forwarderOf,
   forwardersIn,
@@ -130,7 +131,31 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
     ...certificates.filter(({ way }) => way !== "unknown"),
     ...bySerialAlone(reports, detailed, f).map(({ entry, witnesses }) => withoutDetails(entry, witnesses)),
   ];
-  return all.sort((a, b) => a.index - b.index || a.notBefore - b.notBefore || (a.serial < b.serial ? -1 : 1));
+  return inOrderOfIssuance(all);
+}
+
+/** Number of renewals within a second that are put in order. It limits the work for a device with a large quota. */
+const ORDERED_RENEWALS = 16;
+
+/**
+ * Sorts by device and time. Within one second, a renewal follows the certificate that it renews: an agent that is
+ * offered new names renews again at once, and serials are hashes, which show no order.
+ */
+function inOrderOfIssuance(certificates: IssuedCertificate[]): IssuedCertificate[] {
+  const byTime = (a: IssuedCertificate, b: IssuedCertificate): number => a.index - b.index || a.notBefore - b.notBefore;
+  const tied = certificates
+    .sort(byTime)
+    .filter((one, i, all) => [all[i - 1], all[i + 1]].some((other) => other && byTime(one, other) === 0));
+  const byReference = new Map(
+    tied.map((one) => [`${one.index} ${certificateReference(one.serial, one.notBefore)}`, one]),
+  );
+  const renewalsBefore = ({ index, details, notBefore }: IssuedCertificate, limit = ORDERED_RENEWALS): number => {
+    const renewed = byReference.get(`${index} ${details?.reference}`);
+    return limit > 0 && renewed?.notBefore === notBefore ? 1 + renewalsBefore(renewed, limit - 1) : 0;
+  };
+  return certificates.sort(
+    (a, b) => byTime(a, b) || renewalsBefore(a) - renewalsBefore(b) || (a.serial < b.serial ? -1 : 1),
+  );
 }
 
 type FindDetails = ReturnType<typeof detailsIn>;

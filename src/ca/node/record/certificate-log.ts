@@ -68,6 +68,12 @@ export function entryOfFacts(index: number, { way, serial, key, notBefore, expir
   });
 }
 
+/** Whether a device's two newest certificates begin in the same second. */
+function endsInTie(own: readonly Entry[]): boolean {
+  const [before, last] = lastOf(own, 2).filter((entry) => !isMark(entry));
+  return before !== undefined && last !== undefined && timeOf(before) === timeOf(last);
+}
+
 export class CertificateLog {
   static readonly SCHEMA = `CREATE TABLE IF NOT EXISTS certificates (entry BLOB PRIMARY KEY) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS recent (entry BLOB PRIMARY KEY) WITHOUT ROWID`;
@@ -173,12 +179,13 @@ export class CertificateLog {
 
   /**
    * Returns the newest few certificates of each device. One would not be enough: too few members may have signed the
-   * newest, so that it was never issued. A device that is re-enrolled or may be cloned is shown with all entries.
+   * newest, so that it was never issued. A device that is re-enrolled or may be cloned is shown with all entries, as
+   * is one whose newest certificates only their notes put in order.
    */
   last(range: DeviceRange): Slice {
     const { entries, end } = this.#all.page(range, undefined, 8 * PAGE_BYTES);
     const shown = (own: readonly Entry[]): readonly Entry[] =>
-      own.some(isReenrolmentNote) || suggestsClone(own)
+      own.some(isReenrolmentNote) || suggestsClone(own) || endsInTie(own)
         ? own
         : lastOf(own, LAST_SHOWN).filter((entry) => !isNote(entry));
     return { entries: byDevice(entries).flatMap(shown), end };
