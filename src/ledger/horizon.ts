@@ -35,8 +35,8 @@ export interface HorizonInputs {
   readonly genesisBlock: number;
   readonly headSeconds: number;
   readonly headLifetimeSeconds: number;
-  /** The part of that lifetime that is meant for outages. */
-  readonly budgetSeconds: number;
+  /** That lifetime without an outage budget. */
+  readonly freshnessSeconds: number;
   /** The block of the last move to other contracts; 0 if there was none. */
   readonly movedIn: number;
   /** Blocks in which committees took office, ascending. */
@@ -49,11 +49,11 @@ export interface HorizonInputs {
  */
 export async function horizonAt(
   { number, timestamp: time }: { readonly number: number; readonly timestamp: number },
-  { genesisBlock, headSeconds, headLifetimeSeconds, budgetSeconds, movedIn, takeovers }: HorizonInputs,
+  { genesisBlock, headSeconds, headLifetimeSeconds, freshnessSeconds, movedIn, takeovers }: HorizonInputs,
   timeOf: (block: number) => Promise<number>,
 ): Promise<Horizon> {
   const keptFor = (lifetime: number): number => Math.max(LIST_SECONDS, 2 * (LIST_HEADS * headSeconds + lifetime));
-  const [seconds, withoutBudget] = [keptFor(headLifetimeSeconds), keptFor(headLifetimeSeconds - budgetSeconds)];
+  const [seconds, withoutBudget] = [keptFor(headLifetimeSeconds), keptFor(freshnessSeconds)];
   let block = number - (number % GRID);
   // A move can lengthen the budget. That must not reach back to history that members and their nodes have dropped.
   for (let afterMove = time; block > genesisBlock; block -= GRID) {

@@ -2,7 +2,7 @@
 import { keepOnly, refill } from "../base/collections/maps.js";
 import { fromHex0x } from "../base/encoding/hex.js";
 import { Pace } from "../base/runtime/pace.js";
-import { outageBudgetSeconds } from "../base/statements/mesh-times.js";
+import { freshnessSeconds } from "../base/statements/mesh-times.js";
 import { blockTime } from "./block-time.js";
 import { dealingBytes, shapeOf } from "./dealing.js";
 import { gridBlocks, horizonAt } from "./horizon.js";
@@ -44,7 +44,7 @@ export async function beginSnapshot(
     genesisBlock: genesis.blockNumber,
     headSeconds: Number(genesis.parameters.headSeconds),
     headLifetimeSeconds: Number(genesis.parameters.headLifetimeSeconds),
-    budgetSeconds: outageBudgetSeconds(genesis.parameters),
+    freshnessSeconds: freshnessSeconds(genesis.parameters),
     movedIn: projection.movedIn,
     takeovers: takeovers(),
   };

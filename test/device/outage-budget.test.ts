@@ -26,7 +26,7 @@ describe("a device under an outage budget", () => {
   let mesh: TestMesh;
   let device: TestDevice;
 
-  async function enrol(listSeconds = 88_200, clock?: RealClock): Promise<void> {
+  async function enrol(listSeconds = 88_201, clock?: RealClock): Promise<void> {
     mesh = Object.assign(await TestMesh.create(4, clock), { listSeconds });
     device = await makeDevice(mesh);
     await device.agent.adoptBundle(mesh.bundle);
@@ -65,7 +65,7 @@ describe("a device under an outage budget", () => {
 
   for (const [what, lifetime] of [
     ["has no budget", 900],
-    ["has expired", 161],
+    ["has expired", 164],
   ] as const) {
     it(`does not fall back on a list that ${what}`, async () => {
       await enrol(lifetime);

@@ -94,7 +94,7 @@ describe("snapshot", function () {
   });
 
   it("has the same bytes after a move to an outage budget, needs no older blocks, and grows to that budget", async () => {
-    const parameters = { phaseSeconds: 300n, headSeconds: 600n, headLifetimeSeconds: 88_200n, minimumStake: 1n };
+    const parameters = { phaseSeconds: 300n, headSeconds: 600n, headLifetimeSeconds: 88_201n, minimumStake: 1n };
     const blockNumber = endOf(3) + 1;
     const move = ledgerEvent("anchor", "GenesisAccepted", { meshId: SCOPE.meshId, parameters }, { blockNumber });
     const running = replayed(3);

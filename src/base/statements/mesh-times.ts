@@ -120,21 +120,29 @@ export function fittingTimes<T extends MeshTimes>(times: T, pace: ChainPace): T 
 /** The parameters that divide a list's lifetime into the freshness limit and the outage budget. */
 export type ListTimes = Readonly<Record<"phaseSeconds" | "headSeconds" | "headLifetimeSeconds", number | bigint>>;
 
-/** Lifetimes of a list in the presets: on a local chain, on a fast chain, and on the slowest one. */
-const PRESET_LIFETIMES = { local: 40, fast: 1_800, slowest: 4_900 } as const;
+/** The freshness limit of the preset for a local chain. */
+const LEAST_FRESHNESS_SECONDS = 40;
 
 /**
- * Returns whether a lifetime has no budget in any mesh. The contracts have no parameter for the budget, and `up` and
- * other trial meshes have round lifetimes of many heads, which their validators use in full.
+ * Neither the contracts nor a list have a field for the outage budget, so the last digit of the lifetime marks one. It
+ * also gives agents, which do not read the ledger, the freshness limit of each preset. Digit 1 has the usual limit, since
+ * it is the likeliest to be chosen by accident.
  */
-function isPlain(lifetime: number): boolean {
-  return lifetime <= PRESET_LIFETIMES.slowest && lifetime % 10 === 0;
+const MARKS = [
+  { digit: 4, freshness: LEAST_FRESHNESS_SECONDS },
+  { digit: 1, freshness: 1_800 },
+  { digit: 2, freshness: 3_600 },
+  { digit: 3, freshness: 4_900 },
+] as const;
+
+function markOf(lifetime: number): (typeof MARKS)[number] | undefined {
+  return MARKS.find(({ digit }) => digit === lifetime % 10);
 }
 
 /** Returns the lifetime that lists need without an outage. It inverts `fittingTimes`, so each preset gets its own. */
 function neededLifetime(times: ListTimes): number {
   const [head, answer] = [Number(times.headSeconds), Number(times.phaseSeconds) / 2.5];
-  return Math.max(PRESET_LIFETIMES.local, 3 * head, roundedUp(2 * (head + answer)));
+  return Math.max(LEAST_FRESHNESS_SECONDS, 3 * head, roundedUp(2 * (head + answer)));
 }
 
 /**
@@ -144,21 +152,19 @@ function neededLifetime(times: ListTimes): number {
 export function freshnessSeconds(times: ListTimes | undefined): number {
   if (times === undefined) return 0;
   const lifetime = Number(times.headLifetimeSeconds);
-  return isPlain(lifetime) ? lifetime : Math.min(lifetime, neededLifetime(times));
+  return markOf(lifetime) ? Math.min(lifetime, neededLifetime(times)) : lifetime;
 }
 
-/** Returns the outage budget: the time that a list has left at the freshness limit. The presets have 0. */
+/** Returns the outage budget: the time that a list has left at the freshness limit, less its mark. The presets have 0. */
 export function outageBudgetSeconds(times: ListTimes): number {
-  return Number(times.headLifetimeSeconds) - freshnessSeconds(times);
+  const lifetime = Number(times.headLifetimeSeconds);
+  return Math.max(0, lifetime - (markOf(lifetime)?.digit ?? 0) - freshnessSeconds(times));
 }
 
-/** Estimates the freshness limit from a list alone, for programs that do not read the ledger. */
+/** Returns the freshness limit that a list states. It can differ from that of a mesh whose times are not a preset's. */
 export function freshnessOfList({ issued, expires }: { readonly issued: number; readonly expires: number }): number {
-  const { local, fast } = PRESET_LIFETIMES;
   const lifetime = expires - issued;
-  return isPlain(lifetime)
-    ? lifetime
-    : Math.min(lifetime, lifetime > fast ? fast : Math.max(local, Math.floor(lifetime / 4)));
+  return Math.min(lifetime, markOf(lifetime)?.freshness ?? lifetime);
 }
 
 /** Returns whether a list is meant to be used through an outage. */
@@ -166,10 +172,11 @@ export function hasOutageBudget(list: Parameters<typeof freshnessOfList>[0]): bo
   return freshnessOfList(list) < list.expires - list.issued;
 }
 
-/** Returns the parameters with this outage budget, or a second more. Unbonding grows as much as the lists' lifetime. */
+/** Returns the parameters with this outage budget, or up to 9 s more. Unbonding grows as much as the lists' lifetime. */
 export function withOutageBudget<T extends MeshTimes>(times: T, budgetSeconds: number): T {
-  const least = neededLifetime(times) + budgetSeconds;
-  const headLifetimeSeconds = isPlain(least) ? least + 1 : least;
+  const needed = neededLifetime(times);
+  const { digit } = MARKS.find(({ freshness }) => freshness >= needed) ?? MARKS[3];
+  const headLifetimeSeconds = 10 * Math.ceil((needed + budgetSeconds) / 10) + digit;
   const growth = Math.max(0, headLifetimeSeconds - times.headLifetimeSeconds);
   return { ...times, headLifetimeSeconds, unbondingSeconds: times.unbondingSeconds + growth };
 }

@@ -3,6 +3,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import {
   type ListTimes,
   type MeshTimes,
+  freshnessSeconds,
   outageBudgetSeconds,
   withOutageBudget,
 } from "../../base/statements/mesh-times.js";
@@ -23,8 +24,9 @@ export const DEFAULT_QUOTA = 4;
 
 /** Returns the default lifetime of certificates. Their last third covers the budget, and a renewal that is late. */
 export function lifetimeForBudget(times: ListTimes): number {
-  if (outageBudgetSeconds(times) === 0) return DAY;
-  return Math.max(DAY, HOUR * Math.ceil((RENEWAL_DIVISOR * Number(times.headLifetimeSeconds)) / HOUR));
+  const budget = outageBudgetSeconds(times);
+  if (budget === 0) return DAY;
+  return Math.max(DAY, HOUR * Math.ceil((RENEWAL_DIVISOR * (freshnessSeconds(times) + budget)) / HOUR));
 }
 
 /** Returns a clause about certificates or CRLs of this lifetime if they can expire within the budget. */

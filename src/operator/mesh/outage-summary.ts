@@ -1,10 +1,14 @@
 /** States the outage that a mesh's parameters survive, and its price. */
-import { type MeshTimes, outageBudgetSeconds } from "../../base/statements/mesh-times.js";
+import { type MeshTimes, freshnessSeconds, outageBudgetSeconds } from "../../base/statements/mesh-times.js";
 import { durationText } from "../../base/statements/time.js";
 import { lifetimeForBudget } from "../../ca/core/outage-budget.js";
 
+/** More than the lifetime of lists in any preset. */
+const LONG_SECONDS = 7_200;
+
 export function describeOutage(times: MeshTimes): string[] {
-  const [budget, lifetime] = [outageBudgetSeconds(times), times.headLifetimeSeconds];
+  const [budget, freshness] = [outageBudgetSeconds(times), freshnessSeconds(times)];
+  const lifetime = freshness + budget;
   const outage =
     budget === 0
       ? [
@@ -17,6 +21,9 @@ export function describeOutage(times: MeshTimes): string[] {
         ];
   return [
     ...outage,
+    ...(budget === 0 && freshness > LONG_SECONDS
+      ? [`warning      daemons act on an old ledger for up to ${roundedUp(freshness)}, which --survive-outage avoids`]
+      : []),
     "revocation   reaches connected verifiers within seconds of its block becoming final",
     `             a verifier that is cut off, or fetches no lists, accepts a revoked device for up to ${roundedUp(lifetime)}`,
   ];
@@ -24,5 +31,5 @@ export function describeOutage(times: MeshTimes): string[] {
 
 /** Few readers would recognise 1470m as a day. */
 function roundedUp(seconds: number): string {
-  return durationText(seconds > 7_200 ? 3_600 * Math.ceil(seconds / 3_600) : seconds);
+  return durationText(seconds > LONG_SECONDS ? 3_600 * Math.ceil(seconds / 3_600) : seconds);
 }

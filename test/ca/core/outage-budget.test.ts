@@ -33,12 +33,29 @@ describe("the outage budget", () => {
     }
   });
 
+  it("leaves a mesh with a long lifetime of its own choice as it is", () => {
+    for (const expires of [7_200, DAY, DAY - 1, 7 * DAY]) {
+      const times = { ...consortium, headLifetimeSeconds: expires };
+      const found = [freshnessSeconds(times), freshnessOfList({ issued: 0, expires }), outageBudgetSeconds(times)];
+      expect(found).to.deep.equal([expires, expires, 0]);
+    }
+  });
+
+  it("keeps the times of agents' confirmations and proofs, on every chain", () => {
+    for (const [name, preset] of PRESETS) {
+      for (const budget of [60, 61, 1_800, DAY, 7 * DAY]) {
+        const expires = presetWithBudget(preset, budget).headLifetimeSeconds;
+        expect(freshnessOfList({ issued: 0, expires }), name).to.equal(preset.headLifetimeSeconds);
+      }
+    }
+  });
+
   it("makes the oldest list, and a certificate just before its renewal, outlast the budget", () => {
     for (const [name, preset] of PRESETS) {
       for (const budget of [60, 120, 1_800, 3_100, 8 * 3_600, DAY, 7 * DAY]) {
         const times = presetWithBudget(preset, budget);
         expect(freshnessSeconds(times), name).to.equal(preset.headLifetimeSeconds);
-        expect(outageBudgetSeconds(times), name).to.be.within(budget, budget + 1);
+        expect(outageBudgetSeconds(times), name).to.equal(budget);
         expect(brokenBounds(times, CHAINS[name as "base"]?.pace), name).to.deep.equal([]);
         const expires = lifetimeForBudget(times);
         expect(expires - renewalTime({ notBefore: 0, expires }, 0), name).to.be.above(budget);
@@ -107,9 +124,5 @@ describe("a consortium with an outage budget of a day", () => {
       };
       expect(posting(presetWithBudget(preset, DAY)), name).to.deep.equal(posting(preset));
     }
-  });
-
-  it("gives agents' confirmations and waits for a list the same 30 minutes", () => {
-    expect(freshnessOfList({ issued: 0, expires: parameters.headLifetimeSeconds })).to.equal(1_800);
   });
 });

@@ -8,7 +8,8 @@ import { expect } from "chai";
 import { onboard } from "../../../src/api/registrar.js";
 import { withOutageBudget } from "../../../src/base/statements/mesh-times.js";
 import { checkLifetimes } from "../../../src/commands/doctor/short-lifetimes.js";
-import { parametersAt, parseParameters } from "../../../src/committee/client/parameters.js";
+import { CHAIN_PARAMETERS } from "../../../src/committee/client/chains.js";
+import { type MeshParameters, parametersAt, parseParameters } from "../../../src/committee/client/parameters.js";
 import { policyOf } from "../../../src/fleet/fleet-policy.js";
 import { reviewListLifetime } from "../../../src/operator/mesh/budget-move.js";
 import { describeGenesis } from "../../../src/operator/mesh/founders.js";
@@ -26,7 +27,7 @@ const DAY = 86_400;
 describe("a mesh that survives an outage of a day", () => {
   withoutDiskSynchronisation();
   let world: Awaited<ReturnType<typeof openWorld>>;
-  before(async () => (world = await openWorld({ headLifetimeSeconds: DAY + 1_800, unbondingSeconds: 8 * DAY })));
+  before(async () => (world = await openWorld({ headLifetimeSeconds: DAY + 1_801, unbondingSeconds: 8 * DAY + 1 })));
   after(() => world.close());
 
   async function init(budget: string) {
@@ -38,9 +39,17 @@ describe("a mesh that survives an outage of a day", () => {
   it("states the budget and its price at `mesh init` and before the genesis", async () => {
     const { folder, stdout } = await init("24h");
     const parameters = parseParameters(await readFile(join(folder, "mesh-parameters.json"), "utf8"), "");
-    expect(parameters).to.include({ headLifetimeSeconds: DAY + 1_800, unbondingSeconds: 8 * DAY });
+    expect(parameters).to.include({ headLifetimeSeconds: DAY + 1_801, unbondingSeconds: 8 * DAY + 1 });
     for (const text of [stdout, describeGenesis({ members: [], registrars: [], parameters }, undefined, "")])
       expect(text).to.include("each other for 1d").and.to.include("revoked device for up to 25h");
+  });
+
+  it("warns before a genesis whose long lifetime of lists is not a budget", () => {
+    const summary = (parameters: MeshParameters) =>
+      describeGenesis({ members: [], registrars: [], parameters }, undefined, "");
+    const { consortium, base } = CHAIN_PARAMETERS;
+    expect(summary({ ...consortium, headLifetimeSeconds: DAY })).to.include("old ledger for up to 1d");
+    for (const times of [base, withOutageBudget(base, DAY)]) expect(summary(times)).not.to.include("old ledger");
   });
 
   it("creates no folder for a budget that is refused", async () => {

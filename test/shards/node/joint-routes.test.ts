@@ -121,7 +121,7 @@ describe("a member's routes for joint shards", () => {
   });
 
   it("lets a device keep its joint key for the outage budget, if that exceeds the grace period", async () => {
-    members.parameters = { headLifetimeSeconds: BigInt(7 * DAY), headSeconds: 300n, phaseSeconds: 60n };
+    members.parameters = { headLifetimeSeconds: BigInt(7 * DAY + 1), headSeconds: 300n, phaseSeconds: 60n };
     expect((await askTerms()).keepSeconds).to.equal(7 * DAY - 900);
   });
 

@@ -2,7 +2,7 @@
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { type RunningMesh, postingDelay } from "../../../committee/client/running-costs.js";
 import type { DrlHead } from "../../core/drl.js";
-import { outageBudgetSeconds } from "../../../base/statements/mesh-times.js";
+import { freshnessSeconds } from "../../../base/statements/mesh-times.js";
 
 const CHECKPOINT_SECONDS = 86_400;
 
@@ -22,7 +22,7 @@ export function isHeadNeeded(
   if (head.words !== posted.words || !equalBytes(head.root, posted.root)) return true;
   const headSeconds = Number(mesh.parameters.headSeconds);
   const next = head.issued + headSeconds - ((head.issued - mesh.start) % headSeconds);
-  const freshUntil = posted.expires - outageBudgetSeconds(mesh.parameters);
+  const freshUntil = posted.expires - Number(mesh.parameters.headLifetimeSeconds) + freshnessSeconds(mesh.parameters);
   return freshUntil < next + Math.max(postingDelay(mesh), age + Number(mesh.parameters.tickSeconds));
 }
 

@@ -34,7 +34,7 @@ describe("the wait of a CRL for a handover", () => {
   }
 
   it("does not grow with the outage budget", async () => {
-    const { clock, wait } = term(88_200, 88_000);
+    const { clock, wait } = term(88_201, 88_000);
     await clock.advance(449_000);
     expect(wait.allows(1 / 4)).to.equal(true);
     await clock.advance(1_000);
