@@ -103,7 +103,7 @@ export function unusableOwner(fleetId: number): SwarmkeepError {
 
 export function noJointKey(): SwarmkeepError {
   return new SwarmkeepError(
-    "this device has no current key from joint shards, as after a restore, a recovery or a change of owner",
+    "this device has no current key from joint shards, as after a restore, a recovery, a change of owner or the end of its version",
     {
       kind: "usage",
       code: "no-shard-map",

@@ -22,6 +22,8 @@ export function jointFiles({ file }: Pick<DataFolder, "file">) {
     owner: file(JOINT_FOLDER, "owner.txt"),
     /** Asks the next holder of the lock to drop the current and the pending key. */
     recovered: file(JOINT_FOLDER, "recovered"),
+    /** Exists from the members' word that the key's version is over until the device has a key that they accept. */
+    ended: file(JOINT_FOLDER, "ended"),
     tree: file(JOINT_FOLDER, "one-time.keys"),
     /** Counters, by the key's serial number. */
     oneTime: file(JOINT_FOLDER, "one-time.json"),

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { RemoteError } from "../../../base/net/error-body.js";
-import { eraseFile } from "../../../base/runtime/atomic-file.js";
+import { eraseFile, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { seconds } from "../../../base/runtime/clock.js";
 import { wipe } from "../../../base/runtime/kdf.js";
 import { retry } from "../../../base/runtime/retry.js";
@@ -146,7 +146,7 @@ export class JointWay {
     return this.#locked(async (state) => {
       await state.dropKey();
       await state.pin(undefined);
-      for (const path of [this.#files.tree, this.#files.certified]) await eraseFile(path);
+      for (const path of [this.#files.tree, this.#files.ended, this.#files.certified]) await eraseFile(path);
     });
   }
 
@@ -202,6 +202,7 @@ export class JointWay {
 
   /** @param problem why the device has no newer key */
   #expectUsable(certified: Certified, problem: Error | undefined): void {
+    if (existsSync(this.#files.ended)) throw problem ?? noJointKey();
     const { mesh, clock } = this.#options;
     const { generation, version, period, from } = certified.claims;
     const [now, { keepUntil }] = [seconds(clock), endsOf(certified)];
@@ -236,9 +237,17 @@ export class JointWay {
     // A clock that is set back a little does not return to a period whose turns are forgotten.
     const period = Math.max(periodAt(terms, index, seconds(options.clock)), isOfTerms ? last.period : 0);
     if (!isOfTerms || period > last.period || state.secrets.serial === spent) {
-      await obtainKey({ options, state, terms, period, signal, retainJoint: this.#hooks.retainJoint });
+      try {
+        await obtainKey({ options, state, terms, period, signal, retainJoint: this.#hooks.retainJoint });
+      } catch (error) {
+        // A thief of the identity key could otherwise keep the device on the old key, by taking all turns after an alert.
+        const areTurnsSpent = error instanceof ShardError && error.code === "budget-spent";
+        if (areTurnsSpent && last?.version !== terms.version) await this.#endKey();
+        throw error;
+      }
       this.#isClockChecked = true;
     }
+    if (existsSync(this.#files.ended)) await eraseFile(this.#files.ended);
     if (!this.isUsed) await this.#hooks.leaveRegistrar();
     await updateCopy(this.#files, (state.key as JointKey).certified);
   }
@@ -273,8 +282,16 @@ export class JointWay {
     try {
       return await retry(() => clock.repeating(attempt), { attempts: ATTEMPTS, signal, clock, delayAfter });
     } catch (error) {
-      throw error instanceof GatherError ? await this.#explain(error) : error;
+      if (!(error instanceof GatherError)) throw error;
+      const refusal = await this.#explain(error);
+      if (refusal instanceof RemoteError && refusal.code === JOINT_REFUSAL.noMap) await this.#endKey();
+      throw refusal;
     }
+  }
+
+  /** Stops the use of the stored key, also offline and after a restart. */
+  async #endKey(): Promise<void> {
+    if (this.isUsed) await writeAtomically(this.#files.ended, "");
   }
 
   async #explain(error: GatherError<unknown>): Promise<Error> {

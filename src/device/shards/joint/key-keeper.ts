@@ -53,7 +53,7 @@ export function keyKeeper(options: DeviceShardsOptions, fetch: (options: UseOpti
     if (!existsSync(files.certified) || exclusion === "revoked") return Infinity;
     const key = await readCopy(files);
     // Only members can say that a hold has ended.
-    if (key === undefined || exclusion !== undefined || isDoubted) return 0;
+    if (key === undefined || exclusion !== undefined || isDoubted || existsSync(files.ended)) return 0;
     if (!hasFetched && ((await restoredAt(folder.path)) ?? 0) >= key.claims.from) return 0;
     const { generation, from } = key.claims;
     return generation < mesh.trust.generation || from > seconds(clock) + CLOCK_SKEW_SECONDS ? 0 : endsOf(key).until;

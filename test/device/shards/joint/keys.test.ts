@@ -141,6 +141,35 @@ describe("a device with joint shards", () => {
     await expectFailure(world.seal("a", OFFLINE), "revoked");
   });
 
+  it("stops using a key offline and in an outage once it has learnt that its version is invalid", async () => {
+    await world.bring();
+    await world.sign();
+    world.members.emit("MapInvalidated", { version: 1 });
+    await expectFailure(world.sign(), "no-shard-map");
+    await world.restart();
+    await expectFailure(world.sign(OFFLINE), "no-shard-map");
+    for (const one of world.mesh.validators) one.misbehaviour = "dead";
+    await expectFailure(world.seal("a"), "too-few-validators");
+    for (const one of world.mesh.validators) one.misbehaviour = undefined;
+    world.post();
+    expect([await world.sign(), await world.sign(OFFLINE), await version()]).to.deep.equal(["0/0/0", "0/0/1", 2]);
+  });
+
+  it("keeps its key if a period's turns are taken, but not if those of a new version are", async () => {
+    await world.bring();
+    await world.sign();
+    for (const one of world.mesh.validators) {
+      one.onCall = ({ path }) => {
+        if (path === SHARD_PATH.jointEntry) throw refused("turn-taken", "another key is certified", "None.");
+      };
+    }
+    world.pass(PERIOD);
+    expect(await world.open(await world.seal("kept"))).to.equal("kept");
+    world.post();
+    await expectFailure(world.seal("a"), "budget-spent");
+    await expectFailure(world.sign(OFFLINE), "no-shard-map");
+  });
+
   it("takes the key of the members' period whatever its clock shows", async () => {
     await world.bring();
     await world.sign();
