@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { RemoteError } from "../../../base/net/error-body.js";
-import { sha256, u64, wipe } from "../../../base/runtime/kdf.js";
+import { hmac, sha256, u64, wipe } from "../../../base/runtime/kdf.js";
 import { GatherError } from "../../../committee/core/gather.js";
 import type { Retaining } from "../../../shards/client/key-user.js";
 import { type JointClaims, jointClaims } from "../../../shards/core/joint/entry.js";
@@ -86,13 +86,15 @@ async function expectOwner({ options, state, terms, signal }: KeyOrder): Promise
 
 async function takeTurn(order: KeyOrder, claims: JointClaims, turns: Turns): Promise<void> {
   const { options, state, terms, signal } = order;
-  const { own, storageKey, serial } = state.secrets;
+  const { own, serial } = state.secrets;
   const { owner, retainSeconds } = terms.settings;
   const seed = await fetchSeed(options, claims, own, signal);
   try {
     const tree = await OneTimeTree.derive(seed, claims.oneTimeKeys, claims.oneTimeType);
     const entry = await withEnvelope({ ...claims, oneTimeRoot: tree.root }, seed, owner);
     const certified = { signedEntry: await certify(options, entry, signal), claims: entry, terms };
+    if (serial === 0 && !existsSync(state.files.retained)) await strengthenStorageKey(state, seed);
+    const { storageKey } = state.secrets;
     await order.retainJoint({ ...certified, seed, retainSeconds }, storageKey);
     // A key whose counter has no file counts as used up.
     await takeNumbers(state.files.oneTime, storageKey, serial + 1, 0);
@@ -104,4 +106,10 @@ async function takeTurn(order: KeyOrder, claims: JointClaims, turns: Turns): Pro
   } finally {
     wipe(seed);
   }
+}
+
+/** The retained keys have no other protection on disk, and a device may have had no entropy at its first use. */
+function strengthenStorageKey(state: LockedState, seed: Uint8Array): Promise<void> {
+  const storageKey = hmac(state.secrets.storageKey, seed);
+  return state.save({ storageKey }).finally(() => wipe(storageKey));
 }

@@ -22,7 +22,7 @@ export interface Turns {
 }
 
 export interface JointSecrets {
-  /** Encrypts the retained keys, and never changes. */
+  /** Encrypts the retained keys. It includes the first seed, and does not change afterwards. */
   readonly storageKey: Uint8Array;
   /** The device's contribution to its next key. */
   readonly own: Uint8Array;

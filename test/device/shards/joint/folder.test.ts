@@ -15,32 +15,47 @@ describe("the folder of a device with joint shards", () => {
   const world = new JointWorld();
   const file = (name: string): string => join(world.path, "joint", name);
 
+  /** Stops a signature at a step, of which each write of the secrets has two. Returns the own secrets in those writes. */
+  async function stopAt(stop: number): Promise<string[]> {
+    const written: string[] = [];
+    let steps = 0;
+    const step = (): void => {
+      if (++steps === stop) throw Object.assign(new Error("the process is killed"), { code: "killed" });
+    };
+    await world.restart(({ keystore }) => ({
+      keystore: {
+        ...keystore,
+        async keepJointSecrets(encoded) {
+          step();
+          written.push(decodeJointSecrets(encoded as Uint8Array).own.join());
+          await keystore.keepJointSecrets?.(encoded);
+          step();
+        },
+      },
+    }));
+    await expectFailure(world.sign(), "killed");
+    await world.restart();
+    return written;
+  }
+
   it("loses no turn if it stops before or after any write of its secrets, and erases the secret of a finished key", async () => {
     await world.bring({ turns: 1 });
     const written: string[] = [];
-    for (const [period, stop] of [4, 3, 2, 1].entries()) {
-      let steps = 0;
-      const step = (): void => {
-        if (++steps === stop) throw Object.assign(new Error("the process is killed"), { code: "killed" });
-      };
-      await world.restart(({ keystore }) => ({
-        keystore: {
-          ...keystore,
-          async keepJointSecrets(encoded) {
-            step();
-            written.push(decodeJointSecrets(encoded as Uint8Array).own.join());
-            await keystore.keepJointSecrets?.(encoded);
-            step();
-          },
-        },
-      }));
-      await expectFailure(world.sign(), "killed");
-      await world.restart();
+    for (const [period, stop] of [6, 3, 2, 1].entries()) {
+      written.push(...(await stopAt(stop)));
       expect([await world.sign(), await world.sign(OFFLINE)]).to.deep.equal([`${period}/0/0`, `${period}/0/1`]);
       world.pass(PERIOD);
     }
     expect(new Set(written).size).to.equal(4);
   });
+
+  for (const stop of [3, 4, 5]) {
+    it(`seals with its first key after a stop at step ${stop}, around the change of its storage key`, async () => {
+      await world.bring({ turns: 1 });
+      await stopAt(stop);
+      expect([await world.open(await world.seal("a")), world.warnings]).to.deep.equal(["a", []]);
+    });
+  }
 
   it("never signs again with a joint key after a restore, or the loss of its counter or its folder", async () => {
     await world.bring();
