@@ -12,6 +12,7 @@ import { expectMembersAble } from "../../fleet/compat/able-members.js";
 import type { JointChanges } from "../../shards/client/registrar/joint/order.js";
 import {
   type JointFleet,
+  expectOwnJoint,
   expectStillJoint,
   firstJointOrder,
   foreignSettings,
@@ -111,7 +112,7 @@ function warnOfForeign(context: CommandContext, fleet: JointFleet): void {
   if (warning !== undefined) warn(context, warning);
 }
 
-/** @throws SwarmkeepError `joint-version-unusable`, `members-outdated`, `shard-way-differs` */
+/** @throws SwarmkeepError `joint-version-unusable`, `members-outdated`, `owner-needed`, `shard-way-differs` */
 export async function checkJoint(context: CommandContext, generator: Generator, fleet: JointFleet): Promise<void> {
   const { fleetId } = fleet;
   const { order, ...newest } = expectStillJoint(fleet);
@@ -126,6 +127,7 @@ export async function checkJoint(context: CommandContext, generator: Generator, 
   if (newest.isInvalidated) throw unusable("is invalidated");
   if (newest.isLeft) throw unusable("was not copied to the mesh's new contracts");
   if (generator.nowSeconds() >= newest.validUntil) throw unusable(`ended at ${when(newest.validUntil)}`);
+  expectOwnJoint(fleet);
   warnOfForeign(context, fleet);
   await expectAbleMembers(context, generator);
   const { fields, text } = describeJoint({ ...newest, order });
@@ -154,7 +156,7 @@ export async function warnOfInvalidation(
   // An invalidation has to work on a node that lacks the events.
   const newest = await newestJoint(ledger, fleetId).catch(() => undefined);
   if (newest === undefined || version > newest.version) return;
-  const next = `; devices get no keys until \`swarmkeep shards generate --fleet ${fleetId}\``;
+  const next = `; devices get no keys until \`swarmkeep shards generate --fleet ${fleetId}\`, a running \`shards run\` or an alert posts the next version`;
   warn(
     context,
     `this voids all earlier signatures of version ${version}, for verifiers that read the ledger${version === newest.version ? next : ""}`,

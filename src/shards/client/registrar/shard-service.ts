@@ -13,7 +13,7 @@ import { type RegistrarFolder, batchesFolder } from "../../../fleet/registrar-fo
 import { withLedger, withSender } from "../../../committee/client/ledger.js";
 import { eraseDue } from "./erasure.js";
 import { isFleetLocked, withFleetLock } from "./fleet-lock.js";
-import { type JointFleet, expectStillJoint, isRenewalDue, readJointFleet, renewJoint } from "./joint/rotation.js";
+import { type JointFleet, expectOwnJoint, isRenewalDue, readJointFleet, renewJoint } from "./joint/rotation.js";
 import type { JointVersion } from "./joint/versions.js";
 import { type Run, keptRuns } from "./shard-folder.js";
 import { isOfFormerMaster } from "./carried-key.js";
@@ -141,7 +141,7 @@ async function look(
   const { failures } = watch;
   const fleet = await readJointFleet(generator, fleetId);
   if (fleet !== undefined) {
-    const newest = expectStillJoint(fleet);
+    const newest = expectOwnJoint(fleet);
     if (newest.version !== watch.version) onEvent({ event: "joint", fleet });
     watch.version = newest.version;
     if (!isRenewalDue(newest, seconds(clock))) return;

@@ -28,7 +28,7 @@ import { FIRST_JOINT_ORDER, saveOwnOrder } from "../../../../src/shards/client/r
 import { masterFor } from "../../../../src/shards/client/registrar/joint/unneeded-master.js";
 import { postJointVersion } from "../../../../src/shards/client/registrar/joint/versions.js";
 import { slowPace } from "../../../../src/shards/client/registrar/pace.js";
-import { generatorTurns, keepShards } from "../../../../src/shards/client/registrar/shard-service.js";
+import { type ShardEvent, generatorTurns, keepShards } from "../../../../src/shards/client/registrar/shard-service.js";
 import { FIRST_SETTINGS } from "../../../../src/shards/client/registrar/shard-settings.js";
 import { shardStanding } from "../../../../src/shards/client/registrar/shard-standing.js";
 import { ownerKeyText } from "../../../../src/shards/keys/owner-public-key.js";
@@ -76,7 +76,7 @@ describe("a registrar of joint shards", () => {
   const now = () => onLedger(({ endpoint }) => blockTime(endpoint));
   const post = (order: typeof ORDER, start?: number) =>
     onLedger((ledger) => session.sending({ ledger }, (sender) => postJointVersion({ ledger, sender }, order, start)));
-  const alert = () => rotateShards(session, { fleet: 1 }).catch((error: { code: string }) => error.code);
+  const alert = (): Json => rotateShards(session, { fleet: 1 }).catch((error: { code: string }) => error.code);
   const choose = async (version: number) =>
     saveOwnOrder(await session.registrar.folder.folder("shards"), { version, order: ORDER, followsOthers: false });
 
@@ -134,6 +134,36 @@ describe("a registrar of joint shards", () => {
     expect(await shards("generate")).to.include({ retainSeconds: 90 * DAY });
     await post({ ...ORDER, owner: new Uint8Array(32).fill(9) });
     expect([await shards("generate"), await alert()]).to.deep.equal(["owner-needed", "owner-needed"]);
+  });
+
+  it("reports a thief's owner in `shards check` and `shards run`, and warns of a thief's other settings", async () => {
+    const outcomes = async () => {
+      const [stop, events] = [new AbortController(), [] as unknown[]];
+      const turn = generatorTurns(session.registrar, await masterFor(session.registrar, 1, true), 1);
+      const onEvent = (one: ShardEvent): void => stop.abort(events.push("error" in one ? one.error : one.event));
+      await keepShards({ turn, changes: { fleetId: 1 }, clock: systemClock, intervalSeconds: 1, onEvent }, stop.signal);
+      return [await shards("check"), ...events.map((one) => (one as { code?: string }).code ?? one)];
+    };
+    await post(ORDER);
+    expect(await outcomes()).to.deep.equal(["owner-needed", "owner-needed"]);
+    expect((await run("check --fleet 1")).stderr).to.contain("account may be stolen");
+    await choose(1);
+    await post({ ...ORDER, owner: new Uint8Array(32).fill(9) });
+    expect(await outcomes()).to.deep.equal(["owner-needed", "owner-needed"]);
+    await post({ ...ORDER, turns: 1 });
+    expect((await run("check --fleet 1")).stderr).to.match(/^warning: version 3 .* did not choose/);
+    expect((await alert()).warnings.join()).to.contain("did not choose");
+  });
+
+  it("voids the map of a single device in `shards generate`, but not on an alert", async () => {
+    await shards(JOINT);
+    const { terms } = await world.mesh.shards.mapOf(1, 0, 1);
+    await world.mesh.shards.connect(world.mesh.registrar).rotateDevice(FIRST, 0, terms.toObject(), "0x80");
+    const isVoid = async () => (await world.mesh.shards.mapOf(1, 1, 1)).invalidated;
+    expect(await alert()).to.include({ version: 2 });
+    expect(await isVoid()).to.equal(false);
+    await shards("generate");
+    expect(await isVoid()).to.equal(true);
   });
 
   it("continues after its own last version if the ledger has lost that", async () => {

@@ -66,6 +66,26 @@ function chosenOwner({ newest, own }: JointFleet): Uint8Array | undefined {
   return chosen && equalBytes(chosen, posted ?? chosen) ? chosen : undefined;
 }
 
+/**
+ * Returns the ledger's newest version, if it seals for the owner that this folder chose.
+ * @throws SwarmkeepError `shard-way-differs`, `owner-needed`
+ */
+export function expectOwnJoint(fleet: JointFleet): NewestJoint {
+  const newest = expectStillJoint(fleet);
+  if (chosenOwner(fleet) === undefined) throw foreignOwner(fleet.fleetId);
+  return newest;
+}
+
+/** The error omits the ledger's owner, so that nobody copies a thief's key from it. */
+function foreignOwner(fleetId: number): SwarmkeepError {
+  return new SwarmkeepError(`this folder did not choose the owner in the newest version of fleet ${fleetId}`, {
+    kind: "usage",
+    code: "owner-needed",
+    advice: `If no copy of this folder posted that version, the registrar's account may be stolen. Run \`swarmkeep shards generate --joint --fleet ${fleetId} --owner KEY\` with the real owner's public key.`,
+    details: { fleetId },
+  });
+}
+
 /** Returns a warning if the ledger's newest version has other settings than this folder would pass on. */
 export function foreignSettings({ fleetId, newest, own }: JointFleet): string | undefined {
   if (newest === undefined || own === undefined) return undefined;
@@ -105,12 +125,8 @@ export function nextJointOrder(
 ): JointOrder {
   const { fleetId, owner = fleet && chosenOwner(fleet) } = changes;
   if (owner === undefined) {
-    // The error omits the ledger's owner, so that nobody copies a thief's key from it.
-    const problem =
-      fleet === undefined
-        ? `joint shards need the public key of the owner of fleet ${fleetId}`
-        : `this folder did not choose the owner in the newest version of fleet ${fleetId}`;
-    throw new SwarmkeepError(problem, {
+    if (fleet !== undefined) throw foreignOwner(fleetId);
+    throw new SwarmkeepError(`joint shards need the public key of the owner of fleet ${fleetId}`, {
       kind: "usage",
       code: "owner-needed",
       advice: `Run \`swarmkeep shards generate --joint --fleet ${fleetId} --owner KEY\` with the public key that the owner has from \`swarmkeep shards owner-key\`.`,
@@ -124,11 +140,22 @@ export function nextJointOrder(
   return order;
 }
 
+/** Posts an order for all devices of a fleet. That lifts the limits in force, and voids the maps of single devices. */
+export async function generateJoint(
+  on: JointRegistrar,
+  fleet: JointFleet | undefined,
+  order: JointOrder,
+): Promise<JointVersion & OwnOrder> {
+  const posted = await postOrder(on, fleet, order);
+  await invalidateDeviceMaps(on, order.fleetId);
+  return posted;
+}
+
 /**
  * Posts an order, and records it in the folder.
- * @param start the version's first second; by default the ledger's time, which lifts the limits in force
+ * @param start the version's first second; by default the ledger's time
  */
-export async function generateJoint(
+async function postOrder(
   on: JointRegistrar,
   fleet: JointFleet | undefined,
   order: JointOrder,
@@ -146,7 +173,6 @@ export async function generateJoint(
   const followsOthers = isContinued ? own.followsOthers : version > 1;
   // The record comes second, since it would stop the daemon of a fleet that has stayed with the registrar's way.
   await saveOwnOrder(on.folder, { version, order, followsOthers });
-  await invalidateDeviceMaps(on, fleetId);
   return { ...posted, followsOthers };
 }
 
@@ -159,7 +185,7 @@ export async function renewJoint(on: JointRegistrar, fleet: JointFleet): Promise
   const { version } = expectStillJoint(fleet);
   const order = nextJointOrder(fleet, { fleetId });
   await expectCanPost(on, order);
-  return generateJoint(on, fleet, order, await carryLimits(on, fleetId, version));
+  return postOrder(on, fleet, order, await carryLimits(on, fleetId, version));
 }
 
 export function isRenewalDue({ validFrom, validUntil, isInvalidated, isLeft }: NewestJoint, now: number): boolean {
