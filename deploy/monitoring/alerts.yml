@@ -11,7 +11,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Validator {{ $labels.instance }} does not answer
-          description: A quorum of the others continues. The validator is slashed if it is in office and misses the next handover.
+          description: The mesh signs only while a quorum of the others works. The validator is slashed if it is in office and misses the next handover.
       - alert: SwarmkeepQuorumLost
         # One alert for each missing member. If several validators are scraped and all are down, none can name the others.
         expr: >-
@@ -69,7 +69,7 @@ groups:
         expr: time() >= (last_over_time(swarmkeep_head_warning_timestamp_seconds[2h]) > 0)
         labels: { severity: critical }
         annotations:
-          summary: The newest revocation head at {{ $labels.instance }} expires soon, or has expired
+          summary: The newest revocation head at {{ $labels.instance }} is overdue
           description: Verifiers refuse all devices once no validator has a valid head. Run `swarmkeep mesh status`.
       - alert: SwarmkeepRecordsIncomplete
         expr: swarmkeep_health_warning_info{field="recordsWarning"} == 1
