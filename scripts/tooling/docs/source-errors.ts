@@ -14,7 +14,6 @@ export interface Place {
 /** Causes of codes whose message is assembled at run time. */
 const PROBLEMS: Readonly<Record<string, string>> = {
   "option-conflict": "the given options exclude each other",
-  "owner-needed": "a version of joint shards needs an owner that this folder has chosen",
   "account-closed": "the ACME account is deactivated, or the request uses a key that the account no longer has",
   "account-unknown": "the request names no valid ACME account",
   "bad-chain-data": "a file or option of a consortium's ledger has an invalid value",
