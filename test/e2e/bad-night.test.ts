@@ -3,25 +3,30 @@
  * has a consortium's times and the fleet its defaults. Time passes while no process runs, so agents and servers also
  * have to start without the mesh.
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { freePorts } from "../../src/base/net/free-ports.js";
 import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
 import { seconds, systemClock } from "../../src/base/runtime/clock.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
+import { splitList } from "../../src/ca/core/x509/list-changes.js";
+import type { Health } from "../../src/explorer/views/overview/view.js";
 import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
 import { newestCeremony } from "../../src/ledger/newest-ceremony.js";
 import { IS_LONG_RUN } from "../long-run.js";
 import { withShiftedClock } from "../shifted-clock.js";
 import { run, withTool } from "../tools.js";
+import { storeApprovals } from "./approvals.js";
 import { SCOPE } from "./devices.js";
-import { endEpoch, rotate } from "./epochs.js";
-import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
+import { endEpoch, rotate, rotateUntil, skipToProbationHead } from "./epochs.js";
+import { type MeshOptions, ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { JoinedDevice } from "./joined-device.js";
 import { PHASE } from "./phases.js";
-import { succeed } from "./processes.js";
+import { command, daemon, succeed } from "./processes.js";
 import { Programs } from "./tls-programs.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
@@ -30,6 +35,7 @@ const BUDGET = 24 * HOUR;
 /** Age of the mesh at the outage. Certificates of 74 hours are not due for renewal before it, and all are after it. */
 const AGE = 41 * HOUR;
 const NGINX = readFileSync(new URL("../../examples/nginx.conf", import.meta.url), "utf8");
+const EXPLORER_UNIT = readFileSync(new URL("../../deploy/systemd/swarmkeep-explorer.service", import.meta.url), "utf8");
 
 /** The devices of one issuer. The gateway runs the servers. */
 interface Site {
@@ -44,7 +50,8 @@ function scenario(): void {
   let sites: Site[] = [];
   let chainPort: number;
   let lampCount = 0;
-  const programs = new Programs();
+  let explorer: ReturnType<typeof daemon> | undefined;
+  const [programs, mirrors] = [new Programs(), new Programs()];
   tellLogsOnFailure(() => mesh);
 
   const file = (name: string): string => join(mesh.folder, name);
@@ -136,33 +143,36 @@ function scenario(): void {
     await expectOnlyRevokedRefused();
   }
 
-  beforeEach(async function () {
-    this.timeout(900_000);
+  /** @param gatewayOptions further options of the gateways' agents */
+  async function found(options: Partial<MeshOptions> = {}, ...gatewayOptions: string[]): Promise<void> {
     mesh = await ScenarioMesh.found({
       validators: 4,
       init: ["--chain=consortium", "--survive-outage=24h"],
-      parameters: { finalityBlocks: 1, epochSeconds: AGE + BUDGET / 2 },
+      parameters: { committeeSize: 4, finalityBlocks: 1, epochSeconds: AGE + BUDGET / 2 },
       grantSeconds: 365 * 24 * HOUR,
       skipsWaits: true,
+      ...options,
     });
     await succeed(["mesh", "issuer", "add", "--yes", `--data=${file("operator")}`]);
     await (await createRegistrarFolder(file("registrar"), PASSPHRASE, mesh.mesh, LIGHT_KDF)).close();
     await writeAccountKeystore(file("registrar/account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
     sites = ["ed25519", "p256"].map((issuer) => ({
       issuer,
-      gateway: new JoinedDevice(mesh.folder, `gateway-${issuer}`, issuer),
+      gateway: new JoinedDevice(mesh.folder, `gateway-${issuer}`, issuer, ...gatewayOptions),
       lamps: [],
     }));
     await enrol([...goodDevices(), ...newLamps(), ...newLamps()]);
-  });
+  }
 
   afterEach(async () => {
-    await programs.stop();
+    await Promise.all([programs.stop(), mirrors.stop()]);
+    explorer?.child.kill();
     await Promise.all(goodDevices().map((device) => device.stop()));
     await mesh?.close();
   });
 
   it("keeps nginx and mosquitto working for the outage budget across the end of an epoch, and recovers by itself", async () => {
+    await found();
     const { groupKeys, registry } = mesh.ledger.contracts;
     await stopFor(AGE);
     await restart();
@@ -177,6 +187,7 @@ function scenario(): void {
   if (!IS_LONG_RUN) return;
 
   it("survives an outage during a dealing, which costs each missing dealer some stake", async () => {
+    await found();
     const { anchor, ceremony, groupKeys, registry } = mesh.ledger.contracts;
     await revokeLamps();
     const status = async () => (await newestCeremony(ceremony))?.status;
@@ -199,12 +210,87 @@ function scenario(): void {
   }).timeout(900_000);
 
   it("survives an outage during a probation, which costs no stake", async () => {
+    await found();
     const { groupKeys, registry } = mesh.ledger.contracts;
     await revokeLamps();
     await rotate(mesh);
     expect(await groupKeys.inProbation()).to.equal(true);
     await surviveOutage(async () => !(await groupKeys.inProbation()));
     expect(await registry.totalBurnt()).to.equal(0n);
+  }).timeout(900_000);
+
+  it("moves to a budget, and brings each list to all ports, a mirror and agents, also after a member has lost its seat", async () => {
+    const ports = await freePorts(5);
+    const mirror = await mirrors.mirror(ports);
+    const settings = (number: number) => ({ crlListen: `127.0.0.1:${ports[number - 1]}` });
+    await found({ validators: 5, init: ["--chain=consortium"], settings }, `--mirror=${mirror}`);
+    const servers = [mirror, ...ports.map((port) => `http://127.0.0.1:${port}`)];
+    /** Returns the lifetimes of the lists that have reached everybody. */
+    async function revokeEverywhere(): Promise<number[]> {
+      await enrol(newLamps());
+      await revokeLamps();
+      const serial = Buffer.from((sites[0]?.revoked as JoinedDevice).certificate.serialNumber, "hex");
+      const lists = goodDevices().map(({ crl }) => crl);
+      for (const server of servers) {
+        const served = await eventually(`${server} serves the revocation`, async () => {
+          const list = Buffer.from(await (await fetch(server + CA_PATH.crl)).arrayBuffer());
+          return list.includes(serial) ? list : undefined;
+        });
+        lists.push(served);
+      }
+      return [...new Set(lists.map(splitList).map(({ issued, expires }) => expires - issued))];
+    }
+    expect(await revokeEverywhere()).to.deep.equal([1_800]);
+
+    const first = [...(await mesh.ledger.contracts.groupKeys.committee())];
+    await rotateUntil(mesh, "a member has lost its seat", async () =>
+      (await mesh.ledger.contracts.groupKeys.committee()).some((account) => !first.includes(account)),
+    );
+    expect(await revokeEverywhere()).to.deep.equal([1_800]);
+
+    await skipToProbationHead(mesh);
+    const [proposal, founder] = [file("successor.json"), `--data=${file("operator")}`];
+    const moving = command([
+      "mesh",
+      "migrate",
+      "--survive-outage=24h",
+      "--confirmations=1",
+      `--out=${proposal}`,
+      founder,
+    ]);
+    await eventually("the proposal is written", async () => existsSync(proposal) || undefined);
+    await storeApprovals(mesh.validators, proposal);
+    const { code, stdout, stderr } = await moving.ended;
+    expect(code, stderr).to.equal(0);
+    expect(stdout + stderr)
+      .to.include("update agents before 0.6.0")
+      .and.to.include("can expire 8h into an outage");
+    await mesh.validator(1).restart();
+    expect(await revokeEverywhere()).to.deep.equal([BUDGET + 1_801]);
+    // The fleet is from before the move, so its certificates cover only 8 hours.
+    await stopFor(7 * HOUR);
+    await expectOnlyRevokedRefused();
+  }).timeout(1_800_000);
+
+  it("names the operators of a lost quorum, and the time left, in an explorer with the options of its unit", async () => {
+    await found();
+    const [port] = await freePorts(1);
+    const words = (/^ExecStart=.* swarmkeep (.*)$/m.exec(EXPLORER_UNIT)?.[1] ?? "")
+      .replace("/etc/swarmkeep/mesh.json", mesh.meshFile)
+      .replace("${STATE_DIRECTORY}", mesh.folder)
+      .replace(":8480", `:${port}`);
+    explorer = daemon(words.split(" "), file("explorer.log"));
+    const untilHealth = (what: string, isSo: (health: Health) => boolean): Promise<Health> =>
+      eventually(`the explorer ${what}`, async () => {
+        const health = (await (await fetch(`http://127.0.0.1:${port}/api/health`)).json()) as Health;
+        return isSo(health) ? health : undefined;
+      });
+    await untilHealth("has asked the validators", ({ validatorsAsked, level }) => validatorsAsked && level !== "bad");
+    await Promise.all([mesh.validator(2).kill(), mesh.validator(3).signal("SIGSTOP")]);
+    const health = await untilHealth("shows the outage", ({ words }) => words.includes("The committee cannot sign"));
+    await mesh.validator(3).signal("SIGCONT");
+    expect(health.words).to.include("operator 2").and.to.include("operator 3");
+    expect(health.timeLeft?.ends).to.be.above(seconds(systemClock) + BUDGET);
   }).timeout(900_000);
 }
 

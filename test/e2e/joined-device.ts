@@ -12,10 +12,11 @@ export class JoinedDevice {
   readonly #runWords: readonly string[];
   #agent: ReturnType<typeof daemon> | undefined;
 
-  constructor(parent: string, name: string, issuer: string) {
+  constructor(parent: string, name: string, issuer: string, ...options: string[]) {
     this.name = name;
     this.#folder = join(parent, name);
-    this.#runWords = ["device", "run", `--data=${this.#folder}/data`, `--out=${this.file()}`, `--issuer=${issuer}`];
+    const folders = [`--data=${this.#folder}/data`, `--out=${this.file()}`];
+    this.#runWords = ["device", "run", ...folders, `--issuer=${issuer}`, ...options];
   }
 
   /** Returns the path of a file of `device run`, or its folder. */
