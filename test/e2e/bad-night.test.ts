@@ -229,7 +229,8 @@ function scenario(): void {
     async function revokeEverywhere(): Promise<number[]> {
       await enrol(newLamps());
       await revokeLamps();
-      const serial = Buffer.from((sites[0]?.revoked as JoinedDevice).certificate.serialNumber, "hex");
+      const { revoked } = sites[0] as Site;
+      const serial = Buffer.from((revoked as JoinedDevice).certificate.serialNumber, "hex");
       const lists = goodDevices().map(({ crl }) => crl);
       for (const server of servers) {
         const served = await eventually(`${server} serves the revocation`, async () => {

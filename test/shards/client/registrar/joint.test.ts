@@ -3,6 +3,7 @@ import { cp, mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
+import type { Result } from "ethers";
 
 import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { systemClock } from "../../../../src/base/runtime/clock.js";
@@ -158,7 +159,9 @@ describe("a registrar of joint shards", () => {
   it("voids the map of a single device in `shards generate`, but not on an alert", async () => {
     await shards(JOINT);
     const { terms } = await world.mesh.shards.mapOf(1, 0, 1);
-    await world.mesh.shards.connect(world.mesh.registrar).rotateDevice(FIRST, 0, terms.toObject(), "0x80");
+    await world.mesh.shards
+      .connect(world.mesh.registrar)
+      .rotateDevice(FIRST, 0, (terms as unknown as Result).toObject() as typeof terms, "0x80");
     const isVoid = async () => (await world.mesh.shards.mapOf(1, 1, 1)).invalidated;
     expect(await alert()).to.include({ version: 2 });
     expect(await isVoid()).to.equal(false);
