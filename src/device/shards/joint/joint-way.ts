@@ -242,7 +242,7 @@ export class JointWay {
       } catch (error) {
         // A thief of the identity key could otherwise keep the device on the old key, by taking all turns after an alert.
         const areTurnsSpent = error instanceof ShardError && error.code === "budget-spent";
-        if (areTurnsSpent && last?.version !== terms.version) await this.#endKey();
+        if (areTurnsSpent && this.isUsed && last?.version !== terms.version) await this.#endKey();
         throw error;
       }
       this.#isClockChecked = true;
@@ -284,14 +284,15 @@ export class JointWay {
     } catch (error) {
       if (!(error instanceof GatherError)) throw error;
       const refusal = await this.#explain(error);
-      if (refusal instanceof RemoteError && refusal.code === JOINT_REFUSAL.noMap) await this.#endKey();
+      const isEnded = refusal instanceof RemoteError && refusal.code === JOINT_REFUSAL.noMap;
+      if (isEnded && this.isUsed) await this.#locked(() => this.#endKey(), signal);
       throw refusal;
     }
   }
 
-  /** Stops the use of the stored key, also offline and after a restart. */
-  async #endKey(): Promise<void> {
-    if (this.isUsed) await writeAtomically(this.#files.ended, "");
+  /** Stops the use of the stored key, also offline and after a restart. The caller holds the lock. */
+  #endKey(): Promise<void> {
+    return writeAtomically(this.#files.ended, "");
   }
 
   async #explain(error: GatherError<unknown>): Promise<Error> {
