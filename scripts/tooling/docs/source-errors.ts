@@ -112,9 +112,21 @@ function endOfText(source: string, from: number): number {
   return /^\s*\+/.test(source.slice(end, end + 40)) ? endOfText(source, end) : end;
 }
 
+/** Returns both texts of an expression `condition ? "text" : "text"`, or its first if the second is not literal. */
+function alternativesAt(source: string, from: number): string {
+  const condition = /^[^?,{}]*\s\?\s/.exec(source.slice(from));
+  if (condition === null) return "";
+  const first = from + condition[0].length;
+  const [one, end] = [textAt(source, first), endOfText(source, first)];
+  const other = one === "" ? "" : textAt(source, source.indexOf(":", end) + 1);
+  return other === "" ? one : `${one} Or: ${other}`;
+}
+
 function property(object: string, name: string): string {
   const found = new RegExp(`\\b${name}:\\s*(?:[\\w.?]+ \\?\\? )?`).exec(object);
-  return found === null ? "" : textAt(object, found.index + found[0].length);
+  if (found === null) return "";
+  const from = found.index + found[0].length;
+  return textAt(object, from) || alternativesAt(object, from);
 }
 
 /** Returns the possible codes of an expression. `${code}-x` is one code for each constant of the file with a `code`. */

@@ -124,10 +124,8 @@ async function takeStep(ledger: MeshLedger, sender: TransactionSender): Promise<
   }
   if (stage === RECOVERY_STAGE.none || stage === RECOVERY_STAGE.cancelled || generation !== current) {
     const cancelled = stage === RECOVERY_STAGE.cancelled;
-    const why = cancelled
-      ? `the committee cancelled request ${number}`
-      : "there is no request to recover the current keys";
-    throw new SwarmkeepError(why, {
+    const why = cancelled ? `: the committee cancelled request ${number}` : "";
+    throw new SwarmkeepError(`there is no request to recover the current keys${why}`, {
       kind: "usage",
       code: "no-recovery",
       advice: cancelled
