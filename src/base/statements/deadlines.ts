@@ -294,6 +294,8 @@ export type Deadline = {
   readonly name: string;
   readonly ends: number;
   readonly warnsFrom: number;
+  /** Says what ended it early, such as "was invalidated", if the time of that is unknown. `ends` is then the present. */
+  readonly endedEarly?: string;
   /** The renewal commands in order, without the leading `swarmkeep`. */
   readonly commands: readonly string[];
 };
@@ -326,8 +328,9 @@ export function stateOf({ ends, warnsFrom }: Deadline, now: number): "valid" | "
 
 /** Describes when an item expires. Once the warning is due, the text also states the consequence. */
 export function describeDeadline(deadline: Deadline, now: number): string {
-  const { subject, name, ends } = deadline;
+  const { subject, name, ends, endedEarly } = deadline;
   const { stops } = DEADLINES[subject];
+  if (endedEarly !== undefined) return `${name} ${endedEarly}: ${stops}`;
   const state = stateOf(deadline, now);
   if (state === "valid") return `${name} is valid until ${when(ends)}`;
   return state === "due"

@@ -23,7 +23,8 @@ export const JOINT_DEADLINES = {
     if (newest === undefined || !isJoint(fromHex0x(newest.holders))) return deadline;
     const { map, invalidated, isLeft } = newest;
     // Keys no longer rotate in the grace period. The state lacks the time of an invalidation.
-    const ends = Math.min(Number(map.validUntil), invalidated || isLeft ? projection.time : Infinity);
-    return { ...deadline, ...jointEnding(id, Number(map.validFrom), ends) };
+    const endedEarly = invalidated ? "was invalidated" : isLeft ? "was not copied to the new contracts" : undefined;
+    const ends = Math.min(Number(map.validUntil), endedEarly === undefined ? Infinity : projection.time);
+    return { ...deadline, ...jointEnding(id, Number(map.validFrom), ends), ...(endedEarly && { endedEarly }) };
   },
 };

@@ -8,6 +8,7 @@ import type { Result } from "ethers";
 import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { systemClock } from "../../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
+import { describeDeadline } from "../../../../src/base/statements/deadlines.js";
 import type { Validators } from "../../../../src/ca/client/swarm-signature.js";
 import { generateJointly } from "../../../../src/commands/shards/joint.js";
 import { type MeshLedger, blockTime } from "../../../../src/committee/client/ledger.js";
@@ -248,16 +249,16 @@ describe("a registrar of joint shards", () => {
   });
 
   it("reports a shortened or invalidated version as a deadline, and warns of voided signatures", async () => {
-    const left = async (): Promise<number> => {
-      const all = await onLedger((ledger) => readDeadlines(ledger, JOINT_DEADLINES));
-      return Math.round((all.find(({ subject }) => subject === "shards")!.ends - (await now())) / DAY);
-    };
+    const deadline = async () =>
+      (await onLedger((ledger) => readDeadlines(ledger, JOINT_DEADLINES))).find(({ subject }) => subject === "shards")!;
+    const left = async (): Promise<number> => Math.round(((await deadline()).ends - (await now())) / DAY);
     await post(ORDER);
     expect(await left()).to.equal(365);
     await shards("shorten --version 1 --lifetime 3d");
     expect(await left()).to.equal(3);
     expect((await run("invalidate --fleet 1 --version 1")).stderr).to.match(/^warning: this voids all earlier.*\n$/);
     expect([await left(), await shards("check")]).to.deep.equal([0, "joint-version-unusable"]);
+    expect(describeDeadline(await deadline(), await now())).to.match(/of fleet 1 was invalidated: /);
   });
 
   for (const [days, outcome, renewals] of [
