@@ -260,7 +260,12 @@ function scenario(): void {
       founder,
     ]);
     await eventually("the proposal is written", async () => existsSync(proposal) || undefined);
-    await storeApprovals(mesh.validators, proposal);
+    const [approver, ...others] = mesh.validators;
+    const approval = ["validator", "approve", `--data=${approver?.place.folder}`, `--statement=${proposal}`, "--yes"];
+    expect(await succeed(approval))
+      .to.include("each other for 1d")
+      .and.to.include("revoked device for up to 25h");
+    await storeApprovals(others, proposal);
     const { code, stdout, stderr } = await moving.ended;
     expect(code, stderr).to.equal(0);
     expect(stdout + stderr)

@@ -14,6 +14,7 @@ import {
   parametersAsJson,
 } from "../../../committee/client/parameters.js";
 import { EARLIER_DEVICE_MESSAGES } from "../../compat/warnings.js";
+import { describeOutage } from "../../mesh/outage-summary.js";
 import { lossesBy, parametersInForce, reviewSuccessor, wrongSuccessor } from "../../mesh/successor-review.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 
@@ -151,6 +152,7 @@ async function changesBy(ledger: MeshLedger, successor: SuccessorProposal): Prom
     "verified     the root CA's signature, the code of all contracts, and the transactions that created them",
     ...(changed.length === 0 ? ["parameters   unchanged"] : []),
     ...changed.map((name) => `parameter    ${name} ${before[name]} -> ${after[name]}`),
+    ...(changed.includes("headLifetimeSeconds") ? describeOutage(after) : []),
     ...(await lossesBy(ledger, nextAnchor)),
   ];
 }
