@@ -27,7 +27,10 @@ export function registerMigrate(group: Command): void {
     .description(
       "move the mesh with all its records to the contracts of this version; repeat the command after an interruption",
     )
-    .option("--parameters <file>", "new parameters of the mesh; by default the current ones")
+    .option(
+      "--parameters <file>",
+      "new parameters of the mesh, instead of --survive-outage; by default the current ones",
+    )
     .addOption(outageOption())
     .option("--force", "lengthen the outage budget although some validators cannot be asked for their version")
     .option("--abandon", "give up the move: have the committee withdraw the naming of its successor")

@@ -73,7 +73,7 @@ export function registerShardCommands(group: Command, withShards: WithShards): v
                   `valid until  ${when(validUntil)}`,
                 ]
               : [
-                  `combined     from the shards of ${threshold} of ${count} members: version ${version}, period ${key.period}, turn ${key.turn}`,
+                  `joint key    of version ${version}, period ${key.period}, turn ${key.turn}; each takes the shards of ${threshold} of ${count} members`,
                   `valid until  ${key.periodEnds}, and in an outage until ${key.keepUntil}`,
                   `owner        ${key.owner}`,
                 ]),
