@@ -150,7 +150,8 @@ function byMemberCertificate(options: CallerOptions, shown: MemberCertificate): 
   });
 }
 
-function byDeviceCertificate(options: CallerOptions, shown: DeviceCertificate): Caller {
+/** Identifies a device by a decoded certificate. @throws as `callerOf` */
+export function byDeviceCertificate(options: CallerOptions, shown: DeviceCertificate): Caller {
   const { signatures, ledger, nowSeconds } = options;
   const { index, scope } = trusted(shown, trustOf(options), nowSeconds(), verifiedOnce(signatures));
   const { projection } = ledger;

@@ -57,7 +57,16 @@ export function jointTermsFor(options: MapSigningOptions, fleetId: number, devic
   };
 }
 
-function settingsOf({ fleetId, subject, map, holders }: MapVersion): JointSettings {
+/** Each key needs the settings up to seven times. An event that changes a version replaces its object. */
+const decoded = new WeakMap<MapVersion, JointSettings>();
+
+function settingsOf(version: MapVersion): JointSettings {
+  const settings = decoded.get(version) ?? decodeSettings(version);
+  decoded.set(version, settings);
+  return settings;
+}
+
+function decodeSettings({ fleetId, subject, map, holders }: MapVersion): JointSettings {
   const unusable = (why: string): SwarmkeepError =>
     refused(
       JOINT_REFUSAL.badSettings,
