@@ -331,6 +331,7 @@ by half between rounds.`,
 day. In each round, 120 agents with P-256 keys take the key of a new period from a local mesh of four. They do so one
 after the other, at most 11.6 a second, on new connections. This counts the handshakes, the terms, the shard, the
 certification and its write to disk. Each validator's cost is the median of five rounds after three rounds of warm-up.
+The value is the median of three runs, which gave 0.21 to 0.22. Single rounds differ by up to a third.
 
 A period of 10 s stands for the day; the map's other settings are the defaults. Blocks take 1 s, phases 60 s and
 unbonding a day; heads come every 3,000 s and last an hour. The record of turns has under a thousand rows, not a
