@@ -262,7 +262,7 @@ function scenario(): void {
     await eventually("the proposal is written", async () => existsSync(proposal) || undefined);
     const [approver, ...others] = mesh.validators;
     const approval = ["validator", "approve", `--data=${approver?.place.folder}`, `--statement=${proposal}`, "--yes"];
-    expect(await succeed(approval))
+    expect(await succeed([...approval, `--mesh=${mesh.meshFile}`]))
       .to.include("each other for 1d")
       .and.to.include("revoked device for up to 25h");
     await storeApprovals(others, proposal);
