@@ -17,7 +17,7 @@ const LAYERS = [
   ["shards", "custody", "attestation"],
   ["sealing"],
   ["device", "chain"],
-  ["daemon", "explorer", "registrar", "terminal"],
+  ["daemon", "explorer", "invitation", "registrar", "terminal"],
   ["commands"],
   ["local", "testing"],
   ["api"],

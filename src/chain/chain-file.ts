@@ -35,7 +35,12 @@ const CHAIN = v.object({
 
 /** @throws SwarmkeepError `bad-chain-data`, and those of files */
 export async function readChainFile(path: string): Promise<ChainFile> {
-  const { time, balances, founders, roster = founders } = readChainData(CHAIN, await readLimited(path), path);
+  return parseChainFile(await readLimited(path), path);
+}
+
+/** @throws SwarmkeepError `bad-chain-data` */
+export function parseChainFile(content: Uint8Array | string, source: string): ChainFile {
+  const { time, balances, founders, roster = founders } = readChainData(CHAIN, content, source);
   return { genesis: { time, balances, founders }, roster };
 }
 

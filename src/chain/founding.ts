@@ -18,6 +18,7 @@ const REGISTRAR_WEI = 100n * 10n ** 18n;
 export interface ChainPlan extends GenesisPlan {
   readonly founder: string;
   readonly nodes: readonly ChainNode[];
+  readonly readers?: readonly ChainNode[] | undefined;
   readonly fund?: bigint | undefined;
 }
 
@@ -36,7 +37,7 @@ export function nodeOfMember(text: string, path: string): ChainNode | undefined 
 
 /** Writes the chain file, unless an earlier attempt has. @throws SwarmkeepError `bad-chain-data`, `other-chain` */
 export async function foundChain(path: string, plan: ChainPlan): Promise<ChainFile> {
-  const { founder, nodes, members, registrars, parameters, fund } = plan;
+  const { founder, nodes, readers, members, registrars, parameters, fund } = plan;
   if (existsSync(path)) {
     const kept = await readChainFile(path);
     if (isDeepStrictEqual(new Set(kept.genesis.founders.nodes), new Set(nodes))) return kept;
@@ -52,7 +53,12 @@ export async function foundChain(path: string, plan: ChainPlan): Promise<ChainFi
     ...members.map(({ account }) => [account, forOperator] as const),
     [founder, forOperator + (fund === undefined ? 0n : totalPayment(plan, fund))],
   ]);
-  const founders = checkedRoster({ chainId: randomInt(2 ** 30, 2 ** 31), serial: 0, nodes });
+  const founders = checkedRoster({
+    chainId: randomInt(2 ** 30, 2 ** 31),
+    serial: 0,
+    nodes,
+    ...(readers && { readers }),
+  });
   const balances = [...amounts].map(([account, wei]) => ({ account, wei: wei.toString() }));
   // The nodes wait for the time of the genesis, so it allows for a clock that is slightly fast.
   const genesis = { time: seconds(systemClock) - 10, balances, founders };

@@ -43,9 +43,9 @@ export interface NodeFolder {
 }
 
 export interface NodeOptions {
-  readonly chainListen?: string;
-  readonly chainEndpoint?: string;
-  readonly chainRpcPort?: string;
+  readonly chainListen?: string | undefined;
+  readonly chainEndpoint?: string | undefined;
+  readonly chainRpcPort?: string | undefined;
 }
 
 const pathIn = (data: string, ...names: readonly string[]): string => join(resolve(data), "chain", ...names);

@@ -216,6 +216,8 @@ const isCertificate = (text: string): boolean =>
 
 export const NODE_ADDRESS = v.text("host:port, with a port up to 65533", isFirstPort);
 
+export const NODE_CERTIFICATE = v.text("a certificate of a P-256 key", isCertificate);
+
 /** The order of the fields in these schemas is part of the canonical encoding of a proposal. */
 export const NODE: v.Schema<ChainNode> = v.object({
   name: v.text("a name of up to 256 characters", /^[^]{1,256}$/),
@@ -223,7 +225,7 @@ export const NODE: v.Schema<ChainNode> = v.object({
   voteKey: v.text("64 hexadecimal digits", /^[0-9a-f]{64}$/),
   cometId: v.text("40 hexadecimal digits", /^[0-9a-f]{40}$/),
   gethId: v.text("a public key of secp256k1", isPoint),
-  certificate: v.text("a certificate of a P-256 key", isCertificate),
+  certificate: NODE_CERTIFICATE,
 });
 
 export const ROSTER: v.Schema<Roster> = v.pipe(

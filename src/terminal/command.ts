@@ -67,6 +67,10 @@ export interface CommandContext {
 /** For each command group that `perform` is running, the `CommandContext` that its commands receive. */
 const performing = new WeakMap<Command, CommandContext>();
 
+function performedBy(command: Command): CommandContext | undefined {
+  return performing.get(command) ?? (command.parent === null ? undefined : performedBy(command.parent));
+}
+
 /**
  * Runs a command as a step of another command, and returns its result instead of printing it. `register` defines the
  * group of commands, and `words` is the command line within that group.
@@ -94,13 +98,13 @@ export function action<Options>(
   return async (...given) => {
     const command = given.at(-1) as Command;
     const operands = given.slice(0, -2) as string[];
-    const outer = performing.get(command.parent ?? command);
+    const outer = performedBy(command);
     const context =
       outer ??
       contextOf(
         command.optsWithGlobals<GlobalOptions>(),
         resultStream(command),
-        ["init", "join"].includes(command.name()),
+        ["init", "join"].includes(command.name()) || (command.name() === "create" && command.parent?.name() === "mesh"),
       );
     const { options, unread } = watchedOptions(command);
     const run = (): Promise<void> => work(context, options as Options, ...operands);

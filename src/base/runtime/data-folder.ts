@@ -22,6 +22,9 @@ import { completeResealed } from "./resealed.js";
 /** Increased when a newer program writes data that older ones cannot read. */
 const FORMAT = 1;
 const RESTORED_FILE = "restored.json";
+/** The roles that can have a node of a consortium's ledger, and their subfolders that other processes lock and write. */
+const NODE_ROLES = ["validator", "operator", "registrar"];
+const OWN_LOCKS = ["chain", "invitations"];
 
 export interface DataFolder {
   readonly path: string;
@@ -51,8 +54,9 @@ export async function openDataFolder(
   const lock = await takeLock(root);
   try {
     await chmod(root, PRIVATE_FOLDER);
-    // Skip a validator's `chain` subfolder, which belongs to the ledger node's process and has its own lock.
-    await sweepTemporaries(root, isLocked ?? (([name]) => role !== "validator" || name !== "chain"));
+    const hasOwnLock = ([name = ""]: readonly string[]): boolean =>
+      NODE_ROLES.includes(role) && OWN_LOCKS.includes(name);
+    await sweepTemporaries(root, (names) => !hasOwnLock(names) && (isLocked?.(names) ?? true));
     await checkVersion(root, role);
     await completeResealed(root);
   } catch (error) {

@@ -8,7 +8,7 @@ import type { TLSSocket } from "node:tls";
 
 import { pem } from "../../base/encoding/pem.js";
 import * as v from "../../base/encoding/schema.js";
-import { formatEndpoint } from "../../base/net/endpoint.js";
+import { type Endpoint, formatEndpoint } from "../../base/net/endpoint.js";
 import { type HttpLimits, type HttpListener, plainServer, tlsServer } from "../../base/net/http-listener.js";
 import { httpRequest } from "../../base/net/http-request.js";
 import { peerCertificate } from "../../base/net/peer-certificate.js";
@@ -81,7 +81,7 @@ function credentials({ tls }: NodeFolder) {
   };
 }
 
-function shows(node: Pick<ChainNode, "certificate">, certificate: Uint8Array | undefined): boolean {
+export function shows(node: Pick<ChainNode, "certificate">, certificate: Uint8Array | undefined): boolean {
   return certificate !== undefined && Buffer.from(node.certificate, "base64").equals(certificate);
 }
 
@@ -108,7 +108,12 @@ function answering(
       );
 }
 
-export function serveLink(folder: NodeFolder, source: LinkSource): Promise<HttpListener> {
+/** Serves JSON requests with a node's certificate. `answer` gets the client's certificate, and has to check it. */
+export function serveAsNode(
+  folder: NodeFolder,
+  { host, port }: Endpoint,
+  answer: (body: Record<string, unknown>, certificate: Uint8Array | undefined) => Promise<Buffer | string>,
+): Promise<HttpListener> {
   const { server, listen } = tlsServer(LIMITS, {
     ...credentials(folder),
     requestCert: true,
@@ -117,22 +122,24 @@ export function serveLink(folder: NodeFolder, source: LinkSource): Promise<HttpL
   server.keepAliveTimeout = KEPT_MILLISECONDS;
   server.on(
     "request",
-    answering(async ({ id, method, params }, { socket }) => {
-      const certificate = peerCertificate(socket as TLSSocket);
-      if (!allNodes(source.roster()).some((node) => shows(node, certificate)))
-        throw new Error("not a node of the roster");
-      if (method === "report") return JSON.stringify(await source.report());
-      if (method === "roster") return JSON.stringify(source.roster());
-      if (method === "consent" && shows(folder.identity, certificate)) {
-        source.onConsent(v.read(v.integer(), params, badData));
-        return "{}";
-      }
-      if (!LIGHT_CLIENT.some((name) => name === method)) throw new Error("not a method of the link");
-      return source.askComet({ id, method, params });
-    }),
+    answering((body, { socket }) => answer(body, peerCertificate(socket as TLSSocket))),
   );
-  const { host, port } = portOf(folder.settings.listen, "link");
   return listen(host, port);
+}
+
+export function serveLink(folder: NodeFolder, source: LinkSource): Promise<HttpListener> {
+  return serveAsNode(folder, portOf(folder.settings.listen, "link"), async ({ id, method, params }, certificate) => {
+    if (!allNodes(source.roster()).some((node) => shows(node, certificate)))
+      throw new Error("not a node of the roster");
+    if (method === "report") return JSON.stringify(await source.report());
+    if (method === "roster") return JSON.stringify(source.roster());
+    if (method === "consent" && shows(folder.identity, certificate)) {
+      source.onConsent(v.read(v.integer(), params, badData));
+      return "{}";
+    }
+    if (!LIGHT_CLIENT.some((name) => name === method)) throw new Error("not a method of the link");
+    return source.askComet({ id, method, params });
+  });
 }
 
 export class LinkClient {
@@ -145,7 +152,12 @@ export class LinkClient {
   }
 
   async ask(node: ChainNode, request: object): Promise<string> {
-    const { body } = await httpRequest(`https://${formatEndpoint(portOf(node.endpoint, "link"))}/`, {
+    return this.askAt(portOf(node.endpoint, "link"), node, request);
+  }
+
+  /** Asks a server of `serveAsNode`, which has to show the certificate of `node`. */
+  async askAt(address: Endpoint, node: Pick<ChainNode, "certificate">, request: object): Promise<string> {
+    const { body } = await httpRequest(`https://${formatEndpoint(address)}/`, {
       agent: this.#agentFor(node),
       method: "POST",
       body: JSON.stringify(request),
@@ -182,7 +194,7 @@ export class LinkClient {
     for (const agent of this.#agents.values()) agent.destroy();
   }
 
-  #agentFor(node: ChainNode): Agent {
+  #agentFor(node: Pick<ChainNode, "certificate">): Agent {
     const agent =
       this.#agents.get(node.certificate) ??
       new Agent({

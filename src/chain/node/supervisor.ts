@@ -40,13 +40,18 @@ export interface RunOptions {
   onServing(): void;
 }
 
+/** Returns the engines' versions. @throws SwarmkeepError `geth-missing`, `cometbft-missing` */
+export async function expectEngines(): Promise<{ readonly geth: string; readonly cometbft: string }> {
+  return { geth: await expectGeth(), cometbft: await expectComet() };
+}
+
 /**
  * Resolves when the signal has stopped the node.
  * @throws SwarmkeepError `geth-missing`, `cometbft-missing`, `folder-locked`, `port-in-use`, and those of `chainOf`
  */
 export async function runNode(options: RunOptions): Promise<void> {
   const { folder, log, signal, voteFrom, retainedBlocks, onServing } = options;
-  const versions = { swarmkeep: packageVersion(), geth: await expectGeth(), cometbft: await expectComet() };
+  const versions = { swarmkeep: packageVersion(), ...(await expectEngines()) };
   const lock = await takeLock(folder.file());
   const cleanups: (() => unknown)[] = [() => lock.release()];
   try {

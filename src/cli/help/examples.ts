@@ -10,6 +10,8 @@ export const EXAMPLES: readonly string[] = [
   "up --validators 7 --scope grp:plant --acme",
   "explorer run --mesh mesh.json",
 
+  "mesh create --site north.example south.example east.example west.example --devices 10000",
+  "mesh invite --site harbour.example",
   'mesh init --name "Plant root CA" --chain sepolia --seats 4 --survive-outage 24h',
   "mesh found --rpc http://127.0.0.1:8545 --own-node --chain-id 31337 --member *.json --fund 2ETH",
   "mesh deploy --rpc http://127.0.0.1:8545 --own-node --chain-id 31337 --member a.json b.json c.json d.json",
@@ -65,6 +67,7 @@ export const EXAMPLES: readonly string[] = [
   'mesh dissolve --beneficiary "$ACCOUNT"',
   "mesh claim",
 
+  "fleet join --invitation-file registrar.txt",
   "fleet init --mesh mesh.json",
   "fleet init --scope grp:plant --indexes 10000",
   "fleet add gateways --inventory gateways.csv --out tokens.csv",
@@ -109,7 +112,8 @@ export const EXAMPLES: readonly string[] = [
   "revoke --device index:7 --reason keyCompromise",
   "revoke --device index:8 index:9 --hold",
 
-  'validator init --operator "North plant" --scope geo:u33 --listen 0.0.0.0:7400 --endpoint north.example.com:7400',
+  "validator join --invitation-file north.txt",
+  'validator init --operator "North plant" --scope geo:u33 --listen 0.0.0.0:7401 --endpoint north.example.com:7401',
   "validator run --mesh mesh.json",
   "validator apply --mesh mesh.json --device-folder /var/lib/swarmkeep-device/device",
   "validator approve --statement grant.json --yes",

@@ -6,7 +6,8 @@ import { EXAMPLES } from "./examples.js";
 /** Headings in the help of large groups, with their commands. The others follow under `OTHERS`. */
 const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   mesh: {
-    "Found a mesh:": ["init", "found", "next", "status", "deploy", "certify", "update-profile"],
+    "Everyday commands:": ["create", "invite", "status"],
+    "Found a mesh by files:": ["init", "found", "next", "deploy", "certify", "update-profile"],
     "Propose to the validators:": [
       "grant",
       "cancel-grant",
@@ -27,8 +28,11 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[
     "Add contracts:": ["directory", "attestation-log", "anonymous-credentials"],
   },
   validator: {
-    "Run a validator:": ["init", "run", "apply", "approve", "tighten", "replace-tls-key", "declare-compromise"],
+    "Run a validator:": ["join", "run", "approve", "init", "apply", "tighten", "replace-tls-key", "declare-compromise"],
     "Stake and rewards:": ["history", "claim", "stake", "exit", "withdraw", "unjail"],
+  },
+  fleet: {
+    "Everyday commands:": ["join", "add", "devices", "show", "list", "grants", "run"],
   },
   device: {
     "Get a certificate:": ["join", "new", "init", "enroll", "renew", "run", "csr", "coap", "discover"],
@@ -42,6 +46,26 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[
     "Change it:": ["approve", "rotate", "recovery", "delete"],
   },
 };
+/** The commands of docs/begin/production.md, which open the program's help. */
+export const EVERYDAY: readonly (readonly [words: string, summary: string])[] = [
+  ["mesh create", "found a mesh, and invite its sites and its registrar"],
+  ["validator join", "join as a site"],
+  ["fleet join", "join as the registrar"],
+  ["fleet add", "add devices, and write their join tokens"],
+  ["device join", "enrol this device with its token"],
+  ["revoke", "revoke, hold and release devices"],
+  ["mesh status", "show whether the mesh signs"],
+  ["doctor", "check this machine"],
+  ["backup", "back up this machine's keys"],
+];
+
+function everydayCommands(): string {
+  return [
+    "Everyday commands:",
+    ...EVERYDAY.map(([words, summary]) => `  swarmkeep ${words.padEnd(15)} ${summary}`),
+  ].join("\n");
+}
+
 const OTHERS = "Other commands:";
 
 /** Returns the words that call a command, without the name of the program. */
@@ -107,8 +131,11 @@ export function helpOf(command: Command, error = false): string {
     optionDescription: (option) => `${standard.optionDescription(option)}${option.mandatory ? " (required)" : ""}`,
   });
   const examples = examplesOf(command);
+  const [usage, description, ...rest] = command.helpInformation({ error }).split("\n\n");
   return [
-    command.helpInformation({ error }),
+    [usage, description, ...(command.parent === null ? [everydayCommands()] : []), ...rest]
+      .filter((part) => part !== undefined)
+      .join("\n\n"),
     ...(command.parent === null
       ? ["swarmkeep help <command> explains a command, and swarmkeep --version prints the version.\n"]
       : []),

@@ -1,13 +1,12 @@
 /** Checks of one role that need no ledger: its settings, its process, and its own certificates. */
-import { connect } from "node:net";
 import { join } from "node:path";
 
 import { ADD_A_MIRROR } from "../../base/net/wait-overflow.js";
 import * as v from "../../base/encoding/schema.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { parsePem } from "../../base/encoding/pem.js";
-import { parseEndpoint } from "../../base/net/endpoint.js";
 import { httpRequest } from "../../base/net/http-request.js";
+import { accepts } from "../../base/net/port-probe.js";
 import { readIfPresent } from "../../base/runtime/atomic-file.js";
 import { lockHolder } from "../../base/runtime/lock.js";
 import { deadlineOf } from "../../base/statements/deadlines.js";
@@ -120,12 +119,13 @@ export function healthFindings(health: Readonly<Record<string, unknown>>): Findi
   ];
 }
 
+/** Tests only the port. A real request would need a client key, and so the passphrase. */
 async function checkHolder(path: string, isRunning: boolean): Promise<Finding[]> {
   const { endpoint } = await (
     await loaded("doctor", () => import("../../daemon/holder-folder.js"))
   ).readHolderSettings(path);
   if (!isRunning) return [];
-  if (await accepts(endpoint)) return [ok("reachability", `${endpoint} accepts connections`)];
+  if (await accepts(endpoint, TIMEOUT_MILLISECONDS)) return [ok("reachability", `${endpoint} accepts connections`)];
   return [
     problem(
       "reachability",
@@ -140,7 +140,9 @@ async function checkCustodians(path: string): Promise<Finding[]> {
   const endpoints = new Set(
     [...plans.values()].flatMap(({ custodians }) => custodians.map(({ endpoint }) => endpoint)),
   );
-  const reached = new Map(await Promise.all([...endpoints].map(async (one) => [one, await accepts(one)] as const)));
+  const reached = new Map(
+    await Promise.all([...endpoints].map(async (one) => [one, await accepts(one, TIMEOUT_MILLISECONDS)] as const)),
+  );
   return [...plans].map(([name, { custodians, threshold }]) => {
     const away = custodians.filter(({ endpoint }) => reached.get(endpoint) !== true);
     if (away.length === 0) return ok("reachability", `all custodians of the key ${name} accept connections`);
@@ -148,17 +150,5 @@ async function checkCustodians(path: string): Promise<Finding[]> {
     const text = `the key ${name} needs ${threshold} shares, and ${shares} can be reached; not ${away.map(({ endpoint }) => endpoint).join(", ")}`;
     const remedy = `Check the network and \`swarmkeep keys show ${name}\`; \`keys rotate --without\` replaces a lost custodian.`;
     return (shares < threshold ? problem : warning)("reachability", text, remedy);
-  });
-}
-
-/** Tests only that the port accepts TCP connections. A real request would need a client key, and so the passphrase. */
-function accepts(endpoint: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect({ ...parseEndpoint(endpoint), timeout: TIMEOUT_MILLISECONDS });
-    const end = (isOpen: boolean) => (): void => {
-      socket.destroy();
-      resolve(isOpen);
-    };
-    socket.once("connect", end(true)).once("error", end(false)).once("timeout", end(false));
   });
 }

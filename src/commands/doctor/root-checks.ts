@@ -1,11 +1,13 @@
 /** Checks for signs that the root key is lost, or that somebody else uses it. */
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { when } from "../../base/statements/time.js";
 import { hasSameKey } from "../../ca/core/roots/root-steps.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { describeNames, namesOf } from "../../operator/mesh/certified-names.js";
+import { defaultSpareFolder } from "../../operator/mesh/operator-folder.js";
 import { IF_FOREIGN, authorshipOf, generationOf } from "../../operator/mesh/own-certificates.js";
 import { namedSpareFile, reachesRootKey, readRootCertificate } from "../../operator/mesh/root-ca.js";
 import { IF_STOLEN, readLeftOut, readRoots } from "../../operator/mesh/root-state.js";
@@ -45,7 +47,12 @@ export async function checkRootKey(ledger: MeshLedger, folder: string): Promise<
       "Unless the key is held externally, restore a backup, or run `swarmkeep mesh root replace --spare FOLDER`.";
     return [warning("root-key", "this folder has neither the root key nor a link to it", remedy)];
   }
-  if (existsSync(namedSpareFile(folder, root.encoded))) return [ok("root-key", "the root key has named a spare key")];
+  if (existsSync(namedSpareFile(folder, root.encoded))) {
+    const spare = defaultSpareFolder(folder);
+    if (!existsSync(join(spare, "root.pem"))) return [ok("root-key", "the root key has named a spare key")];
+    const remedy = "Move that folder to an offline medium, so that one fault or theft cannot take both keys.";
+    return [warning("root-key", `the spare key is still on this machine, in ${spare}`, remedy)];
+  }
   const message = "this folder has no record of a spare key, without which a lost root key cannot be replaced";
   return [warning("root-key", message, "Create one: `swarmkeep mesh root spare --out FOLDER`.")];
 }

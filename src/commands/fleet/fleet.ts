@@ -26,6 +26,7 @@ import {
   withTokenOptions,
 } from "../shared/options.js";
 import { withRegistrar } from "../shared/sessions.js";
+import { registerRegistrarJoin } from "../invitations/join-as-registrar.js";
 import { registerAcme } from "./acme.js";
 import { registerAdd } from "./add.js";
 import { batchPath, provisioningContext } from "../../registrar/batches.js";
@@ -54,6 +55,7 @@ import { registerAllowRenewal } from "./allow-renewal.js";
 import { MAXIMUM_INDEXES } from "../../ca/core/drl-tree.js";
 
 export function register(group: Command): void {
+  registerRegistrarJoin(group, register);
   withTokenOptions(
     withCustodyOptions(
       group

@@ -23,6 +23,11 @@ const CUSTODY: readonly Omission[] = [
   { path: /^custody\/approvals$/, reason: "approvals, which must not be used a second time" },
 ];
 
+const BLOCKS: Omission = {
+  path: /^chain\/data$/,
+  reason: "the ledger's blocks and the record of its node's votes; the node rejoins without them",
+};
+
 const LOGS: Omission = { path: /^logs$/, reason: "logs" };
 
 const OMISSIONS: Readonly<Record<string, readonly Omission[]>> = {
@@ -32,12 +37,11 @@ const OMISSIONS: Readonly<Record<string, readonly Omission[]>> = {
       reason: "shares of the group keys: a copy would outlast their term; the other members repair them",
       isShare: true,
     },
-    {
-      path: /^chain\/data$/,
-      reason: "the ledger's blocks and the record of its node's votes; the node rejoins without them",
-    },
+    BLOCKS,
     ...CUSTODY,
   ],
+  operator: [BLOCKS],
+  registrar: [BLOCKS],
   holder: CUSTODY,
   keys: [{ path: /^recovery$/, reason: "recovery files, which may be unencrypted and belong to their keepers" }],
   [OWN_MESH]: [LOGS],

@@ -96,7 +96,7 @@ export function registerFounding(group: Command): void {
       .description("deploy the contracts and start the mesh, the first half of `found`; repeat it after a failure"),
   ).action(
     action<DeployOptions>(async (context, options) => {
-      const { value, lines } = await deploy(context, options, false);
+      const { value, lines } = await deploy(context, options, "show");
       const next = `next         swarmkeep validator run --mesh mesh.json for each validator, then ${context.next("mesh certify")}`;
       context.print(value, [...lines, next].join("\n"));
     }),
@@ -119,7 +119,12 @@ export function registerFounding(group: Command): void {
 async function found(context: CommandContext, options: FoundOptions): Promise<void> {
   const seconds = parseDuration(options.wait, "--wait", WAIT);
   if (options.crlUrl !== undefined) checkedCrlUrl(options.crlUrl);
-  const { mesh, members, value, lines } = await deploy(context, options, options.yes !== true, seconds);
+  const { mesh, members, value, lines } = await deploy(
+    context,
+    options,
+    options.yes === true ? "show" : "ask",
+    seconds,
+  );
   const waiting = "waiting      until the validators run (swarmkeep validator run) and have generated the group keys";
   if (context.globals.json !== true) context.print({}, [...lines, waiting].join("\n"));
   // The founder's folder is not locked during this wait, so that other commands can use it.
@@ -134,10 +139,16 @@ async function found(context: CommandContext, options: FoundOptions): Promise<vo
 const foundingTerminal = (): Terminal => strictTerminal("the root CA has not signed", "validators");
 
 /**
- * @param asks whether a terminal has to confirm the genesis
+ * @param review whether the genesis is shown, and whether a terminal has to confirm it
  * @param waitSeconds for the nodes of a consortium
  */
-async function deploy(context: CommandContext, options: DeployOptions, asks: boolean, waitSeconds = 0) {
+export async function deploy(
+  context: CommandContext,
+  options: DeployOptions,
+  review: "ask" | "show" | "none",
+  waitSeconds = 0,
+) {
+  const asks = review === "ask";
   const givenId = options.chainId === undefined ? undefined : BigInt(parseCount(options.chainId, "--chain-id"));
   const isConsortium = givenId === undefined;
   const rpc = options.rpc ?? (isConsortium ? [`http://127.0.0.1:${DEFAULT_RPC_PORT}`] : missing("--rpc <url...>"));
@@ -202,6 +213,7 @@ async function deploy(context: CommandContext, options: DeployOptions, asks: boo
       fund,
       onWait: (what) => void (isJson || terminal.write(`${what}\n`)),
       async confirm(plan, gasPrice) {
+        if (review === "none") return;
         const { parameters } = plan;
         const daily = costOfDay({ chainId, seats: parameters.committeeSize, parameters }, gasPrice).text;
         if (!isJson || (asks && ownTerminal().ask !== undefined)) terminal.write(describeGenesis(plan, fund, daily));
@@ -238,11 +250,15 @@ async function deploy(context: CommandContext, options: DeployOptions, asks: boo
   });
 }
 
-/** @param isFounding whether only members of the genesis may hold the keys */
-function certify(
+/**
+ * @param isFounding whether only members of the genesis may hold the keys
+ * @param expectHosts checks the hosts that the root is about to certify, in place of a person
+ */
+export function certify(
   context: CommandContext,
   { crlUrl, again, endOverlap, yes = false }: CertifyOptions,
   isFounding: boolean,
+  expectHosts?: (hosts: readonly string[]) => void,
 ) {
   return withOperator(context, async (operator) => {
     const { members } = await readFounders(operator.folder);
@@ -256,6 +272,7 @@ function certify(
           async confirm(hosts) {
             const holders = await keyHolders(ledger, members);
             if (isFounding) expectFounders(holders, members);
+            if (expectHosts !== undefined) return expectHosts(hosts);
             await confirmHolders(holders, hosts, isFounding ? foundingTerminal() : ownTerminal(), yes);
           },
         }),

@@ -18,6 +18,8 @@ import { type CustodyOptions, custodyLocations, withCustody, withCustodyOptions 
 import { type KeystoreOptions, choose, fastKeystore, keystoreCost } from "../shared/options.js";
 import { withOperator } from "../shared/sessions.js";
 import { registerAnonymousCredentials } from "../attestation/anonymous-credentials.js";
+import { registerCreate } from "../invitations/create.js";
+import { registerInvite } from "../invitations/invite.js";
 import { registerIssuer } from "./issuer.js";
 import { registerFounding } from "./found.js";
 import { registerGovernance } from "./govern.js";
@@ -38,6 +40,8 @@ const USUAL_PROOF_BLOCKS = 128;
 const CHAIN_NAMES = Object.keys(CHAIN_PARAMETERS);
 
 export function register(group: Command): void {
+  registerCreate(group, register);
+  registerInvite(group, register);
   withCustodyOptions(
     group
       .command("init")

@@ -41,6 +41,7 @@ import {
   settingsBefore,
   withIpfsOptions,
 } from "../shared/options.js";
+import { registerSiteJoin } from "../invitations/join-as-site.js";
 import { registerApply } from "./apply.js";
 import { type DailyFeesOptions, dailyFeesOf, dailyFeesOption } from "../shared/daily-fees.js";
 import { registerApprove, registerApproveP256Root, registerApproveShardMaster } from "./approve.js";
@@ -87,6 +88,7 @@ function number(text: string | undefined): number | undefined {
 }
 
 export function register(group: Command): void {
+  registerSiteJoin(group, register);
   withIpfsOptions(
     group
       .command("init")

@@ -16,7 +16,10 @@ const POLL_MILLISECONDS = 1_000;
 const SLOW_POLL = { afterAttempts: 120, milliseconds: 15_000 } as const;
 
 /** Returns the reason why the group keys are not in a final block; undefined if they are. */
-async function missingForKeys(ledger: MeshLedger, members: readonly GenesisMember[]): Promise<string | undefined> {
+export async function missingForKeys(
+  ledger: MeshLedger,
+  members: readonly GenesisMember[],
+): Promise<string | undefined> {
   const { anchor, groupKeys, registry, ceremony } = ledger.contracts;
   const { finalityBlocks, committeeSize } = await anchor.parameters();
   if ((await groupKeys.office()).generation !== 0n) {

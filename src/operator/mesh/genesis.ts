@@ -78,7 +78,7 @@ export function genesisDigest(document: GenesisDocument, chainId: bigint, anchor
   });
 }
 
-const ACCOUNT = v.pipe(
+export const ACCOUNT: v.Schema<string> = v.pipe(
   v.string("an address"),
   v.check(
     (text) => isAddress(text),

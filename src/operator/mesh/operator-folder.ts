@@ -23,9 +23,11 @@
  * genesis.json                the document signed by the root
  * payments.json               nonces of the payments to its validators and registrars
  * mesh.json                   the public mesh file, after the genesis
+ * invitations/, chain/        the guests of `mesh create`, and its reading node
  * ```
  */
 import { chmod } from "node:fs/promises";
+import { resolve } from "node:path";
 
 import { Wallet } from "ethers";
 
@@ -105,6 +107,11 @@ export interface OperatorOptions {
 /** Returns the path of the genesis parameters, for messages. */
 export function parametersPath({ folder }: Pick<OperatorFolder, "folder">): string {
   return folder.file(FILE.parameters);
+}
+
+/** Returns where `mesh create` puts the spare key: outside the founder's folder, whose backups must not contain it. */
+export function defaultSpareFolder(path: string): string {
+  return resolve(path, "..", "spare-root");
 }
 
 /** Creates the folder. @throws SwarmkeepError `operator-exists`, `bad-root`, and data folder errors */

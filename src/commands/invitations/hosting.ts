@@ -1,0 +1,61 @@
+/** Steps that `mesh create` and `mesh invite` share. */
+import { type Endpoint, formatEndpoint, parseEndpoint } from "../../base/net/endpoint.js";
+import { isTransientLedgerError } from "../../ledger/errors.js";
+import { DEFAULT_PORTS, addressTowards, listeningFor } from "../../invitation/own-address.js";
+import type { Reception } from "../../invitation/reception.js";
+import type { Look, Waiting } from "../../invitation/waiting.js";
+import type { HostOptions } from "./options.js";
+
+/** @throws SwarmkeepError `bad-endpoint`, `no-route` */
+export async function hostAddresses(
+  options: HostOptions,
+  firstSite: string,
+): Promise<{ listen: Endpoint; endpoint: Endpoint }> {
+  const given = options.listen === undefined ? undefined : parseEndpoint(options.listen);
+  const isBound = given !== undefined && given.host !== "0.0.0.0" && given.host !== "::";
+  const endpoint =
+    options.endpoint === undefined
+      ? {
+          host: isBound ? given.host : await addressTowards(firstSite, "--endpoint"),
+          port: given?.port ?? DEFAULT_PORTS.invitations,
+        }
+      : parseEndpoint(options.endpoint);
+  return { listen: given ?? parseEndpoint(listeningFor(endpoint.host, endpoint.port)), endpoint };
+}
+
+export function invitationLines(invitations: Readonly<Record<string, string>>, endpoint: Endpoint): string[] {
+  return [
+    ...Object.values(invitations).map((path) => `invitation   ${path}`),
+    `address      ${formatEndpoint(endpoint)}, which each guest has to reach; --endpoint gives another`,
+  ];
+}
+
+/** Waits, and tells the guests for what. */
+export function waitAsHost(
+  waiting: Waiting,
+  reception: Reception,
+  look: Look,
+  intervalMilliseconds?: number,
+): Promise<void> {
+  return waiting.until(async () => {
+    const what = await look().catch((error: unknown) => {
+      if (isTransientLedgerError(error)) return "for the ledger node of the host";
+      throw error;
+    });
+    reception.waiting = what ?? "";
+    return what;
+  }, intervalMilliseconds);
+}
+
+/** Waits until all guests are present, with right clocks and open ports. */
+export function awaitGuests(waiting: Waiting, reception: Reception): Promise<void> {
+  return waitAsHost(waiting, reception, async () => (await reception.obstacles()).join("; ") || undefined);
+}
+
+/** Waits until each guest has the mesh file, which it can get from nobody else. */
+export function awaitDepartures(waiting: Waiting, reception: Reception): Promise<void> {
+  return waitAsHost(waiting, reception, async () => {
+    const names = reception.guests.filter(({ state }) => state !== "served").map(({ part }) => part.name);
+    return names.length === 0 ? undefined : `for ${names.join(", ")} to fetch the mesh file`;
+  });
+}

@@ -1,0 +1,64 @@
+/** Options and output that the commands of a founding by invitation share. */
+import type { Command } from "commander";
+
+import { parseDuration } from "../../base/runtime/option-values.js";
+import { DEFAULT_PORTS } from "../../invitation/own-address.js";
+import { Waiting } from "../../invitation/waiting.js";
+import { type CommandContext, type Printable, toJson } from "../../terminal/command.js";
+
+const WAIT = { minimum: 1, maximum: 30 * 86_400 } as const;
+
+export interface WaitOptions {
+  /** False after `--no-wait`. */
+  readonly wait: string | false;
+}
+
+export interface HostOptions extends WaitOptions {
+  readonly listen?: string;
+  readonly endpoint?: string;
+  readonly inviteAgain?: readonly string[];
+}
+
+/** @param atOnce what the command does with `--no-wait` */
+export function withWaitOptions(command: Command, atOnce: string): Command {
+  return command
+    .option("--wait <time>", "how long to wait for the others before the command fails", "7d")
+    .option("--no-wait", `only ${atOnce}`);
+}
+
+export function withHostOptions(command: Command): Command {
+  return withWaitOptions(command, "write the invitations")
+    .option(
+      "--listen <host:port>",
+      `address on which it receives its guests (default: 0.0.0.0:${DEFAULT_PORTS.invitations})`,
+    )
+    .option(
+      "--endpoint <host:port>",
+      "public address of --listen (default: this machine's on its route to the first site)",
+    )
+    .option("--invite-again <name...>", "cancel the invitations of these guests, and write new ones");
+}
+
+export function withNodeOptions(command: Command): Command {
+  return command
+    .option(
+      "--chain-listen <host:port>",
+      `first of the three ports of its ledger node (default: 0.0.0.0:${DEFAULT_PORTS.node})`,
+    )
+    .option("--chain-rpc-port <port>", "loopback port of that node's JSON-RPC (default: 8545)");
+}
+
+/** Writes what people need before the command ends to the standard error; with `--json` as one object on a line. */
+export function announce(context: CommandContext, value: Printable, lines: readonly string[]): void {
+  process.stderr.write(`${context.globals.json === true ? toJson(value) : lines.join("\n")}\n`);
+}
+
+/** Returns undefined after `--no-wait`. @throws SwarmkeepError `bad-duration` */
+export function waitingOf(context: CommandContext, { wait }: WaitOptions): Waiting | undefined {
+  if (wait === false) return undefined;
+  return new Waiting(parseDuration(wait, "--wait", WAIT), (waiting) =>
+    announce(context, { waiting }, [`waiting      ${waiting}`]),
+  );
+}
+
+export const changeLine = (changed: boolean): string[] => (changed ? [] : ["nothing changed"]);

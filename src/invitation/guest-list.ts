@@ -1,0 +1,144 @@
+/** The folder `invitations` in a host's data folder: one invitation for each guest, and the offers that have arrived. */
+import { randomBytes } from "node:crypto";
+import { rm } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+
+import * as v from "../base/encoding/schema.js";
+import { makeFolder, readIfPresent, sweepTemporaries, writeAtomically } from "../base/runtime/atomic-file.js";
+import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { type Lock, takeLock } from "../base/runtime/lock.js";
+import { WorkQueue } from "../base/runtime/work-queue.js";
+import { decodeText } from "../base/statements/text.js";
+import { type Invitation, type Part, PART, SECRET, formatInvitation } from "./invitation.js";
+import { type Offer, OFFER } from "./messages.js";
+
+export const INVITATIONS_FOLDER = "invitations";
+const LIST_FILE = "guests.json";
+/** Long enough for several organisations to find an hour. */
+const LIFETIME_SECONDS = 7 * 86_400;
+
+/** `confirmed`: the offer is fixed. `served`: the guest has stored the mesh file. */
+const STATES = ["invited", "confirmed", "served"] as const;
+
+export interface Guest extends Pick<Invitation, "part" | "secret" | "expires"> {
+  readonly state: (typeof STATES)[number];
+  readonly offer?: Offer | undefined;
+}
+
+const GUESTS: v.Schema<Guest[]> = v.array(
+  v.object({ part: PART, secret: SECRET, expires: v.integer(), state: v.oneOf(STATES), offer: v.optional(OFFER) }),
+);
+
+export class GuestList {
+  /** Whether this process has written an invitation or the list. */
+  hasChanged = false;
+  readonly #folder: string;
+  readonly #lock: Lock;
+  readonly #clock: Clock;
+  readonly #writes = new WorkQueue();
+  #guests: readonly Guest[];
+
+  private constructor(folder: string, lock: Lock, guests: readonly Guest[], clock: Clock) {
+    this.#folder = folder;
+    this.#lock = lock;
+    this.#guests = guests;
+    this.#clock = clock;
+  }
+
+  /** Locks the list, but not the data folder. @throws SwarmkeepError `folder-locked`, `folder-damaged`, and those of files */
+  static async open(data: string, clock: Clock = systemClock): Promise<GuestList> {
+    const folder = join(resolve(data), INVITATIONS_FOLDER);
+    await makeFolder(folder);
+    const [lock, path] = [await takeLock(folder), join(folder, LIST_FILE)];
+    try {
+      await sweepTemporaries(folder, () => true);
+      const content = await readIfPresent(path);
+      return new GuestList(folder, lock, content ? v.readJson(GUESTS, content, v.damagedFile(path)) : [], clock);
+    } catch (error) {
+      await lock.release();
+      throw error;
+    }
+  }
+
+  /** The guests as they are on disk. */
+  get guests(): readonly Guest[] {
+    return this.#guests;
+  }
+
+  file(name: string): string {
+    return join(this.#folder, name);
+  }
+
+  /** Replaces the list by the result of `change`, which sees the results of all earlier calls. */
+  update(change: (guests: readonly Guest[]) => readonly Guest[]): Promise<void> {
+    return this.#writes.run(async () => {
+      const guests = change(this.#guests);
+      if (JSON.stringify(guests) === JSON.stringify(this.#guests)) return;
+      await this.#write(LIST_FILE, `${JSON.stringify(guests, undefined, 2)}\n`);
+      this.#guests = guests;
+    });
+  }
+
+  /**
+   * Makes `parts` the only unconfirmed guests, and writes their invitations. A guest keeps its invitation unless its part
+   * has changed, the invitation has expired unused, or `again` names it.
+   * @returns the path of each invitation by its guest's name
+   * @throws SwarmkeepError `guest-confirmed`, `bad-site`
+   */
+  async invite(
+    parts: readonly Part[],
+    host: Pick<Invitation, "endpoint" | "certificate">,
+    again: readonly string[] = [],
+  ): Promise<Record<string, string>> {
+    const [before, now] = [this.#guests, seconds(this.#clock)];
+    const stranger = again.find((name) => !parts.some((part) => part.name === name));
+    if (stranger !== undefined) {
+      throw new SwarmkeepError(`nobody is invited under the name ${JSON.stringify(stranger)}`, {
+        kind: "usage",
+        code: "bad-site",
+        advice: `Name one of ${parts.map(({ name }) => name).join(", ")}.`,
+      });
+    }
+    const invited = parts.map((part): Guest => {
+      const known = before.find((guest) => guest.part.name === part.name);
+      const isKept = known !== undefined && isDeepStrictEqual(known.part, part) && !again.includes(part.name);
+      if (isKept && (known.offer !== undefined || known.expires > now)) return known;
+      // The genesis is permanent, whereas an admission has no effect until the operators approve it.
+      if (known !== undefined && known.state !== "invited" && known.part.kind !== "admission")
+        throw confirmed(part.name);
+      return { part, secret: randomBytes(32).toString("hex"), expires: now + LIFETIME_SECONDS, state: "invited" };
+    });
+    const others = before.filter((guest) => !parts.some(({ name }) => name === guest.part.name));
+    const kept = others.filter(({ state }) => state !== "invited");
+    const isSame = (guests: readonly Guest[]): boolean =>
+      guests.length === before.length && guests.every((guest) => before.includes(guest));
+    await this.update((guests) => (isSame([...kept, ...invited]) ? guests : [...kept, ...invited]));
+    for (const { part } of others.filter((guest) => !kept.includes(guest)))
+      await rm(this.file(`${part.name}.txt`), { force: true });
+    for (const { part, secret, expires } of invited.filter(({ state }) => state !== "served"))
+      await this.#write(`${part.name}.txt`, formatInvitation({ part, ...host, secret, expires }));
+    return Object.fromEntries(parts.map(({ name }) => [name, this.file(`${name}.txt`)]));
+  }
+
+  async close(): Promise<void> {
+    await this.#writes.run(() => this.#lock.release());
+  }
+
+  async #write(name: string, text: string): Promise<void> {
+    const before = await readIfPresent(this.file(name));
+    if (before !== undefined && decodeText(before) === text) return;
+    await writeAtomically(this.file(name), text);
+    this.hasChanged = true;
+  }
+}
+
+export function confirmed(name: string): SwarmkeepError {
+  return new SwarmkeepError(`the founding is confirmed, so the part of ${name} in it cannot change`, {
+    kind: "refused",
+    code: "guest-confirmed",
+    advice:
+      "Repeat the command as it was confirmed. `swarmkeep mesh invite` adds a site to a running mesh. To found another mesh, everyone starts with an empty folder.",
+  });
+}

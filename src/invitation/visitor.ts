@@ -1,0 +1,133 @@
+/** The guest's side of an invitation: it presents its offer, tries the others' ports, and fetches the public files. */
+import * as v from "../base/encoding/schema.js";
+import { type Endpoint, parseEndpoint } from "../base/net/endpoint.js";
+import { type HttpLimits, type HttpListener, plainServer } from "../base/net/http-listener.js";
+import { closedAmong } from "../base/net/port-probe.js";
+import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
+import { SwarmkeepError, systemCode } from "../base/runtime/errors.js";
+import { visibleText } from "../base/statements/text.js";
+import type { NodeFolder } from "../chain/node-folder.js";
+import { LinkClient } from "../chain/node/link.js";
+import type { Invitation } from "./invitation.js";
+import {
+  type Answer,
+  type Offer,
+  type Refusal,
+  type Stage,
+  type Visit,
+  ANSWER,
+  MAXIMUM_CLOSED,
+  digestOf,
+} from "./messages.js";
+
+const MAXIMUM_SHOWN = 1_000;
+const HELD_PORT: HttpLimits = {
+  connections: 256,
+  connectionsPerAddress: 16,
+  headerBytes: 1_024,
+  headerMilliseconds: 1_000,
+  requestMilliseconds: 1_000,
+  silenceMilliseconds: 1_000,
+};
+/** OpenSSL's verdicts on a certificate that is not the pinned one. */
+const OTHER_CERTIFICATE = /SELF_SIGNED_CERT|CERT_SIGNATURE_FAILURE|UNABLE_TO_(VERIFY|GET_ISSUER)/;
+
+const REFUSED: Readonly<Record<Refusal, readonly [message: string, advice: string]>> = {
+  "invitation-unknown": [
+    "the host does not know this invitation",
+    "Ask for the newest one: it may have been replaced.",
+  ],
+  "invitation-expired": ["the invitation has expired", "Ask its host to repeat its command, which writes a new one."],
+  "invitation-used": [
+    "other keys have used this invitation",
+    "Tell its host at once, who must not confirm them, and who writes a new invitation with --invite-again.",
+  ],
+  "offer-refused": [
+    "the host refuses these keys or ports",
+    "Repeat the command with the options of its first run: after the confirmation they cannot change.",
+  ],
+};
+
+/** Either the next file, or what delays it. */
+export type Outcome =
+  { readonly file: string; readonly waiting?: undefined } | { readonly file?: undefined; readonly waiting: string };
+
+export class Visitor {
+  readonly #invitation: Invitation;
+  readonly #offer: Offer;
+  readonly #link: LinkClient;
+  readonly #clock: Clock;
+  #tried: Visit["tried"];
+
+  constructor(invitation: Invitation, node: NodeFolder, offer: Offer, clock: Clock = systemClock) {
+    this.#invitation = invitation;
+    this.#offer = offer;
+    this.#link = new LinkClient(node);
+    this.#clock = clock;
+  }
+
+  /**
+   * Asks once for the file that follows `stage`. An unreachable host is only a delay, since its command may be repeated.
+   * @throws SwarmkeepError `invitation-unknown`, `invitation-expired`, `invitation-used`, `offer-refused`, `other-host`
+   */
+  async ask(stage: Exclude<Stage, "mesh">): Promise<Outcome> {
+    const answer = await this.#visit(stage);
+    if (typeof answer === "string") return { waiting: `for the host at ${this.#invitation.endpoint}: ${answer}` };
+    const { refusal, file, ports, waiting } = answer;
+    if (refusal !== undefined) {
+      const [message, advice] = REFUSED[refusal];
+      throw new SwarmkeepError(message, { kind: "refused", code: refusal, advice });
+    }
+    if (file !== undefined) return { file };
+    this.#tried = ports && { digest: digestOf(ports), closed: (await closedAmong(ports)).slice(0, MAXIMUM_CLOSED) };
+    return { waiting: visibleText(waiting?.slice(0, MAXIMUM_SHOWN) || "for the host") };
+  }
+
+  /** Tells the host that the mesh file is stored. @returns whether the host has answered */
+  async takeLeave(): Promise<boolean> {
+    return typeof (await this.#visit("mesh").catch(() => "")) !== "string";
+  }
+
+  close(): void {
+    this.#link.close();
+  }
+
+  /** Returns the answer, or the reason why there is none. */
+  async #visit(stage: Stage): Promise<Answer | string> {
+    const { endpoint, secret } = this.#invitation;
+    const visit: Visit = { secret, offer: this.#offer, time: seconds(this.#clock), stage, tried: this.#tried };
+    try {
+      const answer = await this.#link.askAt(parseEndpoint(endpoint), this.#invitation, visit);
+      return v.readJson(ANSWER, answer, v.unexpected(endpoint));
+    } catch (cause) {
+      const code = systemCode(cause) ?? "";
+      if (code === "CERT_NOT_YET_VALID") return "this machine's clock is years behind";
+      if (code === "ECONNREFUSED") return "its command does not run, or its port is closed";
+      if (!OTHER_CERTIFICATE.test(code)) return visibleText(cause instanceof Error ? cause.message : String(cause));
+      throw new SwarmkeepError(`the server at ${endpoint} is not the host that wrote this invitation`, {
+        kind: "refused",
+        code: "other-host",
+        advice: "Nothing was sent to it. Check that address with the host, and ask for a new invitation.",
+        cause,
+      });
+    }
+  }
+}
+
+/**
+ * Accepts connections on the ports of daemons that cannot start yet, so that the others can try them.
+ * @returns a function that frees the ports, and can be called again
+ * @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown`
+ */
+export async function holdPorts(addresses: readonly Endpoint[]): Promise<() => Promise<void>> {
+  const held: HttpListener[] = [];
+  const free = async (): Promise<void> => void (await Promise.all(held.splice(0).map((one) => one.close())));
+  try {
+    for (const { host, port } of addresses)
+      held.push(await plainServer(HELD_PORT, (_, response) => response.destroy()).listen(host, port));
+  } catch (error) {
+    await free();
+    throw error;
+  }
+  return free;
+}
