@@ -1,7 +1,7 @@
 import { expect } from "chai";
 
 import { EXAMPLES } from "../../src/cli/help/examples.js";
-import { commandsFrom, examplesOf, helpOf, sectionsOf, wordsOf } from "../../src/cli/help/help.js";
+import { EVERYDAY, commandsFrom, examplesOf, helpOf, sectionsOf, wordsOf } from "../../src/cli/help/help.js";
 import { wholeProgram } from "../../src/cli/program.js";
 import { swarmkeepInProcess } from "./in-process.js";
 import { parsed, shellWords } from "./parsed.js";
@@ -16,6 +16,17 @@ describe("the help", () => {
     for (const group of (await wholeProgram()).commands) {
       expect(stdout.match(new RegExp(`^ {2}${group.name()} `, "gm")), group.name()).to.have.length(1);
     }
+  });
+
+  it("begins with the everyday commands, all of which exist", async () => {
+    const headings = async (...words: string[]) =>
+      (await swarmkeepInProcess([...words, "--help"])).stdout
+        .match(/^[A-Z].*:$/gm)
+        ?.filter((one) => !one.includes("Options"));
+    for (const words of [[], ["mesh"], ["fleet"]])
+      expect((await headings(...words))?.[0]).to.equal("Everyday commands:");
+    const names = commandsFrom(await wholeProgram()).map((command) => wordsOf(command).join(" "));
+    expect(names).to.include.members(EVERYDAY.map(([words]) => words));
   });
 
   it("lists each command of a group once, and has no empty heading", async () => {

@@ -33,10 +33,7 @@ export function register(group: Command): void {
     .description(
       "check a data folder of any role, its node, clock, balance, reachability and certificates; exits with 3 if it finds a problem",
     )
-    .option(
-      "--mesh <file>",
-      "the mesh file; by default the one in the folder, which a validator or holder does not have",
-    )
+    .option("--mesh <file>", "the mesh file; by default the one in the folder, if it has one")
     .option("--strict", "exit with 3 after a warning too")
     .action(action(doctor));
 }

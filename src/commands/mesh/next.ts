@@ -24,6 +24,7 @@ import {
   type Participant,
   foundingSteps,
 } from "../../operator/mesh/founding-steps.js";
+import { isInvited } from "../../invitation/guest-folder.js";
 import { parseMember } from "../../operator/mesh/genesis.js";
 import { meshStatus } from "../../operator/mesh/mesh-status.js";
 import { shownRole } from "../../terminal/compat/founder-role.js";
@@ -32,11 +33,14 @@ import { shownRole } from "../../terminal/compat/founder-role.js";
 const MOST_GRANTS = 256n;
 
 const BEGINNING = [
-  "No founding has begun in this folder. Select yours with --data, or begin as",
+  "No founding has begun in this folder. Select yours with --data.",
+  "A consortium is founded with `swarmkeep mesh create --site HOST...`. For a founding by files, begin as",
   "  the founder             swarmkeep mesh init --chain NAME --seats NUMBER",
   "  a validator's operator  swarmkeep validator init --operator NAME --listen HOST:PORT --scope SCOPE",
   "  a first registrar       swarmkeep fleet init --scope SCOPE --indexes NUMBER",
 ].join("\n");
+
+const BY_INVITATION = { operator: "mesh create", validator: "validator join", registrar: "fleet join" } as const;
 
 export function registerNext(group: Command): void {
   group
@@ -54,6 +58,11 @@ async function next(context: CommandContext, options: { readonly mesh?: string }
     const folder = await folderOf(context.dataFolder(role), role);
     if (folder === undefined) continue;
     const who = await participantOf(context, folder, role);
+    if (isInvited(folder.path) && !existsSync(folder.file("mesh.json"))) {
+      const text = `repeat \`swarmkeep ${BY_INVITATION[role]}\` with the same options: it continues, and shows for whom it waits`;
+      participants.push({ role, folder: folder.path, account: who.account, steps: [], next: text });
+      continue;
+    }
     // The commands of founders and registrars use only the mesh file in their folder.
     const meshPath = (role === "validator" ? given : undefined) ?? present(folder.file("mesh.json"));
     const { steps, next: text } = foundingSteps(who, meshPath === undefined ? undefined : await viewOf(who, meshPath));

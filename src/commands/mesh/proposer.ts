@@ -20,7 +20,7 @@ const ROLES = [OPERATOR_ROLE, "validator", REGISTRAR_ROLE] as const;
 interface RoleFolder {
   readonly role: (typeof ROLES)[number];
   readonly path: string;
-  /** The folder's own mesh file. A validator's folder has none. */
+  /** The folder's own mesh file. A validator's folder has one only if it joined by invitation. */
   readonly meshPath: string | undefined;
 }
 

@@ -1,0 +1,261 @@
+/** Scenario: a founder, four sites and a registrar found a consortium by invitation, and a fifth site joins. */
+import { existsSync } from "node:fs";
+import { copyFile, readFile, rename } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { freePorts } from "../../src/base/net/free-ports.js";
+import { httpRequest } from "../../src/base/net/http-request.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { skipWithout } from "../chain/sites.js";
+import { IS_LONG_RUN } from "../long-run.js";
+import { type Command, type Ended, command, daemon } from "./processes.js";
+import { eventually } from "./waiting.js";
+
+const SITES = ["north", "south", "east", "west"];
+const FAST = "--fast-keystore";
+
+/** One organisation, with its own home folder, passphrase and ports. */
+class Machine {
+  readonly daemons: ReturnType<typeof daemon>[] = [];
+  readonly started: Command[] = [];
+  readonly name: string;
+  readonly role: string;
+  readonly home: string;
+  readonly ports: readonly number[];
+
+  private constructor(name: string, role: string, home: string, ports: readonly number[]) {
+    this.name = name;
+    this.role = role;
+    this.home = home;
+    this.ports = ports;
+  }
+
+  static async of(name: string, role: string): Promise<Machine> {
+    return new Machine(name, role, await scratchFolder(), await freePorts(6));
+  }
+
+  get environment() {
+    return { HOME: this.home, SWARMKEEP_PASSPHRASE: `the passphrase of ${this.name}` };
+  }
+
+  get node(): string {
+    return `--chain-listen 127.0.0.1:${this.ports[0]} --chain-rpc-port ${this.ports[3]}`;
+  }
+
+  file(...names: string[]): string {
+    return join(this.home, ".swarmkeep", this.role, ...names);
+  }
+
+  start(line: string): Command & { readonly shows: (text: RegExp) => Promise<RegExpExecArray> } {
+    // A command that waits in vain then says for what.
+    const limit = /^\w+ (create|invite|join) /.test(line) && !line.includes("--no-wait") ? ["--wait", "9m"] : [];
+    const started = command([...line.split(" "), ...limit, "--json"], this.environment);
+    this.started.push(started);
+    let output = "";
+    started.child.stderr?.on("data", (text: string) => (output += text));
+    const shows = (text: RegExp) =>
+      eventually(`${this.name} shows ${text}`, async () => text.exec(output) ?? undefined, 240);
+    return { ...started, shows };
+  }
+
+  async run(line: string) {
+    return resultOf(await this.start(line).ended);
+  }
+
+  join(invitation: string): string {
+    const own = `--invitation-file ${invitation} ${this.node} ${FAST}`;
+    if (this.role === "registrar") return `fleet join ${own}`;
+    return `validator join ${own} --listen 127.0.0.1:${this.ports[4]} --side-port ${this.ports[5]}`;
+  }
+
+  /** Starts each daemon when its file has arrived, as a service manager does. */
+  async serve(): Promise<void> {
+    const run = async (file: string, ...words: string[]) => {
+      await eventually(`${this.name} has ${file}`, async () => existsSync(this.file(file)) || undefined, 300);
+      const log = join(this.home, `${words[0]}.log`);
+      const started = daemon([...words, this.file(file), "--data", this.file()], log, this.environment);
+      this.daemons.push(started);
+      await started.ready;
+    };
+    const node = run("chain.json", "chain", "run", "--chain-file");
+    await Promise.all([node, this.role === "validator" && run("mesh.json", "validator", "run", "--mesh")]);
+  }
+
+  async stop(): Promise<void> {
+    for (const { child } of [...this.started, ...this.daemons]) child.kill("SIGTERM");
+    await Promise.all([...this.started, ...this.daemons].map(({ ended }) => ended));
+  }
+}
+
+function resultOf({ code, stdout, stderr }: Ended) {
+  expect(code, stderr).to.equal(0);
+  expect(stderr).not.to.contain("option-unread");
+  return JSON.parse(stdout);
+}
+
+function errorOf({ code, stderr }: Ended) {
+  expect(code, stderr).not.to.equal(0);
+  return JSON.parse(stderr.trim().split("\n").at(-1) ?? "").error;
+}
+
+describe("a founding by invitation", function () {
+  this.timeout(600_000);
+  this.bail(true);
+  let founder: Machine, registrar: Machine, thief: Machine, harbour: Machine;
+  let sites: Machine[];
+  let create: string;
+  let joins: Command[];
+  const fingerprints = new Map<string, string>();
+  const invitationOf = (name: string): string => founder.file("invitations", `${name}.txt`);
+  const guests = (): Machine[] => [...sites, registrar];
+
+  before(async function () {
+    skipWithout(this, "geth", "cometbft");
+    [founder, registrar] = [await Machine.of("founder", "operator"), await Machine.of("registrar", "registrar")];
+    [thief, harbour] = [await Machine.of("thief", "validator"), await Machine.of("harbour", "validator")];
+    sites = [];
+    for (const name of SITES) sites.push(await Machine.of(name, "validator"));
+    const named = SITES.map((name) => `${name}=127.0.0.1`).join(" ");
+    create = `mesh create --site ${named} --devices 100 --listen 127.0.0.1:${founder.ports[4]} ${founder.node} ${FAST}`;
+  });
+
+  after(async () => {
+    await Promise.all([founder, registrar, thief, harbour, ...(sites ?? [])].map((machine) => machine?.stop()));
+    await removeScratchFolders();
+  });
+
+  it("writes invitations and keys without waiting, and says that a repeated command has changed nothing", async () => {
+    expect(await founder.run(`${create} --no-wait`)).to.include({ changed: true, founded: false });
+    const first = await readFile(invitationOf("north"), "utf8");
+    expect(await founder.run(`${create} --no-wait`)).to.include({ changed: false, founded: false });
+    expect(await readFile(invitationOf("north"), "utf8")).to.equal(first);
+    for (const guest of guests()) {
+      const { changed, fingerprint } = await guest.run(`${guest.join(invitationOf(guest.name))} --no-wait`);
+      expect(changed).to.equal(true);
+      fingerprints.set(guest.name, fingerprint);
+    }
+    for (const guest of [sites[0] as Machine, registrar]) {
+      const again = await guest.run(`${guest.join(invitationOf(guest.name))} --no-wait`);
+      expect(again).to.include({ changed: false, joined: false, fingerprint: fingerprints.get(guest.name) });
+    }
+  });
+
+  it("signs nothing for the thief of an invitation, and tells its rightful guest", async () => {
+    const creating = founder.start(`${create} --confirm ${[...fingerprints.values()].join(" ")}`);
+    await creating.shows(/"waiting":"for north, south, east, west, registrar to join"/);
+    await copyFile(invitationOf("north"), join(thief.home, "stolen.txt"));
+    const stealing = thief.start(thief.join(join(thief.home, "stolen.txt")));
+    await creating.shows(/"waiting":"for south, east, west, registrar to join"/);
+    const north = sites[0] as Machine;
+    expect(errorOf(await north.start(north.join(invitationOf("north"))).ended).code).to.equal("invitation-used");
+    joins = guests()
+      .slice(1)
+      .map((guest) => guest.start(guest.join(invitationOf(guest.name))));
+
+    const { code, details } = errorOf(await creating.ended);
+    expect([code, Object.keys(details.fingerprints)]).to.deep.equal(["not-confirmed", ["north"]]);
+    expect([founder.file("root.pem"), founder.file("chain.json"), thief.file("chain.json")].filter(existsSync)).to.be
+      .empty;
+
+    await founder.run(`${create} --invite-again north --no-wait`);
+    joins.unshift(north.start(north.join(invitationOf("north"))));
+    const unconfirmed = founder.start(create);
+    expect(errorOf(await stealing.ended).code).to.equal("invitation-unknown");
+    expect(errorOf(await unconfirmed.ended).details.fingerprints).to.deep.equal(Object.fromEntries(fingerprints));
+    expect(existsSync(founder.file("root.pem"))).to.equal(false);
+  });
+
+  it("founds the mesh although the founder and a site are killed on the way", async () => {
+    const killed = founder.start(`${create} --confirm ${[...fingerprints.values()].join(" ")}`);
+    await killed.shows(/"waiting":"for the ledger nodes of north, south, east, west /);
+    const west = sites[3] as Machine;
+    await eventually("west has the chain file", async () => existsSync(west.file("chain.json")) || undefined);
+    for (const { child, ended } of [killed, joins[3] as Command]) {
+      child.kill("SIGKILL");
+      await ended;
+    }
+    joins[3] = west.start(west.join(invitationOf("west")));
+    const [founded] = await Promise.all([founder.run(create), ...[founder, ...guests()].map((one) => one.serve())]);
+    expect(founded).to.include({ changed: true, founded: true });
+    for (const { ended } of joins)
+      expect(resultOf(await ended)).to.include({
+        changed: true,
+        joined: true,
+        rootFingerprint: founded.rootFingerprint,
+      });
+  });
+
+  it("changes nothing when the commands are repeated, and refuses another plan", async () => {
+    expect(await founder.run(create)).to.include({ changed: false, founded: true });
+    for (const guest of [sites[1] as Machine, registrar])
+      expect(await guest.run(guest.join(invitationOf(guest.name)))).to.include({ changed: false, joined: true });
+    for (const other of [create.replace("--devices 100", "--devices 200"), create.replace("west=", "harbour=")])
+      expect(errorOf(await founder.start(other).ended).code).to.equal("guest-confirmed");
+    const south = sites[1] as Machine;
+    expect(errorOf(await south.start(south.join(invitationOf("east"))).ended).code).to.equal("folder-in-use");
+  });
+
+  it("has the safe settings, so that doctor only asks to take the spare key away", async () => {
+    const north = sites[0] as Machine;
+    const complaints = async (machine: Machine): Promise<string[]> =>
+      (await machine.run(`doctor --data ${machine.file()}`)).findings
+        .filter(({ level, advice }: { level: string; advice?: string }) => level !== "ok" || advice !== undefined)
+        .map(({ check, message }: { check: string; message: string }) => `${check}: ${message}`);
+    expect(await complaints(north)).to.deep.equal([]);
+    expect(await complaints(registrar)).to.deep.equal([]);
+    const spare = join(founder.home, ".swarmkeep", "spare-root");
+    expect(await complaints(founder)).to.deep.equal([`root-key: the spare key is still on this machine, in ${spare}`]);
+    await rename(spare, join(await scratchFolder(), "safe"));
+    expect(await complaints(founder)).to.deep.equal([]);
+
+    expect((await registrar.run("mesh status --mesh " + registrar.file("mesh.json"))).timeLeft.seconds).to.be.above(
+      86_400,
+    );
+    const limits = { maximumBytes: 1 << 20, milliseconds: 10_000 };
+    expect((await httpRequest(`http://127.0.0.1:${north.ports[5]}/metrics`, limits)).body.toString()).to.contain(
+      "swarmkeep_",
+    );
+    const { readers } = await north.run("chain status");
+    expect(readers.map(({ name, state }: { name: string; state: string }) => `${name} ${state}`)).to.deep.equal([
+      "founder reading",
+      "registrar reading",
+    ]);
+  });
+
+  it("backs up the keys of a reading node, but not its blocks", async () => {
+    for (const machine of [founder, registrar]) {
+      const [archive, restored] = [join(machine.home, "backup"), join(machine.home, "restored")];
+      expect((await machine.run(`backup --data ${machine.file()} --out ${archive}`)).plain).to.deep.equal([]);
+      await machine.run(`restore ${archive} --data ${restored}`);
+      expect(["keys.json", "data"].map((name) => existsSync(join(restored, "chain", name)))).to.deep.equal([
+        true,
+        false,
+      ]);
+    }
+  });
+
+  // Seven nodes and five validators double the cost of this file.
+  if (!IS_LONG_RUN) return;
+
+  it("admits a fifth site only with the operators' approvals", async () => {
+    const invite = `mesh invite --site harbour=127.0.0.1 --listen 127.0.0.1:${founder.ports[4]}`;
+    const inviting = founder.start(invite);
+    await inviting.shows(/for harbour to join/);
+    const [joining, serving] = [harbour.start(harbour.join(invitationOf("harbour"))), harbour.serve()];
+    await joining.shows(/for the operators' approvals/);
+    expect(existsSync(harbour.file("mesh.json"))).to.equal(false);
+    const [, account] = await joining.shows(/"account":"(\w+)"/);
+    const statement = founder.file("admission-harbour.json");
+    expect(await readFile(statement, "utf8")).to.contain(account);
+    for (const site of sites) await site.run(`validator approve --statement ${statement} --yes`);
+
+    expect(resultOf(await inviting.ended)).to.include({ changed: true, admitted: true });
+    expect(resultOf(await joining.ended)).to.include({ changed: true, joined: true });
+    await serving;
+    const { nodes } = await harbour.run("chain status");
+    expect(nodes.map(({ name }: { name: string }) => name)).to.deep.equal([...SITES, "harbour"]);
+    expect(await founder.run(invite)).to.include({ changed: false, admitted: true });
+  });
+});
