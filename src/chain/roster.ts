@@ -64,7 +64,7 @@ export type Change = Step & { readonly from: Roster; readonly approvals: readonl
 /** With the voting nodes, they stay below the 50 peers that geth dials. */
 const MAXIMUM_READERS = 16;
 const PORTS = { comet: 0, geth: 1, link: 2 } as const;
-const UNIQUE = ["name", "endpoint", "voteKey", "cometId", "gethId", "certificate"] as const;
+export const UNIQUE = ["name", "endpoint", "voteKey", "cometId", "gethId", "certificate"] as const;
 
 /** Returns one of the three consecutive ports that begin at `first`. @throws SwarmkeepError `bad-endpoint` */
 export function portOf(first: string, kind: keyof typeof PORTS): Endpoint {

@@ -1,8 +1,11 @@
 /** The folder `invitations` in a host's data folder: one invitation for each guest, and the offers that have arrived. */
 import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 import * as v from "../base/encoding/schema.js";
 import { makeFolder, readIfPresent, sweepTemporaries, writeAtomically } from "../base/runtime/atomic-file.js";
@@ -15,7 +18,8 @@ import { type Invitation, type Part, PART, SECRET, formatInvitation } from "./in
 import { type Offer, OFFER } from "./messages.js";
 
 export const INVITATIONS_FOLDER = "invitations";
-const LIST_FILE = "guests.json";
+/** The founding and later admissions have a list each, since a site that has left may be invited again. */
+type Purpose = "founding" | "admissions";
 /** Long enough for several organisations to find an hour. */
 const LIFETIME_SECONDS = 7 * 86_400;
 
@@ -35,27 +39,39 @@ export class GuestList {
   /** Whether this process has written an invitation or the list. */
   hasChanged = false;
   readonly #folder: string;
+  readonly #purpose: Purpose;
   readonly #lock: Lock;
   readonly #clock: Clock;
   readonly #writes = new WorkQueue();
   #guests: readonly Guest[];
 
-  private constructor(folder: string, lock: Lock, guests: readonly Guest[], clock: Clock) {
+  private constructor(folder: string, purpose: Purpose, lock: Lock, guests: readonly Guest[], clock: Clock) {
     this.#folder = folder;
+    this.#purpose = purpose;
     this.#lock = lock;
     this.#guests = guests;
     this.#clock = clock;
   }
 
+  static exists(data: string, purpose: Purpose): boolean {
+    return existsSync(join(data, INVITATIONS_FOLDER, `${purpose}.json`));
+  }
+
   /** Locks the list, but not the data folder. @throws SwarmkeepError `folder-locked`, `folder-damaged`, and those of files */
-  static async open(data: string, clock: Clock = systemClock): Promise<GuestList> {
+  static async open(data: string, purpose: Purpose, clock: Clock = systemClock): Promise<GuestList> {
     const folder = join(resolve(data), INVITATIONS_FOLDER);
     await makeFolder(folder);
-    const [lock, path] = [await takeLock(folder), join(folder, LIST_FILE)];
+    const [lock, path] = [await takeLock(folder), join(folder, `${purpose}.json`)];
     try {
       await sweepTemporaries(folder, () => true);
       const content = await readIfPresent(path);
-      return new GuestList(folder, lock, content ? v.readJson(GUESTS, content, v.damagedFile(path)) : [], clock);
+      return new GuestList(
+        folder,
+        purpose,
+        lock,
+        content ? v.readJson(GUESTS, content, v.damagedFile(path)) : [],
+        clock,
+      );
     } catch (error) {
       await lock.release();
       throw error;
@@ -76,13 +92,13 @@ export class GuestList {
     return this.#writes.run(async () => {
       const guests = change(this.#guests);
       if (JSON.stringify(guests) === JSON.stringify(this.#guests)) return;
-      await this.#write(LIST_FILE, `${JSON.stringify(guests, undefined, 2)}\n`);
+      await this.#write(`${this.#purpose}.json`, `${JSON.stringify(guests, undefined, 2)}\n`);
       this.#guests = guests;
     });
   }
 
   /**
-   * Makes `parts` the only unconfirmed guests, and writes their invitations. A guest keeps its invitation unless its part
+   * Writes the invitations of `parts`, which for a founding are all its guests. A guest keeps its invitation unless its part
    * has changed, the invitation has expired unused, or `again` names it.
    * @returns the path of each invitation by its guest's name
    * @throws SwarmkeepError `guest-confirmed`, `bad-site`
@@ -101,17 +117,18 @@ export class GuestList {
         advice: `Name one of ${parts.map(({ name }) => name).join(", ")}.`,
       });
     }
+    this.expectSamePlan(parts);
     const invited = parts.map((part): Guest => {
       const known = before.find((guest) => guest.part.name === part.name);
       const isKept = known !== undefined && isDeepStrictEqual(known.part, part) && !again.includes(part.name);
       if (isKept && (known.offer !== undefined || known.expires > now)) return known;
       // The genesis is permanent, whereas an admission has no effect until the operators approve it.
-      if (known !== undefined && known.state !== "invited" && known.part.kind !== "admission")
-        throw confirmed(part.name);
-      return { part, secret: randomBytes(32).toString("hex"), expires: now + LIFETIME_SECONDS, state: "invited" };
+      if (known !== undefined && known.state !== "invited" && this.#purpose === "founding")
+        throw confirmed(`the invitation of ${part.name}`);
+      return { part, secret: bytesToHex(randomBytes(32)), expires: now + LIFETIME_SECONDS, state: "invited" };
     });
     const others = before.filter((guest) => !parts.some(({ name }) => name === guest.part.name));
-    const kept = others.filter(({ state }) => state !== "invited");
+    const kept = this.#purpose === "founding" ? [] : others;
     const isSame = (guests: readonly Guest[]): boolean =>
       guests.length === before.length && guests.every((guest) => before.includes(guest));
     await this.update((guests) => (isSame([...kept, ...invited]) ? guests : [...kept, ...invited]));
@@ -120,6 +137,15 @@ export class GuestList {
     for (const { part, secret, expires } of invited.filter(({ state }) => state !== "served"))
       await this.#write(`${part.name}.txt`, formatInvitation({ part, ...host, secret, expires }));
     return Object.fromEntries(parts.map(({ name }) => [name, this.file(`${name}.txt`)]));
+  }
+
+  /** @throws SwarmkeepError `guest-confirmed` if a confirmed founding has other guests than `parts` */
+  expectSamePlan(parts: readonly Part[]): void {
+    const known = this.#guests.map(({ part }) => part);
+    if (this.#purpose !== "founding" || this.#guests.every(({ state }) => state === "invited")) return;
+    const isIn = (list: readonly Part[], part: Part): boolean => list.some((one) => isDeepStrictEqual(one, part));
+    const other = [...parts, ...known].find((part) => !isIn(parts, part) || !isIn(known, part));
+    if (other !== undefined) throw confirmed(`the part of ${other.name}`);
   }
 
   async close(): Promise<void> {
@@ -134,8 +160,8 @@ export class GuestList {
   }
 }
 
-export function confirmed(name: string): SwarmkeepError {
-  return new SwarmkeepError(`the founding is confirmed, so the part of ${name} in it cannot change`, {
+export function confirmed(what: string): SwarmkeepError {
+  return new SwarmkeepError(`the founding is confirmed, so ${what} cannot change`, {
     kind: "refused",
     code: "guest-confirmed",
     advice:

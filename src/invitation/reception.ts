@@ -79,7 +79,11 @@ export class Reception {
       const skew = time - last.at;
       if (Math.abs(skew) > SKEW_SECONDS)
         faults.push(`the clock of ${name} is ${Math.abs(skew)} s ${skew > 0 ? "ahead of" : "behind"} the host's`);
-      if (tried?.digest === digestOf(ports)) addClosed(name, tried.closed);
+      if (tried?.digest === digestOf(ports))
+        addClosed(
+          name,
+          tried.closed.filter((port) => ports.includes(port)),
+        );
       else untried.push(name);
     }
     if (absent.length > 0) return [`for ${absent.join(", ")} to join`, ...faults];

@@ -1,7 +1,6 @@
 /** The guest's side of an invitation: it presents its offer, tries the others' ports, and fetches the public files. */
 import * as v from "../base/encoding/schema.js";
-import { type Endpoint, parseEndpoint } from "../base/net/endpoint.js";
-import { type HttpLimits, type HttpListener, plainServer } from "../base/net/http-listener.js";
+import { parseEndpoint } from "../base/net/endpoint.js";
 import { closedAmong } from "../base/net/port-probe.js";
 import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError, systemCode } from "../base/runtime/errors.js";
@@ -21,14 +20,6 @@ import {
 } from "./messages.js";
 
 const MAXIMUM_SHOWN = 1_000;
-const HELD_PORT: HttpLimits = {
-  connections: 256,
-  connectionsPerAddress: 16,
-  headerBytes: 1_024,
-  headerMilliseconds: 1_000,
-  requestMilliseconds: 1_000,
-  silenceMilliseconds: 1_000,
-};
 /** OpenSSL's verdicts on a certificate that is not the pinned one. */
 const OTHER_CERTIFICATE = /SELF_SIGNED_CERT|CERT_SIGNATURE_FAILURE|UNABLE_TO_(VERIFY|GET_ISSUER)/;
 
@@ -112,22 +103,4 @@ export class Visitor {
       });
     }
   }
-}
-
-/**
- * Accepts connections on the ports of daemons that cannot start yet, so that the others can try them.
- * @returns a function that frees the ports, and can be called again
- * @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown`
- */
-export async function holdPorts(addresses: readonly Endpoint[]): Promise<() => Promise<void>> {
-  const held: HttpListener[] = [];
-  const free = async (): Promise<void> => void (await Promise.all(held.splice(0).map((one) => one.close())));
-  try {
-    for (const { host, port } of addresses)
-      held.push(await plainServer(HELD_PORT, (_, response) => response.destroy()).listen(host, port));
-  } catch (error) {
-    await free();
-    throw error;
-  }
-  return free;
 }

@@ -50,7 +50,8 @@ class Machine {
 
   start(line: string): Command & { readonly shows: (text: RegExp) => Promise<RegExpExecArray> } {
     // A command that waits in vain then says for what.
-    const limit = /^\w+ (create|invite|join) /.test(line) && !line.includes("--no-wait") ? ["--wait", "9m"] : [];
+    const limit =
+      /^\w+ (create|invite|join) /.test(line) && !/--no-wait|--invite-again/.test(line) ? ["--wait", "9m"] : [];
     const started = command([...line.split(" "), ...limit, "--json"], this.environment);
     this.started.push(started);
     let output = "";
@@ -159,10 +160,10 @@ describe("a founding by invitation", function () {
     expect([founder.file("root.pem"), founder.file("chain.json"), thief.file("chain.json")].filter(existsSync)).to.be
       .empty;
 
-    await founder.run(`${create} --invite-again north --no-wait`);
-    joins.unshift(north.start(north.join(invitationOf("north"))));
+    await founder.run(`${create} --invite-again north`);
     const unconfirmed = founder.start(create);
     expect(errorOf(await stealing.ended).code).to.equal("invitation-unknown");
+    joins.unshift(north.start(north.join(invitationOf("north"))));
     expect(errorOf(await unconfirmed.ended).details.fingerprints).to.deep.equal(Object.fromEntries(fingerprints));
     expect(existsSync(founder.file("root.pem"))).to.equal(false);
   });
@@ -191,7 +192,11 @@ describe("a founding by invitation", function () {
     expect(await founder.run(create)).to.include({ changed: false, founded: true });
     for (const guest of [sites[1] as Machine, registrar])
       expect(await guest.run(guest.join(invitationOf(guest.name)))).to.include({ changed: false, joined: true });
-    for (const other of [create.replace("--devices 100", "--devices 200"), create.replace("west=", "harbour=")])
+    for (const other of [
+      create.replace("--devices 100", "--devices 200"),
+      create.replace("west=", "harbour="),
+      `${create} --survive-outage 2h`,
+    ])
       expect(errorOf(await founder.start(other).ended).code).to.equal("guest-confirmed");
     const south = sites[1] as Machine;
     expect(errorOf(await south.start(south.join(invitationOf("east"))).ended).code).to.equal("folder-in-use");

@@ -11,14 +11,17 @@ import { freePorts } from "../../src/base/net/free-ports.js";
 import { FakeClock } from "../../src/base/runtime/clock.js";
 import { formatMeshFile, readMeshFile } from "../../src/base/runtime/mesh-file.js";
 import { confirmGuests } from "../../src/commands/invitations/confirmation.js";
-import { expectInvitedHosts } from "../../src/commands/invitations/founding-steps.js";
+import { expectDistinct, expectInvitedHosts } from "../../src/commands/invitations/founding-checks.js";
+import { expectSpareFolder } from "../../src/commands/invitations/spare-step.js";
 import { CHAIN_PARAMETERS } from "../../src/committee/client/chains.js";
 import { checkedChain, claimFolder, storeChain, storeMesh } from "../../src/invitation/guest-folder.js";
 import { GuestList } from "../../src/invitation/guest-list.js";
 import { type Invitation, type Part, parseInvitation } from "../../src/invitation/invitation.js";
 import { type Offer, fingerprintOfOffer, portsOfOffer } from "../../src/invitation/messages.js";
 import { Reception } from "../../src/invitation/reception.js";
-import { Visitor, holdPorts } from "../../src/invitation/visitor.js";
+import { holdingPorts } from "../../src/invitation/held-ports.js";
+import { initialiseReader } from "../../src/invitation/reader.js";
+import { Visitor } from "../../src/invitation/visitor.js";
 import { Waiting } from "../../src/invitation/waiting.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { TEST_MESH } from "../base/runtime/test-mesh-file.js";
@@ -42,7 +45,7 @@ describe("the reception of invited guests", () => {
     parseInvitation(await readFile(list.file(`${name}.txt`), "utf8"), name);
 
   async function start(): Promise<() => Promise<void>> {
-    list = await GuestList.open(host.data, clock);
+    list = await GuestList.open(host.data, "founding", clock);
     await invite();
     reception = new Reception({ list, names: PARTS.map(({ name }) => name), clock });
     const [listener, own] = [await reception.listen(host.folder, parseEndpoint(endpoint)), list];
@@ -64,7 +67,13 @@ describe("the reception of invited guests", () => {
     const [own, invitation] = [await site(name), await invitationOf(name)];
     const port = name === "registrar" ? {} : { port: own.folder.settings.rpcPort };
     const offer: Offer = { account: Wallet.createRandom().address, node: own.node, ...port };
-    const open = async (ports = portsOfOffer(offer)) => void cleanups.push(await holdPorts(ports.map(parseEndpoint)));
+    const open = (ports = portsOfOffer(offer)) =>
+      new Promise<void>((opened, failed) => {
+        const held = holdingPorts(ports.map(parseEndpoint), () => {
+          opened();
+          return new Promise<void>((free) => cleanups.push(() => (free(), held)));
+        }).catch(failed);
+      });
     return { own, invitation, offer, open, visitor: visitorOf(invitation, own, offer, ownClock) };
   }
 
@@ -142,8 +151,13 @@ describe("the reception of invited guests", () => {
     const refusal = await errorOf(confirmGuests(guests, parameters, given, { write() {}, ask: async () => "y" }));
     expect([refusal.code, refusal.details]).to.deep.equal([
       "not-confirmed",
-      { fingerprints: { north: fingerprintOfOffer(thief.offer) } },
+      { fingerprints: { north: fingerprintOfOffer(thief.offer) }, unmatched: [given[0]] },
     ]);
+    // A dishonest guest passes the thief's value on as a second one of its own.
+    const both = [...given, fingerprintOfOffer(thief.offer)];
+    expect(await codeOf(confirmGuests(guests, parameters, both, { write() {}, ask: undefined }))).to.equal(
+      "not-confirmed",
+    );
     expect(await codeOf(confirmGuests(guests, parameters, undefined, { write() {}, ask: undefined }))).to.equal(
       "not-confirmed",
     );
@@ -241,6 +255,52 @@ describe("the reception of invited guests", () => {
     const north = await guest("north");
     expect(codeOfCall(() => expectInvitedHosts(["127.0.0.1"], [north]))).to.equal("done");
     expect(codeOfCall(() => expectInvitedHosts(["127.0.0.1", "example.com"], [north]))).to.equal("unknown-hosts");
+  });
+
+  it("refuses two parties with the same address or account while they can still change it", async () => {
+    const [north, registrar] = [await guest("north"), await guest("registrar")];
+    const codeWith = (change: object) =>
+      codeOfCall(() => expectDistinct([north, { offer: { ...registrar.offer, ...change } }], host.folder));
+    expect(codeWith({})).to.equal("done");
+    expect(codeWith({ account: north.offer.account })).to.equal("guest-twice");
+    expect(codeWith({ node: { ...registrar.offer.node, endpoint: host.node.endpoint } })).to.equal("guest-twice");
+  });
+
+  it("keeps the invitations of other admissions, and admits a former founder again", async () => {
+    await gathered();
+    await reception.confirm();
+    await stop();
+    const admissions = await GuestList.open(host.data, "admissions", clock);
+    cleanups.push(() => admissions.close());
+    for (const name of ["north", "harbour"])
+      await admissions.invite([{ kind: "admission", name, host: "127.0.0.1" }], {
+        endpoint,
+        certificate: host.node.certificate,
+      });
+    expect(admissions.guests.map(({ part, state }) => `${part.name} ${state}`)).to.deep.equal([
+      "north invited",
+      "harbour invited",
+    ]);
+  });
+
+  it("keeps a reading node's address when its machine gets another", async () => {
+    const data = await scratchFolder();
+    const endpointWith = async (address: string, options = {}) =>
+      (await initialiseReader(data, options, async () => address)).identity.endpoint;
+    expect([await endpointWith("192.0.2.1"), await endpointWith("192.0.2.2")]).to.deep.equal([
+      "192.0.2.1:7410",
+      "192.0.2.1:7410",
+    ]);
+    expect(await endpointWith("192.0.2.2", { chainListen: "0.0.0.0:7500" })).to.equal("192.0.2.1:7500");
+    expect(await endpointWith("192.0.2.2", { chainEndpoint: "a.example:9000" })).to.equal("a.example:9000");
+    expect(await endpointWith("192.0.2.2")).to.equal("a.example:9000");
+  });
+
+  it("wants an empty folder for the spare key, outside the founder's", async () => {
+    const [data, other] = [await scratchFolder(), await scratchFolder()];
+    expect(await codeOf(expectSpareFolder(join(other, "spare"), data))).to.equal("done");
+    for (const path of [data, join(data, "spare"), other])
+      expect(await codeOf(expectSpareFolder(path, data))).to.equal("bad-spare-folder");
   });
 
   it("leaves a folder of another founding alone", async () => {

@@ -70,6 +70,8 @@ const WHOLE_MESH =
   "The chain and the record of issued certificates are back at the time of the backup. Later revocations, codes and rules are kept only if --replace has set the earlier data aside: otherwise repeat them before devices reach the validators.";
 const RECOVERY_FILES =
   "A backup has no recovery files. Before you delete an earlier folder, save those in its folder `recovery`.";
+const READER =
+  "If it has a reading node of a consortium's ledger, start that first with `swarmkeep chain run --data FOLDER`.";
 const CUSTOMERS = "For a key in custody that was created or rotated since, its owner has to replace this custodian.";
 
 const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
@@ -86,8 +88,12 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
     "Start it with `swarmkeep holder run`. Shards that it lacks are repaired by `swarmkeep shards run`.",
     CUSTOMERS,
   ],
-  operator: ["Its commands take the newest CRLs and issuers from the validators. Check it with `swarmkeep doctor`."],
+  operator: [
+    "Its commands take the newest CRLs and issuers from the validators. Check it with `swarmkeep doctor`.",
+    READER,
+  ],
   registrar: [
+    READER,
     "Batches that were provisioned after the backup are missing; their devices can still be revoked by index.",
     "Run `swarmkeep fleet audit` soon: it collects the entries since the backup, while the validators still have them.",
     "Later idempotency keys are missing too: a backend that repeats such a request would register its devices again.",

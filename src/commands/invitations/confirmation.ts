@@ -1,13 +1,14 @@
 /** The founder's confirmation of the guests' fingerprints, which makes a stolen invitation useless. */
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quorumOf } from "../../base/statements/quorum.js";
+import { quotedText } from "../../base/statements/text.js";
 import type { MeshParameters } from "../../committee/client/parameters.js";
 import { fingerprintOfOffer } from "../../invitation/messages.js";
 import type { Arrived } from "../../invitation/reception.js";
 import { type Terminal, agrees } from "../../operator/mesh/key-holders.js";
 import { describeOutage } from "../../operator/mesh/outage-summary.js";
 
-export function fingerprintsOf(guests: readonly Arrived[]): Record<string, string> {
+function fingerprintsOf(guests: readonly Arrived[]): Record<string, string> {
   return Object.fromEntries(guests.map(({ part, offer }) => [part.name, fingerprintOfOffer(offer)]));
 }
 
@@ -28,7 +29,7 @@ function describeGuests(guests: readonly Arrived[], parameters: MeshParameters):
 }
 
 /**
- * Requires that `given` has the fingerprint of each guest, or else the consent of a person at a terminal.
+ * Requires that `given` has exactly the fingerprints of the guests, or else the consent of a person at a terminal.
  * @throws SwarmkeepError `not-confirmed`
  */
 export async function confirmGuests(
@@ -43,13 +44,20 @@ export async function confirmGuests(
     if (await agrees(terminal, "Are all fingerprints right?")) return;
   }
   const open = Object.entries(fingerprints).filter(([, fingerprint]) => !given?.includes(fingerprint));
-  if (open.length === 0) return;
-  const listed = open.map(([name, fingerprint]) => `${name} ${fingerprint}`).join(", ");
-  throw new SwarmkeepError(`nothing was signed, since these fingerprints are not confirmed: ${listed}`, {
+  // A value without a guest shows that somebody else has taken its place, even if that one's value was given too.
+  const unmatched = given?.filter((value) => !Object.values(fingerprints).includes(value)) ?? [];
+  if (open.length + unmatched.length === 0) return;
+  const faults = [
+    ...(open.length === 0
+      ? []
+      : [`these fingerprints are not confirmed: ${open.map((entry) => entry.join(" ")).join(", ")}`]),
+    ...(unmatched.length === 0 ? [] : [`no guest has ${unmatched.map(quotedText).join(", ")}`]),
+  ];
+  throw new SwarmkeepError(`nothing was signed, since ${faults.join(", and ")}`, {
     kind: "refused",
     code: "not-confirmed",
     advice:
-      "Repeat the command at a terminal, or with --confirm and the values that the guests' own commands show. If a guest shows another value, a stranger has used its invitation: add --invite-again NAME.",
-    details: { fingerprints: Object.fromEntries(open) },
+      "Repeat the command at a terminal, or with --confirm and the values that the guests' own commands show. If a guest shows another value, a stranger has used its invitation: first run the command once with --invite-again NAME.",
+    details: { fingerprints: Object.fromEntries(open), unmatched },
   });
 }

@@ -1,24 +1,26 @@
 /** `swarmkeep mesh create`: founds a consortium, whose sites and registrar join by invitation. */
-import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import { formatEndpoint } from "../../base/net/endpoint.js";
+import { openSharedFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { checkedScope, parseCount } from "../../base/runtime/option-values.js";
 import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { MAXIMUM_INDEXES } from "../../ca/core/drl-tree.js";
 import { presetWithBudget } from "../../ca/core/outage-budget.js";
-import { type NodeOptions, openNodeFolder } from "../../chain/node-folder.js";
+import { type NodeOptions, hasNode, openNodeFolder } from "../../chain/node-folder.js";
 import { expectEngines } from "../../chain/node/supervisor.js";
 import { CHAIN_PARAMETERS } from "../../committee/client/chains.js";
 import type { MeshParameters } from "../../committee/client/parameters.js";
 import { MESH_FILE, expectUnusedFolder } from "../../invitation/guest-folder.js";
-import { GuestList, INVITATIONS_FOLDER, confirmed } from "../../invitation/guest-list.js";
+import { GuestList } from "../../invitation/guest-list.js";
+import { holdingPorts, listeningPortsOf } from "../../invitation/held-ports.js";
 import { type Part, type Site, REGISTRAR, parseSites } from "../../invitation/invitation.js";
 import { initialiseReader } from "../../invitation/reader.js";
 import { Reception } from "../../invitation/reception.js";
@@ -28,9 +30,11 @@ import { type OutageOption, budgetOf, outageOption } from "../mesh/outage-option
 import { type KeystoreOptions, fastKeystore } from "../shared/options.js";
 import { ownTerminal } from "../shared/terminal.js";
 import { confirmGuests } from "./confirmation.js";
-import { type Founding, foundWithGuests, hasSpare } from "./founding-steps.js";
+import { expectDistinct, expectSameParameters } from "./founding-checks.js";
+import { type Founding, createRoot, foundWithGuests, offerStoredFiles } from "./founding-steps.js";
 import { awaitDepartures, awaitGuests, hostAddresses, invitationLines } from "./hosting.js";
 import { type HostOptions, announce, changeLine, waitingOf, withHostOptions, withNodeOptions } from "./options.js";
+import { expectSpareFolder, spareOf } from "./spare-step.js";
 
 interface CreateOptions extends HostOptions, NodeOptions, KeystoreOptions, Required<OutageOption> {
   readonly site: readonly string[];
@@ -95,35 +99,42 @@ async function create(context: CommandContext, options: CreateOptions, mesh: (gr
     { kind: "registrar", name: REGISTRAR, ...grant },
   ];
   const [data, waiting] = [resolve(context.dataFolder(OPERATOR_ROLE)), waitingOf(context, options)];
-  const { listen, endpoint } = await hostAddresses(options, (sites[0] as Site).host);
-  await expectEngines();
-  // Asked for now, although it is first used after the guests have arrived.
-  await context.passphrase(data);
-  if (!existsSync(join(data, INVITATIONS_FOLDER))) await expectUnusedFolder(data, OPERATOR_ROLE);
-  const list = await GuestList.open(data);
+  const spareOut = resolve(options.spareOut ?? defaultSpareFolder(data));
+  // A founding by files has a folder `invitations` too once it has invited a further site, but no list of founders.
+  if (GuestList.exists(data, "founding")) await openSharedFolder(data, OPERATOR_ROLE);
+  else await expectUnusedFolder(data, OPERATOR_ROLE);
+  const list = await GuestList.open(data, "founding");
   try {
-    const founders = list.guests.filter(({ part, state }) => part.kind !== "admission" && state !== "invited");
-    const isConfirmed = founders.length > 0;
-    const other = [...parts, ...founders.map(({ part }) => part)].find(
-      ({ name }) => !parts.some((part) => part.name === name) || !founders.some(({ part }) => part.name === name),
-    );
-    if (isConfirmed && other !== undefined) throw confirmed(other.name);
-    if (!isConfirmed && existsSync(join(data, "root.pem"))) await expectUnusedFolder(data, OPERATOR_ROLE);
-    // The node's address is in the roster, so it stays once the guests are confirmed.
-    const { chainListen, chainRpcPort } = options;
+    list.expectSamePlan(parts);
+    await expectSameParameters(data, parameters);
+    const isConfirmed = list.guests.some(({ state }) => state !== "invited");
+    const isFounded = isConfirmed && (await spareOf(data)) !== undefined;
+    const isServed = list.guests.every(({ state }) => state === "served");
+    if (isFounded && isServed && options.inviteAgain === undefined) return await printFounded(context, data, false);
+
+    const { listen, endpoint } = await hostAddresses(options, (sites[0] as Site).host);
+    await expectEngines();
+    if (!isConfirmed) await expectSpareFolder(spareOut, data);
+    // Asked for now, although it is first used after the guests have arrived.
+    if (!isFounded) await context.passphrase(data);
+    const before = hasNode(data) ? await openNodeFolder(data) : undefined;
+    // Once the guests are confirmed, the node's address is in the roster.
     const node = isConfirmed
       ? await openNodeFolder(data)
-      : await initialiseReader(data, { chainListen, chainRpcPort }, async () => endpoint.host);
+      : await initialiseReader(
+          data,
+          { ...options, host: options.endpoint && endpoint.host },
+          async () => endpoint.host,
+        );
     const host = { endpoint: formatEndpoint(endpoint), certificate: node.identity.certificate };
     const invitations = await list.invite(parts, host, options.inviteAgain);
-    const reception = new Reception({ list, names: parts.map(({ name }) => name) });
-    const isComplete = reception.guests.every(({ state }) => state === "served") && (await hasSpare(data));
-    if (isComplete) return await printFounded(context, data, list.hasChanged);
     const lines = invitationLines(invitations, endpoint);
     if (waiting === undefined) {
-      const changed = list.hasChanged;
-      return context.print({ changed, founded: false, invitations }, [...lines, ...changeLine(changed)].join("\n"));
+      const changed = list.hasChanged || !isDeepStrictEqual(before?.settings, node.settings);
+      return context.print({ changed, founded: isFounded, invitations }, [...lines, ...changeLine(changed)].join("\n"));
     }
+    const reception = new Reception({ list, names: parts.map(({ name }) => name) });
+    const founding: Founding = { ...options, data, spareOut, parameters, node, list, reception, waiting, mesh };
     const listener = await reception.listen(node, listen);
     try {
       if (!isConfirmed) {
@@ -131,44 +142,54 @@ async function create(context: CommandContext, options: CreateOptions, mesh: (gr
           ...lines,
           "next         send each guest its file, for `validator join` or `fleet join`",
         ]);
-        await awaitGuests(waiting, reception);
-        reception.waiting = "for the founder to confirm the fingerprints";
-        const given = options.confirm?.map((fingerprint) => fingerprint.toLowerCase());
-        await confirmGuests(await reception.fixOffers(), parameters, given, ownTerminal());
-        await reception.confirm();
+        await holdingPorts(listeningPortsOf(node), () => gather(context, founding, options.confirm));
       }
-      const spareOut = resolve(options.spareOut ?? defaultSpareFolder(data));
-      const founding: Founding = {
-        ...options,
-        data,
-        spareOut,
-        seats: parameters.committeeSize,
-        node,
-        list,
-        reception,
-        waiting,
-        mesh,
-      };
-      await foundWithGuests(context, founding);
+      await (isFounded ? offerStoredFiles(founding) : foundWithGuests(context, founding));
       await awaitDepartures(waiting, reception);
-      await printFounded(context, data, true, spareOut);
     } finally {
       await listener.close();
     }
+    await printFounded(context, data, !isFounded || list.hasChanged, isFounded ? undefined : spareOut);
   } finally {
     await list.close();
   }
 }
 
+/** Waits for the guests, and has them confirmed. Whatever could fail later is checked before, while it can be changed. */
+async function gather(
+  context: CommandContext,
+  founding: Founding,
+  given: readonly string[] | undefined,
+): Promise<void> {
+  const { reception, parameters } = founding;
+  const guests = await awaitGuests(founding.waiting, reception);
+  expectDistinct(guests, founding.node);
+  reception.waiting = "for the founder to confirm the fingerprints";
+  await confirmGuests(
+    guests,
+    parameters,
+    given?.map((fingerprint) => fingerprint.toLowerCase()),
+    ownTerminal(),
+  );
+  await createRoot(context, founding);
+  await reception.confirm();
+}
+
 async function printFounded(context: CommandContext, data: string, changed: boolean, spare?: string): Promise<void> {
   const meshFile = join(data, MESH_FILE);
-  const { meshId, rootFingerprint } = await readMeshFile(meshFile);
+  const [{ meshId, rootFingerprint }, { fingerprint: spareFingerprint } = {}] = [
+    await readMeshFile(meshFile),
+    await spareOf(data),
+  ];
   context.print(
-    { changed, founded: true, meshId, rootFingerprint, meshFile, spare },
+    { changed, founded: true, meshId, rootFingerprint, meshFile, spare, spareFingerprint },
     [
       `mesh         ${toHex0x(meshId)}`,
       `root CA      SHA-256 ${bytesToHex(rootFingerprint)}; devices and verifiers trust this value`,
-      ...(spare === undefined ? [] : [`spare key    ${spare}; move it offline, apart from the root key`]),
+      ...(spareFingerprint === undefined
+        ? []
+        : [`spare key    SHA-256 ${bytesToHex(spareFingerprint)}; give this value to the sites' operators`]),
+      ...(spare === undefined ? [] : [`             ${spare}; move it offline, apart from the root key`]),
       ...changeLine(changed),
     ].join("\n"),
   );

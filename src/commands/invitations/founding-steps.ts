@@ -4,32 +4,34 @@ import { join } from "node:path";
 
 import type { Command } from "commander";
 
-import { endpointHosts } from "../../base/net/endpoint.js";
 import { readLimited, writeIfAbsent } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { formatMeshFile } from "../../base/runtime/mesh-file.js";
+import { formatMeshFile, readMeshFile } from "../../base/runtime/mesh-file.js";
 import { decodeText } from "../../base/statements/text.js";
-import { hostTexts } from "../../ca/core/names/validator-hosts.js";
 import { CHAIN_FILE } from "../../chain/chain-file.js";
 import { awaitChain, foundChain } from "../../chain/founding.js";
 import type { NodeFolder } from "../../chain/node-folder.js";
 import { LinkClient } from "../../chain/node/link.js";
 import type { Roster } from "../../chain/roster.js";
 import { withLedger } from "../../committee/client/ledger.js";
+import type { MeshParameters } from "../../committee/client/parameters.js";
+import { MESH_FILE } from "../../invitation/guest-folder.js";
 import type { GuestList } from "../../invitation/guest-list.js";
 import { FOUNDER } from "../../invitation/invitation.js";
 import type { Arrived, Reception } from "../../invitation/reception.js";
 import type { Waiting } from "../../invitation/waiting.js";
 import { missingForKeys } from "../../operator/mesh/first-keys.js";
+import { foundingMembers } from "../../operator/mesh/founders.js";
 import { operatorOf, parseMember, parseRegistrar } from "../../operator/mesh/genesis.js";
-import { namedSpareFile, readRootCertificate } from "../../operator/mesh/root-ca.js";
 import { expiryOf } from "../../operator/proposals/proposal-kind.js";
 import { type CommandContext, perform } from "../../terminal/command.js";
 import { certify, deploy } from "../mesh/found.js";
 import type { KeystoreOptions } from "../shared/options.js";
 import { withOperator } from "../shared/sessions.js";
+import { expectInvitedHosts } from "./founding-checks.js";
 import { waitAsHost } from "./hosting.js";
-import { announce } from "./options.js";
+import { announce, announceRoster } from "./options.js";
+import { reopenSpare } from "./spare-step.js";
 
 /** As for `fleet init --scope`. */
 const GRANT_LIFETIME = "365d";
@@ -39,7 +41,7 @@ export interface Founding extends KeystoreOptions {
   /** The common name of the root CA. */
   readonly name: string;
   readonly surviveOutage: string;
-  readonly seats: number;
+  readonly parameters: MeshParameters;
   readonly spareOut: string;
   readonly node: NodeFolder;
   readonly list: GuestList;
@@ -47,14 +49,6 @@ export interface Founding extends KeystoreOptions {
   readonly waiting: Waiting;
   /** Registers the commands of `swarmkeep mesh`. */
   readonly mesh: (group: Command) => void;
-}
-
-/** Whether the folder's root has named a spare key, which is the founder's last step. A replaced root counts too. */
-export async function hasSpare(data: string): Promise<boolean> {
-  if (existsSync(join(data, "later-roots"))) return true;
-  return (
-    existsSync(join(data, "root.pem")) && existsSync(namedSpareFile(data, (await readRootCertificate(data)).encoded))
-  );
 }
 
 /** Returns the text of the member file or the grant request that the way by files would carry. */
@@ -66,18 +60,24 @@ export function fileOfGuest({ part, offer: { account, node } }: Arrived): string
   return `${JSON.stringify(fields, undefined, 2)}\n`;
 }
 
+const costOf = ({ fastKeystore }: Founding): string[] => (fastKeystore === true ? ["--fast-keystore"] : []);
+
+/** Call it only after the clocks are compared, since the root's certificate has a date. */
+export async function createRoot(context: CommandContext, founding: Founding): Promise<void> {
+  const { data, name, surviveOutage, parameters } = founding;
+  if (existsSync(join(data, "account.json"))) return;
+  const settings = [`--name=${name}`, `--survive-outage=${surviveOutage}`, `--seats=${parameters.committeeSize}`];
+  await perform(context, founding.mesh, ["init", "--chain=consortium", ...settings, ...costOf(founding)]);
+}
+
+/** Serves a guest that is late, without any step that signs or writes. */
+export async function offerStoredFiles({ data, reception }: Founding): Promise<void> {
+  reception.files.chain = decodeText(await readLimited(join(data, CHAIN_FILE)));
+  reception.files.mesh = decodeText(await readLimited(join(data, MESH_FILE)));
+}
+
 export async function foundWithGuests(context: CommandContext, founding: Founding): Promise<void> {
   const { data, node, list, reception, waiting } = founding;
-  const fast = founding.fastKeystore === true ? ["--fast-keystore"] : [];
-  // The root is created only now, because its certificate has a date and the clocks have just been compared.
-  if (!existsSync(join(data, "account.json"))) {
-    const settings = [
-      `--name=${founding.name}`,
-      `--survive-outage=${founding.surviveOutage}`,
-      `--seats=${founding.seats}`,
-    ];
-    await perform(context, founding.mesh, ["init", "--chain=consortium", ...settings, ...fast]);
-  }
   const guests = reception.guests as Arrived[];
   const sites = guests.filter(({ part }) => part.kind !== "registrar");
   const registrars = guests.filter(({ part }) => part.kind === "registrar");
@@ -97,23 +97,32 @@ export async function foundWithGuests(context: CommandContext, founding: Foundin
     }),
   );
   reception.files.chain = decodeText(await readLimited(chainPath));
+  announceRoster(context, roster);
   const rpc = [`http://127.0.0.1:${node.settings.rpcPort}`];
   const link = new LinkClient(node);
   await waitAsHost(waiting, reception, () => missingForLedger(link, roster, rpc)).finally(() => link.close());
 
-  reception.waiting = "for the founder to deploy the contracts";
-  announce(context, { waiting: reception.waiting }, ["deploying    the contracts"]);
-  const files = { member: sites.map(pathOf), initialGrant: registrars.map(pathOf) };
-  const chain = { rpc, ownNode: true, chainId: String(roster.chainId), confirmations: "1" };
-  const { mesh, members } = await deploy(context, { ...files, ...chain }, "none");
+  if (!existsSync(join(data, MESH_FILE))) {
+    reception.waiting = "for the founder to deploy the contracts";
+    announce(context, { waiting: reception.waiting }, ["deploying    the contracts"]);
+    const files = { member: sites.map(pathOf), initialGrant: registrars.map(pathOf) };
+    await deploy(
+      context,
+      { ...files, rpc, ownNode: true, chainId: String(roster.chainId), confirmations: "1" },
+      "none",
+    );
+  }
+  const [mesh, members] = [await readMeshFile(join(data, MESH_FILE)), await foundingMembers(data)];
   reception.files.mesh = formatMeshFile(mesh);
   await waitAsHost(waiting, reception, async () => {
     const missing = await withLedger(mesh, (ledger) => missingForKeys(ledger, members));
     return missing && `for the validators (swarmkeep validator run) to generate the group keys: ${missing}`;
   });
-  await certify(context, {}, true, (hosts) => expectInvitedHosts(hosts, sites));
-  if (!(await hasSpare(data)))
-    await perform(context, founding.mesh, ["root", "spare", `--out=${founding.spareOut}`, ...fast]);
+  // The confirmation covers only the first keys. Later ones need `mesh certify`, which asks again.
+  const { generation } = await withLedger(mesh, ({ contracts }) => contracts.groupKeys.office());
+  if (generation === 1n) await certify(context, {}, true, (hosts) => expectInvitedHosts(hosts, sites));
+  await reopenSpare(founding.spareOut, mesh);
+  await perform(context, founding.mesh, ["root", "spare", `--out=${founding.spareOut}`, ...costOf(founding)]);
 }
 
 /** Returns the nodes for which the first block waits; undefined once the founder's node serves it. */
@@ -132,25 +141,4 @@ async function missingForLedger(
     if (silent.length === 0) return "for the first block at the founder's own ledger node (swarmkeep chain run)";
     return `for the ledger nodes of ${silent.join(", ")} (swarmkeep chain run)`;
   }
-}
-
-/**
- * A validator registers its own address, and can then get certificates for that host and all names below it. Nobody is
- * asked again before the root certifies those hosts, so they have to be the confirmed ones.
- * @throws SwarmkeepError `unknown-hosts`
- */
-export function expectInvitedHosts(hosts: readonly string[], sites: readonly Pick<Arrived, "offer">[]): void {
-  const invited = hostTexts(endpointHosts(sites.map(({ offer }) => offer.node.endpoint)));
-  const unknown = hosts.filter((host) => !invited.includes(host));
-  if (unknown.length === 0) return;
-  throw new SwarmkeepError(
-    `the group keys were not certified: a validator has registered ${unknown.join(", ")}, which no invitation names`,
-    {
-      kind: "refused",
-      code: "unknown-hosts",
-      advice:
-        "If validators may get certificates for these hosts, run `swarmkeep mesh certify`, and repeat this command.",
-      details: { hosts: unknown },
-    },
-  );
 }

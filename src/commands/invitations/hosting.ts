@@ -2,7 +2,7 @@
 import { type Endpoint, formatEndpoint, parseEndpoint } from "../../base/net/endpoint.js";
 import { isTransientLedgerError } from "../../ledger/errors.js";
 import { DEFAULT_PORTS, addressTowards, listeningFor } from "../../invitation/own-address.js";
-import type { Reception } from "../../invitation/reception.js";
+import type { Arrived, Reception } from "../../invitation/reception.js";
 import type { Look, Waiting } from "../../invitation/waiting.js";
 import type { HostOptions } from "./options.js";
 
@@ -47,15 +47,22 @@ export function waitAsHost(
   }, intervalMilliseconds);
 }
 
-/** Waits until all guests are present, with right clocks and open ports. */
-export function awaitGuests(waiting: Waiting, reception: Reception): Promise<void> {
-  return waitAsHost(waiting, reception, async () => (await reception.obstacles()).join("; ") || undefined);
+/** Waits until all guests are present, with right clocks and open ports, and returns their fixed offers. */
+export async function awaitGuests(waiting: Waiting, reception: Reception): Promise<Arrived[]> {
+  const look: Look = async () => (await reception.obstacles()).join("; ") || undefined;
+  await waitAsHost(waiting, reception, look);
+  const guests = await reception.fixOffers();
+  // An offer may have changed during the last check.
+  await waitAsHost(waiting, reception, look);
+  return guests;
 }
 
 /** Waits until each guest has the mesh file, which it can get from nobody else. */
 export function awaitDepartures(waiting: Waiting, reception: Reception): Promise<void> {
   return waitAsHost(waiting, reception, async () => {
     const names = reception.guests.filter(({ state }) => state !== "served").map(({ part }) => part.name);
-    return names.length === 0 ? undefined : `for ${names.join(", ")} to fetch the mesh file`;
+    return names.length === 0
+      ? undefined
+      : `for ${names.join(", ")} to fetch the mesh file, or to repeat their join command`;
   });
 }

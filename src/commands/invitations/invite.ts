@@ -1,10 +1,12 @@
 /** `swarmkeep mesh invite`: invites a further site to a consortium, and submits its admission once it is approved. */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 
 import type { Command } from "commander";
 
 import { formatEndpoint } from "../../base/net/endpoint.js";
+import { closedAmong } from "../../base/net/port-probe.js";
 import { readLimited, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -14,11 +16,12 @@ import { CHAIN_FILE } from "../../chain/chain-file.js";
 import { type NodeFolder, hasNode, openNodeFolder } from "../../chain/node-folder.js";
 import { chainOf } from "../../chain/node/supervisor.js";
 import { allNodes, isSameNode, nodeFingerprint } from "../../chain/roster.js";
-import { VALIDATOR_STATES, withLedger } from "../../committee/client/ledger.js";
+import { withLedger } from "../../committee/client/ledger.js";
 import { GuestList } from "../../invitation/guest-list.js";
 import { type Site, parseSites } from "../../invitation/invitation.js";
 import { type Offer, portsOfNode } from "../../invitation/messages.js";
 import { type Arrived, Reception } from "../../invitation/reception.js";
+import { operatorOf } from "../../operator/mesh/genesis.js";
 import { OPERATOR_ROLE } from "../../operator/mesh/operator-folder.js";
 import { ADMISSION } from "../../operator/proposals/kinds/admission.js";
 import { type CommandContext, action, perform } from "../../terminal/command.js";
@@ -57,18 +60,24 @@ async function invite(
 ): Promise<void> {
   const [site, waiting] = [parseSites([options.site])[0] as Site, waitingOf(context, options)];
   const data = resolve([context.dataFolder(OPERATOR_ROLE)].find(hasNode) ?? context.dataFolder("validator"));
-  const [node, meshPath] = [await openNodeFolder(data), await meshPathOf(context, options.mesh)];
-  const [mesh, { roster }] = [await readMeshFile(meshPath), await chainOf(node)];
+  const [own, meshPath] = [await openNodeFolder(data), await meshPathOf(context, options.mesh)];
+  const [mesh, { roster }] = [await readMeshFile(meshPath), await chainOf(own)];
   const { listen, endpoint } = await hostAddresses(options, site.host);
-  const list = await GuestList.open(data);
+  const list = await GuestList.open(data, "admissions");
   try {
     const known = list.guests.find(({ part }) => part.name === site.name);
-    const isResumed =
-      known?.part.kind === "admission" && known.part.host === site.host && options.inviteAgain === undefined;
-    if (!isResumed && allNodes(roster).some(({ name }) => name === site.name)) throw nameTaken(site.name);
-    const host = { endpoint: formatEndpoint(endpoint), certificate: node.identity.certificate };
-    const invitations = await list.invite([{ kind: "admission", ...site }], host, options.inviteAgain);
-    const runningPorts = roster.nodes.flatMap((one) => portsOfNode(one.endpoint));
+    const node = allNodes(roster).find(({ name }) => name === site.name);
+    const part = { kind: "admission", ...site } as const;
+    const isSameGuest = isDeepStrictEqual(known?.part, part) && options.inviteAgain === undefined;
+    if (node !== undefined && !(isSameGuest && known?.offer && isSameNode(node, known.offer.node)))
+      throw nameTaken(site.name);
+    const hasLeft = known?.state === "served" && node === undefined;
+    const host = { endpoint: formatEndpoint(endpoint), certificate: own.identity.certificate };
+    const invitations = await list.invite([part], host, hasLeft ? [site.name] : options.inviteAgain);
+    // A site that is down must not keep its successor out.
+    const ports = roster.nodes.flatMap((one) => portsOfNode(one.endpoint));
+    const closed = waiting === undefined ? [] : await closedAmong(ports);
+    const runningPorts = ports.filter((port) => !closed.includes(port));
     const reception = new Reception({ list, names: [site.name], runningPorts });
     const state = reception.guests[0]?.state;
     const print = (changed: boolean, admitted: boolean, lines: readonly string[]): void =>
@@ -78,26 +87,20 @@ async function invite(
     const lines = invitationLines(invitations, endpoint);
     if (waiting === undefined) return print(list.hasChanged, false, lines);
     await context.passphrase(data);
-    const listener = await reception.listen(node, listen);
+    const listener = await reception.listen(own, listen);
     try {
       if (state === "invited") {
         announce(context, { invitations }, [...lines, "next         send it to the site, for `validator join`"]);
         await awaitGuests(waiting, reception);
         // The operators confirm the site's keys when they approve. Until then it gets only the chain file.
-        await reception.fixOffers();
         await reception.confirm();
       }
       const guest = reception.guests[0] as Arrived;
-      reception.files.chain = decodeText(await readLimited(node.file(CHAIN_FILE)));
+      reception.files.chain = decodeText(await readLimited(own.file(CHAIN_FILE)));
       const statement = join(data, `admission-${site.name}.json`);
       const admit: Admit = (...words) => perform(context, commands, ["admit", `--mesh=${meshPath}`, ...words]);
-      if (!(await isAdmitted(mesh, guest.offer))) await propose(context, admit, list, guest, statement);
-      await waitAsHost(
-        waiting,
-        reception,
-        () => submit(admit, mesh, node, guest.offer, statement),
-        SUBMIT_MILLISECONDS,
-      );
+      if (!(await isAdmitted(mesh, own, guest.offer))) await propose(context, admit, list, guest, statement);
+      await waitAsHost(waiting, reception, () => submit(admit, mesh, own, guest.offer, statement), SUBMIT_MILLISECONDS);
       reception.files.mesh = formatMeshFile(mesh);
       await awaitDepartures(waiting, reception);
       print(true, true, done);
@@ -117,11 +120,14 @@ function nameTaken(name: string): SwarmkeepError {
   });
 }
 
-function isAdmitted(mesh: MeshFile, { account }: Offer): Promise<boolean> {
-  return withLedger(
-    mesh,
-    async ({ contracts }) => VALIDATOR_STATES[Number((await contracts.registry.validator(account)).state)] !== "none",
-  );
+async function isInRoster(own: NodeFolder, offer: Offer): Promise<boolean> {
+  return (await chainOf(own)).roster.nodes.some((node) => isSameNode(node, offer.node));
+}
+
+/** A guest can offer any account, so the operators must have approved both its node and that account under its name. */
+async function isAdmitted(mesh: MeshFile, own: NodeFolder, offer: Offer): Promise<boolean> {
+  const { operator } = await withLedger(mesh, ({ contracts }) => contracts.registry.validator(offer.account));
+  return operator === operatorOf(offer.node.name) && isInRoster(own, offer);
 }
 
 /** Writes the proposal. It keeps a current one for the same account, since operators may have approved that. */
@@ -136,7 +142,7 @@ async function propose(
   const earlier = existsSync(statement) ? ADMISSION.parse(decodeText(await readLimited(statement))) : undefined;
   const isCurrent =
     earlier?.account === account &&
-    JSON.stringify(earlier.joining?.node) === JSON.stringify(node) &&
+    isDeepStrictEqual(earlier.joining?.node, node) &&
     earlier.expiry > seconds(systemClock);
   if (!isCurrent) {
     const member = list.file(`member-${node.name}.json`);
@@ -157,10 +163,8 @@ async function submit(
   offer: Offer,
   statement: string,
 ): Promise<string | undefined> {
-  if (await isAdmitted(mesh, offer)) return undefined;
-  const { roster } = await chainOf(own);
-  if (!roster.nodes.some((node) => isSameNode(node, offer.node)))
-    return "for the operators' approvals (swarmkeep validator approve)";
+  if (await isAdmitted(mesh, own, offer)) return undefined;
+  if (!(await isInRoster(own, offer))) return "for the operators' approvals (swarmkeep validator approve)";
   try {
     await admit(`--statement=${statement}`);
     return undefined;

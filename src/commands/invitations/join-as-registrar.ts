@@ -38,7 +38,7 @@ export function registerRegistrarJoin(group: Command, fleet: (group: Command) =>
     async read(data) {
       const path = join(data, INITIAL_GRANT_FILE);
       return existsSync(path)
-        ? { account: parseRegistrar(decodeText(await readLimited(path)), path).account }
+        ? { account: parseRegistrar(decodeText(await readLimited(path)), path).account, ports: [] }
         : undefined;
     },
   });

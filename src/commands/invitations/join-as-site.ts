@@ -60,7 +60,8 @@ export function registerSiteJoin(group: Command, validator: (group: Command) => 
         parseMember(decodeText(await readLimited(path)), path),
         await readSettings(data),
       ];
-      return { account, listen: parseEndpoint(settings.listen), settings };
+      const side = settings.sidePort ? [{ host: "127.0.0.1", port: settings.sidePort }] : [];
+      return { account, ports: [parseEndpoint(settings.listen), ...side] };
     },
   });
 }

@@ -5,11 +5,11 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { toHex0x } from "../../base/encoding/hex.js";
-import { type Endpoint, parseEndpoint } from "../../base/net/endpoint.js";
+import type { Endpoint } from "../../base/net/endpoint.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type MeshFile, readMeshFile } from "../../base/runtime/mesh-file.js";
-import { decodeText, quotedText } from "../../base/statements/text.js";
-import { type NodeOptions, hasNode, openNodeFolder } from "../../chain/node-folder.js";
+import { decodeText } from "../../base/statements/text.js";
+import { type NodeFolder, type NodeOptions, hasNode, openNodeFolder } from "../../chain/node-folder.js";
 import { expectEngines } from "../../chain/node/supervisor.js";
 import { nodeFingerprint } from "../../chain/roster.js";
 import { type MeshLedger, VALIDATOR_STATES, withLedger } from "../../committee/client/ledger.js";
@@ -23,14 +23,23 @@ import {
   storeMesh,
 } from "../../invitation/guest-folder.js";
 import { type Invitation, type Part, MAXIMUM_INVITATION_BYTES, parseInvitation } from "../../invitation/invitation.js";
-import { type Offer, fingerprintOfOffer, portsOfNode } from "../../invitation/messages.js";
-import { Visitor, holdPorts } from "../../invitation/visitor.js";
+import { type Offer, fingerprintOfOffer } from "../../invitation/messages.js";
+import { holdingPorts, listeningPortsOf } from "../../invitation/held-ports.js";
+import { Visitor } from "../../invitation/visitor.js";
 import type { Waiting } from "../../invitation/waiting.js";
 import { isTransientLedgerError } from "../../ledger/errors.js";
 import { meshStatus } from "../../operator/mesh/mesh-status.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { type KeystoreOptions, fastKeystore } from "../shared/options.js";
-import { type WaitOptions, announce, changeLine, waitingOf, withNodeOptions, withWaitOptions } from "./options.js";
+import {
+  type WaitOptions,
+  announce,
+  announceRoster,
+  changeLine,
+  waitingOf,
+  withNodeOptions,
+  withWaitOptions,
+} from "./options.js";
 
 const STATUS_MILLISECONDS = 3_000;
 
@@ -43,8 +52,19 @@ export interface GuestRole<Options> {
   readonly role: "validator" | "registrar";
   /** Creates the keys, or applies the options to those of an earlier run. */
   prepare(context: CommandContext, options: Options, invitation: Invitation, data: string): Promise<void>;
-  /** Returns the account, and a validator's listening address; undefined before `prepare` has ended once. */
-  read(data: string): Promise<{ readonly account: string; readonly listen?: Endpoint } | undefined>;
+  /** Returns undefined before `prepare` has ended once. */
+  read(data: string): Promise<OwnKeys | undefined>;
+}
+
+interface OwnKeys {
+  readonly account: string;
+  /** The addresses on which a validator listens, the public one first. */
+  readonly ports: readonly Endpoint[];
+}
+
+interface Prepared extends OwnKeys {
+  readonly node: NodeFolder;
+  readonly offer: Offer;
 }
 
 export function withJoinOptions<Options extends JoinOptions>(command: Command, guest: GuestRole<Options>): void {
@@ -75,65 +95,46 @@ async function readInvitation(path: string, role: GuestRole<never>["role"]): Pro
   );
 }
 
+async function readPrepared(guest: GuestRole<never>, data: string, { name }: Part): Promise<Prepared | undefined> {
+  const own = await guest.read(data);
+  if (own === undefined || !hasNode(data)) return undefined;
+  const node = await openNodeFolder(data);
+  return { ...own, node, offer: { account: own.account, node: { name, ...node.identity }, port: own.ports[0]?.port } };
+}
+
 async function joinAs<Options extends JoinOptions>(
   context: CommandContext,
   options: Options,
   guest: GuestRole<Options>,
 ): Promise<void> {
   const [invitation, waiting] = [await readInvitation(options.invitationFile, guest.role), waitingOf(context, options)];
-  const [{ part }, data] = [invitation, resolve(context.dataFolder(guest.role))];
-  await expectEngines();
-  const isOpen = stageOf(data) === "none";
-  if (isOpen) await context.passphrase(data);
-  const { isNew, isJoined } = await claimFolder(data, guest.role, invitation);
-  const read = async () => {
-    const own = await guest.read(data);
-    const node = own && hasNode(data) ? await openNodeFolder(data) : undefined;
-    const offer = own &&
-      node && { account: own.account, node: { name: part.name, ...node.identity }, port: own.listen?.port };
-    return (
-      own && node && offer && { node, offer, listen: own.listen, summary: JSON.stringify([offer, own, node.settings]) }
-    );
-  };
-  const before = await read();
+  const data = resolve(context.dataFolder(guest.role));
   // With a chain file the offer is fixed, and daemons may have locked the folder.
+  const isOpen = stageOf(data) === "none";
+  if (isOpen) await expectEngines().then(() => context.passphrase(data));
+  const { isNew, isJoined } = await claimFolder(data, guest.role, invitation);
+  const before = await readPrepared(guest, data, invitation.part);
   if (isOpen) await guest.prepare(context, options, invitation, data);
-  const { node, offer, listen, summary } = (await read()) as NonNullable<typeof before>;
-  const [identity, lines] = describeOffer(offer, part);
+  const own = (await readPrepared(guest, data, invitation.part)) as Prepared;
+  const [identity, lines] = describeOffer(own.offer, invitation.part);
   if (!isJoined && waiting === undefined) {
-    const changed = isNew || summary !== before?.summary;
+    const settingsOf = (one?: Prepared): string => JSON.stringify([one?.offer, one?.ports, one?.node.settings]);
+    const changed = isNew || settingsOf(own) !== settingsOf(before);
     return context.print({ changed, joined: false, ...identity }, [...lines, ...changeLine(changed)].join("\n"));
   }
-  if (!isJoined && waiting !== undefined) {
-    announce(context, identity, lines);
-    const visitor = new Visitor(invitation, node, offer);
-    const holders: (() => Promise<void>)[] = [];
-    const hold = async (addresses: readonly Endpoint[]) =>
-      holders[holders.push(await holdPorts(addresses)) - 1] as () => Promise<void>;
-    try {
-      if (stageOf(data) !== "mesh") {
-        const freeValidator = await hold(listen === undefined ? [] : [listen]);
-        if (isOpen) {
-          const freeNode = await hold(portsOfNode(node.settings.listen).map(parseEndpoint));
-          const chain = checkedChain(await fetchFile(waiting, visitor, "none"), part, offer.node);
-          // A service manager may start the daemon as soon as its file exists.
-          await freeNode();
-          await storeChain(data, chain);
-          const names = chain.roster.nodes.map(({ name }) => name);
-          announce(context, { nodes: names }, [`nodes        ${names.map(quotedText).join(", ")}`]);
-        }
-        const text = await fetchFile(waiting, visitor, "chain");
-        await freeValidator();
-        await storeMesh(data, text, node);
-      }
-      await awaitService(waiting, visitor, await readMeshFile(join(data, MESH_FILE)), offer);
+  const [visitor, meshFile] = [new Visitor(invitation, own.node, own.offer), join(data, MESH_FILE)];
+  try {
+    // The host may have missed the end of an earlier run, and still wait for this guest.
+    if (isJoined || waiting === undefined) await visitor.takeLeave();
+    else {
+      announce(context, identity, lines);
+      if (stageOf(data) !== "mesh") await fetchFiles(context, { waiting, visitor, data }, invitation.part, own);
+      await awaitService(waiting, visitor, await readMeshFile(meshFile), own.offer);
       await markAsJoined(data, invitation);
-    } finally {
-      visitor.close();
-      for (const free of holders) await free();
     }
+  } finally {
+    visitor.close();
   }
-  const meshFile = join(data, MESH_FILE);
   const { meshId, rootFingerprint } = await readMeshFile(meshFile);
   context.print(
     { changed: !isJoined, joined: true, ...identity, meshId, rootFingerprint, meshFile },
@@ -143,6 +144,25 @@ async function joinAs<Options extends JoinOptions>(
       ...changeLine(!isJoined),
     ].join("\n"),
   );
+}
+
+/** Stores each file only after its daemon's ports are free again, since a service manager may then start that daemon. */
+async function fetchFiles(
+  context: CommandContext,
+  { waiting, visitor, data }: { readonly waiting: Waiting; readonly visitor: Visitor; readonly data: string },
+  part: Part,
+  { node, offer, ports }: Prepared,
+): Promise<void> {
+  const mesh = await holdingPorts(ports, async () => {
+    if (stageOf(data) === "none") {
+      const text = await holdingPorts(listeningPortsOf(node), () => fetchFile(waiting, visitor, "none"));
+      const chain = checkedChain(text, part, offer.node);
+      await storeChain(data, chain);
+      announceRoster(context, chain.roster);
+    }
+    return fetchFile(waiting, visitor, "chain");
+  });
+  await storeMesh(data, mesh, node);
 }
 
 /** Returns what the guest reads out: to the founder one value, and to operators the two that `validator approve` shows. */

@@ -2,6 +2,8 @@
 import type { Command } from "commander";
 
 import { parseDuration } from "../../base/runtime/option-values.js";
+import { quotedText } from "../../base/statements/text.js";
+import { type Roster, rosterDigest } from "../../chain/roster.js";
 import { DEFAULT_PORTS } from "../../invitation/own-address.js";
 import { Waiting } from "../../invitation/waiting.js";
 import { type CommandContext, type Printable, toJson } from "../../terminal/command.js";
@@ -36,7 +38,7 @@ export function withHostOptions(command: Command): Command {
       "--endpoint <host:port>",
       "public address of --listen (default: this machine's on its route to the first site)",
     )
-    .option("--invite-again <name...>", "cancel the invitations of these guests, and write new ones");
+    .option("--invite-again <name...>", "only cancel the invitations of these guests, and write new ones");
 }
 
 export function withNodeOptions(command: Command): Command {
@@ -53,9 +55,15 @@ export function announce(context: CommandContext, value: Printable, lines: reado
   process.stderr.write(`${context.globals.json === true ? toJson(value) : lines.join("\n")}\n`);
 }
 
-/** Returns undefined after `--no-wait`. @throws SwarmkeepError `bad-duration` */
-export function waitingOf(context: CommandContext, { wait }: WaitOptions): Waiting | undefined {
-  if (wait === false) return undefined;
+/** Shows the ledger's nodes with their digest, which all parties can compare. */
+export function announceRoster(context: CommandContext, roster: Roster): void {
+  const [digest, nodes] = [rosterDigest(roster), roster.nodes.map(({ name }) => name)];
+  announce(context, { roster: digest, nodes }, [`roster       ${digest} of ${nodes.map(quotedText).join(", ")}`]);
+}
+
+/** Returns undefined after `--no-wait`, and after `--invite-again`: a repeated run would cancel its own invitations. @throws SwarmkeepError `bad-duration` */
+export function waitingOf(context: CommandContext, { wait, inviteAgain }: HostOptions): Waiting | undefined {
+  if (wait === false || inviteAgain !== undefined) return undefined;
   return new Waiting(parseDuration(wait, "--wait", WAIT), (waiting) =>
     announce(context, { waiting }, [`waiting      ${waiting}`]),
   );

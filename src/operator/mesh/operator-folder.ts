@@ -105,7 +105,7 @@ export interface OperatorOptions {
 }
 
 /** Returns the path of the genesis parameters, for messages. */
-export function parametersPath({ folder }: Pick<OperatorFolder, "folder">): string {
+export function parametersPath({ folder }: { readonly folder: Pick<DataFolder, "file"> }): string {
   return folder.file(FILE.parameters);
 }
 

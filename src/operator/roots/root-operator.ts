@@ -40,7 +40,7 @@ import { openSecondRoot } from "../issuer/second-root.js";
 import { crossCertificatesBy } from "../../ca/client/roots/ledger-certificates.js";
 import { type LedgerRoots, ifValid, lastingSeparator } from "../../ca/client/roots/ledger-roots.js";
 
-const NAMING_FILE = "spare-naming.sig";
+export const NAMING_FILE = "spare-naming.sig";
 const PROPOSAL_SECONDS = 7 * 86_400;
 
 export interface RootWork {
