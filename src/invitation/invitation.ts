@@ -107,7 +107,7 @@ export function parseSites(values: readonly string[]): Site[] {
   const sites: Site[] = [];
   for (const value of values) {
     const refuse = (problem: string): SwarmkeepError =>
-      new SwarmkeepError(`the site ${quotedText(value)} ${problem}`, {
+      new SwarmkeepError(`the site ${quotedText(value)} is not valid: it ${problem}`, {
         kind: "usage",
         code: "bad-site",
         advice: "Give HOST or NAME=HOST without a port. A name has up to 40 letters, digits and hyphens.",

@@ -200,6 +200,8 @@ describe("a founding by invitation", function () {
       expect(errorOf(await founder.start(other).ended).code).to.equal("guest-confirmed");
     const south = sites[1] as Machine;
     expect(errorOf(await south.start(south.join(invitationOf("east"))).ended).code).to.equal("folder-in-use");
+    const moved = `${south.join(invitationOf("south"))} --side-port 9999`;
+    expect(errorOf(await south.start(moved).ended).code).to.equal("address-fixed");
   });
 
   it("has the safe settings, so that doctor only asks to take the spare key away", async () => {

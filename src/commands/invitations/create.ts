@@ -33,7 +33,15 @@ import { confirmGuests } from "./confirmation.js";
 import { expectDistinct, expectSameParameters } from "./founding-checks.js";
 import { type Founding, createRoot, foundWithGuests, offerStoredFiles } from "./founding-steps.js";
 import { awaitDepartures, awaitGuests, hostAddresses, invitationLines } from "./hosting.js";
-import { type HostOptions, announce, changeLine, waitingOf, withHostOptions, withNodeOptions } from "./options.js";
+import {
+  type HostOptions,
+  announce,
+  changeLine,
+  expectSameAddresses,
+  waitingOf,
+  withHostOptions,
+  withNodeOptions,
+} from "./options.js";
 import { expectSpareFolder, spareOf } from "./spare-step.js";
 
 interface CreateOptions extends HostOptions, NodeOptions, KeystoreOptions, Required<OutageOption> {
@@ -67,7 +75,8 @@ export function registerCreate(group: Command, mesh: (group: Command) => void): 
     .option("--spare-out <folder>", "folder for the spare root key (default: spare-root, beside the data folder)");
   withNodeOptions(withHostOptions(command))
     .addOption(fastKeystore())
-    .action(action<CreateOptions>((context, options) => create(context, options, mesh)));
+    // The copy counts as reading every option, since a repeated command rightly has no use for some.
+    .action(action<CreateOptions>((context, options) => create(context, { ...options }, mesh)));
 }
 
 /** @throws SwarmkeepError `bad-site`, `bad-duration`, and those of the outage budget */
@@ -108,6 +117,7 @@ async function create(context: CommandContext, options: CreateOptions, mesh: (gr
     list.expectSamePlan(parts);
     await expectSameParameters(data, parameters);
     const isConfirmed = list.guests.some(({ state }) => state !== "invited");
+    if (isConfirmed) expectSameAddresses(options, await openNodeFolder(data));
     const isFounded = isConfirmed && (await spareOf(data)) !== undefined;
     const isServed = list.guests.every(({ state }) => state === "served");
     if (isFounded && isServed && options.inviteAgain === undefined) return await printFounded(context, data, false);

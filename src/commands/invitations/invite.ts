@@ -50,7 +50,7 @@ export function registerInvite(group: Command, mesh: (group: Command) => void): 
       )
       .requiredOption("--site <host>", "the site, as HOST or NAME=HOST")
       .option("--mesh <file>", "mesh.json; by default that of the data folder"),
-  ).action(action<InviteOptions>((context, options) => invite(context, options, mesh)));
+  ).action(action<InviteOptions>((context, options) => invite(context, { ...options }, mesh)));
 }
 
 async function invite(

@@ -53,6 +53,10 @@ export function registerSiteJoin(group: Command, validator: (group: Command) => 
         ...(options.fastKeystore === true ? ["--fast-keystore"] : []),
       ]);
     },
+    addressesOf: ({ listen, sidePort }, [own, side]) => [
+      ["--listen", listen, own && formatEndpoint(own)],
+      ["--side-port", sidePort, side?.port],
+    ],
     async read(data) {
       const path = join(data, MEMBER_FILE);
       if (!existsSync(path)) return undefined;

@@ -32,7 +32,9 @@ import { meshStatus } from "../../operator/mesh/mesh-status.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { type KeystoreOptions, fastKeystore } from "../shared/options.js";
 import {
+  type GivenAddress,
   type WaitOptions,
+  expectSameAddresses,
   announce,
   announceRoster,
   changeLine,
@@ -54,6 +56,8 @@ export interface GuestRole<Options> {
   prepare(context: CommandContext, options: Options, invitation: Invitation, data: string): Promise<void>;
   /** Returns undefined before `prepare` has ended once. */
   read(data: string): Promise<OwnKeys | undefined>;
+  /** Pairs the role's own options with `OwnKeys.ports`. */
+  addressesOf?(options: Options, ports: readonly Endpoint[]): GivenAddress[];
 }
 
 interface OwnKeys {
@@ -74,7 +78,7 @@ export function withJoinOptions<Options extends JoinOptions>(command: Command, g
   );
   withWaitOptions(withNodeOptions(command), "create the keys, and print their fingerprint")
     .addOption(fastKeystore())
-    .action(action<Options>((context, options) => joinAs(context, options, guest)));
+    .action(action<Options>((context, options) => joinAs(context, { ...options }, guest)));
 }
 
 /** @throws SwarmkeepError `bad-invitation` */
@@ -116,6 +120,7 @@ async function joinAs<Options extends JoinOptions>(
   const before = await readPrepared(guest, data, invitation.part);
   if (isOpen) await guest.prepare(context, options, invitation, data);
   const own = (await readPrepared(guest, data, invitation.part)) as Prepared;
+  if (!isOpen) expectSameAddresses(options, own.node, guest.addressesOf?.(options, own.ports));
   const [identity, lines] = describeOffer(own.offer, invitation.part);
   if (!isJoined && waiting === undefined) {
     const settingsOf = (one?: Prepared): string => JSON.stringify([one?.offer, one?.ports, one?.node.settings]);

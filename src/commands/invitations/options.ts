@@ -1,14 +1,18 @@
 /** Options and output that the commands of a founding by invitation share. */
 import type { Command } from "commander";
 
+import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseDuration } from "../../base/runtime/option-values.js";
 import { quotedText } from "../../base/statements/text.js";
+import type { NodeFolder, NodeOptions } from "../../chain/node-folder.js";
 import { type Roster, rosterDigest } from "../../chain/roster.js";
 import { DEFAULT_PORTS } from "../../invitation/own-address.js";
 import { Waiting } from "../../invitation/waiting.js";
 import { type CommandContext, type Printable, toJson } from "../../terminal/command.js";
 
 const WAIT = { minimum: 1, maximum: 30 * 86_400 } as const;
+
+export type GivenAddress = readonly [flag: string, given: string | undefined, kept: string | number | undefined];
 
 export interface WaitOptions {
   /** False after `--no-wait`. */
@@ -48,6 +52,31 @@ export function withNodeOptions(command: Command): Command {
       `first of the three ports of its ledger node (default: 0.0.0.0:${DEFAULT_PORTS.node})`,
     )
     .option("--chain-rpc-port <port>", "loopback port of that node's JSON-RPC (default: 8545)");
+}
+
+/**
+ * Refuses an address that a repeated command can no longer apply, instead of ignoring it.
+ * @param others the flag, the given value and the stored one of further addresses
+ * @throws SwarmkeepError `address-fixed`
+ */
+export function expectSameAddresses(
+  { chainListen, chainEndpoint, chainRpcPort }: NodeOptions,
+  { settings }: NodeFolder,
+  others: readonly GivenAddress[] = [],
+): void {
+  const addresses: GivenAddress[] = [
+    ["--chain-listen", chainListen, settings.listen],
+    ["--chain-endpoint", chainEndpoint, settings.endpoint],
+    ["--chain-rpc-port", chainRpcPort, settings.rpcPort],
+    ...others,
+  ];
+  const [flag, given, kept] = addresses.find(([, one, other]) => one !== undefined && one !== String(other)) ?? [];
+  if (given === undefined) return;
+  throw new SwarmkeepError(`the ledger's nodes are settled, so ${flag} stays ${kept} instead of ${quotedText(given)}`, {
+    kind: "usage",
+    code: "address-fixed",
+    advice: "Omit that option. A site changes its addresses with `swarmkeep validator init`.",
+  });
 }
 
 /** Writes what people need before the command ends to the standard error; with `--json` as one object on a line. */
