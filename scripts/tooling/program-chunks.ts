@@ -5,7 +5,7 @@
  */
 
 /** The modules with which the most used commands begin, by the word that names their files. */
-const COMMANDS: Readonly<Record<string, readonly string[]>> = {
+export const COMMANDS: Readonly<Record<string, readonly string[]>> = {
   main: ["src/cli/main.ts"],
   help: ["src/cli/program.ts"],
   device: ["src/cli/device.ts", "src/base/runtime/blst.ts"],
@@ -15,7 +15,7 @@ const COMMANDS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Returns modules with all that they import statically, directly or not. */
-function reachable(ids: readonly string[], importsOf: (id: string) => readonly string[]): Set<string> {
+export function reachable(ids: readonly string[], importsOf: (id: string) => readonly string[]): Set<string> {
   const found = new Set(ids);
   for (const id of found) for (const next of importsOf(id)) found.add(next);
   return found;
@@ -30,10 +30,12 @@ export interface ModuleGraph {
  * least its own commands, and need at most its own packages, so the files form no cycle.
  * @param pathOf resolves a path of the checkout
  * @param needOf names what a module needs and a device may lack. Only modules with the same needs share a file.
+ * @param mostUsed the commands to combine, if the bundle lacks some of `COMMANDS`
  */
 export function chunkNames(
   pathOf: (name: string) => string,
   needOf: (id: string) => string | undefined,
+  mostUsed: typeof COMMANDS = COMMANDS,
 ): (id: string, graph: ModuleGraph) => string | undefined {
   const imports = new Map<string, readonly string[]>();
   let used: [command: string, modules: Set<string>][] | undefined;
@@ -42,7 +44,7 @@ export function chunkNames(
       if (!imports.has(one)) imports.set(one, graph.getModuleInfo(one)?.importedIds ?? []);
       return imports.get(one) ?? [];
     };
-    used ??= Object.entries(COMMANDS).map(([command, names]) => {
+    used ??= Object.entries(mostUsed).map(([command, names]) => {
       const absent = names.find((name) => graph.getModuleInfo(pathOf(name)) === null);
       if (absent !== undefined) throw new Error(`the program lacks ${absent}: correct program-chunks.ts`);
       return [command, reachable(names.map(pathOf), importsOf)];

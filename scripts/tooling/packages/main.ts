@@ -1,0 +1,62 @@
+/**
+ * `npm run package`: writes the Debian packages into `packages`.
+ * `npm run package -- agent engines`: only these, of `server`, `engines`, `agent` and `agent-arm64`.
+ * `--engines FOLDER`, or SWARMKEEP_ENGINES: takes geth and cometbft from that folder, instead of compiling them.
+ * `--out FOLDER`: writes the packages there.
+ */
+import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, relative, resolve } from "node:path";
+import { parseArgs } from "node:util";
+
+import { stageAgent } from "./agent.js";
+import { type Control, expectDpkg, writeArchive } from "./archive.js";
+import { stageEngines } from "./engines.js";
+import { BuildError, bytesIn } from "./files.js";
+import { stageServer } from "./server.js";
+
+type Stage = (root: string, engines: string | undefined) => Control | Promise<Control>;
+
+const STAGES = new Map<string, Stage>([
+  ["server", stageServer],
+  ["agent", (root) => stageAgent(root, "amd64")],
+  ["agent-arm64", (root) => stageAgent(root, "arm64")],
+  ["engines", stageEngines],
+]);
+
+const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`;
+
+async function main(work: string): Promise<void> {
+  const options = { engines: { type: "string" }, out: { type: "string", default: "packages" } } as const;
+  const { values, positionals } = parseArgs({ options, allowPositionals: true });
+  const unknown = positionals.find((name) => !STAGES.has(name));
+  if (unknown !== undefined) throw new BuildError(`choose among ${[...STAGES.keys()].join(", ")}, not ${unknown}`);
+  // The server's native libraries come from node_modules.
+  if (process.platform !== "linux" || process.arch !== "x64") throw new BuildError("build on Debian 12 for amd64");
+  expectDpkg();
+  const engines = values.engines ?? (process.env["SWARMKEEP_ENGINES"] || undefined);
+  mkdirSync(values.out, { recursive: true });
+  for (const [name, stage] of STAGES) {
+    if (positionals.length > 0 && !positionals.includes(name)) continue;
+    const root = join(work, name);
+    const control = await stage(root, engines && resolve(engines));
+    const installed = megabytes(bytesIn(root));
+    const file = writeArchive(root, control, resolve(values.out));
+    console.log(`${relative(".", file)}: ${megabytes(statSync(file).size)}, installed ${installed}`);
+  }
+}
+
+// Folders get their modes from the umask.
+process.umask(0o022);
+// Outside the checkout, so that a staged program cannot find a library that its package lacks.
+const work = mkdtempSync(join(tmpdir(), "swarmkeep-packages-"));
+try {
+  await main(work);
+} catch (error) {
+  const isOfUsage = String((error as { code?: unknown }).code).startsWith("ERR_PARSE_ARGS");
+  if (!(error instanceof BuildError) && !isOfUsage) throw error;
+  console.error(`error: ${(error as Error).message}`);
+  process.exitCode = 1;
+} finally {
+  rmSync(work, { recursive: true, force: true });
+}
