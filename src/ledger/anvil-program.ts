@@ -4,6 +4,7 @@ import { createRequire } from "node:module";
 import { promisify } from "node:util";
 
 import { systemCode } from "../base/runtime/errors.js";
+import { aptCommand, debianPackage } from "../base/runtime/installation.js";
 import { LedgerError } from "./errors.js";
 
 const MACHINE = `${process.platform}-${process.arch === "x64" ? "amd64" : process.arch}`;
@@ -43,6 +44,10 @@ export async function anvilProblem(program = anvilProgram()): Promise<string | u
 export async function expectAnvil(program = anvilProgram()): Promise<void> {
   const problem = await anvilProblem(program);
   if (problem === undefined) return;
+  if (debianPackage() !== undefined) {
+    const remedy = `Use \`swarmkeep up --node geth\`, after \`${aptCommand("swarmkeep-engines")}\`. The demonstration, and a mesh that already runs on anvil, need Swarmkeep's npm package.`;
+    throw new LedgerError("node-ended", "the Debian package has no anvil", {}, undefined, remedy);
+  }
   const advice =
     "Run `npx hardhat node` in a Hardhat project, and then `swarmkeep up --rpc http://127.0.0.1:8545`. For a chain that is kept, install geth and use `swarmkeep up --node geth`. Both create a new mesh: if the folder already has one, choose another folder with --data.";
   throw new LedgerError("node-ended", `the embedded chain, anvil, cannot run here: ${problem}`, {}, undefined, advice);

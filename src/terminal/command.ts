@@ -227,7 +227,7 @@ export async function loaded<T>(name: string, load: () => Promise<T>): Promise<T
     throw new SwarmkeepError(`\`swarmkeep ${name}\` requires packages that are not installed`, {
       kind: "environment",
       code: "package-missing",
-      advice: `Without its optional packages, Swarmkeep contains only the device agent. Install them: ${installCommand("optional")}`,
+      advice: `This installation contains only the device agent. Run the command on a server, or install the other roles: ${installCommand("optional")}`,
       cause,
     });
   }

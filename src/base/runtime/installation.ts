@@ -1,8 +1,9 @@
 /** Commands that add packages to this installation of the program. They work with npm 10 to 12. */
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 
+import * as v from "../encoding/schema.js";
 import { shellWord } from "../statements/shell.js";
 import { PACKAGE_FOLDER } from "./package-folder.js";
 
@@ -19,7 +20,22 @@ interface Installation {
   readonly prefix: string;
 }
 
+/** Returns the name of the Debian package that has installed a folder, which that package's build writes into package.json. */
+export function debianPackage(folder: string = fileURLToPath(PACKAGE_FOLDER)): string | undefined {
+  const file = join(folder, "package.json");
+  if (!existsSync(file)) return undefined;
+  const manifest = v.object({ debianPackage: v.optional(v.string()) });
+  return v.readJson(manifest, readFileSync(file), v.unexpected("package.json")).debianPackage;
+}
+
+/** Returns the command that installs a Debian package, such as `swarmkeep-engines`. */
+export function aptCommand(name: string): string {
+  return `apt install ./${name}_*.deb`;
+}
+
 function installationAt(folder: string): Installation {
+  // npm must not change dpkg's folder, /usr/lib/swarmkeep. Node also searches /usr/lib/node_modules.
+  if (debianPackage(folder) !== undefined) return { kind: "global", prefix: "/usr" };
   const parent = dirname(folder);
   if (basename(parent) !== "node_modules") return { kind: "checkout", prefix: folder };
   // Node finds packages in every `node_modules` above a file. npm manages the outermost one.
@@ -36,6 +52,7 @@ function installationAt(folder: string): Installation {
  */
 export function installCommand(packages: readonly string[] | "optional", options: InstallOptions = {}): string {
   const { compiles = false, folder = fileURLToPath(PACKAGE_FOLDER) } = options;
+  if (packages === "optional" && debianPackage(folder) !== undefined) return aptCommand("swarmkeep");
   const { kind, prefix } = installationAt(resolve(folder));
   const place = `${kind === "global" ? "--global " : ""}--prefix ${shellWord(prefix)}`;
   if (packages === "optional") {

@@ -95,7 +95,7 @@ function missing(problem: string, cause?: unknown): SwarmkeepError {
   return new SwarmkeepError(problem, {
     kind: "environment",
     code: "geth-missing",
-    advice: `Install geth with \`go install github.com/ethereum/go-ethereum/cmd/geth@v${TESTED}\`, or from https://geth.ethereum.org/downloads. A new mesh of \`up\` without --node needs none.`,
+    advice: `Install the Debian package swarmkeep-engines. Or install geth with \`go install github.com/ethereum/go-ethereum/cmd/geth@v${TESTED}\`, or from https://geth.ethereum.org/downloads. A new mesh of \`up\` without --node needs none.`,
     cause,
   });
 }

@@ -72,7 +72,8 @@ export async function expectComet(): Promise<string> {
     {
       kind: "environment",
       code: "cometbft-missing",
-      advice: "Install it with `go install github.com/cometbft/cometbft/cmd/cometbft@v0.40.1`, and put it on the PATH.",
+      advice:
+        "Install the Debian package swarmkeep-engines. Or build it with `go install github.com/cometbft/cometbft/cmd/cometbft@v0.40.1`, and put it on the PATH.",
     },
   );
 }

@@ -28,6 +28,13 @@ describe("the command that installs a package", () => {
     expect(installCommand(["c@2"], { folder, compiles: true })).to.contain("--json allowScripts.c=true && npm install");
   });
 
+  it("leaves the folder of a Debian package to dpkg", async () => {
+    const folder = await scratchFolder();
+    await writeFile(join(folder, "package.json"), '{ "debianPackage": "swarmkeep-agent" }');
+    expect(installCommand("optional", { folder })).to.equal("apt install ./swarmkeep_*.deb");
+    expect(installCommand(["c@2"], { folder })).to.equal("npm install --global --prefix /usr c@2");
+  });
+
   it("leaves the files of a checkout unchanged", () => {
     expect(installCommand(["c@2"], { folder: "/srv/swarmkeep" })).to.equal(
       "npm install --prefix /srv/swarmkeep --save-dev --no-save c@2",
