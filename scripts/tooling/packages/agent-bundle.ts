@@ -12,8 +12,8 @@ import { COMMANDS, chunkNames, reachable } from "../program-chunks.js";
 import { CHECKOUT } from "./files.js";
 
 const OF_SERVERS = ["ethers", "fastify", "pino", "ws"];
-/** Needs only a few functions of ethers, which the bundle then includes. */
-const DOCTOR = "src/commands/doctor/doctor.ts";
+/** Commands that devices need, although they use ethers or ws. The bundle has the used parts of these two. */
+const KEPT = ["src/commands/doctor/doctor.ts", "src/commands/attestation/attest.ts"];
 /** A name that no installed package can have. */
 const ABSENT = "_not-in-the-agent";
 
@@ -21,7 +21,7 @@ const path = (name: string): string => join(CHECKOUT, name);
 
 /** @param folder the package's root; without it, nothing is written */
 async function bundle(plugin: Plugin, folder?: string): Promise<void> {
-  const unbundled = OF_SERVERS.filter((name) => folder === undefined || name !== "ethers");
+  const unbundled = folder === undefined ? OF_SERVERS : [];
   const external = [...Object.keys(manifest.peerDependencies), ...unbundled];
   const commands = Object.fromEntries(["main", "help", "device"].map((name) => [name, COMMANDS[name] ?? []]));
   const needOf = (id: string): string | undefined => (id === path("src/base/runtime/blst.ts") ? "blst" : undefined);
@@ -45,8 +45,8 @@ async function bundle(plugin: Plugin, folder?: string): Promise<void> {
           entryFileNames: "src/cli/[name].js",
           chunkFileNames: "src/program/[name].[hash].js",
           comments: false,
-          // Names stay, for stack traces.
-          minify: { mangle: false, compress: false },
+          // Functions keep their names, for stack traces.
+          minify: { mangle: { keepNames: true }, compress: false },
           codeSplitting: {
             includeDependenciesRecursively: false,
             groups: [{ name: chunkNames(path, needOf, commands) }],
@@ -68,7 +68,7 @@ async function serverModules(): Promise<Set<string>> {
       const lazy = new Set([...imports.keys()].flatMap((id) => this.getModuleInfo(id)?.dynamicallyImportedIds ?? []));
       for (const id of lazy) {
         const needs = reachable([id], (one) => imports.get(one) ?? []);
-        if (id !== path(DOCTOR) && OF_SERVERS.some((name) => needs.has(name))) found.add(id);
+        if (!KEPT.map(path).includes(id) && OF_SERVERS.some((name) => needs.has(name))) found.add(id);
       }
     },
   });

@@ -6,6 +6,7 @@ import { bundleAgent } from "./agent-bundle.js";
 import type { Control } from "./archive.js";
 import { type Architecture, lockedPin, unpack } from "./downloads.js";
 import { CHECKOUT, copy, copyFolder } from "./files.js";
+import { addPkcs11 } from "./pkcs11.js";
 import { HOME, addFrame, addHelp, addNode, programControl } from "./program.js";
 
 const DESCRIPTION = [
@@ -52,6 +53,7 @@ export async function stageAgent(root: string, architecture: Architecture): Prom
   if (!existsSync(shared)) await stageShared(shared);
   cpSync(shared, root, { recursive: true });
   addBlst(root, architecture);
+  if (architecture === "amd64") addPkcs11(root);
   addNode(root, "swarmkeep-agent", architecture);
   return programControl("swarmkeep-agent", architecture, DESCRIPTION);
 }

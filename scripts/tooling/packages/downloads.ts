@@ -1,4 +1,4 @@
-/** Binaries from npm's registry, each pinned by the hash of its archive. */
+/** Packages from npm's registry, each pinned by the hash of its archive. */
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -28,6 +28,12 @@ export const NODE: Readonly<Record<Architecture, Pin>> = {
     version: NODE_VERSION,
     integrity: "sha512-+QnrFxw9BR1/ucZqYz0vDhgTJ3twG6NC0w3zzOVRdeJvSGgE09t+FWRzTz2IRL2eNUkYx22WFoA28DKqe9mLHg==",
   },
+};
+
+export const PKCS11: Pin = {
+  name: "pkcs11js",
+  version: "2.1.7",
+  integrity: "sha512-hstUuhkFoISF8BmTVRtaZzbF09WjE39K3gzZzUrI8WtRu4cYl4gakkd06I4Kq36kR/mkwVw2T2y3kHXk6JvuHQ==",
 };
 
 /** Returns the pin of a package in the lock file, which npm may not have installed on this platform. */

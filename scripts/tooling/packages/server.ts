@@ -5,6 +5,7 @@ import { dirname, join, relative } from "node:path";
 import manifest from "../../../package.json" with { type: "json" };
 import type { Control } from "./archive.js";
 import { BuildError, CHECKOUT, copy, copyFolder, output } from "./files.js";
+import { addPkcs11 } from "./pkcs11.js";
 import { HOME, addFrame, addHelp, addLauncher, addNode, programControl } from "./program.js";
 
 const DESCRIPTION = [
@@ -64,6 +65,7 @@ export function stageServer(root: string): Control {
     const isWanted = (file: string): boolean => !file.startsWith("node_modules/") && !UNUSED.test(file);
     copyFolder(folder, join(root, HOME, relative(CHECKOUT, folder)), isWanted);
   }
+  addPkcs11(root);
   addFrame(root, "swarmkeep");
   addLauncher(root, "age-plugin-swarmkeep", "age-plugin");
   addNode(root, "swarmkeep", "amd64");

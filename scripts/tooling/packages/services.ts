@@ -22,6 +22,12 @@ function entriesOf(file: string, name: ProgramPackage): string {
   return `${kept.join("\n")}\n`;
 }
 
+/** Returns a drop-in that lets swarmkeep-up.service use geth, since the package has no anvil. */
+function upOnGeth(): string {
+  const command = /^ExecStart=.*$/m.exec(unitText("swarmkeep-up.service"))?.[0];
+  return `# The package has no anvil, so this unit needs swarmkeep-engines.\n[Service]\nExecStart=\n${command} --node geth\n`;
+}
+
 /** Returns the units, users and folders of a package: the texts of the files, by path. */
 export function systemdFiles(name: ProgramPackage): Record<string, string> {
   const units = unitsOf(name).map((unit): [string, string] => [
@@ -30,6 +36,7 @@ export function systemdFiles(name: ProgramPackage): Record<string, string> {
   ]);
   return {
     ...Object.fromEntries(units),
+    ...(name === "swarmkeep" && { "usr/lib/systemd/system/swarmkeep-up.service.d/10-geth.conf": upOnGeth() }),
     "usr/lib/sysusers.d/swarmkeep.conf": entriesOf("sysusers.conf", name),
     "usr/lib/tmpfiles.d/swarmkeep.conf": entriesOf("tmpfiles.conf", name),
   };
