@@ -1,0 +1,91 @@
+/** The parts of the Debian packages that need no build. test/deploy/packages.soak.ts installs the built ones. */
+import { createHash } from "node:crypto";
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+
+import { expect } from "chai";
+
+import { NODE, PKCS11, unpack } from "../../scripts/tooling/packages/downloads.js";
+import { ENGINES, type Engine, modulesOf } from "../../scripts/tooling/packages/engines.js";
+import { readSource } from "../../scripts/tooling/packages/files.js";
+import { engineScripts, programScripts, systemdFiles } from "../../scripts/tooling/packages/services.js";
+import { PKCS11_PACKAGE } from "../../src/base/runtime/pkcs11.js";
+import { isSupportedNode } from "../../src/cli/node-versions.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { run } from "../tools.js";
+
+const PROGRAMS = ["swarmkeep", "swarmkeep-agent"] as const;
+const SCRIPTS = [...PROGRAMS.map(programScripts), engineScripts()].flatMap((scripts) => Object.values(scripts));
+
+describe("the Debian packages", () => {
+  after(removeScratchFolders);
+
+  it("give the server every unit, and a person's unit to the user's systemd", () => {
+    const paths = Object.keys(systemdFiles("swarmkeep"));
+    const units = readdirSync("deploy/systemd").filter((name) => /\.(service|timer|path)$/.test(name));
+    expect(paths.map((path) => basename(path))).to.include.members(units);
+    expect(paths).to.include("usr/lib/systemd/user/swarmkeep-keys-agent.service");
+  });
+
+  it("give the agent only the units, the user and the folders of a device", () => {
+    const files = systemdFiles("swarmkeep-agent");
+    expect(Object.keys(files).map((path) => basename(path))).to.have.members([
+      "swarmkeep-device.service",
+      "swarmkeep-reload@.path",
+      "swarmkeep-reload@.service",
+      "swarmkeep.conf",
+      "swarmkeep.conf",
+    ]);
+    const namesIn = (kind: string): unknown => files[`usr/lib/${kind}.d/swarmkeep.conf`]?.match(/(?<=^\S+ )\S+/gm);
+    expect(namesIn("sysusers")).to.deep.equal(["swarmkeep-device", "swarmkeep-tls"]);
+    expect(namesIn("tmpfiles")).to.deep.equal([
+      "/etc/swarmkeep",
+      "/var/lib/swarmkeep-device",
+      "/var/lib/swarmkeep-tls",
+    ]);
+  });
+
+  it("restart and stop the instances of template units too", () => {
+    const { postinst, prerm } = programScripts("swarmkeep");
+    for (const script of [postinst, prerm]) expect(script).to.contain("'swarmkeep-shards@*.service'");
+    expect(engineScripts()["postinst"]).to.contain("'swarmkeep-chain.service'").and.not.contain("swarmkeep-validator");
+  });
+
+  it("have scripts that sh can parse, and that delete files only in /run", async () => {
+    for (const script of SCRIPTS) {
+      expect(await run("sh", ["-n"], script)).to.include({ code: 0, stderr: "" });
+      expect(script.replace(/^#.*/gm, "")).not.to.match(/\b(userdel|deluser|rmdir|rm(?! -f( \/run\/\S+)+$))\b/m);
+    }
+  });
+
+  it("pin the versions that the program supports and the gate tests", () => {
+    for (const { version } of Object.values(NODE)) expect(isSupportedNode(version)).to.equal(true);
+    expect(`${PKCS11.name}@${PKCS11.version}`).to.equal(PKCS11_PACKAGE);
+    for (const { module, command, version } of ENGINES)
+      expect(readSource(".ci/run")).to.contain(`install_engine ${module}/cmd/${command} ${version.slice(1)}\n`);
+  });
+
+  it("refuse and remove a download that lacks its pinned hash", async () => {
+    const cache = await scratchFolder();
+    const archive = join(cache, "a-b-1.0.0.tgz");
+    writeFileSync(archive, "changed");
+    const integrity = `sha512-${createHash("sha512").update("published").digest("base64")}`;
+    expect(() => unpack({ name: "@a/b", version: "1.0.0", integrity }, join(cache, "out"), cache)).to.throw(
+      "pinned hash",
+    );
+    expect(existsSync(archive)).to.equal(false);
+  });
+
+  it("refuse a prebuilt engine of another version, source or architecture", () => {
+    const geth = ENGINES[0] as Engine;
+    const report = `geth: go1.26.8
+      path\t${geth.module}/cmd/geth
+      mod\t${geth.module}\t${geth.version}\t${geth.sum}
+      dep\texample.org/a\tv1.0.0\th1:a=
+      build\tGOARCH=amd64
+      build\tGOOS=linux`;
+    expect(modulesOf(geth, report)).to.deep.equal([`${geth.module}@${geth.version}`, "example.org/a@v1.0.0"]);
+    for (const part of [geth.version, geth.sum, "amd64"])
+      expect(() => modulesOf(geth, report.replace(part, "other"))).to.throw(part);
+  });
+});
