@@ -1,7 +1,7 @@
 /** A minimal Debian 12 under systemd-nspawn, without any package source. It shares this machine's loopback. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 
@@ -48,6 +48,8 @@ export class MinimalDebian {
   static async boot(shared: string): Promise<MinimalDebian> {
     const root = await scratchFolder();
     output("tar", ["--extract", "--file", await rootArchive()], root);
+    // Scratch folders are private, and the roles' users have to enter this one.
+    chmodSync(root, 0o755);
     const unit = existsSync("/run/systemd/system") ? [] : ["--keep-unit"];
     const options = ["--quiet", "--boot", "--register=no", "--link-journal=no", "--console=read-only", ...unit];
     const nspawn = spawn("systemd-nspawn", [`--directory=${root}`, `--bind-ro=${shared}:/mnt`, ...options], {
