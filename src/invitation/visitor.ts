@@ -23,20 +23,34 @@ const MAXIMUM_SHOWN = 1_000;
 /** OpenSSL's verdicts on a certificate that is not the pinned one. */
 const OTHER_CERTIFICATE = /SELF_SIGNED_CERT|CERT_SIGNATURE_FAILURE|UNABLE_TO_(VERIFY|GET_ISSUER)/;
 
-const REFUSED: Readonly<Record<Refusal, readonly [message: string, advice: string]>> = {
-  "invitation-unknown": [
-    "the host does not know this invitation",
-    "Ask for the newest one: it may have been replaced.",
-  ],
-  "invitation-expired": ["the invitation has expired", "Ask its host to repeat its command, which writes a new one."],
-  "invitation-used": [
-    "other keys have used this invitation",
-    "Tell its host at once, who must not confirm them, and who writes a new invitation with --invite-again.",
-  ],
-  "offer-refused": [
-    "the host refuses these keys or ports",
-    "Repeat the command with the options of its first run: after the confirmation they cannot change.",
-  ],
+const refused = (code: Refusal, message: string, advice: string): SwarmkeepError =>
+  new SwarmkeepError(message, { kind: "refused", code, advice });
+
+const REFUSED: Readonly<Record<Refusal, () => SwarmkeepError>> = {
+  "invitation-unknown": () =>
+    refused(
+      "invitation-unknown",
+      "the host does not know this invitation",
+      "Ask for the newest one: it may have been replaced.",
+    ),
+  "invitation-expired": () =>
+    refused(
+      "invitation-expired",
+      "the invitation has expired",
+      "Ask its host to repeat its command, which writes a new one.",
+    ),
+  "invitation-used": () =>
+    refused(
+      "invitation-used",
+      "other keys have used this invitation",
+      "Tell its host at once, who must not confirm them, and who writes a new invitation with --invite-again.",
+    ),
+  "offer-refused": () =>
+    refused(
+      "offer-refused",
+      "the host refuses these keys or ports",
+      "Repeat the command with the options of its first run: after the confirmation they cannot change.",
+    ),
 };
 
 /** Either the next file, or what delays it. */
@@ -65,10 +79,7 @@ export class Visitor {
     const answer = await this.#visit(stage);
     if (typeof answer === "string") return { waiting: `for the host at ${this.#invitation.endpoint}: ${answer}` };
     const { refusal, file, ports, waiting } = answer;
-    if (refusal !== undefined) {
-      const [message, advice] = REFUSED[refusal];
-      throw new SwarmkeepError(message, { kind: "refused", code: refusal, advice });
-    }
+    if (refusal !== undefined) throw REFUSED[refusal]();
     if (file !== undefined) return { file };
     this.#tried = ports && { digest: digestOf(ports), closed: (await closedAmong(ports)).slice(0, MAXIMUM_CLOSED) };
     return { waiting: visibleText(waiting?.slice(0, MAXIMUM_SHOWN) || "for the host") };

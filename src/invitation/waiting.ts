@@ -5,8 +5,6 @@ import { retry } from "../base/runtime/retry.js";
 /** Returns what is missing, such as "for north to join", or undefined when the wait is over. */
 export type Look = () => Promise<string | undefined>;
 
-class StillWaiting extends SwarmkeepError {}
-
 export class Waiting {
   readonly #end: number;
   readonly #show: (what: string) => void;
@@ -27,7 +25,7 @@ export class Waiting {
       const gist = what.replace(/\d+ s\b/g, "");
       if (gist !== this.#shown) this.#show(what);
       this.#shown = gist;
-      throw new StillWaiting(`the time of --wait is over, while still waiting ${what}`, {
+      throw new SwarmkeepError(`the time of --wait is over, while still waiting ${what}`, {
         kind: "refused",
         code: "founding-waits",
         advice: "Repeat the command at any time to continue.",
@@ -36,7 +34,8 @@ export class Waiting {
     };
     return retry(attempt, {
       milliseconds: this.#end - performance.now(),
-      delayAfter: (error) => (error instanceof StillWaiting ? intervalMilliseconds : undefined),
+      delayAfter: (error) =>
+        error instanceof SwarmkeepError && error.code === "founding-waits" ? intervalMilliseconds : undefined,
     });
   }
 }

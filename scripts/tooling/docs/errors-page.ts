@@ -23,7 +23,7 @@ const PARTS: Readonly<Record<string, readonly string[]>> = {
   Custody: ["custody/", "commands/custody/"],
   Attestation: ["attestation/", "commands/attestation/"],
   Validators: ["committee/", "daemon/", "commands/committee/", "commands/validator/"],
-  "Founding and governance": ["operator/", "commands/mesh/"],
+  "Founding and governance": ["operator/", "invitation/", "commands/mesh/", "commands/invitations/"],
   Ledger: ["ledger/"],
   "Consortium nodes": ["chain/", "commands/chain"],
   Explorer: ["explorer/", "commands/explorer"],
