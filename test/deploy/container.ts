@@ -1,7 +1,4 @@
-/**
- * A container that boots this machine's systemd with systemd-nspawn. It has its own network, users, /etc and /var. It
- * reads this machine's /usr and the checkout, and cannot write to them.
- */
+/** A container that boots systemd with systemd-nspawn. It has its own network, users, /etc and /var. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -10,8 +7,11 @@ import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { scratchFolder } from "../base/runtime/scratch.js";
+import { guarded } from "../e2e/processes.js";
 import { eventually } from "../e2e/waiting.js";
 import { type Ran, run } from "../tools.js";
+import { ControlGroup } from "./control-group.js";
+import { TerminalSession } from "./terminal-session.js";
 
 /** The checkout's path in the container. */
 export const PACKAGE = "/opt/swarmkeep";
@@ -23,18 +23,25 @@ const SCRIPT_SECONDS = 900;
 export type Variables = Readonly<Record<string, string>>;
 
 export class Container {
-  readonly #root: string;
-  readonly #binds: readonly string[];
+  readonly root: string;
+  /** Options of systemd-nspawn for the next boot. */
+  readonly options: string[];
+  /** Variables of all scripts. */
+  readonly variables: Record<string, string> = { PATH, HOME: "/root" };
+  #group: ControlGroup | undefined;
   #nspawn: ChildProcess | undefined;
   /** The container's systemd, as this machine numbers it. */
   #init = "";
 
-  private constructor(root: string, binds: readonly string[]) {
-    this.#root = root;
-    this.#binds = binds;
+  constructor(root: string, options: readonly string[]) {
+    this.root = root;
+    this.options = [...options];
   }
 
-  /** @param programs paths of programs that the container gets in /usr/local/bin, besides Node and Swarmkeep */
+  /**
+   * Creates a container that reads this machine's /usr and the checkout, and cannot write to them.
+   * @param programs paths of programs that the container gets in /usr/local/bin, besides Node and Swarmkeep
+   */
   static async create(programs: readonly string[]): Promise<Container> {
     const folder = await scratchFolder();
     const [root, local] = [join(folder, "root"), join(folder, "local")];
@@ -50,6 +57,7 @@ export class Container {
     const command = `#!/bin/sh\nexec node ${PACKAGE}/dist/src/cli/main.js "$@"\n`;
     writeFileSync(join(local, "bin", "swarmkeep"), command, { mode: 0o755 });
     return new Container(root, [
+      "--private-network",
       "--bind-ro=/usr",
       `--bind=${local}:/usr/local`,
       `--bind-ro=${fileURLToPath(new URL("../..", import.meta.url))}:${PACKAGE}`,
@@ -60,20 +68,14 @@ export class Container {
   /** Resolves when systemd has started all enabled units. */
   async boot(): Promise<void> {
     // Only a machine with systemd can give the container a unit of its own.
-    const unit = existsSync("/run/systemd/system") ? [] : ["--keep-unit"];
+    this.#group = existsSync("/run/systemd/system") ? undefined : new ControlGroup();
+    const unit = this.#group === undefined ? [] : ["--keep-unit"];
     // nspawn has to read the console: systemd blocks once its buffer is full.
-    const options = [
-      "--quiet",
-      "--boot",
-      "--private-network",
-      "--register=no",
-      "--link-journal=no",
-      "--console=read-only",
-      ...unit,
-    ];
-    const nspawn = spawn("systemd-nspawn", [`--directory=${this.#root}`, ...this.#binds, ...options], {
-      stdio: ["ignore", "ignore", "inherit"],
-    });
+    const options = ["--quiet", "--boot", "--register=no", "--link-journal=no", "--console=read-only", ...unit];
+    const command = ["systemd-nspawn", `--directory=${this.root}`, ...this.options, ...options];
+    const [program = "", ...words] = this.#group?.enclose(command) ?? command;
+    const nspawn = spawn(program, words, { stdio: ["ignore", "ignore", "inherit"] });
+    guarded(nspawn);
     this.#nspawn = nspawn;
     await eventually("the container has booted", async () => {
       this.#init = readFileSync(`/proc/${nspawn.pid}/task/${nspawn.pid}/children`, "utf8").trim();
@@ -86,16 +88,23 @@ export class Container {
   /** Shuts the container down, and keeps its files. */
   async stop(): Promise<void> {
     const nspawn = this.#nspawn;
-    if (nspawn === undefined || nspawn.exitCode !== null || nspawn.signalCode !== null) return;
-    nspawn.kill("SIGTERM");
-    await once(nspawn, "exit");
+    if (nspawn !== undefined && nspawn.exitCode === null && nspawn.signalCode === null) {
+      nspawn.kill("SIGTERM");
+      await once(nspawn, "exit");
+    }
+    await this.#group?.remove();
   }
 
   /** Runs a script as root, until its first failure. */
   attempt(script: string, variables: Variables = {}): Promise<Ran> {
-    const environment = Object.entries({ PATH, HOME: "/root", ...variables }).map((entry) => entry.join("="));
-    const shell = ["env", "-i", ...environment, "bash", "-euo", "pipefail", "-c", script];
-    return run("nsenter", [`--target=${this.#init}`, "--all", ...shell], undefined, SCRIPT_SECONDS);
+    return run("nsenter", this.#entering(script, variables), undefined, SCRIPT_SECONDS);
+  }
+
+  /** Starts a command line at a pseudo-terminal, in root's home folder. */
+  atTerminal(line: string, variables: Variables = {}): TerminalSession {
+    const script = 'cd; exec script --quiet --return --command "$LINE" /dev/null';
+    const settings = { ...variables, LINE: line, SHELL: "/bin/bash", TERM: "dumb" };
+    return new TerminalSession(line, spawn("nsenter", this.#entering(script, settings)));
   }
 
   /** Runs a script that has to succeed. @returns its output */
@@ -108,5 +117,12 @@ export class Container {
   /** Repeats a script until it succeeds. @returns its output */
   until(script: string, variables?: Variables): Promise<string> {
     return eventually("a script succeeds", () => this.run(script, variables), SCRIPT_SECONDS / 2);
+  }
+
+  #entering(script: string, variables: Variables): string[] {
+    const environment = Object.entries({ ...this.variables, ...variables }).map((entry) => entry.join("="));
+    // With a socket as its input, bash would read its start-up files.
+    const shell = ["bash", "--norc", "-euo", "pipefail", "-c", script];
+    return [`--target=${this.#init}`, "--all", "env", "-i", ...environment, ...shell];
   }
 }

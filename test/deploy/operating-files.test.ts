@@ -47,8 +47,8 @@ describe("files for operators", () => {
     for (const file of systemdFiles().filter((name) => /(?<!reload@|agent)\.service$/.test(name))) {
       const unit = read(systemd, file);
       const role = /--data \$\{STATE_DIRECTORY\}\/(\S+)/.exec(unit)?.[1];
-      const user = `swarmkeep-${role}`;
-      expect(unit, file).to.contain(`User=${user}\nStateDirectory=${user}\n`);
+      expect(unit, file).to.contain(`User=swarmkeep-${role}\nStateDirectory=swarmkeep-${role}\n`);
+      const user = `swarmkeep-${role === "%i" ? "(operator|registrar)" : role}`;
       expect([undefined, role], file).to.include(/^LoadCredential=.*\/(.*)\.passphrase$/m.exec(unit)?.[1]);
       expect(read(systemd, "sysusers.conf"), file).to.match(new RegExp(`^u ${user} .* /var/lib/${user}$`, "m"));
       expect(read(systemd, "tmpfiles.conf"), file).to.match(new RegExp(`^d /var/lib/${user} +0700 ${user} `, "m"));
@@ -77,7 +77,7 @@ describe("files for operators", () => {
   });
 
   it("use only specifiers that systemd 249 has", () => {
-    for (const file of systemdFiles()) {
+    for (const file of systemdFiles().filter((name) => name !== "swarmkeep-as")) {
       // %d, the folder of credentials, came with 251.
       expect(["%h", "%i", "%n", "%t"], file).to.include.members(read(systemd, file).match(/%./g) ?? []);
     }

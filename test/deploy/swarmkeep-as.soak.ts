@@ -1,0 +1,131 @@
+/**
+ * How swarmkeep-as starts units during a founding by invitation, under a real systemd. Shell scripts take the places of
+ * the command and the daemons; production.soak.ts has the real ones.
+ */
+import { expect } from "chai";
+
+import { removeScratchFolders } from "../base/runtime/scratch.js";
+import { Container, PACKAGE } from "./container.js";
+import { stepsOf } from "./instructions.js";
+import { CTRL_C } from "./terminal-session.js";
+
+const JOIN = "swarmkeep-as validator validator join";
+const DATA = "/var/lib/swarmkeep-validator/validator";
+/** A daemon waits, and any other command runs $DOES in its data folder. */
+const PROGRAM = `#!/bin/sh
+[ "$2" != run ] || exec sleep infinity
+mkdir -p "$SWARMKEEP_DATA/chain"; cd "$SWARMKEEP_DATA"; touch chain/keys.json
+eval "$DOES"`;
+const CHAIN = `echo '{ "chainId": 7 }' > chain.json`;
+const MESH = `echo '{ "meshId": "0x0a" }' > mesh.json`;
+const WAIT = "echo waits; exec sleep infinity";
+const awaiting = (unit: string): string =>
+  `until [ -L /run/systemd/units/invocation:swarmkeep-${unit}.service ]; do sleep 0.1; done`;
+
+describe("swarmkeep-as, during a founding by invitation", function () {
+  this.timeout(300_000);
+  let machine: Container;
+  const lines = async (script: string): Promise<string[]> => (await machine.run(script)).split("\n").filter(Boolean);
+  const enabled = (): Promise<string[]> =>
+    lines("find /etc/systemd/system -type l -name 'swarmkeep-*' -printf '%f\\n'");
+  const published = (): Promise<string[]> => lines("find /etc/swarmkeep -name '*.json*' -printf '%f %m %u\\n'");
+  const expectNoCommand = (): Promise<string> => machine.until("! pgrep -f '^(runuser|sleep|/bin/sh .*swarmkeep-as)'");
+
+  before(async () => {
+    machine = await Container.create([]);
+    await machine.boot();
+    await machine.run(`cd ${PACKAGE}/deploy/systemd\n${stepsOf("sysusers.conf")[0]}`);
+    await machine.run('echo "$PROGRAM" > /usr/local/bin/swarmkeep', { PROGRAM });
+  });
+
+  afterEach(async () => {
+    for (const unit of await enabled()) await machine.run(`systemctl disable --now ${unit}`);
+    await machine.run("rm -rf /etc/swarmkeep/* /var/lib/swarmkeep-*/*");
+  });
+
+  after(async () => {
+    await machine?.stop();
+    await removeScratchFolders();
+  });
+
+  it("starts a site's node and then its validator, and passes on the input, the output and the exit code", async () => {
+    const DOES = `${CHAIN}; ${awaiting("chain")}; ${MESH}; ${awaiting("validator")}; cat; exit 3`;
+    const { code, stdout, stderr } = await machine.attempt(`echo invitation | ${JOIN}`, { DOES });
+    expect([code, stdout], stderr).to.deep.equal([3, "invitation\n"]);
+    expect(stderr).to.match(/started +swarmkeep-chain\nstarted +swarmkeep-validator\n$/);
+    expect(await published()).to.have.members(["chain.json 644 root", "mesh.json 644 root"]);
+    expect(await machine.attempt(JOIN, { DOES: "" })).to.deep.equal({ code: 0, stdout: "", stderr: "" });
+  });
+
+  it("starts the readers of the founder and a registrar, also if the command has ended at once", async () => {
+    await machine.run("swarmkeep-as operator mesh create; swarmkeep-as registrar --json fleet join", {
+      DOES: `${CHAIN}; ${MESH}`,
+    });
+    const units = ["reader@operator", "reader@registrar", "registrar"].map((unit) => `swarmkeep-${unit}.service`);
+    expect(await enabled()).to.have.members(units);
+    expect(await published()).to.deep.equal([]);
+  });
+
+  it("starts nothing for another command, or for the help", async () => {
+    await machine.run(`swarmkeep-as validator doctor; ${JOIN} --help`, { DOES: `${CHAIN}; ${MESH}` });
+    expect(await enabled()).to.deep.equal([]);
+  });
+
+  it("keeps an edited file of the same mesh", async () => {
+    const edited = '{"meshId":"0x0a","rpc":[]}';
+    await machine.run(`echo '${edited}' > /etc/swarmkeep/mesh.json; ${JOIN}`, { DOES: `${CHAIN}; ${MESH}` });
+    expect(await machine.run("cat /etc/swarmkeep/mesh.json")).to.equal(edited);
+    expect(await enabled()).to.have.length(2);
+  });
+
+  it("ends the command if /etc/swarmkeep has the file of another mesh", async () => {
+    await machine.run(`echo '{ "chainId": 8 }' > /etc/swarmkeep/chain.json`);
+    const { code, stderr } = await machine.attempt(JOIN, { DOES: `${CHAIN}; ${WAIT}` });
+    expect(stderr).to.contain("chain.json belongs to another mesh");
+    expect(code).to.equal(2);
+    expect(await machine.run("cat /etc/swarmkeep/*.json*"))
+      .to.contain("8")
+      .and.not.contain("7");
+    expect(await enabled()).to.deep.equal([]);
+    await expectNoCommand();
+  });
+
+  it("publishes neither a file of root to which the role links, nor a pipe", async () => {
+    await machine.run(`echo '{ "chainId": 7 }' | install -m 600 /dev/stdin /srv/of-root`);
+    await machine.attempt(JOIN, { DOES: "ln -s /srv/of-root chain.json" });
+    await machine.attempt(JOIN, { DOES: "rm chain.json; mkfifo chain.json" });
+    expect([await published(), await enabled()]).to.deep.equal([[], []]);
+  });
+
+  it("refuses a file of more than 1 MiB", async () => {
+    const { code, stderr } = await machine.attempt(JOIN, { DOES: `${CHAIN}; yes "" | head -c 1M >> chain.json` });
+    expect(stderr).to.contain(`${DATA}/chain.json is unreadable, damaged, or larger than 1 MiB`);
+    expect([code, await published()]).to.deep.equal([2, []]);
+  });
+
+  it("passes on the answer to a question at a terminal", async () => {
+    const session = machine.atTerminal(JOIN, { DOES: 'echo Right?; read -r answer; echo "got $answer"' });
+    await session.shows(/Right\?/);
+    session.type("y\r");
+    expect(await session.endsWith(0)).to.contain("got y");
+  });
+
+  for (const input of ["", " < /dev/null"]) {
+    it(`leaves no process after Ctrl-C, with ${input === "" ? "the terminal" : "a file"} as input`, async () => {
+      const session = machine.atTerminal(`${JOIN}${input}`, { DOES: WAIT });
+      await session.shows(/waits/);
+      session.type(CTRL_C);
+      await session.endsWith(130);
+      await expectNoCommand();
+    });
+  }
+
+  for (const signal of ["TERM", "HUP", "KILL"]) {
+    it(`leaves no process after SIG${signal}`, async () => {
+      const script = `${JOIN} > /run/output & until grep -q waits /run/output; do sleep 0.1; done
+        rm /run/output; kill -${signal} $!; wait $!`;
+      expect((await machine.attempt(script, { DOES: WAIT })).code).to.be.above(128);
+      await expectNoCommand();
+    });
+  }
+});
