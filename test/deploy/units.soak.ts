@@ -1,7 +1,7 @@
 /**
  * Scenario: an administrator follows the comments in deploy/systemd, under a real systemd. One machine has every role of
  * a consortium's mesh; the three other sites run beside its units. It takes minutes, and needs root, systemd-nspawn,
- * geth, cometbft, nginx and SoftHSM, so only `npm run soak -- --units` runs it.
+ * geth, cometbft, nginx, SoftHSM and swtpm, so only `npm run soak -- --units` runs it.
  */
 import { dirname } from "node:path";
 
@@ -10,6 +10,7 @@ import { expect } from "chai";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { run } from "../tools.js";
 import { Container, PACKAGE, type Variables } from "./container.js";
+import { ContainerTpm } from "./container-tpm.js";
 import { stepsOf, systemdFiles } from "./instructions.js";
 
 const MESH_FILE = "/srv/mesh.json";
@@ -29,6 +30,7 @@ describe("the units of deploy/systemd, set up by their own comments", function (
   this.timeout(1_800_000);
   this.bail(true);
   let machine: Container;
+  let tpm: ContainerTpm | undefined;
   const unfollowed = new Set(systemdFiles().flatMap((file) => stepsOf(file).map((_, i) => `${file} ${i + 1}`)));
 
   function scriptOf(file: string, number: number): string {
@@ -62,6 +64,7 @@ describe("the units of deploy/systemd, set up by their own comments", function (
     expect(code, `some of geth, cometbft, systemd-nspawn, nginx and softhsm2-util are missing: ${stdout}`).to.equal(0);
     expect(process.getuid?.(), "a container needs root").to.equal(0);
     machine = await Container.create(stdout.split("\n").slice(0, 2));
+    tpm = await ContainerTpm.attach(machine);
     await machine.boot();
     // As Debian's package softhsm2 does.
     await machine.run(`groupadd --system softhsm
@@ -77,6 +80,7 @@ describe("the units of deploy/systemd, set up by their own comments", function (
 
   after(async () => {
     await machine?.stop();
+    await tpm?.stop();
     await removeScratchFolders();
   });
 
@@ -223,6 +227,34 @@ describe("the units of deploy/systemd, set up by their own comments", function (
     await machine.run("systemctl restart swarmkeep-holder");
     await expectEndedForGood("holder", "does not try it again");
     await machine.run("cp -p /root/holder.passphrase /etc/swarmkeep");
+  });
+
+  it("take a role's passphrase from the TPM, beside the PIN of its token", async () => {
+    const sealing = { ROLE: "registrar", PASSPHRASE_FILE: "/etc/swarmkeep/registrar.passphrase" };
+    await follow("drop-ins/tpm.conf", 1, sealing);
+    await machine.run(`cp ${sealing.PASSPHRASE_FILE} /run/copy`);
+    await follow("drop-ins/tpm.conf", 2, { ...sealing, UNIT: "swarmkeep-shards@", PASSPHRASE_FILE: "/run/copy" });
+    await follow("drop-ins/tpm.conf", 2, { ...sealing, UNIT: "swarmkeep-registrar" });
+    await machine.until("curl -sS --fail http://127.0.0.1:9470/health");
+    await machine.run(`test ! -e ${sealing.PASSPHRASE_FILE}; swarmkeep-as registrar revoke --device 1 --yes`);
+  });
+
+  it("run the founder's reading node", async () => {
+    const data = "/var/lib/swarmkeep-operator/operator";
+    await machine.run(
+      `swarmkeep validator init --data /srv/reader --operator founder --scope geo:u33 --fast-keystore \
+         --listen 127.0.0.1:7405 --chain-listen 127.0.0.1:7450 --chain-rpc-port 8555
+       cp -r /srv/reader/chain ${data}; chown -R swarmkeep-operator: ${data}/chain`,
+      OF_OTHERS,
+    );
+    await follow("swarmkeep-reader@.service", 1, { ROLE: "operator" });
+    for (const data of ["/var/lib/swarmkeep-validator/validator", "/srv/site-2", "/srv/site-3"]) {
+      const user = data.startsWith("/srv") ? "root" : "swarmkeep-validator";
+      await machine.run(`install -m 644 /srv/reader/member.json /srv/reader.json
+        runuser -u ${user} -- swarmkeep chain add --data ${data} --member /srv/reader.json --reader --yes`);
+    }
+    await machine.until(`swarmkeep-as validator chain status | grep -E '^reading .*founder'`);
+    await machine.run("systemctl disable --now swarmkeep-reader@operator");
   });
 
   it("try a wrong PIN once for all units of the role, until a person has corrected it", async () => {
