@@ -10,6 +10,7 @@
  * `npm run soak -- --matrix 5 [--seed 7]`: that many plans of the matrix of features, in its long form (test/matrix).
  * `npm run soak -- --units`: the units of deploy/systemd in a container. `--npm`: the advice to install, with npm 10 and 12.
  * `npm run soak -- --packages`: builds the Debian packages, and installs them in a container (test/deploy/packages.soak.ts).
+ * `npm run soak -- --production`: the page "Go to production" on eight Debian containers, with the packages in `packages`.
  * `npm run soak -- --registrar`: a generated client as a factory line, and schemathesis (test/e2e/registrar-api.soak.ts).
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
@@ -37,16 +38,18 @@ const options = {
   consortium: { type: "string" },
   units: { type: "boolean" },
   packages: { type: "boolean" },
+  production: { type: "boolean" },
   npm: { type: "boolean" },
   registrar: { type: "boolean" },
 };
-const { upgrade, consortium, units, packages, npm, registrar, ...values } = parseArgs({ options }).values;
+const { upgrade, consortium, units, packages, production, npm, registrar, ...values } = parseArgs({ options }).values;
 for (const [name, value] of Object.entries(values)) {
   if (/^[1-9][0-9]{0,5}$/.test(value)) continue;
   refuse(`--${name} must be a whole number from 1 to 999999, not ${JSON.stringify(value)}`);
 }
 if (consortium !== undefined) await consortiumLife(consortium);
-else if (units) runTests("test/deploy/units.soak.ts");
+else if (units) for (const name of ["swarmkeep-as", "units"]) runTests(`test/deploy/${name}.soak.ts`);
+else if (production) runTests("test/deploy/production.soak.ts");
 else if (packages) runTests("test/deploy/packages.soak.ts");
 else if (npm) runTests("test/package/advice.soak.ts");
 else if (registrar) registrarApi();
@@ -80,8 +83,9 @@ async function campaign(faults, seed) {
 
 async function consortiumLife(version) {
   const [other] =
-    Object.entries({ ...values, upgrade, units, packages, npm, registrar }).find(([, value]) => value !== undefined) ??
-    [];
+    Object.entries({ ...values, upgrade, units, packages, production, npm, registrar }).find(
+      ([, value]) => value !== undefined,
+    ) ?? [];
   if (other !== undefined) refuse(`--consortium excludes --${other}`);
   if (version !== "current" && version !== "0.4.0")
     refuse(`--consortium must be current or 0.4.0, not ${JSON.stringify(version)}`);

@@ -19,6 +19,9 @@ export const ON_FOUNDED_MESH = [
   "docs/operate/thefts.md",
 ] as const;
 
+/** Followed on eight containers by test/deploy/production.soak.ts. */
+export const IN_PRODUCTION = "docs/begin/production.md";
+
 /** Followed with the real Vault and mosquitto by test/e2e/common-names.test.ts. */
 export const MOVING_IN = "docs/other-software/move-in.md";
 /** The section of that page that test/fleet/former-ca/step-ca.test.ts follows. */

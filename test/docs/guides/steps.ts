@@ -13,6 +13,8 @@ export interface Step {
   readonly section: string;
   /** As on the page; a loop or a here-document has several lines. */
   readonly text: string;
+  /** The comment at the end of the command, without `#`. */
+  readonly comment: string;
   /** Patterns of `#>` lines. */
   readonly prints: readonly RegExp[];
   readonly exitCode: number;
@@ -72,6 +74,7 @@ function stepsOfBlock(lines: readonly string[], page: string, firstLine: number)
     return {
       ...command,
       text: inOwnTerminal ? `${code} &` : code,
+      comment,
       exitCode: Number(/exits with (\d+)/.exec(comment)?.[1] ?? 0),
       runsOn: MACHINES.find((who) => comment.includes(who)) ?? "own machine",
       isRepeated: /\brepeat\b/.test(comment),
