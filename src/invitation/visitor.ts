@@ -43,7 +43,7 @@ const REFUSED: Readonly<Record<Refusal, () => SwarmkeepError>> = {
     refused(
       "invitation-used",
       "other keys have used this invitation",
-      "Tell its host at once, who must not confirm them, and who writes a new invitation with --invite-again.",
+      "Tell its host at once, who must not confirm them, and who writes a new invitation with `swarmkeep mesh create --invite-again NAME`, or the same option of `mesh invite`.",
     ),
   "offer-refused": () =>
     refused(

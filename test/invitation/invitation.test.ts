@@ -1,10 +1,20 @@
 import { expect } from "chai";
 
+import { initialiseNode } from "../../src/chain/node-folder.js";
 import { formatInvitation, parseInvitation, parseSites } from "../../src/invitation/invitation.js";
 import { fingerprintOfOffer } from "../../src/invitation/messages.js";
-import { removeScratchFolders } from "../base/runtime/scratch.js";
-import { FOUNDER, site } from "../chain/sites.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { codeOfCall } from "../errors.js";
+
+async function site(name: string) {
+  const address = `${name}.example:7410`;
+  const { identity } = await initialiseNode(await scratchFolder(), {
+    listen: address,
+    endpoint: address,
+    rpcPort: 8545,
+  });
+  return { node: { name, ...identity } };
+}
 
 describe("the text of an invitation", () => {
   after(removeScratchFolders);
@@ -70,7 +80,7 @@ describe("the text of an invitation", () => {
 
   it("has a fingerprint that covers the account and every field of the node", async () => {
     const [{ node }, { node: other }] = [await site("north"), await site("south")];
-    const offer = { account: FOUNDER.address, node };
+    const offer = { account: `0x${"2".repeat(40)}`, node };
     const offers = [
       offer,
       { ...offer, account: `0x${"1".repeat(40)}` },

@@ -38,7 +38,7 @@ interface InviteOptions extends HostOptions {
   readonly mesh?: string;
 }
 
-type Admit = (...words: string[]) => Promise<unknown>;
+type Admit = (options: Readonly<Record<string, string>>) => Promise<unknown>;
 
 /** @param mesh registers the commands of `swarmkeep mesh`, which this one uses as its steps */
 export function registerInvite(group: Command, mesh: (group: Command) => void): void {
@@ -98,7 +98,11 @@ async function invite(
       const guest = reception.guests[0] as Arrived;
       reception.files.chain = decodeText(await readLimited(own.file(CHAIN_FILE)));
       const statement = join(data, `admission-${site.name}.json`);
-      const admit: Admit = (...words) => perform(context, commands, ["admit", `--mesh=${meshPath}`, ...words]);
+      const admit: Admit = (given) =>
+        perform(context, commands, [
+          "admit",
+          ...Object.entries({ ...given, mesh: meshPath }).map(([name, value]) => `--${name}=${value}`),
+        ]);
       if (!(await isAdmitted(mesh, own, guest.offer))) await propose(context, admit, list, guest, statement);
       await waitAsHost(waiting, reception, () => submit(admit, mesh, own, guest.offer, statement), SUBMIT_MILLISECONDS);
       reception.files.mesh = formatMeshFile(mesh);
@@ -147,7 +151,7 @@ async function propose(
   if (!isCurrent) {
     const member = list.file(`member-${node.name}.json`);
     await writeAtomically(member, fileOfGuest(guest));
-    await admit(`--member=${member}`, `--out=${statement}`);
+    await admit({ member, out: statement });
   }
   announce(context, { statement, account, nodeFingerprint: nodeFingerprint(node) }, [
     `proposal     ${statement}; send it to each operator, for \`validator approve --statement FILE\``,
@@ -166,7 +170,7 @@ async function submit(
   if (await isAdmitted(mesh, own, offer)) return undefined;
   if (!(await isInRoster(own, offer))) return "for the operators' approvals (swarmkeep validator approve)";
   try {
-    await admit(`--statement=${statement}`);
+    await admit({ statement });
     return undefined;
   } catch (error) {
     if (!(error instanceof SwarmkeepError) || (error.kind !== "refused" && error.kind !== "network")) throw error;

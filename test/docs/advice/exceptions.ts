@@ -42,6 +42,7 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
 
   // A former spelling, and options of a command that the text does not name.
   "docs/internals/common-changes.md": "--collect",
+  "src/commands/invitations/join-as-registrar.ts": "--chain-endpoint --chain-listen",
   "src/operator/mesh/founding-steps.ts": "--member",
   "src/registrar/replacement/checks.ts": "--rebase",
 };
