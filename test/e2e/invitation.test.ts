@@ -7,6 +7,8 @@ import { expect } from "chai";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { httpRequest } from "../../src/base/net/http-request.js";
+import { readChainFile } from "../../src/chain/chain-file.js";
+import { allNodes } from "../../src/chain/roster.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { skipWithout } from "../chain/sites.js";
 import { IS_LONG_RUN } from "../long-run.js";
@@ -108,6 +110,7 @@ describe("a founding by invitation", function () {
   let sites: Machine[];
   let create: string;
   let joins: Command[];
+  let killed: ReturnType<Machine["start"]>;
   const fingerprints = new Map<string, string>();
   const invitationOf = (name: string): string => founder.file("invitations", `${name}.txt`);
   const guests = (): Machine[] => [...sites, registrar];
@@ -168,11 +171,22 @@ describe("a founding by invitation", function () {
     expect(existsSync(founder.file("root.pem"))).to.equal(false);
   });
 
-  it("founds the mesh although the founder and a site are killed on the way", async () => {
-    const killed = founder.start(`${create} --confirm ${[...fingerprints.values()].join(" ")}`);
+  it("gives each guest the chain file, with reading nodes, once the founder has confirmed", async () => {
+    killed = founder.start(`${create} --confirm ${[...fingerprints.values()].join(" ")}`);
     await killed.shows(/"waiting":"for the ledger nodes of north, south, east, west /);
+    const chain = await readChainFile(founder.file("chain.json"));
+    expect(allNodes(chain.roster).map(({ name }) => name)).to.deep.equal([...SITES, "founder", "registrar"]);
+    for (const guest of guests())
+      expect(
+        await eventually(`${guest.name} has the chain file`, () => readChainFile(guest.file("chain.json"))),
+      ).to.deep.equal(chain);
+  });
+
+  // Six ledger nodes take minutes of processor time.
+  if (!IS_LONG_RUN) return;
+
+  it("founds the mesh although the founder and a site are killed on the way", async () => {
     const west = sites[3] as Machine;
-    await eventually("west has the chain file", async () => existsSync(west.file("chain.json")) || undefined);
     for (const { child, ended } of [killed, joins[3] as Command]) {
       child.kill("SIGKILL");
       await ended;
@@ -242,9 +256,6 @@ describe("a founding by invitation", function () {
       ]);
     }
   });
-
-  // Seven nodes and five validators double the cost of this file.
-  if (!IS_LONG_RUN) return;
 
   it("admits a fifth site only with the operators' approvals", async () => {
     const invite = `mesh invite --site harbour=127.0.0.1 --listen 127.0.0.1:${founder.ports[4]}`;
