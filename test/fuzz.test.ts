@@ -15,6 +15,7 @@ import { ecdsaTargets } from "./base/crypto/ecdsa/fuzz-targets.js";
 import { replicationTargets } from "./ca/core/replication-targets.js";
 import { fleetIssuerTargets } from "./issuer/core/fleet-issuer-targets.js";
 import { formerCaTargets } from "./fleet/former-ca/fuzz-targets.js";
+import { invitationTargets } from "./invitation/fuzz-targets.js";
 import { issuerKeyTargets } from "./issuer/core/key-fuzz-targets.js";
 import { drawBytes, mutate, numbers } from "./fuzz-inputs.js";
 import { type FuzzTarget, errorsWithoutStacks } from "./fuzz-target.js";
@@ -90,6 +91,7 @@ describe("decoders with hostile inputs", () => {
       ...protocolTargets,
       ...apiTargets,
       ...bridgeTargets,
+      ...(await invitationTargets()),
       ...fleetIssuerTargets,
       ...replicationTargets,
       ...issuerKeyTargets,
