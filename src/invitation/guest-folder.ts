@@ -11,7 +11,7 @@ import { parseMeshFile, writeMeshFile } from "../base/runtime/mesh-file.js";
 import { CHAIN_FILE, type ChainFile, parseChainFile, readChainFile, writeChainFile } from "../chain/chain-file.js";
 import type { NodeFolder } from "../chain/node-folder.js";
 import { type ChainNode, badData, isSameNode } from "../chain/roster.js";
-import { INVITATIONS_FOLDER } from "./guest-list.js";
+import { GuestList } from "./guest-list.js";
 import type { Invitation, Part } from "./invitation.js";
 import type { Stage } from "./messages.js";
 
@@ -24,7 +24,7 @@ type InvitedRecord = v.InferOutput<typeof RECORD>;
 
 /** Whether a folder belongs to the host or a guest of a founding by invitation. */
 export function isInvited(data: string): boolean {
-  return [RECORD_FILE, INVITATIONS_FOLDER].some((name) => existsSync(join(data, name)));
+  return existsSync(join(data, RECORD_FILE)) || GuestList.exists(data, "founding");
 }
 
 export function stageOf(data: string): Stage {

@@ -17,7 +17,7 @@ import { decodeText } from "../base/statements/text.js";
 import { type Invitation, type Part, PART, SECRET, formatInvitation } from "./invitation.js";
 import { type Offer, OFFER } from "./messages.js";
 
-export const INVITATIONS_FOLDER = "invitations";
+const INVITATIONS_FOLDER = "invitations";
 /** The founding and later admissions have a list each, since a site that has left may be invited again. */
 type Purpose = "founding" | "admissions";
 /** Long enough for several organisations to find an hour. */

@@ -14,7 +14,7 @@ import { confirmGuests } from "../../src/commands/invitations/confirmation.js";
 import { expectDistinct, expectInvitedHosts } from "../../src/commands/invitations/founding-checks.js";
 import { expectSpareFolder } from "../../src/commands/invitations/spare-step.js";
 import { CHAIN_PARAMETERS } from "../../src/committee/client/chains.js";
-import { checkedChain, claimFolder, storeChain, storeMesh } from "../../src/invitation/guest-folder.js";
+import { checkedChain, claimFolder, isInvited, storeChain, storeMesh } from "../../src/invitation/guest-folder.js";
 import { GuestList } from "../../src/invitation/guest-list.js";
 import { type Invitation, type Part, parseInvitation } from "../../src/invitation/invitation.js";
 import { type Offer, fingerprintOfOffer, portsOfOffer } from "../../src/invitation/messages.js";
@@ -281,6 +281,15 @@ describe("the reception of invited guests", () => {
       "north invited",
       "harbour invited",
     ]);
+  });
+
+  it("does not take the host of an admission for a part of a founding by invitation", async () => {
+    const data = await scratchFolder();
+    const admissions = await GuestList.open(data, "admissions", clock);
+    cleanups.push(() => admissions.close());
+    const part = { kind: "admission", name: "harbour", host: "127.0.0.1" } as const;
+    await admissions.invite([part], { endpoint, certificate: host.node.certificate });
+    expect([isInvited(data), isInvited(host.data)]).to.deep.equal([false, true]);
   });
 
   it("keeps a reading node's address when its machine gets another", async () => {
