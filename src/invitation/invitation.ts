@@ -27,7 +27,7 @@ export interface Grant {
   readonly devices: number;
 }
 
-/** What a guest is invited as: a site of a new mesh, a further site of a running mesh, or the first registrar. */
+/** A guest's role: a site of a new mesh, a further site of a running mesh, or the first registrar. */
 export type Part =
   | ({ readonly kind: "founding" | "admission" } & Site)
   | ({ readonly kind: "registrar"; readonly name: string } & Grant);

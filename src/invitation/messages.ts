@@ -34,7 +34,7 @@ export type Refusal = (typeof REFUSALS)[number];
 
 export interface Answer {
   readonly refusal?: Refusal | undefined;
-  /** What the host waits for, as text for people. */
+  /** The reason for the host's wait, as text for people. */
   readonly waiting?: string | undefined;
   /** The ports of the other sites, which the guest has to try. */
   readonly ports?: readonly string[] | undefined;

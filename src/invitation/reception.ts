@@ -30,7 +30,7 @@ export interface ReceptionOptions {
 export type Arrived = Guest & { readonly offer: Offer };
 
 export class Reception {
-  /** What the host waits for, which it tells its guests. */
+  /** The reason for the host's wait, which it sends to its guests. */
   waiting = "";
   /** The texts of the public files, once confirmed guests may have them. */
   readonly files: { chain?: string; mesh?: string } = {};

@@ -49,7 +49,7 @@ export interface JoinOptions extends WaitOptions, NodeOptions, KeystoreOptions {
   readonly invitationFile: string;
 }
 
-/** What differs between a site and a registrar. */
+/** The steps in which a site and a registrar differ. */
 export interface GuestRole<Options> {
   readonly role: "validator" | "registrar";
   /** Creates the keys, or applies the options to those of an earlier run. */
