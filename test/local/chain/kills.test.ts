@@ -11,7 +11,7 @@ import { type Cursor, Follower } from "../../../src/ledger/follower.js";
 import { availableKinds } from "../../../src/ledger/local-node.js";
 import type { LedgerLog } from "../../../src/ledger/source.js";
 import { pause } from "../../../src/base/runtime/clock.js";
-import { SUPERSEDED_TOPICS } from "../../../src/local/chain/chain-store.js";
+import { SEGMENT, SUPERSEDED_TOPICS } from "../../../src/local/chain/chain-store.js";
 import { deployRecorder } from "../../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { ChainClient } from "./chain-client.js";
@@ -20,6 +20,8 @@ import { IS_LONG_RUN } from "../../long-run.js";
 const KILLS = IS_LONG_RUN ? 200 : 25;
 const SEED = process.env["SWARMKEEP_SEED"] ?? "1";
 const HEAD = BigInt(SUPERSEDED_TOPICS[0] as string);
+/** From this block on, a start drops the old heads of the first segment: chain-process.mjs keeps 8 whole blocks. */
+const THINNED_AT = SEGMENT + 8;
 const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 
 /** Returns a number below `limit` that depends only on the seed and the names. */
@@ -73,6 +75,8 @@ describe("a kept chain that is killed", function () {
     };
     const first = new ChainClient(await start());
     const { address } = await deployRecorder(first);
+    // Only a head that has a block to itself is dropped, and the writer's heads seldom have one.
+    await first.record(address, HEAD, 0n, 1);
     first.close();
     // An orderly exit leaves compiled code for the other starts.
     child?.kill("SIGTERM");
@@ -101,7 +105,8 @@ describe("a kept chain that is killed", function () {
       };
       // Some runs are long enough to be killed while anvil is replaced, or after that.
       const blocks = drawn(10, kill, "long") === 0 ? 16 + drawn(40, kill, "blocks") : 1 + drawn(3, kill, "blocks");
-      const goal = (await source.finalised()).number + blocks;
+      // The runs of some seeds add up to less than a segment, so the second half begins above the first one.
+      const goal = Math.max((await source.finalised()).number + blocks, kill >= KILLS / 2 ? THINNED_AT : 0);
       let reached: () => void;
       const isDue = new Promise<void>((resolve) => (reached = resolve));
       const follow = async (): Promise<void> => {
