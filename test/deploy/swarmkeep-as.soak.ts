@@ -11,8 +11,11 @@ import { CTRL_C } from "./terminal-session.js";
 
 const JOIN = "swarmkeep-as validator validator join";
 const DATA = "/var/lib/swarmkeep-validator/validator";
-/** A daemon waits, and any other command runs $DOES in its data folder. */
+/** A daemon waits, and any other command runs $DOES in its data folder. A ledger node first copies what it can read. */
 const PROGRAM = `#!/bin/sh
+if [ "$1 $2" = "chain run" ]; then
+  cd "$STATE_DIRECTORY"; cat /etc/swarmkeep/* /run/credentials/*/* /proc/*/root/etc/swarmkeep/* > draft; mv draft readable
+fi
 [ "$2" != run ] || exec sleep infinity
 mkdir -p "$SWARMKEEP_DATA/chain"; cd "$SWARMKEEP_DATA"; touch chain/keys.json
 eval "$DOES"`;
@@ -66,10 +69,26 @@ describe("swarmkeep-as, during a founding by invitation", function () {
     expect(await published()).to.deep.equal([]);
   });
 
-  it("starts nothing for another command, or for the help", async () => {
-    await machine.run(`swarmkeep-as validator doctor; ${JOIN} --help`, { DOES: `${CHAIN}; ${MESH}` });
+  it("starts nothing for another command, for the help, or with --no-wait", async () => {
+    await machine.run(`swarmkeep-as validator doctor; ${JOIN} --help; ${JOIN} --no-wait`, {
+      DOES: `${CHAIN}; ${MESH}`,
+    });
     expect(await enabled()).to.deep.equal([]);
   });
+
+  for (const [role, command, node] of [
+    ["validator", "validator join", "chain"],
+    ["registrar", "fleet join", "reader@registrar"],
+  ]) {
+    it(`keeps the passphrase of a running ${role} from its ledger node`, async () => {
+      const readable = `/var/lib/swarmkeep-${role}/readable`;
+      await machine.run(`swarmkeep-as ${role} ${command}`, { DOES: `${CHAIN}; ${MESH}` });
+      await machine.run(`systemctl stop swarmkeep-${node}; rm -f ${readable}; systemctl start swarmkeep-${node}`);
+      const found = await machine.until(`cat ${readable}`);
+      expect(found).not.to.contain(await machine.run(`cat /etc/swarmkeep/${role}.passphrase`));
+      if (role === "validator") expect(found).to.contain("chainId");
+    });
+  }
 
   it("keeps an edited file of the same mesh", async () => {
     const edited = '{"meshId":"0x0a","rpc":[]}';
