@@ -129,9 +129,12 @@ export class GuestList {
     });
     const others = before.filter((guest) => !parts.some(({ name }) => name === guest.part.name));
     const kept = this.#purpose === "founding" ? [] : others;
-    const isSame = (guests: readonly Guest[]): boolean =>
-      guests.length === before.length && guests.every((guest) => before.includes(guest));
-    await this.update((guests) => (isSame([...kept, ...invited]) ? guests : [...kept, ...invited]));
+    const after = [...kept, ...invited];
+    // The first sites get the seats, so their order counts until the founding is confirmed.
+    const isOrdered = this.#purpose === "founding" && before.every(({ state }) => state === "invited");
+    const isSame =
+      after.length === before.length && after.every((one, i) => (isOrdered ? before[i] === one : before.includes(one)));
+    await this.update((guests) => (isSame ? guests : after));
     for (const { part } of others.filter((guest) => !kept.includes(guest)))
       await rm(this.file(`${part.name}.txt`), { force: true });
     for (const { part, secret, expires } of invited.filter(({ state }) => state !== "served"))
@@ -165,6 +168,6 @@ export function confirmed(what: string): SwarmkeepError {
     kind: "refused",
     code: "guest-confirmed",
     advice:
-      "Repeat the command as it was confirmed. `swarmkeep mesh invite` adds a site to a running mesh. To found another mesh, everyone starts with an empty folder.",
+      "If a stranger was confirmed, or to found another mesh, everyone starts with an empty folder. Otherwise repeat the command as it was confirmed. `swarmkeep mesh invite` adds a site to a running mesh.",
   });
 }

@@ -18,7 +18,7 @@ import { checkedChain, claimFolder, isInvited, storeChain, storeMesh } from "../
 import { GuestList } from "../../src/invitation/guest-list.js";
 import { type Invitation, type Part, parseInvitation } from "../../src/invitation/invitation.js";
 import { type Offer, fingerprintOfOffer, portsOfOffer } from "../../src/invitation/messages.js";
-import { Reception } from "../../src/invitation/reception.js";
+import { type Arrived, Reception } from "../../src/invitation/reception.js";
 import { holdingPorts } from "../../src/invitation/held-ports.js";
 import { initialiseReader } from "../../src/invitation/reader.js";
 import { Visitor } from "../../src/invitation/visitor.js";
@@ -180,6 +180,19 @@ describe("the reception of invited guests", () => {
     expect(shown.match(/\b[0-9a-f]{32}\b/g)).to.deep.equal(offers);
   });
 
+  it("seats the sites in the order of the last command before the confirmation, and names the reserves", async () => {
+    await gathered();
+    await invite([], [PARTS[1], PARTS[0], PARTS[2]] as Part[]);
+    const [south, north] = (await reception.fixOffers()) as [Arrived, Arrived];
+    let shown = "";
+    const terminal = { write: (text: string) => void (shown = text), ask: async () => "y" };
+    await confirmGuests([south, south, south, south, north], CHAIN_PARAMETERS.consortium, undefined, terminal);
+    expect(shown).to.match(/^site +\w+ +south .*\nreserve +\w+ +north /m);
+    await reception.confirm();
+    await invite();
+    expect(list.guests.map(({ part }) => part.name)).to.deep.equal(["south", "north", "registrar"]);
+  });
+
   it("keeps an offer as the founder has seen it", async () => {
     const [north] = await gathered();
     const other = visitorOf(north.invitation, north.own, { ...north.offer, account: Wallet.createRandom().address });
@@ -307,9 +320,16 @@ describe("the reception of invited guests", () => {
 
   it("wants an empty folder for the spare key, outside the founder's", async () => {
     const [data, other] = [await scratchFolder(), await scratchFolder()];
-    expect(await codeOf(expectSpareFolder(join(other, "spare"), data))).to.equal("done");
+    expect(await codeOf(expectSpareFolder(join(other, "spare"), data, false))).to.equal("done");
     for (const path of [data, join(data, "spare"), other])
-      expect(await codeOf(expectSpareFolder(path, data))).to.equal("bad-spare-folder");
+      expect(await codeOf(expectSpareFolder(path, data, false))).to.equal("bad-spare-folder");
+  });
+
+  it("creates no other folder for the spare key once the founding is confirmed", async () => {
+    const [data, other] = [await scratchFolder(), await scratchFolder()];
+    expect(await codeOf(expectSpareFolder(other, data, true))).to.equal("done");
+    for (const path of [data, join(other, "spare")])
+      expect(await codeOf(expectSpareFolder(path, data, true))).to.equal("bad-spare-folder");
   });
 
   it("leaves a folder of another founding alone", async () => {

@@ -3,6 +3,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quorumOf } from "../../base/statements/quorum.js";
 import { quotedText } from "../../base/statements/text.js";
 import type { MeshParameters } from "../../committee/client/parameters.js";
+import { confirmed } from "../../invitation/guest-list.js";
 import { fingerprintOfOffer } from "../../invitation/messages.js";
 import type { Arrived } from "../../invitation/reception.js";
 import { type Terminal, agrees } from "../../operator/mesh/key-holders.js";
@@ -16,12 +17,13 @@ function describeGuests(guests: readonly Arrived[], parameters: MeshParameters):
   const { n, t } = quorumOf(parameters.committeeSize);
   return [
     "The root CA is about to found a mesh with these members, which cannot be undone:",
-    ...guests.map(({ part, offer }) =>
+    ...guests.map(({ part, offer }, i) =>
       part.kind === "registrar"
         ? `registrar    ${fingerprintOfOffer(offer)}  ${part.devices} devices in ${part.scope}`
-        : `site         ${fingerprintOfOffer(offer)}  ${part.name} at ${part.host}`,
+        : `${i < n ? "site   " : "reserve"}      ${fingerprintOfOffer(offer)}  ${part.name} at ${part.host}`,
     ),
     `quorum       ${t} of ${n} sign`,
+    "hosts        each validator can get certificates for its host, and for all names below it",
     ...describeOutage(parameters),
     "Ask each guest over another channel for the fingerprint that its own command shows.",
     "",
@@ -60,4 +62,15 @@ export async function confirmGuests(
       "Repeat the command at a terminal, or with --confirm and the values that the guests' own commands show. If a guest shows another value, a stranger has used its invitation: first run the command once with --invite-again NAME.",
     details: { fingerprints: Object.fromEntries(open), unmatched },
   });
+}
+
+/**
+ * Keeps a founder who has confirmed a stranger, and then repeats the command with the right values, from going on.
+ * @throws SwarmkeepError `guest-confirmed`
+ */
+export function expectSameFingerprints(guests: readonly Arrived[], given: readonly string[]): void {
+  const fingerprints = Object.entries(fingerprintsOf(guests));
+  const other = fingerprints.find(([, fingerprint]) => !given.includes(fingerprint));
+  if (other !== undefined) throw confirmed(`the fingerprint ${other[1]} of ${other[0]}`);
+  if (new Set(given).size > fingerprints.length) throw confirmed("the number of fingerprints");
 }

@@ -23,13 +23,13 @@ import { GuestList } from "../../invitation/guest-list.js";
 import { holdingPorts, listeningPortsOf } from "../../invitation/held-ports.js";
 import { type Part, type Site, REGISTRAR, parseSites } from "../../invitation/invitation.js";
 import { initialiseReader } from "../../invitation/reader.js";
-import { Reception } from "../../invitation/reception.js";
+import { type Arrived, Reception } from "../../invitation/reception.js";
 import { OPERATOR_ROLE, defaultSpareFolder } from "../../operator/mesh/operator-folder.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { type OutageOption, budgetOf, outageOption } from "../mesh/outage-option.js";
 import { type KeystoreOptions, fastKeystore } from "../shared/options.js";
 import { ownTerminal } from "../shared/terminal.js";
-import { confirmGuests } from "./confirmation.js";
+import { confirmGuests, expectSameFingerprints } from "./confirmation.js";
 import { expectDistinct, expectSameParameters } from "./founding-checks.js";
 import { type Founding, createRoot, foundWithGuests, offerStoredFiles } from "./founding-steps.js";
 import { awaitDepartures, awaitGuests, hostAddresses, invitationLines } from "./hosting.js";
@@ -118,13 +118,15 @@ async function create(context: CommandContext, options: CreateOptions, mesh: (gr
     await expectSameParameters(data, parameters);
     const isConfirmed = list.guests.some(({ state }) => state !== "invited");
     if (isConfirmed) expectSameAddresses(options, await openNodeFolder(data));
+    const given = options.confirm?.map((fingerprint) => fingerprint.toLowerCase());
+    if (isConfirmed && given !== undefined) expectSameFingerprints(list.guests as Arrived[], given);
     const isFounded = isConfirmed && (await spareOf(data)) !== undefined;
     const isServed = list.guests.every(({ state }) => state === "served");
     if (isFounded && isServed && options.inviteAgain === undefined) return await printFounded(context, data, false);
 
     const { listen, endpoint } = await hostAddresses(options, (sites[0] as Site).host);
     await expectEngines();
-    if (!isConfirmed) await expectSpareFolder(spareOut, data);
+    if (!isFounded) await expectSpareFolder(spareOut, data, isConfirmed);
     // Asked for now, although it is first used after the guests have arrived.
     if (!isFounded) await context.passphrase(data);
     const before = hasNode(data) ? await openNodeFolder(data) : undefined;
@@ -152,7 +154,7 @@ async function create(context: CommandContext, options: CreateOptions, mesh: (gr
           ...lines,
           "next         send each guest its file, for `validator join` or `fleet join`",
         ]);
-        await holdingPorts(listeningPortsOf(node), () => gather(context, founding, options.confirm));
+        await holdingPorts(listeningPortsOf(node), () => gather(context, founding, given));
       }
       await (isFounded ? offerStoredFiles(founding) : foundWithGuests(context, founding));
       await awaitDepartures(waiting, reception);
@@ -175,12 +177,7 @@ async function gather(
   const guests = await awaitGuests(founding.waiting, reception);
   expectDistinct(guests, founding.node);
   reception.waiting = "for the founder to confirm the fingerprints";
-  await confirmGuests(
-    guests,
-    parameters,
-    given?.map((fingerprint) => fingerprint.toLowerCase()),
-    ownTerminal(),
-  );
+  await confirmGuests(guests, parameters, given, ownTerminal());
   await createRoot(context, founding);
   await reception.confirm();
 }

@@ -19,20 +19,28 @@ export async function spareOf(data: string): Promise<{ readonly fingerprint?: Ui
   return existsSync(join(data, "later-roots")) ? {} : undefined;
 }
 
-/** Creates the empty folder, so that a wrong path shows before the founding. @throws SwarmkeepError `bad-spare-folder` */
-export async function expectSpareFolder(path: string, data: string): Promise<void> {
-  const isInside = `${path}${sep}`.startsWith(`${data}${sep}`);
-  if (!isInside) await makeFolder(path);
-  if (!isInside && (await readdir(path)).every((name) => name === "lost+found")) return;
-  throw new SwarmkeepError(
-    `the spare key cannot go to ${path}, which is ${isInside ? "in the founder's folder" : "not empty"}`,
-    {
-      kind: "usage",
-      code: "bad-spare-folder",
-      advice: "Give --spare-out an empty folder outside the data folder, best on a removable medium.",
-      details: { path },
-    },
-  );
+/**
+ * Creates the empty folder before the confirmation, so that a wrong path shows early. Afterwards the folder has to exist,
+ * or a repeated command that lacks `--spare-out`, or its medium, would leave the spare key beside the root key.
+ * @throws SwarmkeepError `bad-spare-folder`
+ */
+export async function expectSpareFolder(path: string, data: string, isConfirmed: boolean): Promise<void> {
+  const problem = await problemOf(path, data, isConfirmed);
+  if (problem === undefined) return;
+  throw new SwarmkeepError(`the spare key cannot go to ${path}, which is ${problem}`, {
+    kind: "usage",
+    code: "bad-spare-folder",
+    advice:
+      "Give --spare-out an empty folder outside the data folder, best on a removable medium. To continue a founding, give the same folder as before, or create another.",
+    details: { path },
+  });
+}
+
+async function problemOf(path: string, data: string, isConfirmed: boolean): Promise<string | undefined> {
+  if (`${path}${sep}`.startsWith(`${data}${sep}`)) return "in the founder's folder";
+  if (isConfirmed) return existsSync(path) ? undefined : "missing";
+  await makeFolder(path);
+  return (await readdir(path)).every((name) => name === "lost+found") ? undefined : "not empty";
 }
 
 /** Lets `mesh root spare` use the key again that it has completed for this mesh, but not recorded with the founder. */
