@@ -332,13 +332,16 @@ describe('the page "Go to production", on clean Debian machines', function () {
       pathOn("founder", `${FOUNDERS_FOLDER}/invitations/${FIFTH}.txt`),
       pathOn(FIFTH, "root/invitation.txt"),
     );
-    const all = Promise.all([founder, start(FIFTH, joining?.text ?? "")].map((session) => session.endsWith(0)));
+    const guest = start(FIFTH, joining?.text ?? "");
+    const all = Promise.all([founder, guest].map((session) => session.endsWith(0)));
     await Promise.race([founder.shows(/admission-harbour\.json/), all]);
     for (const name of SITES) {
       writeFileSync(
         pathOn(name, `root/admission-${FIFTH}.json`),
         read("founder", `${FOUNDERS_FOLDER}/admission-${FIFTH}.json`),
       );
+      const shown = await start(name, quoted("validator approve").replace(" --yes", "")).endsWith(0);
+      for (const value of [/^account +(\S+)/m, /^node +(\S+)/m]) expect(shown).to.contain(await guest.shows(value));
       await start(name, quoted("validator approve")).endsWith(0);
     }
     await all;

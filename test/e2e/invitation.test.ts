@@ -1,6 +1,6 @@
 /** Scenario: a founder, four sites and a registrar found a consortium by invitation, and a fifth site joins. */
 import { existsSync } from "node:fs";
-import { copyFile, readFile, rename } from "node:fs/promises";
+import { copyFile, readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -182,15 +182,26 @@ describe("a founding by invitation", function () {
       ).to.deep.equal(chain);
   });
 
+  it("does not continue with other fingerprints than the confirmed ones", async () => {
+    killed.child.kill("SIGKILL");
+    await killed.ended;
+    const [[first, ...others], stranger] = [[...fingerprints.values()], "0".repeat(32)];
+    for (const given of [
+      [stranger, ...others],
+      [first, ...others, stranger],
+    ])
+      expect(errorOf(await founder.start(`${create} --confirm ${given.join(" ")}`).ended).code).to.equal(
+        "guest-confirmed",
+      );
+  });
+
   // Six ledger nodes take minutes of processor time.
   if (!IS_LONG_RUN) return;
 
   it("founds the mesh although the founder and a site are killed on the way", async () => {
     const west = sites[3] as Machine;
-    for (const { child, ended } of [killed, joins[3] as Command]) {
-      child.kill("SIGKILL");
-      await ended;
-    }
+    joins[3]?.child.kill("SIGKILL");
+    await joins[3]?.ended;
     joins[3] = west.start(west.join(invitationOf("west")));
     const [founded] = await Promise.all([founder.run(create), ...[founder, ...guests()].map((one) => one.serve())]);
     expect(founded).to.include({ changed: true, founded: true });
@@ -259,13 +270,15 @@ describe("a founding by invitation", function () {
 
   it("admits a fifth site only with the operators' approvals", async () => {
     const invite = `mesh invite --site harbour=127.0.0.1 --listen 127.0.0.1:${founder.ports[4]}`;
+    const statement = founder.file("admission-harbour.json");
+    await writeFile(statement, "the proposal of an earlier invitation");
     const inviting = founder.start(invite);
     await inviting.shows(/for harbour to join/);
+    expect(existsSync(statement)).to.equal(false);
     const [joining, serving] = [harbour.start(harbour.join(invitationOf("harbour"))), harbour.serve()];
     await joining.shows(/for the operators' approvals/);
     expect(existsSync(harbour.file("mesh.json"))).to.equal(false);
     const [, account] = await joining.shows(/"account":"(\w+)"/);
-    const statement = founder.file("admission-harbour.json");
     expect(await readFile(statement, "utf8")).to.contain(account);
     for (const site of sites) await site.run(`validator approve --statement ${statement} --yes`);
 

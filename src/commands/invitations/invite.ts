@@ -1,5 +1,6 @@
 /** `swarmkeep mesh invite`: invites a further site to a consortium, and submits its admission once it is approved. */
 import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 
@@ -79,7 +80,9 @@ async function invite(
     const closed = waiting === undefined ? [] : await closedAmong(ports);
     const runningPorts = ports.filter((port) => !closed.includes(port));
     const reception = new Reception({ list, names: [site.name], runningPorts });
-    const state = reception.guests[0]?.state;
+    const [state, statement] = [reception.guests[0]?.state, join(data, `admission-${site.name}.json`)];
+    // The proposal of an earlier invitation may be that of its thief.
+    if (state === "invited") await rm(statement, { force: true });
     const print = (changed: boolean, admitted: boolean, lines: readonly string[]): void =>
       context.print({ changed, admitted, invitations }, [...lines, ...changeLine(changed)].join("\n"));
     const done = [`admitted     ${site.name}; it takes part in the next draw`];
@@ -97,7 +100,6 @@ async function invite(
       }
       const guest = reception.guests[0] as Arrived;
       reception.files.chain = decodeText(await readLimited(own.file(CHAIN_FILE)));
-      const statement = join(data, `admission-${site.name}.json`);
       const admit: Admit = (given) =>
         perform(context, commands, [
           "admit",
