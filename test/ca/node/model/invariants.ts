@@ -10,10 +10,14 @@ import { type Circumstance, type Code, type Device, HOSTILE_TENANT, type Run } f
 
 const unexpired = (run: Run, { certificates }: Device) => certificates.filter(({ expires }) => expires > run.now);
 
-function circumstanceOf(run: Run, { index, contested }: Device, isFresh: boolean): Circumstance | undefined {
-  if (contested?.period !== run.mesh.ledger.periodOf(index)) return undefined;
-  if (!isFresh) return "no fresh proof";
-  return contested.isServed ? "served before" : undefined;
+function circumstanceOf(run: Run, device: Device, isFresh: boolean): Circumstance | undefined {
+  const { index, contested, reposted, requests, fleet } = device;
+  const now = run.mesh.ledger.periodOf(index);
+  if (contested?.period === now && !isFresh) return "no fresh proof";
+  if (contested?.period === now && contested.isServed) return "served before";
+  // Promise 37b covers a device that needs at most half of its quota.
+  const isOverHalf = requests.filter(({ period }) => period === now).length > fleet.quota / 2;
+  return isOverHalf && reposted.filter((period) => period === now).length > 1 ? "over half of the quota" : undefined;
 }
 
 /** Checks the answer to a device's own request. */

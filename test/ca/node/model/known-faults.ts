@@ -21,6 +21,11 @@ export const KNOWN_FAULTS: readonly KnownFault[] = [
     explains: ({ circumstance, text }) => circumstance === "served before" && text.endsWith("quota-exceeded"),
   },
   {
+    title: "a stranger's replays for several former keys leave a device only half of its quota",
+    shownBy: { seed: 24, steps: 20 },
+    explains: ({ circumstance, text }) => circumstance === "over half of the quota" && text.endsWith("quota-exceeded"),
+  },
+  {
     title: "a tenant's held certificates lengthen the CRL that all tenants fetch",
     shownBy: { seed: 1, steps: 0, ending: holdEnrolledFleet },
     explains: ({ text }, { ending }) => ending === holdEnrolledFleet && /hold adds \d+ bytes/.test(text),

@@ -48,6 +48,7 @@ export function addFleet(run: Run, tenant: Tenant, terms: FleetTerms): Device[] 
         path: tree.path(entry.index - base),
       },
       standing: "good",
+      reposted: [],
       codes: [],
       keys: new Set(),
       certificates: [],

@@ -127,7 +127,9 @@ export const REPLAY_STEPS = {
     for (const request of run.draws.pick(device.requests, device.fleet.quota)) {
       const { csr, auth, tls, forwarded = tls?.certificate } = request;
       const message = run.chance(0.7) ? { csr, forwarded: newestFor(device, csr) } : { csr, auth, forwarded };
+      const known = device.certificates.length;
       const answer = await post(run, device, run.one(run.mesh.committee), message);
+      if (device.certificates.length > known) device.reposted.push(run.mesh.ledger.periodOf(device.index));
       run.note(`a stranger posts request ${device.requests.indexOf(request)} of device ${device.index}: ${answer}`);
     }
   },

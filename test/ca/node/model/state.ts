@@ -16,8 +16,8 @@ export const INVARIANTS = {
   truthful: "what was acknowledged or reported is true",
 } as const;
 
-/** The kinds of request, in a period whose serials the dishonest member has claimed, that known faults affect. */
-export type Circumstance = "no fresh proof" | "served before";
+/** The kinds of request, in a period in which others have claimed the device's serials, that known faults affect. */
+export type Circumstance = "no fresh proof" | "served before" | "over half of the quota";
 
 export interface Violation {
   readonly invariant: keyof typeof INVARIANTS;
@@ -68,6 +68,8 @@ export interface Device {
   current?: { readonly certificate: Uint8Array; readonly key: ClientKey; readonly expires: number } | undefined;
   /** The last period in which the dishonest member has claimed its serials, and whether it was served since. */
   contested?: { readonly period: number; isServed: boolean };
+  /** The period of each new certificate that a stranger has got by posting one of its requests again. */
+  readonly reposted: number[];
   readonly codes: Code[];
   /** The keys that it has asked to have certified, in hexadecimal. */
   readonly keys: Set<string>;
