@@ -22,7 +22,7 @@ function localParameters(): string {
 }
 
 export const COMMON_SETTINGS = `Every benchmark runs on one Linux machine with two shared x86-64 cores and Node 22, over loopback. The processor
-is an Intel Xeon at 2 GHz or an AMD EPYC, and the results do not record which. In 0.5.0, a fleet's day, the
+is an Intel Xeon at 2 GHz or an AMD EPYC, and the results do not record which. From 0.5.0 on, a fleet's day, the
 handover under load and the ratios to Vault ran on the Xeon. Since times depend on the machine, most are
 given as a ratio to a baseline that takes turns with them in the same run.
 
