@@ -1,6 +1,6 @@
 /** The parts of the Debian packages that need no build. test/deploy/packages.soak.ts installs the built ones. */
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 
 import { expect } from "chai";
@@ -8,7 +8,7 @@ import { expect } from "chai";
 import { NODE, PKCS11, unpack } from "../../scripts/tooling/packages/downloads.js";
 import { ENGINES, type Engine, modulesOf } from "../../scripts/tooling/packages/engines.js";
 import { readSource } from "../../scripts/tooling/packages/files.js";
-import { engineScripts, programScripts, systemdFiles } from "../../scripts/tooling/packages/services.js";
+import { engineScripts, filled, programScripts, systemdFiles } from "../../scripts/tooling/packages/services.js";
 import { PKCS11_PACKAGE } from "../../src/base/runtime/pkcs11.js";
 import { isSupportedNode } from "../../src/cli/node-versions.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
@@ -16,6 +16,10 @@ import { run } from "../tools.js";
 
 const PROGRAMS = ["swarmkeep", "swarmkeep-agent"] as const;
 const SCRIPTS = [...PROGRAMS.map(programScripts), engineScripts()].flatMap((scripts) => Object.values(scripts));
+/** No event says that the debugger stays closed, so the program waits; it opens within milliseconds. */
+const SIGNALS_ITSELF = `process.debugPort = 0;
+process.kill(process.pid, "SIGUSR1");
+setTimeout(() => console.log(require("node:inspector").url() ?? "no debugger"), 300);`;
 
 describe("the Debian packages", () => {
   after(removeScratchFolders);
@@ -56,6 +60,15 @@ describe("the Debian packages", () => {
       expect(await run("sh", ["-n"], script)).to.include({ code: 0, stderr: "" });
       expect(script.replace(/^#.*/gm, "")).not.to.match(/\b(userdel|deluser|rmdir|rm(?! -f( \/run\/\S+)+$))\b/m);
     }
+  });
+
+  it("start the program so that no signal opens Node's debugger", async () => {
+    const home = await scratchFolder();
+    for (const folder of ["bin", "dist/src/cli"]) mkdirSync(join(home, folder), { recursive: true });
+    symlinkSync(process.execPath, join(home, "bin/node"));
+    writeFileSync(join(home, "dist/src/cli/main.js"), SIGNALS_ITSELF);
+    const launcher = filled("launcher", { ENTRY: "main" }).replaceAll("/usr/lib/swarmkeep/", `${home}/`);
+    expect(await run("sh", ["-s"], launcher)).to.include({ code: 0, stdout: "no debugger\n", stderr: "" });
   });
 
   it("pin the versions that the program supports and the gate tests", () => {
