@@ -76,6 +76,15 @@ describe("swarmkeep-as, during a founding by invitation", function () {
     expect(await enabled()).to.deep.equal([]);
   });
 
+  it("starts the units of a site that has joined before only when the command has succeeded", async () => {
+    await machine.run(`${JOIN} --no-wait`, { DOES: `${CHAIN}; ${MESH}; echo '{"isJoined":true}' > invited.json` });
+    // The wrapper looks for the files once a second.
+    expect((await machine.attempt(JOIN, { DOES: "sleep 3; exit 2" })).code).to.equal(2);
+    expect(await enabled()).to.deep.equal([]);
+    await machine.run(JOIN, { DOES: "" });
+    expect(await enabled()).to.have.length(2);
+  });
+
   for (const [role, command, node] of [
     ["validator", "validator join", "chain"],
     ["registrar", "fleet join", "reader@registrar"],
