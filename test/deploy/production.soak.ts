@@ -340,9 +340,9 @@ describe('the page "Go to production", on clean Debian machines', function () {
         pathOn(name, `root/admission-${FIFTH}.json`),
         read("founder", `${FOUNDERS_FOLDER}/admission-${FIFTH}.json`),
       );
-      const shown = await start(name, quoted("validator approve").replace(" --yes", "")).endsWith(0);
+      const shown = await start(name, quoted("validator approve")).endsWith(0);
       for (const value of [/^account +(\S+)/m, /^node +(\S+)/m]) expect(shown).to.contain(await guest.shows(value));
-      await start(name, quoted("validator approve")).endsWith(0);
+      await start(name, `${quoted("validator approve")} --yes`).endsWith(0);
     }
     await all;
     await on("north").until(`swarmkeep-as validator chain status | grep -E '^voting +${FIFTH}'`);
