@@ -21,7 +21,8 @@ export async function spareOf(data: string): Promise<{ readonly fingerprint?: Ui
 
 /**
  * Creates the empty folder before the confirmation, so that a wrong path shows early. Afterwards the folder has to exist,
- * or a repeated command that lacks `--spare-out`, or its medium, would leave the spare key beside the root key.
+ * so that a repeated command notices a forgotten `--spare-out`, or a missing medium. It notices neither if the default
+ * folder is left from an earlier run, or if the path is the mount point itself.
  * @throws SwarmkeepError `bad-spare-folder`
  */
 export async function expectSpareFolder(path: string, data: string, isConfirmed: boolean): Promise<void> {
