@@ -37,13 +37,13 @@ const REFUSED: Readonly<Record<Refusal, () => SwarmkeepError>> = {
     refused(
       "invitation-expired",
       "the invitation has expired",
-      "Ask its host to repeat its command, which writes a new one.",
+      "Ask its sender to repeat the command that wrote it, which then writes a new one.",
     ),
   "invitation-used": () =>
     refused(
       "invitation-used",
       "other keys have used this invitation",
-      "Tell its host at once, who must not confirm them, and who writes a new invitation with `swarmkeep mesh create --invite-again NAME`, or the same option of `mesh invite`.",
+      "Tell its sender at once, who must not confirm those keys. For a new invitation, the sender stops the command that wrote this one, and repeats it with --invite-again and your name added.",
     ),
   "offer-refused": () =>
     refused(

@@ -67,6 +67,13 @@ class Machine {
     return resultOf(await this.start(line).ended);
   }
 
+  /** Runs a command without `--json`, and returns its standard output. */
+  async screenOf(line: string): Promise<string> {
+    const { code, stdout, stderr } = await command(line.split(" "), this.environment).ended;
+    expect(code, stderr).to.equal(0);
+    return stdout;
+  }
+
   join(invitation: string): string {
     const own = `--invitation-file ${invitation} ${this.node} ${FAST}`;
     if (this.role === "registrar") return `fleet join ${own}`;
@@ -144,6 +151,10 @@ describe("a founding by invitation", function () {
       const again = await guest.run(`${guest.join(invitationOf(guest.name))} --no-wait`);
       expect(again).to.include({ changed: false, joined: false, fingerprint: fingerprints.get(guest.name) });
     }
+    const east = sites[2] as Machine;
+    expect(await east.screenOf(`${east.join(invitationOf("east"))} --no-wait`)).to.match(
+      /^joins as +the site east, at 127\.0\.0\.1\n/,
+    );
   });
 
   it("signs nothing for the thief of an invitation, and tells its rightful guest", async () => {
@@ -163,7 +174,8 @@ describe("a founding by invitation", function () {
     expect([founder.file("root.pem"), founder.file("chain.json"), thief.file("chain.json")].filter(existsSync)).to.be
       .empty;
 
-    await founder.run(`${create} --invite-again north`);
+    const renewed = await founder.screenOf(`${create} --invite-again north`);
+    expect(renewed).to.match(/^invitation +\S+north\.txt, .*\nnext .* without --invite-again\n$/);
     const unconfirmed = founder.start(create);
     expect(errorOf(await stealing.ended).code).to.equal("invitation-unknown");
     joins.unshift(north.start(north.join(invitationOf("north"))));

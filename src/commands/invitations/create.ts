@@ -140,7 +140,7 @@ async function create(context: CommandContext, options: CreateOptions, mesh: (gr
         );
     const host = { endpoint: formatEndpoint(endpoint), certificate: node.identity.certificate };
     const invitations = await list.invite(parts, host, options.inviteAgain);
-    const lines = invitationLines(invitations, endpoint);
+    const lines = invitationLines(invitations, endpoint, options.inviteAgain);
     if (waiting === undefined) {
       const changed = list.hasChanged || !isDeepStrictEqual(before?.settings, node.settings);
       return context.print({ changed, founded: isFounded, invitations }, [...lines, ...changeLine(changed)].join("\n"));

@@ -23,7 +23,18 @@ export async function hostAddresses(
   return { listen: given ?? parseEndpoint(listeningFor(endpoint.host, endpoint.port)), endpoint };
 }
 
-export function invitationLines(invitations: Readonly<Record<string, string>>, endpoint: Endpoint): string[] {
+/** @param again the guests of `--invite-again`, whose invitations are the only new ones */
+export function invitationLines(
+  invitations: Readonly<Record<string, string>>,
+  endpoint: Endpoint,
+  again?: readonly string[],
+): string[] {
+  if (again !== undefined) {
+    return [
+      ...again.map((name) => `invitation   ${invitations[name]}, in place of the cancelled one`),
+      "next         send each new invitation to its guest, and repeat this command without --invite-again",
+    ];
+  }
   return [
     ...Object.values(invitations).map((path) => `invitation   ${path}`),
     `address      ${formatEndpoint(endpoint)}, which each guest has to reach; --endpoint gives another`,

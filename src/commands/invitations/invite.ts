@@ -87,7 +87,7 @@ async function invite(
       context.print({ changed, admitted, invitations }, [...lines, ...changeLine(changed)].join("\n"));
     const done = [`admitted     ${site.name}; it takes part in the next draw`];
     if (state === "served") return print(list.hasChanged, true, done);
-    const lines = invitationLines(invitations, endpoint);
+    const lines = invitationLines(invitations, endpoint, options.inviteAgain);
     if (waiting === undefined) return print(list.hasChanged, false, lines);
     await context.passphrase(data);
     const listener = await reception.listen(own, listen);

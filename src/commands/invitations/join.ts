@@ -121,7 +121,8 @@ async function joinAs<Options extends JoinOptions>(
   if (isOpen) await guest.prepare(context, options, invitation, data);
   const own = (await readPrepared(guest, data, invitation.part)) as Prepared;
   if (!isOpen) expectSameAddresses(options, own.node, guest.addressesOf?.(options, own.ports));
-  const [identity, lines] = describeOffer(own.offer, invitation.part);
+  const [identity, offerLines] = describeOffer(own.offer, invitation.part);
+  const lines = [`joins as     ${describePart(invitation.part)}`, ...offerLines];
   if (!isJoined && waiting === undefined) {
     const settingsOf = (one?: Prepared): string => JSON.stringify([one?.offer, one?.ports, one?.node.settings]);
     const changed = isNew || settingsOf(own) !== settingsOf(before);
@@ -168,6 +169,11 @@ async function fetchFiles(
     return fetchFile(waiting, visitor, "chain");
   });
   await storeMesh(data, mesh, node);
+}
+
+/** Behind NAT, a site cannot check its DNS name, so only its administrator can notice the invitation of another site. */
+function describePart(part: Part): string {
+  return part.kind === "registrar" ? "the registrar" : `the site ${part.name}, at ${part.host}`;
 }
 
 /** Returns what the guest reads out: to the founder one value, and to operators the two that `validator approve` shows. */
