@@ -176,10 +176,11 @@ describe("waiting for a list under difficulties", () => {
     });
 
     it("keeps its whole list when it is cut off, but does not call a device's list the newest", async () => {
-      const mirror = await programs.mirror(
-        first.plain.port,
-        "proxy_ignore_headers Cache-Control Expires; proxy_cache_valid 1s;",
-      );
+      // A mirror keeps only a list that is valid by this machine's clock.
+      all.clock.step(Math.max(0, Math.ceil(Date.now() / 1000) - all.now));
+      await publish();
+      const mirror = await programs.mirror(first.plain.port);
+      // The whole list is fetched first, so its max-age has ended when that of the changes has.
       for (const path of [CA_PATH.crl, since()]) expect(await statusOf(mirror + path)).to.equal(200);
       await first.plain.close();
       await eventually("the cache has expired", async () => (await statusOf(mirror + since())) === 502 || undefined);
