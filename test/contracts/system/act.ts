@@ -7,7 +7,7 @@ import { Reverted } from "./chain.js";
 import { MOVES, type MoveName } from "./moves/all.js";
 import { ceremonyAt } from "./moves/ceremony.js";
 import { INTERNAL_MOVES } from "./moves/internal.js";
-import { type Part, type Place, isCompanion } from "./place.js";
+import { type Part, type Place, addressOf, isCompanion } from "./place.js";
 import { type GroupKey, type Key, type Party, type Sent, type World, YEAR } from "./world.js";
 
 /** Returns whether the ledger accepted the move. */
@@ -103,6 +103,8 @@ async function checkDraw(world: World, { move, place }: Sent, step: string): Pro
   if (isEarly && !world.endedTerms.has(term)) world.violate("epoch ends without a decision", step);
   const count = await registry.candidateCount();
   if (count > WEIGHED_AT_ONCE) return;
+  // With the group key, the adversary can name its own account as the attestation log. No weight can be read then.
+  if (![ZeroAddress, addressOf(place.attestations)].includes(await rotation.attestations())) return;
   for (let rank = 0n; rank < count; rank++) {
     const { account, weight } = await rotation.currentWeightOf(rank);
     if (weight === 0n || (await rotation.weightOf(rank)) !== 0n) continue;

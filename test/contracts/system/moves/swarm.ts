@@ -10,7 +10,9 @@ import { BATCH, anyDevice, anyGrant, entriesOf, nextMap } from "./registrar.js";
 const abi = AbiCoder.defaultAbiCoder();
 
 async function currentTick({ place: { anchor }, now }: Actor): Promise<bigint> {
-  return (BigInt(now) - (await anchor.start())) / (await anchor.parameters()).tickSeconds;
+  const { tickSeconds } = await anchor.parameters();
+  // Contracts without a genesis have no parameters.
+  return tickSeconds === 0n ? 0n : (BigInt(now) - (await anchor.start())) / tickSeconds;
 }
 
 export const SWARM_MOVES = {
