@@ -43,7 +43,7 @@ const REFUSED: Readonly<Record<Refusal, () => SwarmkeepError>> = {
     refused(
       "invitation-used",
       "other keys have used this invitation",
-      "Tell its sender at once, who must not confirm those keys. For a new invitation, the sender stops the command that wrote this one, and repeats it with --invite-again and your name added.",
+      "Tell its sender at once, who must not confirm those keys. For a new invitation, the sender stops its command, and repeats it with one more option: `swarmkeep mesh create --invite-again NAME`, or the same option of `mesh invite`.",
     ),
   "offer-refused": () =>
     refused(
