@@ -174,6 +174,7 @@ describe("a founding by invitation", function () {
     expect([founder.file("root.pem"), founder.file("chain.json"), thief.file("chain.json")].filter(existsSync)).to.be
       .empty;
 
+    expect(await founder.run(`${create} --invite-again north`)).to.include({ changed: true, founded: false });
     const renewed = await founder.screenOf(`${create} --invite-again north`);
     expect(renewed).to.match(/^invitation +\S+north\.txt, .*\nnext .* without --invite-again\n$/);
     const unconfirmed = founder.start(create);
