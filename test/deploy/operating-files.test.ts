@@ -46,8 +46,12 @@ describe("files for operators", () => {
   it("give each role a user, a folder and a passphrase of its own, and say how to start each unit", () => {
     for (const file of systemdFiles().filter((name) => /(?<!reload@|agent)\.service$/.test(name))) {
       const unit = read(systemd, file);
-      const role = /--data \$\{STATE_DIRECTORY\}\/(\S+)/.exec(unit)?.[1];
-      expect(unit, file).to.contain(`User=swarmkeep-${role}\nStateDirectory=swarmkeep-${role}\n`);
+      const role = /--data \S+\/([\w%-]+)/.exec(unit)?.[1];
+      expect(unit, file).to.contain(`\nUser=swarmkeep-${role}\n`);
+      const folder = `/var/lib/swarmkeep-${role}`;
+      expect(unit.match(/^(StateDirectory|BindPaths)=.*/gm), file).to.deep.equal([
+        unit.includes(" chain run ") ? `BindPaths=-${folder}/${role}/chain` : `StateDirectory=swarmkeep-${role}`,
+      ]);
       const user = `swarmkeep-${role === "%i" ? "(operator|registrar)" : role}`;
       expect([undefined, role], file).to.include(/^LoadCredential=.*\/(.*)\.passphrase$/m.exec(unit)?.[1]);
       expect(read(systemd, "sysusers.conf"), file).to.match(new RegExp(`^u ${user} .* /var/lib/${user}$`, "m"));
@@ -55,6 +59,14 @@ describe("files for operators", () => {
       expect(stepsOf(file).join(), file).to.contain("systemctl enable --now");
       if (/^Restart=/m.test(unit)) expect(unit, file).to.contain("RestartPreventExitStatus=2 4\n");
     }
+  });
+
+  it("hide the debugger's address wherever a role with a ledger node has its passphrase", () => {
+    const hasPassphrase = /^LoadCredential=.*(operator|registrar|validator)\.passphrase$/m;
+    const units = systemdFiles().filter((file) => hasPassphrase.test(read(systemd, file)));
+    expect(units).to.have.length(4);
+    for (const file of [...units, "swarmkeep-as"])
+      expect(read(systemd, file), file).to.match(/^(Environment=|export )NODE_OPTIONS=.*--inspect-publish-uid=stderr/m);
   });
 
   it("name the source of each credential, so that a refusal lasts until that file changes", () => {

@@ -15,7 +15,7 @@ import { expectNoSecretInFolder } from "../secrets.js";
 import { run } from "../tools.js";
 import type { Container } from "./container.js";
 import { ContainerTpm } from "./container-tpm.js";
-import { stepsOf } from "./instructions.js";
+import { SYSTEMD, stepsOf } from "./instructions.js";
 import { Machines } from "./production-machines.js";
 import { COMMANDS, MACHINES, PAGE_TEXT, type PageCommand, SITES, blockIn } from "./production-page.js";
 import { CTRL_C, type TerminalSession } from "./terminal-session.js";
@@ -229,6 +229,12 @@ describe('the page "Go to production", on clean Debian machines', function () {
       const port = name === "registrar" ? 9470 : 9464;
       expect(await on(name).run(`curl -sS --fail http://127.0.0.1:${port}/metrics`), name).to.match(/^swarmkeep_/m);
     }
+  });
+
+  it("has recorded each guest's joining in the words that swarmkeep-as looks for", () => {
+    const words = /grep -q '(.*)' "\$data\/invited\.json"/.exec(readFileSync(join(SYSTEMD, "swarmkeep-as"), "utf8"));
+    for (const name of GUESTS)
+      expect(read(name, `var/lib/swarmkeep-${roleOf(name)}/${roleOf(name)}/invited.json`)).to.contain(words?.[1]);
   });
 
   it("changes nothing when a command of the founding is repeated without a terminal", async () => {

@@ -6,15 +6,21 @@ import { expect } from "chai";
 
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { Container, PACKAGE } from "./container.js";
+import { ASK_DEBUGGER } from "./debugger.js";
 import { stepsOf } from "./instructions.js";
 import { CTRL_C } from "./terminal-session.js";
 
 const JOIN = "swarmkeep-as validator validator join";
 const DATA = "/var/lib/swarmkeep-validator/validator";
-/** A daemon waits, and any other command runs $DOES in its data folder. A ledger node first copies what it can read. */
+/**
+ * A daemon waits, and any other command runs $DOES in its data folder. A ledger node first tries to write outside its
+ * folder, and copies what it can read.
+ */
 const PROGRAM = `#!/bin/sh
 if [ "$1 $2" = "chain run" ]; then
-  cd "$STATE_DIRECTORY"; cat /etc/swarmkeep/* /run/credentials/*/* /proc/*/root/etc/swarmkeep/* > draft; mv draft readable
+  cd /var/lib/swarmkeep-*/*/chain; touch ../planted ../../planted; echo planted >> ../chain.json
+  cat /etc/swarmkeep/* /run/credentials/*/* /proc/*/root/etc/swarmkeep/* ../* ../../* /proc/*/root$PWD/../* > draft
+  mv draft readable
 fi
 [ "$2" != run ] || exec sleep infinity
 mkdir -p "$SWARMKEEP_DATA/chain"; cd "$SWARMKEEP_DATA"; touch chain/keys.json
@@ -89,15 +95,24 @@ describe("swarmkeep-as, during a founding by invitation", function () {
     ["validator", "validator join", "chain"],
     ["registrar", "fleet join", "reader@registrar"],
   ]) {
-    it(`keeps the passphrase of a running ${role} from its ledger node`, async () => {
-      const readable = `/var/lib/swarmkeep-${role}/readable`;
-      await machine.run(`swarmkeep-as ${role} ${command}`, { DOES: `${CHAIN}; ${MESH}` });
+    it(`keeps the passphrase and the files of a running ${role} from its ledger node`, async () => {
+      const home = `/var/lib/swarmkeep-${role}`;
+      const readable = `${home}/${role}/chain/readable`;
+      const DOES = `echo "of the role" | tee own.json ../tokens.csv; ${CHAIN}; ${MESH}`;
+      await machine.run(`swarmkeep-as ${role} ${command}`, { DOES });
       await machine.run(`systemctl stop swarmkeep-${node}; rm -f ${readable}; systemctl start swarmkeep-${node}`);
       const found = await machine.until(`cat ${readable}`);
       expect(found).not.to.contain(await machine.run(`cat /etc/swarmkeep/${role}.passphrase`));
-      if (role === "validator") expect(found).to.contain("chainId");
+      expect(found).to.contain("chainId").and.not.contain("of the role");
+      expect(await machine.run(`find ${home} -name planted; cat ${home}/${role}/chain.json`)).not.to.contain("planted");
     });
   }
+
+  it("runs a command whose debugger does not tell its address after a signal", async () => {
+    const DOES = `node -e 'setInterval(() => {}, 1000); console.log("runs")' > output &
+      until grep -q runs output; do sleep 0.1; done; kill -USR1 $!; ${ASK_DEBUGGER}; kill $!`;
+    expect(await machine.run("swarmkeep-as operator doctor", { DOES })).to.equal("404");
+  });
 
   it("keeps an edited file of the same mesh", async () => {
     const edited = '{"meshId":"0x0a","rpc":[]}';

@@ -11,6 +11,7 @@ import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { run } from "../tools.js";
 import { Container, PACKAGE, type Variables } from "./container.js";
 import { ContainerTpm } from "./container-tpm.js";
+import { ASK_DEBUGGER } from "./debugger.js";
 import { stepsOf, systemdFiles } from "./instructions.js";
 
 const MESH_FILE = "/srv/mesh.json";
@@ -123,6 +124,11 @@ describe("the units of deploy/systemd, set up by their own comments", function (
       await beside(`validator-${n}`, `swarmkeep validator run --data /srv/site-${n} --mesh ${MESH_FILE}`);
     await machine.until("systemctl show founding | grep -x SubState=exited");
     await machine.until("swarmkeep-as operator mesh status --check");
+  });
+
+  it("keep the address of the validator's debugger from a process that signals it", async () => {
+    await machine.run("systemctl kill --kill-who main --signal USR1 swarmkeep-validator");
+    expect(await machine.run(ASK_DEBUGGER)).to.equal("404");
   });
 
   it("run the registrar, its shards, a holder and the explorer", async () => {
