@@ -44,7 +44,11 @@ export function parseChainFile(content: Uint8Array | string, source: string): Ch
   return { genesis: { time, balances, founders }, roster };
 }
 
-export function writeChainFile(path: string, { genesis, roster }: ChainFile): Promise<void> {
+export function formatChainFile({ genesis, roster }: ChainFile): string {
   const fields = { format: FORMAT, ...genesis, ...(roster.serial > 0 && { roster }) };
-  return writeAtomically(path, `${JSON.stringify(fields, undefined, 2)}\n`, PUBLIC_FILE);
+  return `${JSON.stringify(fields, undefined, 2)}\n`;
+}
+
+export function writeChainFile(path: string, chain: ChainFile): Promise<void> {
+  return writeAtomically(path, formatChainFile(chain), PUBLIC_FILE);
 }

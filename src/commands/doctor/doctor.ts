@@ -11,9 +11,10 @@ import { hasPassphrase, readPassphrase } from "../../base/runtime/passphrase.js"
 import { visibleText } from "../../base/statements/text.js";
 import { shownRole } from "../../terminal/compat/founder-role.js";
 import { rolesWithin } from "../folders/nested.js";
+import { isStrayOfNode } from "../folders/node-entries.js";
 import { type RoleOption, chosenFolder, onlyFolder, withRoleOption } from "../folders/chosen-folder.js";
 import { isTransient, isWholeMesh } from "../folders/roles.js";
-import { walk } from "../folders/walk.js";
+import { type Found, walk } from "../folders/walk.js";
 import { type CommandContext, action, loaded } from "../../terminal/command.js";
 import { type Finding, attempt, failure, ok, warning } from "./finding.js";
 import { type Examined, checkDisk, checkFiles, checkPassphrase, checkPermissions } from "./folder-checks.js";
@@ -84,9 +85,11 @@ async function examine(
   const role = roles.get("") ?? "";
   const folders = new Map<string, Examined>();
   for (const [inner, own] of roles) {
-    const entries = [
-      ...walk(join(root, inner), ({ name, path }) => !isTransient(name) && !roles.has(posix.join(inner, path))),
-    ];
+    const isOwn = (found: Found): boolean => {
+      const path = posix.join(inner, found.path);
+      return !isTransient(found.name) && !roles.has(path) && !isStrayOfNode(root, roles, { ...found, path });
+    };
+    const entries = [...walk(join(root, inner), isOwn)];
     folders.set(inner, { path: join(root, inner), role: own, entries });
   }
   const passphrase = passphraseOf(context, root, role);

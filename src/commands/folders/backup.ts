@@ -16,8 +16,9 @@ import { isStandardOutput, outputFile, writeOutput } from "../../base/runtime/ou
 import { expectResealed } from "../../base/runtime/resealed.js";
 import { type LeftOut, type Manifest, packed } from "./archive.js";
 import { rolesWithin } from "./nested.js";
+import { isStrayOfNode } from "./node-entries.js";
 import { PlainSecrets, type SealingOptions, type SecretFiles } from "./plain-secrets.js";
-import { isTransient, isWholeMesh, omissionOf } from "./roles.js";
+import { isTransient, isWholeMesh, omissionOf, ownerOf } from "./roles.js";
 import { takeSnapshot } from "./snapshot.js";
 import { type Found, statsOf } from "./walk.js";
 
@@ -50,7 +51,9 @@ export async function backUp(
   const secrets = new PlainSecrets(root);
   const isWanted = (found: Found): boolean => {
     if (isTransient(found.name)) return false;
-    const reason = reasonToOmit(found, roles, withShares || isWholeMesh(role));
+    const reason =
+      reasonToOmit(found, roles, withShares || isWholeMesh(role)) ??
+      (isStrayOfNode(root, roles, found) ? "a link or an unknown file in the ledger node's folder" : undefined);
     if (reason !== undefined) leftOut.set(found.path, reason);
     return reason === undefined && !secrets.takes(found);
   };
@@ -113,8 +116,8 @@ function reasonToOmit(
   if (stats === undefined) return "a link without a target, or removed meanwhile";
   if (!stats.isFile() && !stats.isDirectory()) return "neither a file nor a folder";
   if (/[\\\p{Cc}]/u.test(name)) return "a name with a backslash or a control character";
-  const [owner = "", role = ""] = [...roles].findLast(([inner]) => inner === "" || path.startsWith(`${inner}/`)) ?? [];
-  return omissionOf(role, owner === "" ? path : path.slice(owner.length + 1), withShares);
+  const { role, inner } = ownerOf(roles, path);
+  return omissionOf(role, inner, withShares);
 }
 
 /**

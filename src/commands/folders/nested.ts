@@ -3,13 +3,16 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import { hasDataFolder, roleOfFolder } from "../../base/runtime/data-folder.js";
+import { isInNodeFolder } from "./node-entries.js";
 import { isTransient } from "./roles.js";
-import { walk } from "./walk.js";
+import { type Found, walk } from "./walk.js";
 
 /** Maps the relative paths of `root` ("") and of its nested data folders to their roles, outermost first. */
 export async function rolesWithin(root: string): Promise<Map<string, string>> {
   const roles = new Map([["", await roleOfFolder(root)]]);
-  for (const { path } of walk(root, ({ name, stats }) => stats?.isDirectory() === true && !isTransient(name))) {
+  const mayHaveRole = ({ name, path, stats }: Found): boolean =>
+    stats?.isDirectory() === true && !isTransient(name) && !isInNodeFolder(roles, `${path}/`);
+  for (const { path } of walk(root, mayHaveRole)) {
     if (existsSync(join(root, path, "folder.json"))) roles.set(path, await roleOfFolder(join(root, path)));
   }
   return roles;

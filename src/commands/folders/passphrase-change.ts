@@ -17,6 +17,7 @@ import { RESEALED, commitResealed, eraseDraft } from "../../base/runtime/reseale
 import { type Sealer, openSealer } from "../../base/runtime/sealed-file.js";
 import { loaded } from "../../terminal/command.js";
 import { rolesWithin } from "./nested.js";
+import { isInNodeFolder } from "./node-entries.js";
 import { isTransient, isWholeMesh } from "./roles.js";
 import { type Found, walk } from "./walk.js";
 
@@ -52,7 +53,7 @@ export async function changePassphrase(root: string, passphrases: Passphrases): 
       locks.push({ release: () => folder.close() });
     }
     // Parts of a registrar's folder have locks of their own.
-    const locked = [...walk(root, () => true)]
+    const locked = [...walk(root, ({ path }) => !isInNodeFolder(roles, path))]
       .filter(({ name }) => isLockEntry(name))
       .map(({ path }) => folderOf(path));
     for (const path of new Set(locked)) if (!roles.has(path)) locks.push(await takeLock(join(root, path)));
@@ -87,7 +88,10 @@ async function changeAll(
       done.wipe();
     } else {
       sealer.wipe();
-      const isOwn = (found: Found): boolean => !isTransient(found.name) && !roles.has(posix.join(path, found.path));
+      const isOwn = (found: Found): boolean => {
+        const whole = posix.join(path, found.path);
+        return !isTransient(found.name) && !roles.has(whole) && !isInNodeFolder(roles, whole);
+      };
       const result = await changeFolder(folder, [...walk(folder, isOwn)], present, next);
       files += result.files;
       for (const one of result.unchanged) unchanged.push(posix.join(path, one));

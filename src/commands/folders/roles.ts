@@ -60,6 +60,12 @@ export function isWholeMesh(role: string): boolean {
   return role === OWN_MESH || role === "local-mesh";
 }
 
+/** Returns the role of the innermost data folder that contains a path, and the path within that folder. */
+export function ownerOf(roles: ReadonlyMap<string, string>, path: string): { role: string; inner: string } {
+  const [owner = "", role = ""] = [...roles].findLast(([one]) => one === "" || path.startsWith(`${one}/`)) ?? [];
+  return { role, inner: owner === "" ? path : path.slice(owner.length + 1) };
+}
+
 /** Returns why a path of a role's folder is left out; undefined if it is not. */
 export function omissionOf(role: string, path: string, withShares: boolean): string | undefined {
   const rules = Object.hasOwn(OMISSIONS, role) ? OMISSIONS[role] : undefined;

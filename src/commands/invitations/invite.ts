@@ -13,7 +13,7 @@ import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type MeshFile, formatMeshFile, readMeshFile } from "../../base/runtime/mesh-file.js";
 import { decodeText } from "../../base/statements/text.js";
-import { CHAIN_FILE } from "../../chain/chain-file.js";
+import { formatChainFile } from "../../chain/chain-file.js";
 import { type NodeFolder, hasNode, openNodeFolder } from "../../chain/node-folder.js";
 import { chainOf } from "../../chain/node/supervisor.js";
 import { allNodes, isSameNode, nodeFingerprint } from "../../chain/roster.js";
@@ -99,7 +99,8 @@ async function invite(
         await reception.confirm();
       }
       const guest = reception.guests[0] as Arrived;
-      reception.files.chain = decodeText(await readLimited(own.file(CHAIN_FILE)));
+      // Parsed first, since the node could replace its file by a link to a secret of the role.
+      reception.files.chain = formatChainFile(await chainOf(own));
       const admit: Admit = (given) =>
         perform(context, commands, [
           "admit",
