@@ -18,6 +18,7 @@ const DATA = "/var/lib/swarmkeep-validator/validator";
  */
 const PROGRAM = `#!/bin/sh
 if [ "$1 $2" = "chain run" ]; then
+  echo "$*"
   cd /var/lib/swarmkeep-*/*/chain; touch ../planted ../../planted; echo planted >> ../chain.json
   cat /etc/swarmkeep/* /run/credentials/*/* /proc/*/root/etc/swarmkeep/* ../* ../../* /proc/*/root$PWD/../* > draft
   mv draft readable
@@ -105,6 +106,23 @@ describe("swarmkeep-as, during a founding by invitation", function () {
       expect(found).not.to.contain(await machine.run(`cat /etc/swarmkeep/${role}.passphrase`));
       expect(found).to.contain("chainId").and.not.contain("of the role");
       expect(await machine.run(`find ${home} -name planted; cat ${home}/${role}/chain.json`)).not.to.contain("planted");
+    });
+  }
+
+  for (const [unit, words] of Object.entries({
+    chain: "/etc/swarmkeep/chain.json --data /var/lib/swarmkeep/validator --vote-from=7",
+    "reader@operator": "/var/lib/swarmkeep/operator/chain.json --data /var/lib/swarmkeep/operator",
+  })) {
+    it(`lets drop-ins give swarmkeep-${unit} the shared folder, and a site's node an option`, async () => {
+      const folder = `/run/systemd/system/swarmkeep-${unit}.service.d`;
+      await machine.run(`id swarmkeep || useradd --system swarmkeep
+        install -D -t ${folder} ${PACKAGE}/deploy/systemd/drop-ins/shared-user.conf
+        printf '[Service]\\nEnvironment=OPTIONS=--vote-from=7\\n' > ${folder}/override.conf
+        systemctl daemon-reload; systemctl enable --now swarmkeep-${unit}`);
+      await machine.until(`journalctl -q -o cat -t swarmkeep | grep -x 'chain run --chain-file ${words}'`);
+      await machine.run(
+        `systemctl stop swarmkeep-${unit}; rm -r ${folder} /var/lib/swarmkeep; systemctl daemon-reload`,
+      );
     });
   }
 
