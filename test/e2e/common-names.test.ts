@@ -140,8 +140,7 @@ describe("a fleet with common names and certificates of a year", () => {
     withTool("mosquitto_pub", "moving in", () => {
       it("follows the guide that moves a fleet from Vault, while mosquitto accepts each device after every step", async function () {
         this.timeout(600_000);
-        await writeTlsFiles(file("guide", "mesh"));
-        await followMovingIn(mesh, programs, file("registrar"), file("guide"));
+        await followMovingIn(mesh, programs, file("registrar"), file("guide"), writeTlsFiles);
       });
     });
   });

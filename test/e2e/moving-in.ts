@@ -17,13 +17,15 @@ import type { ScenarioMesh } from "./harness.js";
 import type { Programs } from "./tls-programs.js";
 import { PASSPHRASE } from "./waiting.js";
 
-/** @param work has the folder `mesh` of the guide */
+/** @param writeTlsFiles has an agent write its files to a folder, as the guide's running agent would */
 export async function followMovingIn(
   mesh: ScenarioMesh,
   programs: Programs,
   registrar: string,
   work: string,
+  writeTlsFiles: (out: string) => Promise<void>,
 ): Promise<void> {
+  await writeTlsFiles(join(work, "mesh"));
   const vault = await FormerVault.start(work);
   const terminal = new Terminal(work, {
     HOME: work,
@@ -67,6 +69,8 @@ export async function followMovingIn(
         await vault.issue("meter_late", "ed25519");
         devices.push("meter_late");
       }
+      // The mesh's CRL lasts five minutes, and on busy cores the guide takes longer.
+      if (step.text.includes("mesh/crl.pem")) await writeTlsFiles(join(work, "mesh"));
       const output = (await follow([step], readers))?.output() ?? "";
       if (step.text.includes("fleet register")) await terminal.type(`FLEET=${/^fleet +(\d+)/m.exec(output)?.[1]}`);
       if (step.text.startsWith("kill -HUP")) await broker.until(new RegExp(`(Reloading config[^]*){${++reloads}}`));
