@@ -1,6 +1,8 @@
 /** Tests with third-party software, skipped with a message if it is not installed. */
 import { execFile, spawnSync } from "node:child_process";
 
+import { IS_LONG_RUN } from "./long-run.js";
+
 /** Runs `define` if `command` can be started. `what` names the tests. @param probe if `--version` would ask a server */
 export function withTool(command: string, what: string, define: () => void, probe = "--version"): void {
   if (spawnSync(command, [probe]).error !== undefined) it.skip(`${what}: install ${command} to run these`);
@@ -13,7 +15,10 @@ export interface Ran {
   readonly stderr: string;
 }
 
-/** Runs a program to its end, without blocking the servers of this process. It is killed after `seconds`. */
+/**
+ * Runs a program to its end, without blocking the servers of this process. It is killed after `seconds`, or twice that
+ * in the long run, whose real cryptography needs up to three times the processor time.
+ */
 export function run(
   command: string,
   args: readonly string[],
@@ -21,7 +26,8 @@ export function run(
   seconds = 120,
 ): Promise<Ran> {
   return new Promise((resolve) => {
-    const child = execFile(command, args, { encoding: "utf8", timeout: 1000 * seconds }, (error, stdout, stderr) => {
+    const timeout = 1000 * seconds * (IS_LONG_RUN ? 2 : 1);
+    const child = execFile(command, args, { encoding: "utf8", timeout }, (error, stdout, stderr) => {
       const code = error === null ? 0 : typeof error.code === "number" ? error.code : 1;
       resolve({ code, stdout, stderr });
     });
