@@ -348,8 +348,8 @@ describe('the page "Go to production", on clean Debian machines', function () {
       );
       const shown = await start(name, quoted("validator approve")).endsWith(0);
       for (const value of [/^account +(\S+)/m, /^node +(\S+)/m]) expect(shown).to.contain(await guest.shows(value));
-      await start(name, `${quoted("validator approve")} --yes`).endsWith(0);
     }
+    for (const name of SITES) await start(name, `${quoted("validator approve")} --yes`).endsWith(0);
     await all;
     await on("north").until(`swarmkeep-as validator chain status | grep -E '^voting +${FIFTH}'`);
     expect(await doctorsRemarks(FIFTH)).to.deep.equal([]);
