@@ -94,6 +94,8 @@ export async function openFormerRoot(
   root: X509Certificate,
 ): Promise<RootAuthority | undefined> {
   for (const entry of readdirSync(folder.path, { withFileTypes: true })) {
+    // The ledger node may write its folder, and a root's files name the PKCS#11 library that this process loads.
+    if (entry.name === "chain") continue;
     const path = join(folder.path, entry.name);
     if (entry.isDirectory() && (await hasRoot(path)) && hasSameKey(await readRootCertificate(path), root))
       return openIn({ folder, sealer }, path);

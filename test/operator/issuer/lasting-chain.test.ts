@@ -193,6 +193,14 @@ describe("the P-256 chain over years", () => {
     expect([old, chain.root].map(isAcceptedUnder)).to.deep.equal([false, true]);
   });
 
+  it("looks for the replaced root in any folder but that of the ledger node", async () => {
+    await replaced("kept");
+    await rename(join(world.path, "p256-old"), join(world.path, "chain"));
+    expect(await codeOf(operator().revoke(1, "compromised"))).to.equal("overlap-would-end");
+    await rename(join(world.path, "chain"), join(world.path, "any"));
+    expect((await operator().revoke(1, "compromised")).chain.overlap).not.to.equal(undefined);
+  });
+
   it("makes a re-key during the overlap of a lost key an obstacle of a local mesh", async () => {
     await replaced("lost");
     world.state.generation = 2;
