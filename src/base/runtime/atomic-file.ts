@@ -4,7 +4,7 @@
  * (`file-missing`, `file-forbidden`, `disk-full`, ...).
  */
 import { randomBytes } from "node:crypto";
-import { closeSync, fsyncSync, openSync } from "node:fs";
+import { closeSync, constants, fsyncSync, openSync } from "node:fs";
 import {
   type FileHandle,
   chmod,
@@ -286,8 +286,14 @@ export async function eraseTemporary(path: string): Promise<void> {
   try {
     // The new name prevents a writer that is still running from moving the zeros into place.
     await rename(path, taken);
-    // A second link may be the file in use: `writeIfAbsent` and `replaceErasingByLink` make one for a moment.
-    if ((await lstat(taken)).nlink === 1) await eraseFile(taken);
+    // Another process that writes this folder, such as a ledger node, may have put a symbolic link in the file's place.
+    const handle = await open(taken, constants.O_RDWR | constants.O_NOFOLLOW);
+    try {
+      // A second link may be the file in use: `writeIfAbsent` and `replaceErasingByLink` make one for a moment.
+      if ((await handle.stat()).nlink === 1) await overwrite(handle);
+    } finally {
+      await handle.close();
+    }
   } catch {
     // A file that cannot be overwritten, as on a full disk, is still removed.
   }

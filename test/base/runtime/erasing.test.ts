@@ -1,4 +1,4 @@
-import { type FileHandle, link, mkdir, open, readFile, readdir, symlink, writeFile } from "node:fs/promises";
+import { type FileHandle, link, mkdir, open, readFile, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -83,6 +83,21 @@ describe("erased secrets", () => {
     await symlink(other, join(folder, "resealed.draft"), "junction");
     await (await openDataFolder(folder, "validator")).close();
     expect(await readFile(join(other, "key"), "utf8")).to.equal("the key");
+  });
+
+  it("keeps a file to which another process has linked the temporary file of a failing write", async () => {
+    const [folder, key] = [await scratchFolder(), join(await scratchFolder(), "key")];
+    await writeFile(key, "the key");
+    async function* swapped(): AsyncIterable<Uint8Array> {
+      yield Buffer.from("an approval");
+      const temporary = join(folder, ...(await readdir(folder)));
+      await rm(temporary);
+      await symlink(key, temporary);
+      await mkdir(join(folder, "approval"));
+    }
+    expect(await codeOf(writeAtomically(join(folder, "approval"), swapped()))).to.equal("not-a-file");
+    expect(await readFile(key, "utf8")).to.equal("the key");
+    expect(await readdir(folder)).to.deep.equal(["approval"]);
   });
 
   it("keeps a key to which a killed process has left a temporary link", async () => {
