@@ -87,7 +87,7 @@ async function examine(
   for (const [inner, own] of roles) {
     const isOwn = (found: Found): boolean => {
       const path = posix.join(inner, found.path);
-      return !isTransient(found.name) && !roles.has(path) && !isStrayOfNode(root, roles, { ...found, path });
+      return !isTransient(found.name) && !roles.has(path) && !isStrayOfNode(roles, path);
     };
     const entries = [...walk(join(root, inner), isOwn)];
     folders.set(inner, { path: join(root, inner), role: own, entries });

@@ -16,11 +16,15 @@ import { isStandardOutput, outputFile, writeOutput } from "../../base/runtime/ou
 import { expectResealed } from "../../base/runtime/resealed.js";
 import { type LeftOut, type Manifest, packed } from "./archive.js";
 import { rolesWithin } from "./nested.js";
-import { isStrayOfNode } from "./node-entries.js";
+import { isInNodeFolder, isStrayOfNode, readNodeEntry } from "./node-entries.js";
 import { PlainSecrets, type SealingOptions, type SecretFiles } from "./plain-secrets.js";
 import { isTransient, isWholeMesh, omissionOf, ownerOf } from "./roles.js";
 import { takeSnapshot } from "./snapshot.js";
 import { type Found, statsOf } from "./walk.js";
+
+const NOT_OF_NODE = "a link or an unknown file in the ledger node's folder";
+/** Of the entries that are left out. With more of the longest paths, `restore` would refuse the manifest. */
+const MAXIMUM_LISTED = 100;
 
 export type Backup = Manifest &
   SecretFiles & {
@@ -49,13 +53,16 @@ export async function backUp(
   for (const path of roles.keys()) expectResealed(join(root, path));
   const leftOut = new Map<string, string>();
   const secrets = new PlainSecrets(root);
+  const nodeFiles = new Set<string>();
   const isWanted = (found: Found): boolean => {
     if (isTransient(found.name)) return false;
     const reason =
       reasonToOmit(found, roles, withShares || isWholeMesh(role)) ??
-      (isStrayOfNode(root, roles, found) ? "a link or an unknown file in the ledger node's folder" : undefined);
+      (isStrayOfNode(roles, found.path) ? NOT_OF_NODE : undefined);
     if (reason !== undefined) leftOut.set(found.path, reason);
-    return reason === undefined && !secrets.takes(found);
+    else if (isInNodeFolder(roles, found.path)) nodeFiles.add(found.path);
+    else return !secrets.takes(found);
+    return false;
   };
   const copy = await scratchFor(out, root);
   try {
@@ -64,14 +71,18 @@ export async function backUp(
       isWanted,
       areIndependent: role === "validator" || role === "holder",
     });
+    for (const path of nodeFiles) {
+      const content = await readNodeEntry(join(root, path));
+      if (content === undefined) leftOut.set(path, NOT_OF_NODE);
+      else if (!secrets.takesContent(path, content)) await writeAtomically(join(copy, path), content);
+    }
     for (const path of roles.keys()) expectResealed(join(copy, path));
     if (role === "validator" && (wasInUse || (await lockHolder(root)) !== undefined)) {
       const { LeaseStore } = await import("../../committee/node/signing/lease-store.js");
       await (await LeaseStore.open(join(copy, "presence.cbor"))).markAsOld();
     }
     const files = await secrets.addTo(copy, isWholeMesh(role), sealing);
-    const omitted: LeftOut[] = [...leftOut].map(([path, reason]) => ({ path: path.replace(/\p{Cc}/gu, "?"), reason }));
-    const facts = { role, createdAt: Math.floor(Date.now() / 1_000), leftOut: omitted };
+    const facts = { role, createdAt: Math.floor(Date.now() / 1_000), leftOut: listOf(leftOut) };
     const { manifest, content } = packed(copy, facts, files.sealed.length > 0);
     const hash = createHash("sha256");
     const previous = await writeArchive(out, hashed(content, hash));
@@ -79,6 +90,12 @@ export async function backUp(
   } finally {
     await rm(copy, { recursive: true, force: true });
   }
+}
+
+function listOf(leftOut: ReadonlyMap<string, string>): LeftOut[] {
+  const list = [...leftOut].map(([path, reason]) => ({ path: path.replace(/\p{Cc}/gu, "?"), reason }));
+  if (list.length <= MAXIMUM_LISTED) return list;
+  return [...list.slice(0, MAXIMUM_LISTED), { path: "...", reason: `${list.length - MAXIMUM_LISTED} more` }];
 }
 
 /**

@@ -36,10 +36,16 @@ export interface SealingOptions {
 /** Relative paths of the files with secrets in plain text, by what the archive has of them. */
 export type SecretFiles = { readonly sealed: readonly string[]; readonly plain: readonly string[] };
 
+interface Seen {
+  readonly kind: string | undefined;
+  readonly version?: string;
+  readonly content?: Buffer;
+}
+
 /** Keeps plain secrets out of a snapshot, since its folder lies beside the archive and may outlast a crash. */
 export class PlainSecrets {
   readonly #root: string;
-  readonly #seen = new Map<string, { readonly version: string; readonly kind: string | undefined }>();
+  readonly #seen = new Map<string, Seen>();
 
   constructor(root: string) {
     this.#root = root;
@@ -54,6 +60,13 @@ export class PlainSecrets {
     return this.#seen.get(path)?.kind !== undefined;
   }
 
+  /** The same as `takes`, for a file that has been read and must not be opened again. */
+  takesContent(path: string, content: Buffer): boolean {
+    const kind = plainSecretOf(join(this.#root, path), content.subarray(0, INSPECTED_BYTES));
+    this.#seen.set(path, { kind, content });
+    return kind !== undefined;
+  }
+
   /**
    * Adds the secrets to the folder's copy. By default a passphrase stays readable, since the backup may be its only
    * other copy; encrypting the rest would then protect nothing.
@@ -66,8 +79,8 @@ export class PlainSecrets {
     const recipient = isOpen ? undefined : await this.#recipientIn(copy, isWholeMesh, passphrase);
     if (recipient === undefined && sealAll === true) throw unsealed(secrets.map(([path]) => path));
     const paths: string[] = [];
-    for (const [path] of secrets) {
-      const secret = await readIfPresent(join(this.#root, path), MAXIMUM_BYTES);
+    for (const [path, { content }] of secrets) {
+      const secret = content ?? (await readIfPresent(join(this.#root, path), MAXIMUM_BYTES));
       if (secret === undefined) continue;
       const sealed =
         recipient && (await hpkeSeal({ type: KEY_TYPE.ed25519, bytes: recipient }, secret, contextOf(path)));
