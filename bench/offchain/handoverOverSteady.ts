@@ -7,7 +7,7 @@ import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { makeFolder } from "../../src/base/runtime/atomic-file.js";
+import { makeFolder, readIfPresent } from "../../src/base/runtime/atomic-file.js";
 import { inParallel } from "../../src/base/runtime/in-parallel.js";
 import { retry } from "../../src/base/runtime/retry.js";
 import { IssuedStore } from "../../src/ca/node/issuing/issued-store.js";
@@ -57,6 +57,7 @@ const PARAMETERS = {
 };
 /** A member logs this when it has copied all three tables. */
 const COPIED = "record of certificates taken over";
+const LONGEST_LOG_BYTES = 64 << 20;
 
 type Enrol = () => Promise<void>;
 
@@ -100,17 +101,31 @@ async function approveHandover(local: LocalMesh): Promise<() => Promise<unknown>
     });
 }
 
+/** Returns whether a member's log reports the end of its copy. The load's warnings rotate the log every few minutes. */
+async function hasLoggedCopy(local: LocalMesh, number: number): Promise<boolean> {
+  for (const path of [logOf(local, number), `${logOf(local, number)}.1`]) {
+    const log = await readIfPresent(path, LONGEST_LOG_BYTES);
+    if (log !== undefined && Buffer.from(log).includes(COPIED)) return true;
+  }
+  return false;
+}
+
 /** Resolves when all members have copied the previous committee's records. Prints how old their CRLs became. */
 async function untilCopied(local: LocalMesh, maximumSeconds: number): Promise<void> {
   let oldest = 0;
+  const copying = new Set(VALIDATORS);
   await until(local.running, "all members have copied the records", maximumSeconds, async () => {
     await sleep(1_000);
     for (const number of VALIDATORS) {
       const { mtimeMs } = await stat(join(validatorFolder(local.workspace, number), "crl.der"));
       oldest = Math.max(oldest, (Date.now() - mtimeMs) / 1000);
     }
-    const logs = await Promise.all(VALIDATORS.map((number) => readFile(logOf(local, number), "utf8")));
-    return logs.every((log) => log.includes(COPIED));
+    for (const number of copying) {
+      if (!(await hasLoggedCopy(local, number))) continue;
+      copying.delete(number);
+      note(`validator ${number} has copied the records`);
+    }
+    return copying.size === 0;
   });
   note(`the longest time without a new CRL at a validator: ${oldest.toFixed(0)} s`);
 }
