@@ -22,8 +22,8 @@ function localParameters(): string {
 }
 
 export const COMMON_SETTINGS = `Every benchmark runs on one Linux machine with two shared x86-64 cores and Node 22, over loopback. The processor
-is an Intel Xeon at 2 GHz or an AMD EPYC, and the results do not record which. From 0.5.0 on, a fleet's day, the
-handover under load and the ratios to Vault ran on the Xeon. Since times depend on the machine, most are
+is an Intel Xeon at 2 GHz or an AMD EPYC, and the results do not record which. From 0.5.0 on, a fleet's day and
+the ratios to Vault ran on the Xeon. Since times depend on the machine, most are
 given as a ratio to a baseline that takes turns with them in the same run.
 
 Cryptography is native: blst, and from 0.2.0 on the optional package \`sodium-native\`. Installations without them
@@ -200,8 +200,11 @@ Retry-After. The share that is served from the request for a handover until the 
 everything is divided by the share in the two minutes before.
 
 Epoch, period and unbonding have their defaults. Phases last 600 s, and probation is one head within 7,200 s.
-Heads last 600 s and are signed every minute, ten times as often as by default. The values are of one run, which
-meets the goal narrowly and has [much worse minutes](measurements.md#handover-at-a-million-devices).`,
+Heads last 600 s and are signed every minute, ten times as often as by default. The stored certificates have
+random keys, so from 0.6.0 on each signer also records and logs every request as a re-enrolment.
+
+The values are of one run on the EPYC. **The slower Xeon [probably misses the
+goal](measurements.md#handover-at-a-million-devices).**`,
   },
   {
     title: "Generating shards",
