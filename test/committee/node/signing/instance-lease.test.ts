@@ -174,7 +174,7 @@ describe("instance leases", () => {
    * Waits until connections and disks have made as much progress as within a second. They take real time, more on a
    * busy machine, where a timer alone would end too early.
    */
-  async function endDispute(): Promise<void> {
+  async function settle(): Promise<void> {
     await new Promise((resolve) => setTimeout(resolve, 8));
     const isWriting = (): boolean => process.getActiveResourcesInfo().some((name) => name.startsWith("FSReq"));
     for (let turn = 0; turn < 20 || isWriting(); turn++) await new Promise((resolve) => setImmediate(resolve));
@@ -184,7 +184,7 @@ describe("instance leases", () => {
   async function until(what: string, isSo: () => boolean, seconds = 60): Promise<void> {
     for (let passed = 0; !isSo(); passed++) {
       if (passed > seconds) throw new Error(`it did not come about that ${what}`);
-      await endDispute();
+      await settle();
       await clock.advance(1_000);
     }
   }
@@ -193,8 +193,11 @@ describe("instance leases", () => {
     await until(`${seconds} seconds are over`, () => clock.now() >= end, seconds);
   }
   // A process that was stopped before checks for up to a minute whether the other one has ended.
-  const confirmed = ({ signingStatus }: Process): Promise<void> =>
-    until("it may sign", () => signingStatus.doubts() === undefined, 120);
+  async function confirmed({ signingStatus }: Process): Promise<void> {
+    await until("it may sign", () => signingStatus.doubts() === undefined, 120);
+    // The last second may have begun the next claim, whose number is taken before it is written.
+    await settle();
+  }
   const disputed = ({ signingStatus }: Process): Promise<void> =>
     until("its place is disputed", () => signingStatus.isDisputed);
   const hasTold = (process: Process, number: number): Promise<void> =>
