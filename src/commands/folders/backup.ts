@@ -23,7 +23,7 @@ import { takeSnapshot } from "./snapshot.js";
 import { type Found, statsOf } from "./walk.js";
 
 const NOT_OF_NODE = "a link or an unknown file in the ledger node's folder";
-/** Of the entries that are left out. With more of the longest paths, `restore` would refuse the manifest. */
+/** Limit for the omitted entries that a manifest names. A longer list could make it too large for `restore`. */
 const MAXIMUM_LISTED = 100;
 
 export type Backup = Manifest &

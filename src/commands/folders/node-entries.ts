@@ -10,7 +10,7 @@ import { ownerOf } from "./roles.js";
 /** In a folder of `up`, `chain` is the development chain instead. */
 const ROLES_WITH_NODE = ["operator", "registrar", "validator"];
 const EXPECTED = /^chain\/(data|(approval|chain|keys|node)\.json)$/;
-/** The node itself reads no longer file. */
+/** The node refuses larger files too. */
 const MAXIMUM_BYTES = 1 << 20;
 
 /** @param roles the roles of the data folders by their paths, as from `rolesWithin` */

@@ -99,7 +99,7 @@ async function invite(
         await reception.confirm();
       }
       const guest = reception.guests[0] as Arrived;
-      // Parsed first, since the node could replace its file by a link to a secret of the role.
+      // Send the parsed content, not the file: the node could replace that with a link to a secret of the role.
       reception.files.chain = formatChainFile(await chainOf(own));
       const admit: Admit = (given) =>
         perform(context, commands, [
