@@ -1,7 +1,7 @@
 /** Reads a registrar's metrics, and serves them in `fleet run`. */
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { startSideServer } from "../../base/net/side-server.js";
-import { pause } from "../../base/runtime/clock.js";
+import { type Clock, pause, systemClock } from "../../base/runtime/clock.js";
 import { asSwarmkeepError } from "../../terminal/command.js";
 import type { FleetMetrics } from "../../fleet/answers/fleet-metrics.js";
 import { checkKeys, keyFolderOf } from "../../fleet/channel-keys/service.js";
@@ -9,6 +9,9 @@ import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import type { DaemonTask } from "./daemon-task.js";
 import { warn } from "./named-devices.js";
 import { withFleetAnswers } from "../../registrar/answers.js";
+
+/** Longest pause after a failed reading. After a reboot, the first one usually comes before the ledger node answers. */
+const RETRY_SECONDS = 30;
 
 export async function readMetrics(registrar: RegistrarFolder, gauges: FleetMetrics): Promise<void> {
   await withFleetAnswers(registrar, async (answers) => {
@@ -24,7 +27,7 @@ export async function readMetrics(registrar: RegistrarFolder, gauges: FleetMetri
 }
 
 /** Serves /metrics and /health at `listen`. @throws SwarmkeepError `bad-endpoint` */
-export function metricsTask(listen: string, intervalSeconds: number): DaemonTask {
+export function metricsTask(listen: string, intervalSeconds: number, clock: Clock = systemClock): DaemonTask {
   const address = parseEndpoint(listen);
   return async ({ context, registrar, gauges, signal }) => {
     let problem: string | undefined = "the first reading is under way";
@@ -38,7 +41,8 @@ export function metricsTask(listen: string, intervalSeconds: number): DaemonTask
         (error: unknown) => asSwarmkeepError(error).message,
       );
       if (problem !== undefined) warn(context, problem);
-      await pause(1_000 * intervalSeconds, signal);
+      const seconds = problem === undefined ? intervalSeconds : Math.min(intervalSeconds, RETRY_SECONDS);
+      await pause(1_000 * seconds, signal, clock);
     }
     await server.close();
   };
