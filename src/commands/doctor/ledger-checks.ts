@@ -34,6 +34,7 @@ import type { Examined } from "./folder-checks.js";
 import { checkBudgets } from "./grant-budgets.js";
 import { checkAuthorship, checkLeftOut, checkRootKey } from "./root-checks.js";
 import { SYNCHRONISE, checkBundle, clockFinding, reportsOf } from "./swarm-checks.js";
+import { checkFleetScopes } from "./fleet-scopes.js";
 import { checkTightenedFleets } from "./tightened-fleets.js";
 import { checkUpgrades } from "./upgrade-checks.js";
 import { checkLifetimes } from "./short-lifetimes.js";
@@ -231,6 +232,7 @@ async function checkMember({ path, role }: Examined, ledger: MeshLedger, status:
   const batches = role === "registrar" ? await attempt("batches", () => checkBatches(ledger, account, path)) : [];
   const budgets = role === "registrar" ? await attempt("deadline", () => checkBudgets(ledger, account)) : [];
   const fleets = role === "registrar" ? await attempt("fleets", () => checkTightenedFleets(ledger, account, path)) : [];
+  const scopes = role === "registrar" ? await attempt("fleets", () => checkFleetScopes(ledger, account)) : [];
   const lifetimes = ["registrar", "operator"].includes(role)
     ? await attempt("fleets", () => checkLifetimes(ledger, role === "registrar" ? { account, path } : undefined))
     : [];
@@ -238,6 +240,7 @@ async function checkMember({ path, role }: Examined, ledger: MeshLedger, status:
     ...history,
     ...balance,
     ...fleets,
+    ...scopes,
     ...lifetimes,
     ...batches,
     ...budgets,
