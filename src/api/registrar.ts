@@ -62,6 +62,7 @@ export type {
   RefusedDevice,
 } from "../registrar/operations/add-types.js";
 export type { ChangeResult, DevicesRequest, PartRunner, SentTransaction } from "../registrar/operations/changes.js";
+export type { CellChange } from "../fleet/inventory/stored-rows.js";
 export type { DeviceToken, OnboardRequest, OnboardResult } from "../registrar/operations/onboard-types.js";
 export type { FormerCaFile } from "../fleet/former-ca/authorities.js";
 export type { LeftOut, LeftOutCertificate, LeftOutReason } from "../fleet/former-ca/report.js";

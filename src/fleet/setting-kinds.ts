@@ -44,7 +44,7 @@ function badCommonNames(problem: string): SwarmkeepError {
     kind: "usage",
     code: "bad-common-name",
     advice:
-      "Choose a column or a pattern that gives each device a name of its own, or correct the inventory with `swarmkeep fleet inventory`.",
+      "Choose a column or a pattern that gives each device a name of its own, or correct the inventory with `swarmkeep fleet add --update ...` or `swarmkeep fleet inventory`.",
   });
 }
 
@@ -53,7 +53,7 @@ function badHosts(problem: string): SwarmkeepError {
     kind: "usage",
     code: "bad-host-name",
     advice:
-      "Choose another column or pattern with `swarmkeep fleet host-names`, or correct the inventory with `swarmkeep fleet inventory`.",
+      "Choose another column or pattern with `swarmkeep fleet host-names`, or correct the inventory with `swarmkeep fleet add --update ...` or `swarmkeep fleet inventory`.",
   });
 }
 

@@ -34,6 +34,7 @@ export const ANY_KEY_WARNING =
   "with --first-boot est, a code enrols any key: the validator that a device contacts, or another that sees the request, could enrol its own key instead. --first-boot agent prevents that";
 
 type Devices = Pick<BatchOptions, "lots" | "inventory" | "formerMarks">;
+type RowSelection = Pick<ListOptions, "admits" | "passesRounded">;
 type PlanRequest = ProvisionRequest & { readonly isDryRun?: boolean | undefined };
 
 /** A checked request, whose lists are read. */
@@ -63,14 +64,10 @@ export interface BatchPlan {
 /**
  * @param folder the registrar's, whose devices are left out of a former CA's list. Except in a dry run, it gets
  *   the list's compromised keys at once, since a list without new devices makes no batch.
- * @param admits selects the rows of `inventory`
+ * @param selection selects the rows of `inventory`
  * @throws SwarmkeepError for every error in the request
  */
-export async function planBatch(
-  request: PlanRequest,
-  folder?: string,
-  admits?: ListOptions["admits"],
-): Promise<BatchPlan> {
+export async function planBatch(request: PlanRequest, folder?: string, selection?: RowSelection): Promise<BatchPlan> {
   const { batch: name, firstBoot, lastingNames } = request;
   const terms = {
     deviceClass: expectWhole(request.deviceClass ?? 0, "deviceClass", 0xff),
@@ -84,7 +81,7 @@ export async function planBatch(
   const expectCurrent =
     request.formerCa === undefined || folder === undefined ? undefined : await watchMovingIn(folder, name);
   const { list, ...devices } = await during("reading the list", (report) =>
-    devicesOf(request, folder, keyType, { admits, onProgress: (share) => report("", share) }),
+    devicesOf(request, folder, keyType, { ...selection, onProgress: (share) => report("", share) }),
   );
   const count = expectBatchSize(devices.lots);
   if (request.isDryRun && folder !== undefined) await expectSoundLots(folder, devices.lots);
@@ -197,7 +194,7 @@ async function devicesOf(
   request: PlanRequest,
   folder: string | undefined,
   keyType: KeyType,
-  reading: Pick<ListOptions, "admits" | "onProgress">,
+  reading: RowSelection & Pick<ListOptions, "onProgress">,
 ): Promise<Devices & { readonly list?: NewList }> {
   const { devices, inventory, identityKeys, preSharedKeys, publicKeys, csr, join, firstBoot } = request;
   if (

@@ -29,7 +29,7 @@ import {
   updateDeviceSettings,
 } from "../../src/fleet/device-settings.js";
 import { provisionBatch } from "../../src/fleet/factory.js";
-import { saveInventory } from "../../src/fleet/inventory/import.js";
+import { saveInventory } from "../../src/fleet/inventory/stored-rows.js";
 import { InventoryWriter } from "../../src/fleet/inventory/inventory-file.js";
 import { MAXIMUM_ADDITIONS, storeChange, storeSerials, storedSerials } from "../../src/fleet/serial-file.js";
 import { FORMER_NAME } from "../../src/fleet/inventory/labels.js";

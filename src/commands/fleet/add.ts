@@ -7,13 +7,23 @@ import { visibleText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { MAXIMUM_CODE_LIFETIME } from "../../ca/core/enrolment-codes.js";
 import { NEW_BATCH_ROLES } from "../../fleet/inventory/import.js";
+import { NOBODY } from "../../fleet/inventory/label-holders.js";
+import { compareWithFleet } from "../../registrar/onboarding/known-devices.js";
 import { namedFleet } from "../../registrar/onboarding/named-fleet.js";
-import { planOnboarding } from "../../registrar/onboarding/plan.js";
+import { type OnboardPlan, planOnboarding } from "../../registrar/onboarding/plan.js";
 import { onboardPlanned } from "../../registrar/onboarding/steps.js";
 import type { DeviceToken, OnboardRequest } from "../../registrar/operations/onboard-types.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { withSession } from "../shared/sessions.js";
-import { type ListFlags, describeList, listOptionsOf, listSourceOf, withListOptions } from "./list-options.js";
+import {
+  type ListFlags,
+  describeChanges,
+  describeList,
+  listOptionsOf,
+  listSourceOf,
+  similarSerialsOption,
+  withListOptions,
+} from "./list-options.js";
 import { warn } from "./named-devices.js";
 import { classOption, lastingNameOption } from "./provision.js";
 import { readTokenTable, updateTokenTable } from "./token-table.js";
@@ -22,6 +32,8 @@ interface AddOptions extends ListFlags {
   readonly inventory?: string;
   readonly out: string;
   readonly reissue?: true | readonly string[];
+  readonly update?: boolean;
+  readonly allowSimilarSerials?: boolean;
   readonly tokenLifetime: string;
   readonly scope?: string;
   readonly lifetime?: string;
@@ -37,7 +49,12 @@ export function registerAdd(group: Command): void {
     .description("register the new devices of a list, and write a token for each one's `device join`")
     .argument("<name>", "name of the fleet, which the first call creates")
     .option("--inventory <file>", "the devices' serial numbers, with or without their public keys: CSV or xlsx")
-    .requiredOption("--out <file>", "CSV file for the tokens, readable by its owner only; its other rows stay")
+    .requiredOption(
+      "--out <file>",
+      "CSV file for the tokens, readable by its owner only; its other rows and columns stay",
+    )
+    .option("--update", "store the changed cells of devices that are registered already")
+    .addOption(similarSerialsOption())
     .option(
       "--reissue [device...]",
       "cancel and replace the tokens of these devices; by default of those that can neither renew nor use their token",
@@ -58,18 +75,18 @@ export function registerAdd(group: Command): void {
 async function add(context: CommandContext, options: AddOptions, name = ""): Promise<void> {
   const { out } = options;
   const plan = await planOnboarding(await requestOf(options, name));
+  if (options.dryRun === true) return showPlan(context, plan);
   const shown = plan.list && describeList(plan.list);
-  if (options.dryRun === true) {
-    const lines = [...(shown?.lines ?? []), `devices      ${plan.listed.size}; nothing was stored (--dry-run)`];
-    return context.print({ name, count: plan.listed.size, inventory: shown?.value }, lines.join("\n"));
-  }
   await withSession(context, async (session) => {
     const { meshId } = session.registrar.mesh;
     // Before the registration, so that a mistyped name does not create a second fleet.
     await readTokenTable(out, { meshId, fleetId: (await namedFleet(session.folder, name)).fleetId });
-    const { fleet, added, tokens, missed, warnings, ...result } = await onboardPlanned(session, plan);
-    for (const warning of warnings) warn(context, warning);
-    const { isWritten, count } = await session.inTurn(() => updateTokenTable(out, { meshId, fleetId: fleet }, tokens));
+    const result = await onboardPlanned(session, plan);
+    const { fleet, added, updated, changes, changedCells, tokens, missed } = result;
+    for (const warning of result.warnings) warn(context, warning);
+    const { isWritten, count } = await updateTokenTable(context, session, out, fleet, tokens);
+    const isUpdate = options.update === true;
+    if (changedCells > 0 && !isUpdate) warn(context, "the list has changed cells, which only --update stores");
     const fresh = tokens.filter(({ isNew }) => isNew);
     const expires = fresh.find((one) => one.expires !== null)?.expires ?? null;
     const expired = tokens.filter(hasExpired).length;
@@ -82,6 +99,9 @@ async function add(context: CommandContext, options: AddOptions, name = ""): Pro
         name,
         fleet,
         added,
+        updated,
+        changes,
+        changedCells,
         issued: fresh.length,
         reissued,
         expires,
@@ -93,9 +113,10 @@ async function add(context: CommandContext, options: AddOptions, name = ""): Pro
       },
       [
         ...(added > 0 ? (shown?.lines ?? []) : []),
+        ...describeChanges(result, isUpdate),
         ...reissued.map((serial) => `reissued     ${visibleText(serial)}`),
         `fleet        ${fleet} (${name})`,
-        `devices      ${added} added`,
+        `devices      ${added} added${isUpdate ? `, ${updated} updated` : ""}`,
         `tokens       ${fresh.length} new, ${count} in ${out}`,
         ...(expires === null ? [] : [`valid until  ${when(expires)}, once each; keep them secret`]),
         ...(expired > 0 && !options.reissue
@@ -103,21 +124,44 @@ async function add(context: CommandContext, options: AddOptions, name = ""): Pro
           : []),
         ...missed.map((account) => `not there    ${account} does not have the codes`),
         ...(fresh.length > 0 ? [`on a device  swarmkeep device join --token-file <file>${key}`] : []),
-        ...(isChanged ? [] : ["nothing changed"]),
+        ...(isChanged || changedCells > 0 ? [] : ["nothing changed"]),
       ].join("\n"),
     );
   });
 }
 
+/** Needs no passphrase and no ledger. Without a registrar's folder, all devices are new. */
+async function showPlan(context: CommandContext, plan: OnboardPlan): Promise<void> {
+  const [{ name }, folder, shown] = [
+    plan.request,
+    context.dataFolder("registrar"),
+    plan.list && describeList(plan.list),
+  ];
+  const comparison = await compareWithFleet(folder, (await namedFleet(folder, name)).fleetId, plan);
+  const { devices, changes, changedCells, warnings } = comparison;
+  for (const warning of warnings) warn(context, warning);
+  const [count, unknown] = [devices.length, devices.filter((index) => index === NOBODY).length];
+  context.print(
+    { name, count, new: unknown, changes, changedCells, inventory: shown?.value },
+    [
+      ...(shown?.lines ?? []),
+      ...describeChanges(comparison, false),
+      `devices      ${count}${unknown < count ? `, of which ${unknown} new` : ""}; nothing was stored (--dry-run)`,
+    ].join("\n"),
+  );
+}
+
 const hasExpired = ({ expires }: DeviceToken): boolean => expires !== null && expires <= seconds(systemClock);
 
 async function requestOf(options: AddOptions, name: string): Promise<OnboardRequest> {
-  const { inventory, scope, reissue, lifetime, grant, quota } = options;
+  const { inventory, scope, reissue, update, allowSimilarSerials, lifetime, grant, quota } = options;
   const limits = { minimum: 60, maximum: MAXIMUM_CODE_LIFETIME };
   return {
     name,
     scope,
     reissue,
+    update,
+    allowSimilarSerials,
     lastingNames: options.lastingName,
     tokenLifetimeSeconds: parseDuration(options.tokenLifetime, "--token-lifetime", limits),
     ...(lifetime !== undefined && { lifetimeSeconds: parseDuration(lifetime, "--lifetime", LIFETIMES) }),

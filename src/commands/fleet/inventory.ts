@@ -13,16 +13,33 @@ import { type SettingsReport, updateDeviceSettings } from "../../fleet/device-se
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import { hasDeviceSettings } from "../../fleet/settings-plan.js";
 import { ROLES } from "../../fleet/inventory/headings.js";
-import { matchInventory, saveInventory } from "../../fleet/inventory/import.js";
+import { matchInventory } from "../../fleet/inventory/batch-import.js";
 import { INVENTORY_FILE } from "../../fleet/inventory/inventory-file.js";
-import { storedSerials } from "../../fleet/serial-file.js";
+import { saveInventory } from "../../fleet/inventory/stored-rows.js";
 import { batchPath, expectName } from "../../registrar/batches.js";
-import { type ListFlags, describeList, listOptionsOf, listSourceOf, withListOptions } from "./list-options.js";
+import {
+  type ListFlags,
+  describeChanges,
+  describeList,
+  listOptionsOf,
+  listSourceOf,
+  similarSerialsOption,
+  withListOptions,
+} from "./list-options.js";
 import { warn } from "./named-devices.js";
 import { settingsContext } from "../../registrar/settings.js";
 import { reportSettings } from "./settings-report.js";
 
-const MATCHES = { key: "by their keys", index: "by their indexes", order: "in the order of the rows" } as const;
+const MATCHES = {
+  key: "by their keys",
+  index: "by their indexes",
+  serial: "by their serial numbers",
+  mac: "by their MAC addresses",
+  name: "by their names",
+  order: "in the order of the rows",
+} as const;
+
+const REPLACE = "--replace discards the inventory; devices that the new list lacks lose their labels.";
 
 export function registerInventory(group: Command): void {
   withListOptions(
@@ -32,16 +49,17 @@ export function registerInventory(group: Command): void {
       .argument("<name>", "name of the batch")
       .argument(
         "<file>",
-        "CSV, xlsx, PEM, DER or PKCS#7; rows belong to devices by key, by a column `index`, or else by their order",
+        "CSV, xlsx, PEM, DER or PKCS#7; rows belong to devices by key, by a column `index` or by known labels, and else by their order",
       )
-      .option("--replace", "replace the batch's whole inventory, if it has one"),
+      .option("--replace", "replace the batch's whole inventory, if it has one")
+      .addOption(similarSerialsOption()),
     ROLES,
   ).action(action(inventory));
 }
 
 async function inventory(
   context: CommandContext,
-  options: ListFlags & { readonly replace?: boolean },
+  options: ListFlags & { readonly replace?: boolean; readonly allowSimilarSerials?: boolean },
   name = "",
   file = "",
 ): Promise<void> {
@@ -56,24 +74,28 @@ async function inventory(
       throw new SwarmkeepError(`the batch ${name} has an inventory already`, {
         kind: "usage",
         code: "inventory-exists",
-        advice: "Add --replace to discard it; devices that the new list lacks lose their labels.",
+        advice:
+          batch.facts.fleetName === undefined
+            ? REPLACE
+            : `Correct cells with \`swarmkeep fleet add ${batch.facts.fleetName} --update ...\`. ${REPLACE}`,
         details: { batch: name },
       });
     }
-    const serials = registered
-      ? (await storedSerials(registrar.folder.path, registered.fleetId)).serials
-      : new Map<number, string>();
+    const reading = { ...listOptions, allowsSimilar: options.allowSimilarSerials };
     const list = await during("reading the list", (report) =>
-      matchInventory(batch, serials, source, { ...listOptions, onProgress: (share) => report("", share) }),
+      matchInventory(registrar.folder.path, batch, source, { ...reading, onProgress: (share) => report("", share) }),
     );
+    const { matchedBy, changes, changedCells, warnings } = list;
+    for (const warning of warnings) warn(context, warning);
     if (isStored) await saveInventory(batch, list.inventory);
     const settings = isStored && registered ? await followInventory(context, registrar, registered.fleetId) : undefined;
     const { value, lines } = describeList(list);
     context.print(
-      { batch: name, base, count, matchedBy: list.matchedBy, isStored, inventory: value, settings },
+      { batch: name, base, count, matchedBy, changes, changedCells, isStored, inventory: value, settings },
       [
         ...lines,
-        `matched      ${list.reading.devices} of the devices ${base} to ${base + count - 1}, ${MATCHES[list.matchedBy]}`,
+        `matched      ${list.reading.devices} of the devices ${base} to ${base + count - 1}, ${MATCHES[matchedBy]}`,
+        ...describeChanges(list, isStored),
         isStored ? `stored       ${batch.file(INVENTORY_FILE)}` : "stored       nothing (--dry-run)",
         ...(settings === undefined ? [] : reportSettings(context, settings)),
       ].join("\n"),

@@ -8,18 +8,19 @@ import { readStream } from "../../base/runtime/limited-stream.js";
 import { quotedText } from "../../base/statements/text.js";
 import { type Printable, alignColumns, readInput } from "../../terminal/command.js";
 import type { ColumnChoices } from "../../fleet/inventory/columns.js";
+import type { Differences } from "../../fleet/inventory/comparison.js";
 import type { ListOptions } from "../../fleet/inventory/device-list.js";
 import type { Role } from "../../fleet/inventory/headings.js";
 import type { ImportedList } from "../../fleet/inventory/import.js";
-import { LABELS } from "../../fleet/inventory/labels.js";
+import { LABELS, LABEL_NAMES } from "../../fleet/inventory/labels.js";
 import { type ListSource, piecesOf } from "../../fleet/inventory/list-source.js";
 
 /** Size limit in bytes for a piped list, which is held in memory. */
 const MAXIMUM_PIPED = 1 << 28;
+/** JSON has more. */
+const SHOWN_CHANGES = 20;
 const USES = {
-  serial: "serial number",
-  mac: "MAC address",
-  name: "name",
+  ...LABEL_NAMES,
   key: "public key",
   index: "index",
   kept: "kept",
@@ -41,6 +42,12 @@ export function withListOptions(command: Command, roles: readonly Role[]): Comma
     .option("--encoding <name>", "encoding of a text that is not Unicode, such as windows-1251 or gbk")
     .option("--dry-run", "read the list and show its columns, but store nothing");
 }
+
+export const similarSerialsOption = (): Option =>
+  new Option(
+    "--allow-similar-serials",
+    "accept a new serial number that equals one which the list lacks, but for leading zeros or an exponent",
+  );
 
 /** @throws SwarmkeepError `bad-column` */
 export function listOptionsOf({ column = [], sheet, encoding }: ListFlags, roles: readonly Role[]): ListOptions {
@@ -112,4 +119,17 @@ export function describeList(
       ...(absent.length === 0 ? [] : [`  no column for: ${absent.map((role) => USES[role]).join(", ")}`]),
     ],
   };
+}
+
+/** Names the cells in which a list differs from the inventory. */
+export function describeChanges(
+  { changes, changedCells }: Pick<Differences, "changes" | "changedCells">,
+  isStored: boolean,
+): string[] {
+  const label = (isStored ? "changed" : "differs").padEnd(13);
+  const lines = changes.slice(0, SHOWN_CHANGES).map(({ index, serialNumber, column, from, to }) => {
+    const device = serialNumber === "" ? `device ${index}` : quotedText(serialNumber);
+    return `${label}${device}, ${quotedText(column)}: ${quotedText(from)} -> ${quotedText(to)}`;
+  });
+  return changedCells > lines.length ? [...lines, `${label}${changedCells - lines.length} further cells`] : lines;
 }

@@ -36,7 +36,7 @@ const PAGE_ROWS = 5_000;
 /** Maximum characters in a table cell. CSV and JSON output is not truncated. */
 const CELL_WIDTH = 40;
 /** Excel needs this mark to read CSV as UTF-8, but other readers mistake it for part of the first heading. */
-const BYTE_ORDER_MARK = "\ufeff";
+export const BYTE_ORDER_MARK = "\ufeff";
 
 export function isCsv(format: Format): boolean {
   return format === "csv" || format === "excel";
@@ -77,11 +77,13 @@ export function safeJson(value: Printable): string {
 const FORMULA = /(?<=^|[;\n])(?=(?:"|[^\S\n])*[=+\-@＝＋－＠])/gu;
 
 /** Quotes a text as in RFC 4180, with an apostrophe before each formula. */
-function csvCell(cell: Cell): string {
+export function csvCell(cell: Cell): string {
   if (typeof cell !== "string" || cell === "") return String(cell ?? "");
   const lines = cell.split(/\r?\n/).map(visibleText);
   return `"${lines.join("\n").replace(FORMULA, "'").replaceAll('"', '""')}"`;
 }
+
+export const csvLine = (cells: readonly Cell[]): string => `${cells.map(csvCell).join(",")}\r\n`;
 
 function tableCell(cell: Cell): string {
   const letters = [...visibleText(String(cell ?? ""))];
@@ -118,7 +120,7 @@ export async function* listingText<Row extends Printable>(
       if (isFirst) cells.unshift(shown.map(({ heading }) => heading));
       if (isFirst && format === "excel") yield BYTE_ORDER_MARK;
       yield isCsv(format)
-        ? cells.map((row) => `${row.map(csvCell).join(",")}\r\n`).join("")
+        ? cells.map(csvLine).join("")
         : `${alignColumns(cells.map((row) => row.map(tableCell))).join("\n")}\n`;
     }
     isFirst = false;

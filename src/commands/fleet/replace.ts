@@ -91,7 +91,8 @@ async function replaceDevice(context: CommandContext, options: ReplaceOptions, d
       return { ...lineage, hardware: await spareOf(session, connection, lineage, request) };
     });
     const name = await nameOfFleet(session.folder, predecessor.fleetId);
-    const writeToken = out === undefined ? undefined : await tokenWriter(session, predecessor.fleetId, name, out);
+    const writeToken =
+      out === undefined ? undefined : await tokenWriter(context, session, predecessor.fleetId, name, out);
     const ending = [predecessor.device, hardware?.unused ?? []].flat();
     const named = ending.map((one) => ({ index: one.index, by: "index" as const, device: one }));
     await confirmDevices(context, "revoke permanently and replace", named, options.yes === true);
@@ -118,14 +119,19 @@ async function replaceDevice(context: CommandContext, options: ReplaceOptions, d
  * Checks the file before anything is revoked. Returns a function that adds a device's token to it, which cancels the
  * device's code, and returns the token's end.
  */
-async function tokenWriter(session: RegistrarSession, fleetId: number, name: string | undefined, out: string) {
+async function tokenWriter(
+  context: CommandContext,
+  session: RegistrarSession,
+  fleetId: number,
+  name: string | undefined,
+  out: string,
+) {
   if (name === undefined)
     throw conflict(`--out writes a join token, but \`fleet add\` has not created fleet ${fleetId}`, "Leave it out.");
-  const owner = { meshId: session.registrar.mesh.meshId, fleetId };
-  await readTokenTable(out, owner);
+  await readTokenTable(out, { meshId: session.registrar.mesh.meshId, fleetId });
   return async (index: number, tokenLifetimeSeconds: number | undefined): Promise<number | null> => {
     const { tokens } = await onboard(session, { name, reissue: [index], tokenLifetimeSeconds });
-    await session.inTurn(() => updateTokenTable(out, owner, tokens));
+    await updateTokenTable(context, session, out, fleetId, tokens);
     return tokens[0]?.expires ?? null;
   };
 }

@@ -10,8 +10,8 @@ import { type ColumnChoices, givenHeadings } from "./columns.js";
 import { type ColumnUse, DeviceTable, type ListedDevice } from "./device-table.js";
 import { rateAsDevices } from "./heading-row.js";
 import type { Role } from "./headings.js";
-import type { FoundKey } from "./key-cell.js";
-import { comparable } from "./labels.js";
+import { type FoundKey, ROUNDED } from "./key-cell.js";
+import { LABEL_NAMES, comparable } from "./labels.js";
 import { type ListFormat, type RowOptions, readRows } from "./list-rows.js";
 import { ListProblem, type ListSource, MAXIMUM_LIST, type Row, SPLIT } from "./list-source.js";
 import { NumbersByValue } from "./packed.js";
@@ -27,6 +27,8 @@ export interface ListOptions extends RowOptions {
   readonly admits?: ((device: ListedDevice, place: string) => boolean) | undefined;
   /** Whether a CA has exported the list. `admits` then also gets the rows without a usable key, and must refuse them. */
   readonly isCaExport?: boolean | undefined;
+  /** Leaves serial numbers with an exponent to the caller, which compares them with the registered ones. */
+  readonly passesRounded?: boolean | undefined;
 }
 
 /** How a list was read. */
@@ -70,7 +72,7 @@ export async function readDeviceList(
   source: ListSource,
   wanted: readonly Role[],
   options: ListOptions,
-  take: (device: ListedDevice) => void,
+  take: (device: ListedDevice, place: string) => void,
   places: RowLocations = new RowLocations(),
 ): Promise<ListReading> {
   const choices = options.columns ?? {};
@@ -89,6 +91,7 @@ export async function readDeviceList(
         places,
         admits: options.admits,
         isCaExport: options.isCaExport,
+        passesRounded: options.passesRounded,
       }));
       return (row) => begun.add(row);
     },
@@ -96,12 +99,12 @@ export async function readDeviceList(
   return (list as DeviceList).end();
 }
 
-interface ListRequest extends Pick<ListOptions, "admits" | "isCaExport"> {
+interface ListRequest extends Pick<ListOptions, "admits" | "isCaExport" | "passesRounded"> {
   readonly path: string;
   readonly format: ListFormat;
   readonly wanted: readonly Role[];
   readonly choices: ColumnChoices;
-  readonly take: (device: ListedDevice) => void;
+  readonly take: (device: ListedDevice, place: string) => void;
   readonly places: RowLocations;
 }
 
@@ -146,9 +149,9 @@ class DeviceList {
   }
 
   #begin(): DeviceTable {
-    const { format, wanted, choices, isCaExport } = this.#order;
+    const { format, wanted, choices } = this.#order;
     const place = ({ line }: Row): string => lineName(format, line);
-    const table = (this.#table = new DeviceTable(this.#sample, format, wanted, choices, place, isCaExport));
+    const table = (this.#table = new DeviceTable(this.#sample, format, wanted, choices, place, this.#order));
     for (const row of this.#sample.splice(0).slice(table.from)) this.#read(table, row);
     return table;
   }
@@ -163,9 +166,10 @@ class DeviceList {
     try {
       const device = table.read(row);
       if (device === undefined) return void places.lines.pop();
-      if (admits?.(device, places.of(number)) === false) return void this.#leftOut++;
+      const place = places.of(number);
+      if (admits?.(device, place) === false) return void this.#leftOut++;
       this.#expectUnique(device, number);
-      take(device);
+      take(device, place);
       if (device.found) this.#keys[device.found.form] = (this.#keys[device.found.form] ?? 0) + 1;
       this.#devices++;
     } catch (error) {
@@ -182,7 +186,7 @@ class DeviceList {
   }
 
   #expectUnique({ found, row }: ListedDevice, number: number): void {
-    const { places, path } = this.#order;
+    const { places, path, passesRounded } = this.#order;
     const earlier = found && places.numbers.claim("key", found.key.bytes, number);
     if (earlier !== undefined) {
       // Two devices with one key could take each other's identity.
@@ -197,9 +201,10 @@ class DeviceList {
     for (const [column, label] of (["serial", "mac"] as const).entries()) {
       const value = comparable(label, row[column]);
       const other = value === undefined ? undefined : places.numbers.claim(label, value, number);
-      if (other === undefined) continue;
+      // Rounding makes serial numbers equal, and the comparison names that cause.
+      if (other === undefined || (passesRounded && ROUNDED.test(value as string))) continue;
       throw new ListProblem(
-        `has the same ${label === "mac" ? "MAC address" : "serial number"} as ${places.of(other)}: ${quotedText(row[column] as string)}`,
+        `has the same ${LABEL_NAMES[label]} as ${places.of(other)}: ${quotedText(row[column] as string)}`,
         `Correct one of them. If these values do not identify devices, use --column ${label}=none.`,
       );
     }

@@ -45,7 +45,13 @@ const SPREADSHEET_ERROR = /^#(N\/A|REF!|VALUE!|NAME\?|DIV\/0!|NUM!|NULL!|NV)$/;
 const TOTAL = /^((grand |sub)?totals?|sum|summe|gesamt|count|итого|合计|合計)(:|\s|$)/i;
 /** Spreadsheets write whole numbers with an exponent from twelve digits on. */
 const LONG_NUMBER = /E\+(1[1-9]|[2-9]\d)$/i;
-const AS_TEXT = "Format that column as text, and fill it again from the factory's data.";
+export const AS_TEXT = "Format that column as text, and fill it again from the factory's data.";
+
+/** As in `ListOptions`. */
+interface TableOptions {
+  readonly isCaExport?: boolean | undefined;
+  readonly passesRounded?: boolean | undefined;
+}
 
 export class DeviceTable {
   /** Index of the first device among the sampled rows. */
@@ -65,6 +71,8 @@ export class DeviceTable {
   readonly #keyless: readonly number[];
   readonly #isKeysOnly: boolean;
   readonly #isCaExport: boolean;
+  /** The column of serial numbers, if these may have an exponent. */
+  readonly #roundedColumn: number | undefined;
   /** Whether the user ignores the keys of PEM blocks, which then supply only the names of their subjects. */
   readonly #isSubjectsOnly: boolean;
   readonly #fromSubject = new Set<keyof typeof SUBJECT>();
@@ -76,7 +84,7 @@ export class DeviceTable {
     wanted: readonly Role[],
     choices: ColumnChoices,
     place: (row: Row) => string,
-    isCaExport = false,
+    { isCaExport = false, passesRounded = false }: TableOptions,
   ) {
     const { heading, from } =
       format.kind === "pem"
@@ -97,6 +105,7 @@ export class DeviceTable {
     const forColumns = this.#isSubjectsOnly ? { ...choices, key: "1" } : choices;
     this.#columns = chooseColumns(this.#headings, sample, wanted, forColumns, place, isCaExport);
     this.#isCaExport = isCaExport;
+    this.#roundedColumn = passesRounded ? this.#columns.roles.serial : undefined;
     this.#keyless = [...this.#headings.keys()].filter(
       (column) =>
         choices.key !== NONE &&
@@ -239,7 +248,7 @@ export class DeviceTable {
   }
 
   #expectAllDigits(cell: string, column: number): void {
-    if (!LONG_NUMBER.test(cell) || !ROUNDED.test(cell)) return;
+    if (column === this.#roundedColumn || !LONG_NUMBER.test(cell) || !ROUNDED.test(cell)) return;
     if (this.#columns.chosen.includes(column) && this.#keptColumns.includes(column)) return;
     throw new ListProblem(
       `has ${quotedText(cell)} in ${columnName(this.#headings, column)}: a spreadsheet stored it as a number, and lost its last digits`,
@@ -315,7 +324,8 @@ export class DeviceTable {
     const cell = cells[column] ?? "";
     if (cell === "" || label === "name") return cell;
     const where = (): string => `${quotedText(cell)} in ${columnName(this.#headings, column)}`;
-    if (ROUNDED.test(cell)) throw new ListProblem(`has ${where()}, which a spreadsheet converted to a number`, AS_TEXT);
+    if (column !== this.#roundedColumn && ROUNDED.test(cell))
+      throw new ListProblem(`has ${where()}, which a spreadsheet converted to a number`, AS_TEXT);
     if (SPREADSHEET_ERROR.test(cell)) throw new ListProblem(`has the failed formula ${where()}`, AS_TEXT);
     const value = label === "mac" ? macAddressOf(cell) : cell;
     if (value !== undefined) return value;

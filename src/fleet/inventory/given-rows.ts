@@ -7,6 +7,7 @@ import { manifestKeyIn, readKeyCell } from "./key-cell.js";
 import { FORMER_NAME, comparable, macAddressOf } from "./labels.js";
 import { ListProblem, MAXIMUM_COLUMNS, MAXIMUM_ROW_LENGTH, cleanCell } from "./list-source.js";
 import { NumbersByValue, PackedKeys } from "./packed.js";
+import type { ReturningList } from "./returning-list.js";
 
 export const MAXIMUM_ROWS = 100_000;
 const MAXIMUM_HEADING = 100;
@@ -25,9 +26,13 @@ export interface DeviceRow {
 
 /**
  * Returns the content of the inventory file, and the keys if the rows have any.
+ * @param list gets the rows, in which an absent field leaves a registered device's cell as it is
  * @throws SwarmkeepError `bad-inventory`, with the position of the row in `details.row`
  */
-export function importRows(rows: readonly DeviceRow[]): { readonly keys: PackedKeys; readonly inventory: Uint8Array } {
+export function importRows(
+  rows: readonly DeviceRow[],
+  list?: ReturningList,
+): { readonly keys: PackedKeys; readonly inventory: Uint8Array } {
   if (rows.length > MAXIMUM_ROWS) {
     const advice = "Provision several batches, or give the list as a file.";
     throw badRow(MAXIMUM_ROWS, new ListProblem(`is beyond the limit of ${MAXIMUM_ROWS} rows`, advice));
@@ -45,35 +50,37 @@ export function importRows(rows: readonly DeviceRow[]): { readonly keys: PackedK
     };
     try {
       const cells = cellsOf(row, headings);
-      expectUnique("serial number", "serial", comparable("serial", cells[0]));
-      expectUnique("MAC address", "mac", comparable("mac", cells[1]));
+      expectUnique("serial number", "serial", comparable("serial", cells[0] ?? ""));
+      expectUnique("MAC address", "mac", comparable("mac", cells[1] ?? ""));
       if ((row.key === undefined) !== (rows[0]?.key === undefined))
         throw new ListProblem("differs from the first in having a key", "Give a key for all devices, or for none.");
       const key = row.key === undefined ? undefined : manifestKeyIn(readKeyCell(textOf(row.key, "key")));
       expectUnique("key", "key", key?.bytes);
       if (key !== undefined) keys.push(key);
-      writer.add(cells);
+      writer.add(cells.map((cell) => cell ?? ""));
+      list?.add({ place: `devices[${position}]`, cells, index: "", isRounded: false }, key);
     } catch (error) {
       throw error instanceof ListProblem ? badRow(position, error) : error;
     }
   }
+  if (list !== undefined) list.headings = [...headings.keys()];
   return { keys, inventory: writer.finish([...headings.keys()]) };
 }
 
-/** @param headings the position of each further column; new ones are added */
+/** Returns null for an absent field. @param headings the position of each further column; new ones are added */
 function cellsOf(
-  { serialNumber = "", mac = "", name = "", columns = {} }: DeviceRow,
+  { serialNumber = "", mac, name, columns = {} }: DeviceRow,
   headings: Map<string, number>,
-): string[] {
-  const address = textOf(mac, "mac") === "" ? "" : macAddressOf(mac);
-  if (address === undefined) throw new ListProblem(`has ${quotedText(mac)}, which is not a MAC address`);
+): (string | null)[] {
+  const address = mac === undefined ? null : textOf(mac, "mac") === "" ? "" : macAddressOf(mac);
+  if (address === undefined) throw new ListProblem(`has ${quotedText(mac ?? "")}, which is not a MAC address`);
   const others: string[] = [];
   for (const [heading, cell] of Object.entries(columns)) others[columnOf(heading, headings)] = textOf(cell, heading);
   const cells = [
     textOf(serialNumber, "serialNumber"),
     address,
-    textOf(name, "name"),
-    ...Array.from(others, (cell) => cell ?? ""),
+    name === undefined ? null : textOf(name, "name"),
+    ...Array.from(others, (cell) => cell ?? null),
   ];
   if (cells.join().length > MAXIMUM_ROW_LENGTH) throw new ListProblem(`has more than ${MAXIMUM_ROW_LENGTH} characters`);
   return cells;

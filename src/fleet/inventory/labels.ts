@@ -2,6 +2,7 @@
 
 export const LABELS = ["serial", "mac", "name"] as const;
 export type Label = (typeof LABELS)[number];
+export const LABEL_NAMES = { serial: "serial number", mac: "MAC address", name: "name" } as const;
 
 /** Heading of the column with the common names of a former CA. Only a batch that has moved in has it. */
 export const FORMER_NAME = "former common name";

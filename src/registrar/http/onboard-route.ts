@@ -35,6 +35,10 @@ export const ONBOARD: Route = route({
         "all",
         "stranded",
       ]),
+      update: s.boolean("Store the given cells of devices that are registered already; fields that are not given stay"),
+      allowSimilarSerials: s.boolean(
+        "Add a device although its serial number equals that of a device that is not given, but for leading zeros or an exponent",
+      ),
       tokenLifetimeSeconds: s.integer("Validity of new tokens; by default one day", 60, MAXIMUM_CODE_LIFETIME),
       scope: SCOPE,
       lifetimeSeconds: DEVICE_TERMS.lifetimeSeconds,
@@ -47,7 +51,19 @@ export const ONBOARD: Route = route({
   answer: s.object({
     fleet: FLEET,
     added: s.integer("Number of devices that this request has registered"),
-    isChanged: s.boolean("False if no device was registered and no token issued"),
+    updated: s.integer("Number of devices whose cells this request has changed; 0 without update"),
+    changes: s.list(
+      "The first 1,000 cells in which the given devices differed from the inventory; only update stores them",
+      s.object({
+        index: INDEX,
+        serialNumber: s.string("As it was registered"),
+        column: s.string("`MAC address`, `name`, or the heading of another column"),
+        from: s.string("The inventory's value"),
+        to: s.string("The request's value"),
+      }),
+    ),
+    changedCells: s.integer("Number of all such cells"),
+    isChanged: s.boolean("False if no device was registered or updated, and no token issued"),
     tokens: s.list(
       "The newest token of each given device that has one here and is not revoked, in the order of the indexes",
       s.object({

@@ -1,18 +1,16 @@
-/** Registers the devices of a list that a named fleet lacks, as one batch. */
-import { bytesToHex } from "@noble/hashes/utils.js";
-
-import { isSameKey } from "../../base/encoding/same-key.js";
+/** Brings a named fleet up to date with a list. The devices that it lacks become one batch. */
 import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
 import { LIFETIMES } from "../../base/runtime/option-values.js";
 import { retry } from "../../base/runtime/retry.js";
 import { nameSpaceOfScope } from "../../ca/core/names/name-grants.js";
 import { refused } from "../../base/statements/errors.js";
 import { scopeContains } from "../../base/statements/scope.js";
-import { quotedText } from "../../base/statements/text.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { discardBatch } from "../../fleet/batch-folder.js";
 import { grantOf } from "../../fleet/grants.js";
-import type { InventoryDevice } from "../../fleet/inventory/inventory.js";
+import type { Differences } from "../../fleet/inventory/comparison.js";
+import { NOBODY } from "../../fleet/inventory/label-holders.js";
+import { cleanCell } from "../../fleet/inventory/list-source.js";
 import { placeOf } from "../../fleet/registrar.js";
 import { expectCanTighten } from "../../fleet/tightening.js";
 import { planBatch, provisionPlanned } from "../batch-plan.js";
@@ -23,48 +21,62 @@ import type { OnboardRequest } from "../operations/onboard-types.js";
 import { register } from "../operations/register.js";
 import type { RegisterResult } from "../operations/register-types.js";
 import type { RegistrarSession } from "../session.js";
-import { type NamedFleet, devicesBySerial, namedFleet } from "./named-fleet.js";
-import { type OnboardPlan, serialKey } from "./plan.js";
+import { compareWithFleet, updateFleet } from "./known-devices.js";
+import { type NamedFleet, namedFleet } from "./named-fleet.js";
+import type { OnboardPlan } from "./plan.js";
 import { hasTokens } from "./token-store.js";
 import { lifetimeForBudget } from "../../ca/core/outage-budget.js";
 
 /** How often a batch is renumbered because another registrar has taken its indexes. */
 const BASE_ATTEMPTS = 10;
 
-/** Completes the batches of interrupted calls first. @returns a result for each batch */
+export interface ListOutcome {
+  /** A result for each batch that was registered. */
+  readonly registered: readonly RegisterResult[];
+  readonly differences: Differences;
+}
+
+/** Completes the batches of interrupted calls first. */
 export async function registerNew(
   turn: RegistrarSession,
   connection: Connection,
   plan: OnboardPlan,
-): Promise<RegisterResult[]> {
-  const [{ request, listed }, { ledger }] = [plan, connection];
-  const results: RegisterResult[] = [];
+): Promise<ListOutcome> {
+  const [{ request, rows }, { ledger }] = [plan, connection];
+  const registered: RegisterResult[] = [];
   const begun = await namedFleet(turn.folder, request.name);
   for (const { name, facts } of begun.inventory.batches) {
     // A registration also sends the devices' names, so only tokens show that it is complete.
     if (facts.fleetName === request.name && !hasTokens(await openBatch(turn.registrar, name, {})))
-      results.push(await registerBatch(turn, ledger, name, request, begun.fleetId));
+      registered.push(await registerBatch(turn, ledger, name, request, begun.fleetId));
   }
   const fleet = await namedFleet(turn.folder, request.name);
-  const known = await devicesBySerial(fleet);
-  expectSameKeys(plan, known);
-  if ([...listed.keys()].every((serial) => known.has(serial))) return results;
   const { fleetId, inventory } = fleet;
-  await expectCanTighten(await connection.validators());
-  if (fleetId !== undefined) {
+  const comparison = await compareWithFleet(turn.folder, fleetId, plan);
+  const hasNew = comparison.devices.includes(NOBODY);
+  if (hasNew) await expectCanTighten(await connection.validators());
+  if (hasNew && fleetId !== undefined) {
     const { batches } = await ledger.contracts.fleets.fleetOf(fleetId);
     // A batch that turns out to be registered may have some of the devices.
     if ((await withNewestBatch(turn, ledger, inventory, { fleetId, batch: Number(batches) - 1 })) !== inventory)
       return registerNew(turn, connection, plan);
   }
-  const batch = await provisionNew(turn, ledger, plan, fleet, (serial) => !known.has(serialKey(serial)));
-  return [...results, await registerBatch(turn, ledger, batch, request, fleetId)];
+  // Before the new devices, which may need an address that the update frees.
+  const isUpdate = request.update === true && fleetId !== undefined;
+  const unsent = isUpdate ? await updateFleet(turn, ledger, fleetId, plan, comparison) : [];
+  if (hasNew) {
+    const isNew = (serial = ""): boolean =>
+      comparison.devices[rows.withLabel("serial", cleanCell(serial)) ?? -1] === NOBODY;
+    const batch = await provisionNew(turn, ledger, plan, fleet, isNew);
+    registered.push(await registerBatch(turn, ledger, batch, request, fleetId));
+  }
+  return { registered, differences: { ...comparison, warnings: [...comparison.warnings, ...unsent] } };
 }
 
 async function provisionNew(
   turn: RegistrarSession,
   ledger: MeshLedger,
-  { request, listed }: OnboardPlan,
+  { request, rows }: OnboardPlan,
   { first, inventory: { batches } }: NamedFleet,
   isNew: (serial: string | undefined) => boolean,
 ): Promise<string> {
@@ -77,7 +89,7 @@ async function provisionNew(
       batch,
       ...(inventory && { inventory, columns, sheet, encoding }),
       devices: request.devices?.filter(({ serialNumber }) => isNew(serialNumber)),
-      firstBoot: [...listed.values()].every(({ key }) => key === undefined) ? "agent" : undefined,
+      firstBoot: rows.hasKeys ? undefined : "agent",
       scope: first ? (request.scope ?? first.scope) : await firstScope(ledger, turn.account, request),
       lifetimeSeconds:
         request.lifetimeSeconds ??
@@ -87,7 +99,7 @@ async function provisionNew(
       lastingNames: request.lastingNames ?? first?.lastingNames,
     },
     undefined,
-    ({ row }) => isNew(row[0]),
+    { admits: ({ row }) => isNew(row[0]), passesRounded: true },
   );
   await provisionPlanned(turn, { ...planned, order: { ...planned.order, fleetName: name, deliveries: 0 } });
   return batch;
@@ -138,21 +150,5 @@ async function registerBatch(
     const folder = await openBatch(turn.registrar, batch, {});
     if ((folder.facts.registered ?? (await placeOf(ledger, folder))) === undefined) await discardBatch(folder);
     throw error;
-  }
-}
-
-/** @throws SwarmkeepError `bad-inventory` if the list gives a device another key, or a device's key to another one */
-function expectSameKeys({ listed }: OnboardPlan, known: ReadonlyMap<string, InventoryDevice>): void {
-  const holders = new Map([...known.values()].map(({ key, index }) => [bytesToHex(key.bytes), index]));
-  for (const [label, { serial, key }] of listed) {
-    if (key === undefined) return;
-    const [own, holder] = [known.get(label), holders.get(bytesToHex(key.bytes))];
-    if (own === undefined ? holder === undefined : isSameKey(own.key, key)) continue;
-    const problem = own === undefined ? `the key of device ${holder}` : "another key than at its registration";
-    throw new SwarmkeepError(`${quotedText(serial)} is listed with ${problem}`, {
-      kind: "usage",
-      code: "bad-inventory",
-      advice: "Correct the list. `swarmkeep fleet replace` gives a registered device a new key.",
-    });
   }
 }

@@ -1,5 +1,4 @@
 /** Checks a request of `onboard` and reads its list, which needs no registrar. */
-import type { DeviceKey } from "../../base/encoding/cose-key.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { checkedScope } from "../../base/runtime/option-values.js";
 import { isJsonObject } from "../../base/statements/json.js";
@@ -7,9 +6,11 @@ import { TOKEN_LIMITS, isTokenSerial } from "../../ca/client/provisioning/join-t
 import { MAXIMUM_CODE_LIFETIME } from "../../ca/core/enrolment-codes.js";
 import type { ListedDevice } from "../../fleet/inventory/device-table.js";
 import { importRows } from "../../fleet/inventory/given-rows.js";
-import { type NewList, importInventory } from "../../fleet/inventory/import.js";
-import { comparable } from "../../fleet/inventory/labels.js";
+import { certaintyOf } from "../../fleet/inventory/headings.js";
+import { type NewList, importInventory, storedHeadings } from "../../fleet/inventory/import.js";
+import { LABELS, comparable } from "../../fleet/inventory/labels.js";
 import { ListProblem, cleanCell } from "../../fleet/inventory/list-source.js";
+import { ReturningList } from "../../fleet/inventory/returning-list.js";
 import { authorOf } from "../audit/orders.js";
 import { expectName } from "../batches.js";
 import { badDevice } from "../line/order.js";
@@ -26,8 +27,8 @@ export interface OnboardPlan {
   readonly request: OnboardRequest;
   readonly author: string;
   readonly tokenSeconds: number;
-  /** The given devices by `serialKey`, with their keys if they have any. */
-  readonly listed: ReadonlyMap<string, { readonly serial: string; readonly key: DeviceKey | undefined }>;
+  /** The given devices; none for a plain `reissue`. */
+  readonly rows: ReturningList;
   /** How `inventory` was read. */
   readonly list: NewList | undefined;
 }
@@ -53,6 +54,8 @@ export async function planOnboarding(request: OnboardRequest): Promise<OnboardPl
     );
   if (devices !== undefined && inventory !== undefined)
     throw conflict("devices and inventory exclude each other", "Leave out one of them.");
+  if ((devices ?? inventory) === undefined && request.update === true)
+    throw conflict("--update needs a list", "Give it with --inventory, or leave out --update.");
   if ((devices ?? inventory) === undefined && reissue === false) {
     throw new SwarmkeepError("no devices were given", {
       kind: "usage",
@@ -61,36 +64,37 @@ export async function planOnboarding(request: OnboardRequest): Promise<OnboardPl
     });
   }
   const tokenSeconds = expectWhole(tokenLifetimeSeconds, "tokenLifetimeSeconds", MAXIMUM_CODE_LIFETIME, 60);
-  const { serials, keys, list } = await readDevices(request);
-  const listed = new Map(
-    serials.map((serial, i) => [serialKey(serial), { serial, key: keys?.length ? keys.at(i) : undefined }]),
-  );
-  return { request, author: authorOf(request), tokenSeconds, listed, list };
+  const rows = new ReturningList(inventory?.path);
+  const list = await readDevices(request, rows);
+  const indexColumn = rows.headings.findIndex((heading) => certaintyOf("index", heading) > 0);
+  if (indexColumn !== -1) rows.indexCell = LABELS.length + indexColumn;
+  return { request, author: authorOf(request), tokenSeconds, rows, list };
 }
 
-async function readDevices({ devices, inventory, columns, sheet, encoding }: OnboardRequest) {
+async function readDevices(request: OnboardRequest, rows: ReturningList): Promise<NewList | undefined> {
+  const { devices, inventory, columns, sheet, encoding } = request;
   if (devices !== undefined) {
     expectCount(Array.isArray(devices) && devices.every(isJsonObject) ? devices.length : 0);
-    const { keys } = importRows(devices);
-    const serials = devices.map(({ serialNumber = "" }) => cleanCell(serialNumber));
-    const wrong = serials.findIndex((serial) => !isTokenSerial(serial));
+    importRows(devices, rows);
+    const wrong = devices.findIndex(({ serialNumber = "" }) => !isTokenSerial(cleanCell(serialNumber)));
     if (wrong >= 0) throw badDevice(wrong, NO_SERIAL, "Give each device its serial number.");
-    return { serials, keys };
   }
-  const serials: string[] = [];
-  const admits = ({ row: [serial = ""] }: ListedDevice): boolean => {
-    if (!isTokenSerial(serial))
+  if (inventory === undefined) return undefined;
+  const admits = (device: ListedDevice, place: string): boolean => {
+    if (!isTokenSerial(device.row[0] ?? ""))
       throw new ListProblem(NO_SERIAL, "Correct the row, or name the column with --column serial=HEADING.");
-    expectCount(serials.push(serial));
+    expectCount(rows.length + 1);
+    rows.addDevice(device, place);
     return true;
   };
-  const list = inventory && (await importInventory(inventory, { columns, sheet, encoding, admits }));
-  if (list?.tlsOnlyKeys)
+  const list = await importInventory(inventory, { columns, sheet, encoding, admits, passesRounded: true });
+  if (list.tlsOnlyKeys > 0)
     throw conflict(
       "the list has RSA or P-384 keys, which the agent cannot use",
       "Ignore the keys with --column key=none, or use `swarmkeep fleet provision` and EST.",
     );
-  return { serials, keys: list?.keys, list };
+  rows.finish(list.reading, storedHeadings(list.reading));
+  return list;
 }
 
 function expectCount(count: number): void {

@@ -33,13 +33,14 @@ const canJoin = ({ serial = "", joinMethod }: InventoryDevice): boolean =>
 /** @throws SwarmkeepError `no-such-device`, `revoked`, `record-unavailable` */
 export async function selectDevices(
   issuing: Issuing,
-  { request: { name, reissue }, listed }: OnboardPlan,
+  { request: { name, reissue }, rows }: OnboardPlan,
 ): Promise<{ readonly batches: SelectedBatch[]; readonly warnings: string[] }> {
   const { registrar, folder } = issuing.turn;
   const named = await namedDevices(issuing, typeof reissue === "object" ? reissue : []);
   const chosen = new Map(named);
   for (const [serial, device] of await devicesBySerial(await namedFleet(folder, name)))
-    if (listed.size > 0 ? listed.has(serial) : reissue === true) chosen.set(device.index, device);
+    if (rows.length > 0 ? rows.withLabel("serial", serial) !== undefined : reissue === true)
+      chosen.set(device.index, device);
   if (chosen.size > ONBOARD_LIMITS.devices)
     throw conflict(
       `${chosen.size} devices exceed the limit of ${ONBOARD_LIMITS.devices}`,
@@ -81,7 +82,7 @@ export async function selectDevices(
       reissue ? [] : cancelled,
       "a transfer, a move or an interrupted --reissue may have cancelled tokens, which --reissue replaces",
     ),
-    ...about(listed.size > 0 ? all.filter(({ index }) => revoked.has(index)) : [], "revoked devices get no token"),
+    ...about(rows.length > 0 ? all.filter(({ index }) => revoked.has(index)) : [], "revoked devices get no token"),
     ...about(without, "devices from another command or registrar get a token only with --reissue"),
   ];
   return { batches, warnings };

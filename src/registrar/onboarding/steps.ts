@@ -1,6 +1,8 @@
 /** The steps of `onboard`. Each reads the state first, so a repetition continues where a call has ended. */
 import { during } from "../../base/runtime/activity.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { grantsAndFleets } from "../../fleet/grants.js";
+import { AUTHORISE_BY_NAME, sharedScopes } from "../../fleet/shared-scopes.js";
 import { openBatch } from "../batches.js";
 import { untilFinal } from "../line/completion.js";
 import type { DeviceToken, OnboardResult } from "../operations/onboard-types.js";
@@ -15,8 +17,8 @@ import { selectDevices } from "./selection.js";
 const TERMS = { scope: "--scope", lifetimeSeconds: "--lifetime", deviceClass: "--class" } as const;
 
 export async function onboardPlanned(session: RegistrarSession, plan: OnboardPlan): Promise<OnboardResult> {
-  const { name } = plan.request;
-  const registered = await session.inTurn((turn) =>
+  const { name, update } = plan.request;
+  const { registered, differences } = await session.inTurn((turn) =>
     turn.connected((connection) => registerNew(turn, connection, plan)),
   );
   const { fleetId: fleet, inventory } = await namedFleet(session.folder, name);
@@ -39,14 +41,30 @@ export async function onboardPlanned(session: RegistrarSession, plan: OnboardPla
     turn.connected(async (connection) => handOut(await issuingFor(turn, connection, fleet), plan)),
   );
   const added = registered.reduce((sum, { count, gasUsed }) => sum + (gasUsed === null ? 0 : count), 0);
+  const { changes, changedCells, changedDevices } = differences;
+  const updated = update === true ? changedDevices : 0;
   return {
     fleet,
     added,
-    isChanged: added > 0 || tokens.some(({ isNew }) => isNew),
+    updated,
+    changes,
+    changedCells,
+    isChanged: added > 0 || updated > 0 || tokens.some(({ isNew }) => isNew),
     tokens,
     missed,
-    warnings: [...registered.flatMap((one) => one.warnings), ...warnings],
+    warnings: [
+      ...differences.warnings,
+      ...registered.flatMap((one) => one.warnings),
+      ...(registered.length > 0 ? await scopeWarnings(session, fleet) : []),
+      ...warnings,
+    ],
   };
+}
+
+async function scopeWarnings(session: RegistrarSession, fleet: number): Promise<string[]> {
+  const { fleets } = await session.connected(({ ledger }) => grantsAndFleets(ledger));
+  const overlap = sharedScopes(fleets, BigInt(fleet));
+  return overlap === undefined ? [] : [`${overlap}. ${AUTHORISE_BY_NAME}`];
 }
 
 async function handOut(

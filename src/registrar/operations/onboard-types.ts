@@ -1,4 +1,5 @@
 /** The request and the result of `onboard`. */
+import type { CellChange } from "../../fleet/inventory/stored-rows.js";
 import type { Confined, DeviceName } from "../requests.js";
 import type { NewDevice } from "./add-types.js";
 import type { ProvisionRequest } from "./provision-types.js";
@@ -29,6 +30,10 @@ export interface OnboardRequest
    * use their token: among the given devices, or else in the whole fleet.
    */
   readonly reissue?: boolean | readonly DeviceName[] | undefined;
+  /** Stores the given cells of devices that are registered already. A field or column that is not given stays. */
+  readonly update?: boolean | undefined;
+  /** Adds a device although its serial number equals that of a device that is not given, but for zeros or an exponent. */
+  readonly allowSimilarSerials?: boolean | undefined;
 }
 
 /** The newest join token of a device, which may be used or expired. */
@@ -47,7 +52,13 @@ export type OnboardResult = {
   readonly fleet: number;
   /** The number of devices that this call has registered. */
   readonly added: number;
-  /** False if no device was registered and no token issued. */
+  /** The number of devices whose cells this call has changed; 0 without `update`. */
+  readonly updated: number;
+  /** The first 1,000 cells in which the given devices differed from the inventory. Only `update` stores them. */
+  readonly changes: readonly CellChange[];
+  /** The number of all such cells. */
+  readonly changedCells: number;
+  /** False if no device was registered or updated, and no token issued. */
   readonly isChanged: boolean;
   /**
    * For the devices that the request lists or selects, in the order of their indexes. Revoked devices have none. Those

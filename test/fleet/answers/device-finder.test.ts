@@ -7,7 +7,7 @@ import { expect } from "chai";
 import { refused } from "../../../src/base/statements/errors.js";
 import { type CertificateLookup, openDeviceFinder } from "../../../src/fleet/answers/device-finder.js";
 import { openBatchFolder } from "../../../src/fleet/batch-folder.js";
-import { saveInventory } from "../../../src/fleet/inventory/import.js";
+import { saveInventory } from "../../../src/fleet/inventory/stored-rows.js";
 import { InventoryWriter } from "../../../src/fleet/inventory/inventory-file.js";
 import { listSourceOf } from "../../../src/commands/fleet/list-options.js";
 import { storeSerials } from "../../../src/fleet/serial-file.js";

@@ -15,7 +15,8 @@ import { expectBatchFits } from "../../../src/fleet/fleet-policy.js";
 import { readFormerAuthorities } from "../../../src/fleet/former-ca/authorities.js";
 import { earlierDevices } from "../../../src/fleet/former-ca/earlier-devices.js";
 import { importRows } from "../../../src/fleet/inventory/given-rows.js";
-import { type NewList, importInventory, matchInventory } from "../../../src/fleet/inventory/import.js";
+import { matchInventory } from "../../../src/fleet/inventory/batch-import.js";
+import { type NewList, importInventory } from "../../../src/fleet/inventory/import.js";
 import { openInventory } from "../../../src/fleet/inventory/inventory.js";
 import { readPublicKeys } from "../../../src/fleet/public-keys.js";
 import { TLS_ONLY_KEY } from "../../../src/fleet/tls-only-keys.js";
@@ -78,7 +79,7 @@ describe("the certificates of a former CA", () => {
       expect(batch.facts, name).to.include({ count: 4, tlsOnlyKeys: 2, deliveries: 0, hasFactoryKeys: true });
       const hashOf = await keysOfManifest(batch);
       expect(hashes.map((_, i) => Uint8Array.from(hashOf(256 + i) ?? []))).to.deep.equal(hashes);
-      expect(await matchInventory(batch, new Map(), sourceOf(list[1] as string))).to.include({ matchedBy: "key" });
+      expect(await matchInventory(batch.path, batch, sourceOf(list[1] as string))).to.include({ matchedBy: "key" });
       const withoutCsr = { joinMethods: JOIN_METHOD.identityKey, maximumLifetime: 60, scopes: ["grp:plant"] };
       expect((await errorOf(expectBatchFits(batch, withoutCsr as never))).code).to.equal("join-method");
     }

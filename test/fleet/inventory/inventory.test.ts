@@ -7,8 +7,10 @@ import { expect } from "chai";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import type { BatchFolder } from "../../../src/fleet/batch-folder.js";
 import { provisionBatch } from "../../../src/fleet/factory.js";
-import { importInventory, matchInventory, saveInventory } from "../../../src/fleet/inventory/import.js";
+import { matchInventory } from "../../../src/fleet/inventory/batch-import.js";
+import { importInventory } from "../../../src/fleet/inventory/import.js";
 import { type InventoryDevice, openInventory } from "../../../src/fleet/inventory/inventory.js";
+import { saveInventory } from "../../../src/fleet/inventory/stored-rows.js";
 import { createRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
 import { storeSerials } from "../../../src/fleet/serial-file.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
@@ -116,13 +118,12 @@ describe("the inventory of a registrar", () => {
   });
 
   it("gives an existing batch its rows by key, by index or by order", async () => {
-    const registered = new Map([[1_025, "B-2"]]);
     for (const [list, matchedBy, names] of [
       [`name,key\nc,${DIGITS[2]}\na,${DIGITS[0]}`, "key", ["a", undefined, "c"]],
       ["name,index\nb,1025", "index", [undefined, "b", undefined]],
       ["serial,name\n1,x\nb-2,y\n3,z", "order", ["x", "y", "z"]],
     ] as const) {
-      const matched = await matchInventory(old, registered, sourceOf(list));
+      const matched = await matchInventory(folder, old, sourceOf(list));
       await saveInventory(old, matched.inventory);
       expect([matched.matchedBy, (await devices({ batch: "old" })).map(({ name }) => name)]).to.deep.equal([
         matchedBy,
@@ -133,16 +134,16 @@ describe("the inventory of a registrar", () => {
       [`name,key\na,${bytesToHex(keyOf(0).bytes)}`]: "line 2 has a key of no device of this batch",
       "name,index\na,3": 'line 2 has the index "3", but the batch has devices 1024 to 1026',
       "name,index\na,1026\nb,1026": "line 3 repeats device 1026",
-      "name\na\nb": "it has 2 rows for 3 devices",
+      "name\nd\ne": "it has 2 rows for 3 devices",
       "name\na\nb\nc\nd": "it has 4 rows for 3 devices",
       "serial\n1\n2\n3": 'line 3 has the serial number "2", but device 1025 is registered with "B-2"',
     })) {
-      expect((await errorOf(matchInventory(old, registered, sourceOf(list)))).message).to.contain(problem);
+      expect((await errorOf(matchInventory(folder, old, sourceOf(list)))).message).to.contain(problem);
     }
   });
 
   it("keeps the previous inventory if `fleet inventory` is killed, and replaces it only on request", async () => {
-    await saveInventory(old, (await matchInventory(old, new Map(), sourceOf("name\nx\ny\nz"))).inventory);
+    await saveInventory(old, (await matchInventory(folder, old, sourceOf("name\nx\ny\nz"))).inventory);
     await writeFile(join(folder, "list.csv"), "Nr;Ort\nA-1;gate\nB-2;hall\nC-3;roof");
     const command = [
       "--data",

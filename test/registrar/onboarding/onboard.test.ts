@@ -24,7 +24,9 @@ import { quorumOf } from "../../../src/base/statements/quorum.js";
 import { decodeJoinToken } from "../../../src/ca/client/provisioning/join-token.js";
 import type { Validators } from "../../../src/ca/client/swarm-signature.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
+import { checkFleetScopes } from "../../../src/commands/doctor/fleet-scopes.js";
 import { policyOf } from "../../../src/fleet/fleet-policy.js";
+import { openInventory } from "../../../src/fleet/inventory/inventory.js";
 import { createRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
 import { LedgerError } from "../../../src/ledger/errors.js";
 import { TransactionSender } from "../../../src/ledger/sender.js";
@@ -39,7 +41,7 @@ import { REGISTRAR } from "../../committee/client/mesh-ledger.js";
 import { type Mesh, SCOPES, word } from "../../contracts/mesh.js";
 import { revoke } from "../../contracts/move-fixture.js";
 import { POLICY, withFleet } from "../../contracts/shard-map-fixture.js";
-import { codeOf } from "../../errors.js";
+import { codeOf, errorOf } from "../../errors.js";
 import { type Served, serve } from "../../ledger/support/serve.js";
 import { withoutDiskSynchronisation } from "../../savings.js";
 
@@ -237,6 +239,124 @@ describe("adding devices with join tokens", () => {
     expect((await run("files", `--out=${out}`, "--reissue", "F-1")).reissued).to.deep.equal(["F-1"]);
     const rows = (await readFile(out, "utf8")).trim().split("\r\n");
     expect(rows.map((row) => first.includes(row))).to.deep.equal([true, false, true]);
+  });
+
+  /** Returns `fleet add` for one fleet, which takes the list's content, and the path of its tokens. */
+  async function adding(name: string) {
+    const folder = await scratchFolder();
+    const [list, out] = [join(folder, "list.csv"), join(folder, "tokens.csv")];
+    const words = ["fleet", "add", name, `--data=${session.folder}`, `--inventory=${list}`, `--out=${out}`];
+    const add = async (content: string, ...more: string[]) => {
+      await writeFile(list, content);
+      return swarmkeepInProcess([...words, `--scope=grp:city/${name}`, ...more]);
+    };
+    return { add, out };
+  }
+  const deviceOf = async (label: string) => (await (await openInventory(session.folder)).find(label))[0]?.device;
+
+  it("names the changed cells of a sorted list, and stores them in all batches only with --update", async () => {
+    const { add } = await adding("tills");
+    await add("Serial number,Site,Owner\nT-C,Rome,Ada\nT-A,Oslo,Bo\n");
+    await add("Serial number,Site\nT-B,Bonn\n");
+    const indexes = async () => Promise.all(["T-A", "T-B", "T-C"].map(async (one) => (await deviceOf(one))?.index));
+    const [before, sorted] = [await indexes(), "Serial number;SITE;Name\nT-A;Oslo;\nT-B;;Till 2\nT-C;Milan;\n"];
+    const named = ['"T-C", "SITE": "Rome" -> "Milan"', '"T-B", "name": "" -> "Till 2"', '"T-B", "SITE": "Bonn" -> ""'];
+    for (const more of [["--dry-run", "--update"], []]) {
+      const { stdout, stderr } = await add(sorted, ...more);
+      expect(stdout, stderr).to.contain(named.map((line) => `differs      ${line}\n`).join(""));
+      expect(stdout).not.to.contain("nothing changed");
+      expect(stderr.includes("only --update stores")).to.equal(more.length === 0);
+    }
+    expect({ ...(await deviceOf("T-C"))?.columns }).to.deep.equal({ Site: "Rome", Owner: "Ada" });
+    const updated = JSON.parse((await add(`${sorted}T-D;Graz;\n`, "--update", "--json")).stdout);
+    expect(updated).to.include({ added: 1, updated: 2, changedCells: 3, issued: 1 });
+    expect({ ...(await deviceOf("T-C"))?.columns }).to.deep.equal({ Site: "Milan", Owner: "Ada" });
+    expect(await deviceOf("Till 2")).to.include({ serial: "T-B", batch: "tills.2" });
+    expect(await indexes()).to.deep.equal(before);
+    expect((await add(sorted, "--update")).stdout)
+      .to.contain("0 added, 0 updated")
+      .and.to.contain("nothing changed");
+  });
+
+  it("updates through the API only the fields that a request has", async () => {
+    const device = {
+      serialNumber: "U-1",
+      mac: "02:00:5e:00:01:01",
+      name: "Pump",
+      columns: { Site: "Rome", Rack: "4" },
+    };
+    const { tokens } = await onboard(session, { ...requestOf("updated"), devices: [device] });
+    const devices = [{ serialNumber: "u-1", columns: { Rack: "5" } }];
+    const post = (more: object) =>
+      ONBOARD.perform({ session, body: { name: "updated", devices, ...more }, caller: "api" } as never);
+    const changes = [{ index: tokens[0]!.index, serialNumber: "U-1", column: "Rack", from: "4", to: "5" }];
+    expect(await post({})).to.deep.include({ changes, updated: 0, isChanged: false });
+    expect(await post({ update: true })).to.deep.include({ changes, updated: 1, isChanged: true });
+    const { serial, mac, name, columns } = (await deviceOf("U-1"))!;
+    expect({ serialNumber: serial, mac, name, columns: { ...columns } }).to.deep.equal({
+      ...device,
+      columns: { Site: "Rome", Rack: "5" },
+    });
+  });
+
+  it("registers no serial number that has lost its zeros or digits, except with the option that the error names", async () => {
+    const { add } = await adding("zeros");
+    await add("serial\n000731\n356938035643809\n");
+    const before = await nonce();
+    for (const [listed, registered] of [
+      ["731", "000731"],
+      ["3.56938E+14", "356938035643809"],
+    ]) {
+      const { code, stderr } = await add(`serial\n734\n${listed}\n`);
+      expect([code, await nonce()]).to.deep.equal([2, before]);
+      for (const part of [`line 3 has the new serial number "${listed}"`, `"${registered}"`, "--allow-similar-serials"])
+        expect(stderr).to.contain(part);
+      expect((await errorOf(onboard(session, requestOf("zeros", listed!)))).advice).to.contain("allowSimilarSerials");
+    }
+    expect((await add("serial\n731\n3.56938E+14\n", "--allow-similar-serials")).stdout).to.contain("2 added");
+    expect((await add("serial\n731\n3.56938E+14\n")).stdout).to.contain("nothing changed");
+  });
+
+  it("keeps the notes in a file of tokens that a spreadsheet has saved, and restores its serial numbers", async () => {
+    const { add, out } = await adding("notes");
+    await add("serial\n0081\n0082\n0083\n");
+    const [one, two, three] = (await readFile(out, "utf8")).match(/skjoin1_[\w.]+/g)!;
+    const rows = [
+      "Tokens of May",
+      "Sent\tToken\tSerial number\t\t",
+      `yes\t${two}\t82`,
+      `Jörg\t${one}\t0082`,
+      "erased\t\t0083",
+    ];
+    await writeFile(out, Buffer.from(`\ufeff${rows.join("\r\n")}\r\n`, "utf16le"));
+    const { stdout, stderr } = await add("serial\n0081\n0083\n0084\n");
+    expect(stdout, stderr).to.contain("1 new, 4 in");
+    expect(stderr).to.contain('corrected the row "82", which has the token of "0082", and 1 further rows');
+    const written = (await readFile(out, "utf8")).split("\r\n");
+    expect(written.slice(0, 5)).to.deep.equal([
+      '\ufeff"Tokens of May",,,,',
+      '"Sent","Token","Serial number",,',
+      `"yes","${two}","0082",,`,
+      `"Jörg","${one}","0081",,`,
+      `"erased","${three}","0083",,`,
+    ]);
+    expect(decodeJoinToken(written[5]!).serialNumber).to.equal("0084");
+    expect((await add("serial\n0081\n")).stdout).to.contain("nothing changed");
+    await writeFile(out, `serial,token\n0081,${one}\n0082,${two!.slice(0, -1)}\n`);
+    expect((await add("serial\n0081\n")).stderr).to.contain("no valid join token in line 3");
+  });
+
+  it("warns of fleets whose scope contains another's, when devices are added and in the checks of doctor", async () => {
+    const warningsOf = async (name: string, scope: string) => {
+      const { fleet, warnings } = await onboard(session, { ...requestOf(name, "W-1"), scope });
+      return { fleet, warning: warnings.join() };
+    };
+    const outer = await warningsOf("outer", "geo:u33d");
+    const inner = await warningsOf("inner", "geo:u33dc");
+    const overlap = `the scope geo:u33d of fleet ${outer.fleet} contains geo:u33dc of fleet ${inner.fleet}`;
+    expect(inner.warning).to.contain(overlap).and.to.contain("by name");
+    const findings = await session.connected(({ ledger }) => checkFleetScopes(ledger, session.account));
+    expect(findings.find(({ message }) => message.includes(overlap))?.advice).to.contain("sibling scope");
   });
 
   it("continues with batches of a previous registrar, whose devices get no unasked token", async () => {

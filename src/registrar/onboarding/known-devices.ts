@@ -1,0 +1,64 @@
+/** Compares the list of a request with the devices of its named fleet, and stores the list's changes. */
+import { join } from "node:path";
+
+import { updateDeviceSettings } from "../../fleet/device-settings.js";
+import type { MeshLedger } from "../../committee/client/ledger.js";
+import type { BatchFolder } from "../../fleet/batch-folder.js";
+import { type Comparison, compareList } from "../../fleet/inventory/comparison.js";
+import { knownBatches } from "../../fleet/inventory/known-batches.js";
+import { changedInventory, saveInventory } from "../../fleet/inventory/stored-rows.js";
+import { storedSerials } from "../../fleet/serial-file.js";
+import { hasDeviceSettings } from "../../fleet/settings-plan.js";
+import type { RegistrarSession } from "../session.js";
+import { settingWarnings, settingsContext } from "../settings.js";
+import type { OnboardPlan } from "./plan.js";
+
+type ChangedRows = Map<number, readonly (string | null)[]>;
+
+export interface FleetComparison extends Comparison {
+  /** With `update`: the cells to store, by batch and device. */
+  readonly updates: ReadonlyMap<BatchFolder, ChangedRows>;
+}
+
+/**
+ * Needs no passphrase, and changes nothing.
+ * @param fleetId undefined for a fleet that does not exist yet
+ * @throws SwarmkeepError `similar-serial`, `label-moved`, `bad-inventory`
+ */
+export async function compareWithFleet(
+  folder: string,
+  fleetId: number | undefined,
+  { rows, request }: OnboardPlan,
+): Promise<FleetComparison> {
+  const all = fleetId === undefined || rows.length === 0 ? [] : await knownBatches(join(folder, "batches"));
+  const batches = all.map((one) => one.folder).filter(({ facts }) => facts.registered?.fleetId === fleetId);
+  batches.sort((one, other) => one.facts.base - other.facts.base);
+  const serials = fleetId === undefined ? new Map() : (await storedSerials(folder, fleetId)).serials;
+  const [isApplied, updates] = [request.update === true, new Map<BatchFolder, ChangedRows>()];
+  const options = { isApplied, allowsSimilar: request.allowSimilarSerials === true };
+  const comparison = await compareList(rows, { batches, serials }, options, (batch, index, cells) => {
+    if (isApplied) updates.set(batch, (updates.get(batch) ?? new Map()).set(index, cells));
+  });
+  return { ...comparison, updates };
+}
+
+/**
+ * Stores the changed cells, and sends the names that follow from them. Each batch changes as a whole, and a repetition
+ * completes the others. The caller has the folder's turn.
+ * @returns warnings
+ */
+export async function updateFleet(
+  turn: RegistrarSession,
+  ledger: MeshLedger,
+  fleetId: number,
+  { rows }: OnboardPlan,
+  { updates }: FleetComparison,
+): Promise<string[]> {
+  // All are built first, so that a refusal leaves every batch as it was.
+  const inventories = new Map<BatchFolder, Uint8Array>();
+  for (const [batch, changed] of updates) inventories.set(batch, await changedInventory(batch, rows.headings, changed));
+  for (const [batch, inventory] of inventories) await saveInventory(batch, inventory);
+  // Also without changes, since an interrupted call may have stored cells without sending their names.
+  if (!(await hasDeviceSettings(turn.folder, fleetId))) return [];
+  return settingWarnings(await updateDeviceSettings(settingsContext(ledger, turn.registrar), { fleetId }));
+}
