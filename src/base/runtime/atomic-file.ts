@@ -24,6 +24,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 import { failpoint } from "./failpoint.js";
+import { readStream } from "./limited-stream.js";
 import { flagsForSync, isFolderSyncDeclined, isWindows, whileInUse } from "./windows-files.js";
 
 /** Readable and writable by the owner only. */
@@ -227,20 +228,26 @@ async function overwrite(handle: FileHandle): Promise<void> {
   await handle.sync();
 }
 
-/** Reads a file. @throws SwarmkeepError, `file-too-large` if it exceeds `maximumBytes` */
+/** Reads a file, a pipe or a device. @throws SwarmkeepError, `file-too-large` if it exceeds `maximumBytes` */
 export async function readLimited(path: string, maximumBytes = 1 << 20): Promise<Uint8Array> {
-  let handle: FileHandle | undefined;
-  try {
-    handle = await open(path, "r");
-    const { size } = await handle.stat();
-    if (size > maximumBytes) {
-      throw new SwarmkeepError(`${path} has ${size} bytes, above the limit of ${maximumBytes}`, {
+  const tooLarge = (size?: number): SwarmkeepError =>
+    new SwarmkeepError(
+      `${path} ${size === undefined ? "has more bytes than" : `has ${size} bytes, above`} the limit of ${maximumBytes}`,
+      {
         kind: "environment",
         code: "file-too-large",
         advice: "Check that the path refers to the right file.",
         details: { path, size, maximumBytes },
-      });
-    }
+      },
+    );
+  let handle: FileHandle | undefined;
+  try {
+    handle = await open(path, "r");
+    const stats = await handle.stat();
+    // Pipes, devices and the kernel's files report no size. `end` is inclusive, so one byte beyond the limit is read.
+    if (!stats.isFile() || stats.size === 0)
+      return await readStream(handle.createReadStream({ end: maximumBytes, autoClose: false }), maximumBytes, tooLarge);
+    if (stats.size > maximumBytes) throw tooLarge(stats.size);
     return await handle.readFile();
   } catch (error) {
     throw fileError(path, error);

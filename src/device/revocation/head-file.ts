@@ -252,7 +252,9 @@ function readMark(path: string): HeadMark | undefined {
       advice: "Restore it from a backup. If that is impossible, remove it; an older list could then be accepted once.",
       details: { path },
     });
-  const size = unlessMissing(path, () => fs.statSync(path).size) ?? 0;
+  const stats = unlessMissing(path, () => fs.statSync(path));
+  if (stats?.isFile() === false && !stats.isDirectory()) throw damaged("it is a pipe or a device");
+  const size = stats?.size ?? 0;
   if (size > MAXIMUM_BYTES) throw damaged(`it has ${size} bytes, above the limit of ${MAXIMUM_BYTES}`);
   const content = unlessMissing(path, () => fs.readFileSync(path));
   return content && v.readJson(MARK, content, damaged);

@@ -52,10 +52,16 @@ export function cleanCell(text: string): string {
 }
 
 export async function sizeOf({ path, content }: ListSource): Promise<number> {
-  const size =
-    content?.length ?? (await stat(path).catch((error: unknown) => Promise.reject(fileError(path, error)))).size;
+  const size = content?.length ?? (await sizeOfFile(path));
   if (size > MAXIMUM_LIST) throw new ListProblem(`it has ${size} bytes, above the limit of ${MAXIMUM_LIST}`, SPLIT);
   return size;
+}
+
+/** A list is read several times, which a pipe does not allow, and a device need not end. */
+async function sizeOfFile(path: string): Promise<number> {
+  const stats = await stat(path).catch((error: unknown) => Promise.reject(fileError(path, error)));
+  if (stats.isFile() || stats.isDirectory()) return stats.size;
+  throw new ListProblem("it is a pipe or a device", "Save the list in a file, or pass its bytes as `content`.");
 }
 
 export const SPLIT = "Split the list into several batches, or remove columns.";

@@ -177,6 +177,8 @@ describe("a fleet of machines with TPMs", () => {
     const unreadable = source({ eventLog: machine.path("none") });
     expect((await claims(unreadable, policyOf({ pcr0: NONCE }))).boot).to.equal(undefined);
     await expectFailure(claims(unreadable, policyOf({ secureBoot: Uint8Array.of(1) })), "event-log-unusable");
+    const endless = source({ eventLog: "/dev/zero" });
+    await expectFailure(claims(endless, policyOf({ secureBoot: Uint8Array.of(1) })), "event-log-unusable");
   });
 
   it("adds systemd's later measurements, and the signature of PCR 11 if the policy names a signer", async () => {

@@ -1,9 +1,8 @@
 /** Quotes of this machine's TPM. */
-import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { readLimited } from "../../../base/runtime/atomic-file.js";
-import { SwarmkeepError, systemCode } from "../../../base/runtime/errors.js";
+import { SwarmkeepError, hasCode, systemCode } from "../../../base/runtime/errors.js";
 import { PCR } from "../../evidence/boot/events.js";
 import { type ImageSignature, imageSignatureFor } from "../../evidence/boot/image-signature.js";
 import { eventLogToSend } from "../../evidence/boot/later-events.js";
@@ -81,13 +80,13 @@ async function readEventLog(path: string, isNeeded: boolean): Promise<Uint8Array
   };
   let log: Uint8Array;
   try {
-    // `readLimited` cannot be used, because securityfs files report no size.
-    log = await readFile(path);
-  } catch (cause) {
+    log = await readLimited(path, MAXIMUM_EVENT_LOG);
+  } catch (error) {
+    if (hasCode(error, "file-too-large")) return unusable(`is above the limit of ${MAXIMUM_EVENT_LOG} bytes`);
+    const cause = error instanceof SwarmkeepError ? error.cause : error;
     const isAbsent = systemCode(cause) === "ENOENT" && path === EVENT_LOG;
     return isAbsent ? null : unusable(`cannot be read (${systemCode(cause)})`, cause);
   }
-  if (log.length > MAXIMUM_EVENT_LOG) return unusable(`has ${log.length} bytes, above ${MAXIMUM_EVENT_LOG}`);
   return log.length === 0 ? null : log;
 }
 
