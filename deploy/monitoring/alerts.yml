@@ -225,6 +225,44 @@ groups:
         annotations:
           summary: Devices {{ if gt $value 0.0 }}fail in {{ $value | humanizeDuration }}{{ else }}are failing{{ end }}
           description: The mesh signs nothing. `swarmkeep mesh status` gives the cause, and what ends first.
+  # For gateways, from `swarmkeep device run --listen` as `job: swarmkeep-gateway`. The ranges keep the last values of a dead agent.
+  - name: swarmkeep-gateways
+    rules:
+      - alert: SwarmkeepGatewayDown
+        # The second part covers agents in a job of another name.
+        expr: >-
+          up{job="swarmkeep-gateway"} == 0
+          or (up == 0 and on (job, instance) last_over_time(swarmkeep_agent_certificate_expiry_timestamp_seconds[2d]))
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: The agent of gateway {{ $labels.instance }} does not answer
+          description: The gateway learns of no revocation, and refuses every device once its list expires. Check the unit swarmkeep-device.
+      - alert: SwarmkeepGatewayListOld
+        # On every preset, a working mesh replaces its list within 90 minutes, whatever its outage budget. The value is the time left.
+        expr: >-
+          last_over_time(swarmkeep_agent_crl_expiry_timestamp_seconds[2d]) - time()
+          and time() - last_over_time(swarmkeep_agent_crl_issued_timestamp_seconds[2d]) > clamp_max(
+            0.75 * (last_over_time(swarmkeep_agent_crl_expiry_timestamp_seconds[2d]) - last_over_time(swarmkeep_agent_crl_issued_timestamp_seconds[2d])),
+            5400
+          )
+        labels: { severity: critical }
+        annotations:
+          summary: >-
+            The revocation list of gateway {{ $labels.instance }} is old, and
+            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired or is missing{{ end }}
+          description: The gateway learns of no revocation, and refuses every device without a valid list. Run `swarmkeep doctor` there.
+      - alert: SwarmkeepGatewayCertificateEnding
+        # A renewal is due when a third of the lifetime is left.
+        expr: >-
+          last_over_time(swarmkeep_agent_certificate_expiry_timestamp_seconds[2d]) - time()
+          < 0.25 * (last_over_time(swarmkeep_agent_certificate_expiry_timestamp_seconds[2d]) - last_over_time(swarmkeep_agent_certificate_issued_timestamp_seconds[2d]))
+        labels: { severity: critical }
+        annotations:
+          summary: >-
+            The certificate of gateway {{ $labels.instance }} was not renewed, and
+            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired or is missing{{ end }}
+          description: Devices refuse a gateway without a valid certificate. Run `swarmkeep doctor` there.
   # For registrars, from `swarmkeep fleet run --listen` or `fleet metrics`.
   - name: swarmkeep-fleets
     rules:

@@ -69,7 +69,7 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
     harmless(beside("no-x509 attempts", "watch")),
     beside("name", "no-x509"),
   ],
-  "device run": [harmless(beside("interval", "once"))],
+  "device run": [harmless(beside("interval", "once")), beside("listen", "once")],
   "device prove": [{ options: flags("challenge-file"), beside: [ARGUMENT] }],
   "device recover": [harmless(beside("validator discover", "bundle"))],
   "attest policy trial": [harmless(beside("mesh", "from"))],

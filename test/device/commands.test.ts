@@ -1,9 +1,10 @@
 /** The device commands, with validators over TLS on loopback. Most run in the process of the test. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { randomBytes } from "node:crypto";
+import { X509Certificate, randomBytes } from "node:crypto";
 import { readFileSync, readdirSync } from "node:fs";
 import { chmod, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { once } from "node:events";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
@@ -14,6 +15,7 @@ import { enrolmentOf } from "../../src/ca/core/x509/csr-proofs.js";
 import { requestedNames } from "../../src/ca/core/x509/csr-names.js";
 import { verifyCertificateRequest } from "../../src/ca/core/x509/pkcs10.js";
 import { nobleSignatures } from "../../src/base/encoding/signatures.js";
+import { freePorts } from "../../src/base/net/free-ports.js";
 import { PRE_SHARED_KEY_LENGTH, preSharedKeyIdentity } from "../../src/ca/core/pre-shared-key.js";
 import {
   type DeviceSecret,
@@ -305,6 +307,33 @@ describe("commands of a device", function () {
     await fail([...once256, "p256"], 4, "no-p256-issuer");
     await fail(["device", "run", "--out", out, "--once", "--hook", "exit 7"], 3, "hook-failed");
     await fail(["device", "run", "--out", passphraseFile, "--once"], 3, "not-a-folder");
+  });
+
+  it("run serves the times of its files, and keeps running if the port is taken", async () => {
+    await init(identityKey());
+    const [[port = 0], out] = [await freePorts(1), join(folder, "out")];
+    const words = ["device", "run", "--out", out, "--listen", `127.0.0.1:${port}`];
+    const page = (path: string): Promise<Response> => fetch(`http://127.0.0.1:${port}/${path}`);
+    async function whileRunning(check: (agent: ChildProcess) => Promise<unknown>): Promise<void> {
+      const running = start(words);
+      await check(running).finally(() => running.kill("SIGTERM"));
+      expect(await once(running, "close")).to.deep.equal([0, null]);
+    }
+    await whileRunning(async () => {
+      await eventually("the files are valid", async () => (await page("health")).ok || undefined);
+      const { validTo } = new X509Certificate(await readFile(join(out, "tls.crt")));
+      expect(await (await page("metrics")).text()).to.contain(
+        `\nswarmkeep_agent_certificate_expiry_timestamp_seconds ${Date.parse(validTo) / 1000}\n`,
+      );
+    });
+    await rm(out, { recursive: true });
+    const taken = createServer().listen(port, "127.0.0.1");
+    await whileRunning(async ({ stderr }) => {
+      expect(String(await once(stderr as Readable, "data"))).to.contain("(metrics-not-served)");
+      await eventually("the list is written", () => readFile(join(out, "crl.pem")));
+    }).finally(() => taken.close());
+    await fail([...words, "--once"], 2, "option-unused");
+    await fail(["device", "run", "--out", out, "--listen", "9472"], 2, "bad-endpoint");
   });
 
   it("csr creates a request with the manifest key and the given names, and reports errors", async () => {

@@ -15,7 +15,7 @@ export interface SideServerOptions {
   /** Loopback if not given. */
   readonly host?: string;
   readonly port: number;
-  readonly metrics: Metrics;
+  readonly metrics: Pick<Metrics, "type" | "text">;
   readonly health: () => Health | Promise<Health>;
   /**
    * Returns the attestation records that were posted to the attestation log together under the number `batch`. Returns

@@ -23,6 +23,7 @@ import { currentRoot } from "../../ca/client/roots/device-roots.js";
 import { readDeviceFiles } from "../../device/store.js";
 import type { TlsFolderEvent } from "../../device/tls/tls-folder.js";
 import { PUBLIC_FILE, readIfPresent } from "../../base/runtime/atomic-file.js";
+import { parseEndpoint } from "../../base/net/endpoint.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { limitYoungGeneration } from "../../base/runtime/memory.js";
@@ -158,6 +159,7 @@ export function register(group: Command): void {
       "--custody-client <pin>",
       "let this client of `swarmkeep keys` act as the device, whose key is in a token or TPM",
     )
+    .option("--listen <host:port>", "serve /metrics and /health at this address, with the age and end of the files")
     .option("--once", "renew if that is due, write the files, and exit; fails unless they are valid")
     .action(action(runDevice));
 
@@ -365,6 +367,7 @@ async function makeCsr(context: CommandContext, { out, scope, name: names = [] }
 interface RunOptions extends DiscoverOptions, AnnounceOptions, FileOptions {
   readonly out: string;
   readonly hook?: string;
+  readonly listen?: string;
   readonly once?: boolean;
   readonly custodyClient?: string;
 }
@@ -373,6 +376,7 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
   limitYoungGeneration();
   const { out: folder, hook, once = false, custodyClient: pin } = options;
   const custodyClient = pin === undefined ? undefined : parseHex(pin, "--custody-client", 32);
+  const address = options.listen === undefined ? undefined : parseEndpoint(options.listen);
   const failed = (error: unknown): void => {
     process.stderr.write(renderError(asSwarmkeepError(error), context.globals.json === true));
   };
@@ -396,14 +400,18 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
       if (isNew || context.globals.json !== true) report(context, issued);
     };
     if (once) return runOnce({ ...common, onEvent, onCertified }, signal);
-    if (isNew) report(context, await agent.enrol({ signal }));
+    const server =
+      address && (await (await import("../../device/tls/file-metrics.js")).serveFileMetrics(common, address));
     try {
+      if (isNew) report(context, await agent.enrol({ signal }));
       await besideNeighbours(agent, () =>
         keepRunning({ ...common, onEvent, onCertified: (issued) => report(context, issued) }, signal),
-      );
-    } catch (error) {
-      // An interruption is the normal end.
-      if (!signal.aborted) throw error;
+      ).catch((error: unknown) => {
+        // An interruption is the normal end.
+        if (!signal.aborted) throw error;
+      });
+    } finally {
+      await server?.close();
     }
   });
 }

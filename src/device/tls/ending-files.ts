@@ -2,16 +2,13 @@
  * Warns before the certificate or a CRL in a TLS folder expires. It reads the files, apart from the work that renews
  * them: validators without a quorum serve their last list without an error, and a request may hang for minutes.
  */
-import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 
-import { parsePem } from "../../base/encoding/pem.js";
-import { readLimited } from "../../base/runtime/atomic-file.js";
 import { pause } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { timeLeftText, when } from "../../base/statements/time.js";
-import { splitList } from "../../ca/core/x509/list-changes.js";
-import { MAXIMUM_FILE_LENGTH, type TlsFolderOptions } from "./tls-folder.js";
+import { type Validity, datedFiles, readValidities } from "./file-validity.js";
+import type { TlsFolderOptions } from "./tls-folder.js";
 
 /** Renewals are due when a third of a lifetime is left at the latest, and a root's CRL is renewed a month ahead. */
 const WARNED = { partOfLifetime: 1 / 4, mostSeconds: 7 * 86_400 } as const;
@@ -19,26 +16,14 @@ const WARNED = { partOfLifetime: 1 / 4, mostSeconds: 7 * 86_400 } as const;
 const PAUSE = { least: 10, unknown: 60, most: 3_600 } as const;
 
 type Options = Pick<TlsFolderOptions, "agent" | "folder" | "crl" | "clock" | "onWarning">;
-type Validity = Readonly<Record<"issued" | "expires", number>>;
-
-const READERS = {
-  "tls.crt"(text: string): Validity[] {
-    const { validFrom, validTo } = new X509Certificate(text);
-    return [{ issued: Date.parse(validFrom) / 1000, expires: Date.parse(validTo) / 1000 }];
-  },
-  "crl.pem": (text: string): Validity[] => parsePem(text).map(({ der }) => splitList(der)),
-};
 
 /** Warns once of each file that is about to expire. @returns the seconds until the next reading is due */
 export async function warnOfEndingFiles({ agent, folder, crl, onWarning }: Options): Promise<number> {
   const pauses: number[] = [PAUSE.most];
-  for (const [name, read] of Object.entries(READERS)) {
-    if (name === "crl.pem" && crl === false) continue;
+  for (const name of datedFiles(crl)) {
     const [path, now] = [join(folder, name), agent.now()];
     // The work that writes the files replaces or reports one that is unreadable or has expired.
-    const all = await readLimited(path, MAXIMUM_FILE_LENGTH)
-      .then((bytes) => read(new TextDecoder().decode(bytes)))
-      .catch(() => []);
+    const all = await readValidities(folder, name);
     const [first] = all.toSorted((a, b) => warnsFrom(a) - warnsFrom(b));
     if (first === undefined || first.expires <= now) pauses.push(PAUSE.unknown);
     else if (now < warnsFrom(first)) pauses.push(warnsFrom(first) - now);

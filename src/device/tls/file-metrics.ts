@@ -1,0 +1,74 @@
+/**
+ * Serves the times of a TLS folder's certificate and CRL to Prometheus; deploy/monitoring/alerts.yml has their alerts. They
+ * are timestamps, so that a rule can go on counting when the agent is dead. The text is written here, since Prometheus'
+ * client library would cost each device memory for four numbers.
+ */
+import { stat } from "node:fs/promises";
+import { join } from "node:path";
+
+import type { HttpListener } from "../../base/net/http-listener.js";
+import { type Health, startSideServer } from "../../base/net/side-server.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { type DatedFile, type Validity, datedFiles, readValidities } from "./file-validity.js";
+import type { TlsFolderOptions } from "./tls-folder.js";
+
+const TYPE = "text/plain; version=0.0.4; charset=utf-8";
+/** A missing or unreadable file counts as expired, so that the alerts fire. */
+const MISSING: Validity = { issued: 0, expires: 0 };
+
+function gauge(name: string, help: string, value: number): string {
+  return `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${name} ${value}\n`;
+}
+
+const GAUGES: Readonly<Record<DatedFile, (times: Validity) => string>> = {
+  "tls.crt": ({ issued, expires }) =>
+    gauge("swarmkeep_agent_certificate_issued_timestamp_seconds", "Start of the certificate in tls.crt", issued) +
+    gauge("swarmkeep_agent_certificate_expiry_timestamp_seconds", "End of the certificate in tls.crt", expires),
+  "crl.pem": ({ issued, expires }) =>
+    gauge("swarmkeep_agent_crl_issued_timestamp_seconds", "Time of the list in crl.pem that ends first", issued) +
+    gauge("swarmkeep_agent_crl_expiry_timestamp_seconds", "End of the list in crl.pem that ends first", expires),
+};
+
+/** Returns a function that reads a file's times, and parses the file only after a change: a CRL can have megabytes. */
+function timesOf(folder: string, name: DatedFile): () => Promise<Validity> {
+  let known: { readonly version: string; readonly times: Promise<Validity[]> } | undefined;
+  return async () => {
+    const file = await stat(join(folder, name)).catch(() => undefined);
+    const version = [file?.ino, file?.size, file?.ctimeMs].join();
+    if (known?.version !== version) known = { version, times: readValidities(folder, name) };
+    const [first] = (await known.times).toSorted((a, b) => a.expires - b.expires);
+    // The cause of a failed read may pass.
+    if (first === undefined) known = undefined;
+    return first ?? MISSING;
+  };
+}
+
+/** Serves /metrics and /health. An address that cannot be opened only causes a warning, since renewals matter more. */
+export async function serveFileMetrics(
+  { agent, folder, crl, onWarning }: Pick<TlsFolderOptions, "agent" | "folder" | "crl" | "onWarning">,
+  address: { readonly host: string; readonly port: number },
+): Promise<HttpListener | undefined> {
+  const files = datedFiles(crl).map((name) => ({ name, read: timesOf(folder, name) }));
+  const readAll = (): Promise<(Validity & { name: DatedFile })[]> =>
+    Promise.all(files.map(async ({ name, read }) => ({ name, ...(await read()) })));
+  const text = async (): Promise<string> => (await readAll()).map((file) => GAUGES[file.name](file)).join("");
+  async function health(): Promise<Health> {
+    const invalid = (await readAll()).filter(({ expires }) => expires <= agent.now()).map(({ name }) => name);
+    return { ok: invalid.length === 0, invalid };
+  }
+  try {
+    return await startSideServer({ ...address, metrics: { type: TYPE, text }, health });
+  } catch (cause) {
+    if (!(cause instanceof SwarmkeepError)) throw cause;
+    onWarning?.(
+      new SwarmkeepError(`the agent runs without metrics: ${cause.message}`, {
+        kind: "environment",
+        code: "metrics-not-served",
+        advice: "Free that address or give --listen another one, and restart the agent.",
+        details: address,
+        cause,
+      }),
+    );
+    return undefined;
+  }
+}
