@@ -1,4 +1,4 @@
-/* A device that enrols by EST and publishes by MQTT. The working folder has root.pem and tls.key, and gets tls.crt. */
+/* A device that enrols by EST and publishes by MQTT. Its folder has root.pem, crl.pem and tls.key, and gets tls.crt. */
 #include <mbedtls/pem.h>
 #include <stdio.h>
 #include <string.h>
@@ -42,6 +42,7 @@ int main(int count, char **words) {
     expect(mbedtls_x509_crt_parse_file(&own.chain, "tls.crt"), "tls.crt");
   }
   if (publishes) {
+    load_lists(&own, "crl.pem");
     mqtt_publish(&server, &own, words[5], words[6]);
   } else {
     est_certify(&server, &own, enrols ? login : NULL);

@@ -19,6 +19,8 @@ struct connection {
 
 struct credentials {
   mbedtls_x509_crt root;
+  /* Empty for connections to validators, whose certificates no list names. */
+  mbedtls_x509_crl lists;
   mbedtls_pk_context key;
   /* The device's certificate and its issuer; empty before the enrolment. */
   mbedtls_x509_crt chain;
@@ -30,6 +32,8 @@ void expect(int code, const char *step);
 int random_bytes(void *unused, unsigned char *bytes, size_t length);
 /* `key_file` is NULL for a client without a certificate. */
 void load_credentials(struct credentials *own, const char *root_file, const char *key_file);
+/* Makes later connections refuse a server that is revoked, or whose issuer has no valid list in the file. */
+void load_lists(struct credentials *own, const char *file);
 void tls_open(struct connection *connection, const struct server *server, struct credentials *own);
 void tls_send(struct connection *connection, const void *bytes, size_t length);
 /* Reads until the buffer is full or the server closes the connection, and returns the length. */

@@ -1,9 +1,10 @@
-/* Connections on which the server is verified under the pinned root. */
+/* Connections on which the server is verified under the pinned root, and against the revocation lists. */
 #include <mbedtls/ctr_drbg.h>
 #include <mbedtls/entropy.h>
 #include <mbedtls/error.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "client.h"
 
@@ -36,6 +37,7 @@ void load_credentials(struct credentials *own, const char *root_file, const char
   mbedtls_ctr_drbg_init(&generator);
   expect(mbedtls_ctr_drbg_seed(&generator, mbedtls_entropy_func, &entropy, NULL, 0), "random numbers");
   mbedtls_x509_crt_init(&own->root);
+  mbedtls_x509_crl_init(&own->lists);
   mbedtls_x509_crt_init(&own->chain);
   mbedtls_pk_init(&own->key);
   expect(mbedtls_x509_crt_parse_file(&own->root, root_file), root_file);
@@ -45,6 +47,21 @@ void load_credentials(struct credentials *own, const char *root_file, const char
   expect(psa_crypto_init() == PSA_SUCCESS ? 0 : MBEDTLS_ERR_ERROR_GENERIC_ERROR, "PSA");
   if (key_file != NULL) expect(mbedtls_pk_parse_keyfile(&own->key, key_file, NULL, random_bytes, NULL), key_file);
 #endif
+}
+
+void load_lists(struct credentials *own, const char *file) {
+  expect(mbedtls_x509_crl_parse_file(&own->lists, file), file);
+}
+
+/* mbed TLS accepts a certificate whose issuer has no list, so a file from before a new issuer would check nothing. */
+static int require_list(void *lists, mbedtls_x509_crt *certificate, int depth, uint32_t *problems) {
+  const mbedtls_x509_buf *issuer = &certificate->issuer_raw;
+  if (depth > 0) return 0;
+  for (const mbedtls_x509_crl *list = lists; list != NULL; list = list->next) {
+    if (list->issuer_raw.len == issuer->len && memcmp(list->issuer_raw.p, issuer->p, issuer->len) == 0) return 0;
+  }
+  *problems |= MBEDTLS_X509_BADCRL_NOT_TRUSTED;
+  return 0;
 }
 
 void tls_open(struct connection *connection, const struct server *server, struct credentials *own) {
@@ -58,7 +75,8 @@ void tls_open(struct connection *connection, const struct server *server, struct
          "configuration");
   mbedtls_ssl_conf_rng(config, random_bytes, NULL);
   mbedtls_ssl_conf_read_timeout(config, TIMEOUT_MILLISECONDS);
-  mbedtls_ssl_conf_ca_chain(config, &own->root, NULL);
+  mbedtls_ssl_conf_ca_chain(config, &own->root, &own->lists);
+  if (own->lists.version != 0) mbedtls_ssl_conf_verify(config, require_list, &own->lists);
   if (own->chain.raw.len > 0) expect(mbedtls_ssl_conf_own_cert(config, &own->chain, &own->key), "own certificate");
   expect(mbedtls_ssl_setup(tls, config), "setup");
   expect(mbedtls_ssl_set_hostname(tls, server->name), server->name);

@@ -8,6 +8,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 import { deviceName, meshLabel } from "../base/encoding/x509/x509-names.js";
+import { PUBLIC_FILE, writeAtomically } from "../base/runtime/atomic-file.js";
 import { PACKAGE_FOLDER } from "../base/runtime/package-folder.js";
 import type { Progress } from "../terminal/progress.js";
 import { type TlsMaterial, tlsMaterial } from "../device/tls/tls.js";
@@ -47,7 +48,7 @@ export async function verifyByMbedTls(local: LocalMesh, { gate }: Fleet, progres
   // Skip this step if an earlier run revoked the gate.
   if (await local.ledger.contracts.revocations.isRevoked(gate.index)) return;
   await progress.step("mbed TLS", async () => {
-    const [client, { key, chain }] = await together(buildClient(local), twinOf(local, gate));
+    const [client, { key, chain, crl }] = await together(buildClient(local), twinOf(local, gate));
     if (client === undefined) {
       const detail = "the gate has its P-256 twin; with cc and libmbedtls-dev installed, a client verifies it here";
       return { detail, value: undefined };
@@ -60,7 +61,10 @@ export async function verifyByMbedTls(local: LocalMesh, { gate }: Fleet, progres
       const { port } = server.address() as AddressInfo;
       const root = join(publicFolder(local.workspace), "p256-root.pem");
       const name = deviceName(meshLabel(local.mesh.meshId), gate.index);
-      const [version, protocol] = (await run(client, [root, "127.0.0.1", String(port), name])).stdout.trim().split(" ");
+      const lists = local.workspace.folder.file("mbedtls-crl.pem");
+      await writeAtomically(lists, crl, PUBLIC_FILE);
+      const { stdout } = await run(client, [root, "127.0.0.1", String(port), name, lists]);
+      const [version, protocol] = stdout.trim().split(" ");
       const detail = `version ${version} accepts the gate's P-256 twin as ${name} in ${protocol}`;
       return { detail, value: undefined };
     } finally {

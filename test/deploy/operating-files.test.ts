@@ -83,6 +83,31 @@ describe("files for operators", () => {
     expect(stepsOf("swarmkeep-validator.service").join()).to.contain("--side-port 9464");
   });
 
+  it("let Prometheus ask the device agent, at the address that the guides name", () => {
+    const [, address = "none"] = /^ +--listen (\S+)/m.exec(read(systemd, "swarmkeep-device.service")) ?? [];
+    for (const page of ["begin/production.md", "operate/gateway.md"])
+      expect(read(root, "docs", page)).to.contain(address);
+  });
+
+  it("reload a server again if the files change during its reload, and report the last result", async () => {
+    const folder = await scratchFolder();
+    const [, line = ""] =
+      /^ExecStart=(.*)/m.exec(read(systemd, "swarmkeep-reload@.service").replaceAll("\\\n", "")) ?? [];
+    const command = line.replaceAll("$$", "$").replaceAll("%i", "nginx").replaceAll("/var/lib/swarmkeep-tls", folder);
+    // The first reload fails and the second succeeds, each with a change. The third ends with $LAST.
+    const systemctl = `#!/bin/sh
+      echo "$*" >> calls; count=$(wc -l < calls)
+      [ $count = 3 ] && exit $LAST
+      touch -d @1.$count updated; [ $count = 2 ]`;
+    writeFileSync(join(folder, "systemctl"), systemctl, { mode: 0o755 });
+    for (const last of [0, 5]) {
+      for (const name of ["calls", "updated"]) writeFileSync(join(folder, name), "");
+      const variables = [`PATH=${folder}:${process.env["PATH"]}`, `LAST=${last}`];
+      expect(await run("env", ["-C", folder, ...variables, "sh", "-c", command])).to.include({ code: last });
+      expect(read(folder, "calls")).to.equal("try-reload-or-restart nginx.service\n".repeat(3));
+    }
+  });
+
   it("let the device agent open the TPM, and no other hardware", () => {
     const lines = read(systemd, "swarmkeep-device.service").match(/^(PrivateDevices|Device\w+)=.*/gm);
     expect(lines).to.deep.equal(["DevicePolicy=closed", "DeviceAllow=/dev/tpmrm0 rw"]);
@@ -130,18 +155,24 @@ describe("files for operators", () => {
         ([name, { tickSeconds, headSeconds, headLifetimeSeconds }]) => {
           const finality = Object.entries(CHAINS).find(([known]) => known === name)?.[1].pace.finalitySeconds ?? 3;
           const overdue = headWarningTime({ issued: 0, expires: headLifetimeSeconds }, headSeconds);
-          const firing = (time: number, value: number) => ({
-            expr: 'count(ALERTS{alertname="SwarmkeepHeadExpiring", alertstate="firing"}) or vector(0)',
+          const firing = (alert: string, time: number, value: number) => ({
+            expr: `count(ALERTS{alertname="Swarmkeep${alert}", alertstate="firing"}) or vector(0)`,
             eval_time: `${time}s`,
             exp_samples: [{ labels: "{}", value }],
           });
           return {
             name,
             interval: "10s",
-            input_series: [{ series: "swarmkeep_head_warning_timestamp_seconds", values: String(overdue) }],
+            input_series: [
+              { series: "swarmkeep_head_warning_timestamp_seconds", values: String(overdue) },
+              { series: "swarmkeep_agent_crl_issued_timestamp_seconds", values: "0" },
+              { series: "swarmkeep_agent_crl_expiry_timestamp_seconds", values: String(headLifetimeSeconds) },
+            ],
             promql_expr_test: [
-              firing(headSeconds + tickSeconds + finality, 0),
-              firing(Math.floor(0.8 * headLifetimeSeconds), 1),
+              firing("HeadExpiring", headSeconds + tickSeconds + finality, 0),
+              firing("HeadExpiring", Math.floor(0.8 * headLifetimeSeconds), 1),
+              firing("GatewayListOld", headSeconds + tickSeconds + finality, 0),
+              firing("GatewayListOld", Math.min(headLifetimeSeconds, 5_410), 1),
             ],
           };
         },
@@ -156,9 +187,9 @@ describe("files for operators", () => {
     });
 
     it("alert for each fault, and for no other state", async () => {
-      const files = ["alerts.test.yml", "fleet-alerts.test.yml", "outage-alerts.test.yml"].map((name) =>
-        join(monitoring, name),
-      );
+      const files = readdirSync(monitoring)
+        .filter((name) => name.endsWith(".test.yml"))
+        .map((name) => join(monitoring, name));
       const { code, stdout, stderr } = await run("promtool", ["test", "rules", ...files], undefined, 120);
       expect(code, `${stdout}${stderr}`).to.equal(0);
     });

@@ -107,6 +107,7 @@ describe("the Debian packages, as built", function () {
         "man/man1/swarmkeep-device-join.1.gz",
         "swarmkeep/drop-ins/token.conf",
         "swarmkeep/monitoring/alerts.yml",
+        "swarmkeep/nginx/gateway.conf",
         `doc/${title}/node-license.txt`,
       ]);
       expect(readFileSync(join(folder, name, HOME, "dist/licenses.md"), "utf8")).to.contain("## valibot");

@@ -200,6 +200,9 @@ describe('the page "Go to production", on clean Debian machines', function () {
       writeFileSync(pathOn(name, "root/token.txt"), `${rows.find((row) => row.includes(serial))}\n`);
     await follow(next("device join"));
     writeFileSync(pathOn("gateway", /\/etc\/nginx\/[\w./]+/.exec(PAGE_TEXT)?.[0] ?? ""), blockIn("nginx"));
+    await on("gateway").run('sed -i "1i $LINE" /etc/nginx/nginx.conf', {
+      LINE: /`(worker_shutdown_timeout .*?)`/.exec(PAGE_TEXT)?.[1] ?? "",
+    });
     for (const unit of ["swarmkeep-reload", "swarmkeep-device"]) await follow(next(unit));
     NAME = /[\w.]+\.swarm\.internal/.exec((await follow(next("device show"))).join())?.[0] ?? "";
     await follow(next("curl"));
@@ -225,8 +228,8 @@ describe('the page "Go to production", on clean Debian machines', function () {
   it("has given each machine its own passphrase, and serves metrics", async () => {
     const passphrases = MACHINES.map((name) => read(name, `etc/swarmkeep/${roleOf(name)}.passphrase`));
     expect(new Set(passphrases)).to.have.length(MACHINES.length);
-    for (const name of GUESTS) {
-      const port = name === "registrar" ? 9470 : 9464;
+    for (const name of [...GUESTS, "gateway"]) {
+      const port = { registrar: 9470, gateway: 9472 }[name] ?? 9464;
       expect(await on(name).run(`curl -sS --fail http://127.0.0.1:${port}/metrics`), name).to.match(/^swarmkeep_/m);
     }
   });

@@ -154,7 +154,7 @@ describe("the units of deploy/systemd, set up by their own comments", function (
     await machine.run("swarmkeep device join --token-file /srv/token-1 --data /srv/device", OF_OTHERS);
     await beside("peer", "swarmkeep device run --data /srv/device --out /srv/peer");
     await machine.until(`test -e ${TLS}/updated`);
-    await machine.run(`sed -E 's#(tls.crt|tls.key|ca.crt|crl.pem);#${TLS}/&#; s/^error_log stderr/& info/' ${PACKAGE}/examples/nginx.conf > /etc/nginx.conf
+    await machine.run(`sed -E 's#(tls.crt|tls.key|ca.crt|crl.pem);#${TLS}/&#; s/^error_log stderr/& info/; s#/usr/share/swarmkeep#${PACKAGE}/deploy#' ${PACKAGE}/examples/nginx.conf > /etc/nginx.conf
       printf '%s\\n' '[Service]' User=www-data RuntimeDirectory=nginx 'ExecReload=kill -HUP $MAINPID' \
         'ExecStart=nginx -e stderr -p /run/nginx -c /etc/nginx.conf -g "daemon off;"' \
         '[Install]' WantedBy=multi-user.target > /etc/systemd/system/nginx.service

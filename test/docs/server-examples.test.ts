@@ -1,59 +1,62 @@
 /** The example configurations in the real servers, with certificates of a throw-away authority instead of a mesh. */
-import { execFileSync } from "node:child_process";
-import { once } from "node:events";
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { connect } from "node:tls";
+import { copyFileSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { removeScratchFolders } from "../base/runtime/scratch.js";
+import { withMbedTls } from "../coap/clients.js";
 import { Programs } from "../e2e/tls-programs.js";
-import { run, withTool } from "../tools.js";
+import { type Ran, run, withTool } from "../tools.js";
+import { withService } from "./named-service.js";
+import { HOST, SERVER_NAME, ThrowAwayCa, get } from "./throw-away-ca.js";
 
-const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
+const path = (name: string): string => fileURLToPath(new URL(`../../${name}`, import.meta.url));
+const read = (name: string): string => readFileSync(path(name), "utf8");
 
 type Exchange = readonly [question: string, answer: string];
-const HTTP: Exchange = ["GET / HTTP/1.0\r\n\r\n", " 200 OK"];
+const HTTP: Exchange = [get(HOST), " 200 OK"];
 /** CONNECT and DISCONNECT, and the CONNACK that accepts the client. */
 const MQTT: Exchange = ["\x10\x0c\x00\x04MQTT\x04\x02\x00\x3c\x00\x00\xe0\x00", "\x20\x02\x00\x00"];
 
 describe("the example configurations of servers", () => {
   const programs = new Programs();
-  let folder: string;
-  const file = (name: string): string => join(folder, name);
-
-  async function makeFiles(): Promise<void> {
-    folder = await scratchFolder();
-    const openssl = (words: string) => execFileSync("openssl", words.split(" "), { cwd: folder, stdio: "pipe" });
-    const certify = (name: string, rest: string) =>
-      openssl(`req -x509 -newkey ed25519 -noenc -keyout ${name}.key -out ${name}.crt -subj /O=mesh${rest}`);
-    certify("ca", "");
-    for (const name of ["tls", "lamp"]) certify(name, `/OU=grp:city\\/lamps/CN=${name} -CA ca.crt -CAkey ca.key`);
-    writeFileSync(file("index"), "");
-    writeFileSync(file("ca.cnf"), "[ca]\ndefault_ca=mesh\n[mesh]\ndatabase=index\ndefault_md=default\n");
-    openssl("ca -config ca.cnf -gencrl -crldays 1 -cert ca.crt -keyfile ca.key -out crl.pem");
-    writeFileSync(file("tls.pem"), readFileSync(file("tls.crt"), "utf8") + readFileSync(file("tls.key"), "utf8"));
-    for (const name of ["server", "tls"]) symlinkSync(".", file(name));
-  }
+  const service = withService();
+  let ca: ThrowAwayCa;
 
   /** Sends a request twice, and offers the first connection's session. @returns whether the server resumed it */
   async function isResumed(port: number, [question, answer] = HTTP): Promise<boolean> {
-    const [cert, key, ca] = ["lamp.crt", "lamp.key", "ca.crt"].map((name) => readFileSync(file(name)));
-    let session: Buffer | undefined;
-    const request = async (): Promise<boolean> => {
-      const socket = connect({ host: "127.0.0.1", port, servername: "tls", cert, key, ca, session });
-      socket.on("session", (next: Buffer) => (session = next));
-      await once(socket, "secureConnect");
-      const isReused = socket.isSessionReused();
-      socket.write(question, "latin1");
-      expect(Buffer.concat(await socket.toArray()).toString()).to.include(answer);
-      return isReused;
-    };
-    await request();
-    return request();
+    const first = await ca.ask(port, "lamp", question);
+    const second = await ca.ask(port, "lamp", question, { session: first.session });
+    for (const { text } of [first, second]) expect(text).to.include(answer);
+    return second.isResumed;
   }
 
+  /** Revokes the lamp, and has it offer its earlier sessions of both versions of TLS after the server's reload. */
+  async function expectRevokedRefused(port: number, [question, answer]: Exchange, reloaded: RegExp): Promise<void> {
+    const offers = [];
+    for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
+      const { text, session } = await ca.ask(port, "lamp", question, { maxVersion });
+      expect(text).to.include(answer);
+      offers.push({ maxVersion, session });
+    }
+    ca.revoke("lamp");
+    await programs.reload(reloaded);
+    expect((await ca.ask(port, "tls", question)).text).to.include(answer);
+    for (const offer of [{}, ...offers]) expect((await ca.ask(port, "lamp", question, offer)).text).to.match(/^Error/);
+  }
+
+  /** Returns the scopes whose devices the server admits, of some around `grp:city/lamps`. */
+  async function admittedScopes(port: number, [question, answer]: Exchange): Promise<string[]> {
+    const admitted: string[] = [];
+    for (const scope of ["grp:city", "grp:city/lamps", "grp:city/lamps/north", "grp:city/lamps-2", "grp:city/pumps"]) {
+      ca.certify("other", scope, "/CN=other/serialNumber=,OU=grp:city\\/lamps");
+      if ((await ca.ask(port, "other", question)).text.includes(answer)) admitted.push(scope);
+    }
+    return admitted;
+  }
+
+  beforeEach(async () => (ca = await ThrowAwayCa.create("p256")));
   afterEach(() => programs.stop());
   after(removeScratchFolders);
 
@@ -61,35 +64,107 @@ describe("the example configurations of servers", () => {
     const [, tutorial = ""] = /cat > nginx.conf <<'END'\n(.*?)^END/ms.exec(read("docs/begin/tutorial.md")) ?? [];
     for (const [name, config] of Object.entries({ example: read("examples/nginx.conf"), tutorial }))
       it(`resume no TLS session, which would skip the CRL, in the ${name}'s nginx`, async () => {
-        await makeFiles();
-        expect(await isResumed(await programs.nginx(folder, config.replace("grp:local", "grp:city/lamps")))).to.equal(
-          false,
-        );
+        expect(config)
+          .to.match(/include \S*gateway.conf;/)
+          .and.include("worker_shutdown_timeout");
+        const port = await programs.nginx(ca.folder, config.replace("grp:local/first", "grp:city/lamps"));
+        expect(await isResumed(port)).to.equal(false);
       });
   });
 
   withTool("haproxy", "HAProxy", () => {
-    it("resume no TLS session in HAProxy", async () => {
-      await makeFiles();
-      expect(await isResumed(await programs.haproxy(folder, "ca.crt"))).to.equal(false);
+    const start = (edit = (config: string): string => config): Promise<number> =>
+      programs.haproxy(ca.folder, (config) => edit(config.replace(":8080", `:${service.port()}`)));
+
+    it("resume no TLS session in HAProxy, and refuse a revoked device after a reload", async () => {
+      const port = await start();
+      expect(await isResumed(port)).to.equal(false);
+      await expectRevokedRefused(port, HTTP, /Former worker .* exited/);
+    });
+
+    it("refuse a resumed session in an HAProxy that has a cache", async () => {
+      const port = await start((config) => config.replace("tune.ssl.cachesize 0", ""));
+      const { session } = await ca.ask(port, "lamp", get(HOST));
+      const { text, isResumed: wasResumed } = await ca.ask(port, "lamp", get(HOST), { session });
+      expect([wasResumed, text.slice(9, 12)]).to.deep.equal([true, "403"]);
+    });
+
+    it("admit one scope in HAProxy, and name the device to the service", async () => {
+      const port = await start();
+      expect(await admittedScopes(port, HTTP)).to.deep.equal(["grp:city/lamps", "grp:city/lamps/north"]);
+      const claims = ["X-Device: pump", "X-Device: pump", "X_Device: pump"];
+      expect((await ca.ask(port, "lamp", get(HOST, ...claims))).text).to.include("served [lamp]");
     });
   });
 
   withTool("mosquitto_pub", "mosquitto", () => {
-    it("resume no TLS session in mosquitto", async () => {
-      await makeFiles();
-      expect(await isResumed((await programs.mosquitto(folder, false)).port, MQTT)).to.equal(false);
+    it("resume no TLS session in mosquitto, and refuse a revoked device after a reload", async () => {
+      const { port } = await programs.mosquitto(ca.folder);
+      expect(await isResumed(port, MQTT)).to.equal(false);
+      await expectRevokedRefused(port, MQTT, /Reloading config/);
+    });
+
+    it("admit only the given scopes in mosquitto", async () => {
+      const [, scope = ""] = /devices-ca.crt (grp:\S+)/.exec(read("examples/mosquitto.conf")) ?? [];
+      const { port } = await programs.mosquitto(ca.folder, true, [scope, "grp:city/pumps"]);
+      expect(await admittedScopes(port, MQTT)).to.deep.equal(["grp:city/lamps", "grp:city/pumps"]);
+    });
+
+    it("write no anchors for a misspelt scope", async () => {
+      for (const scope of ["lamps", "", "grp:city/", "grp:a\nOU = validator"]) {
+        const { code, stderr } = await run("sh", [
+          path("examples/mosquitto-ca.sh"),
+          ca.file("ca.crt"),
+          ca.file("copy"),
+          scope,
+        ]);
+        expect([code, stderr]).to.deep.equal([1, `'${scope}' is not a scope: give one such as grp:city/lamps\n`]);
+      }
     });
 
     it("give a device neither the topics nor the client id of another in mosquitto", async () => {
-      await makeFiles();
-      const broker = await programs.mosquitto(folder, false);
-      const shown = ["--cafile", file("ca.crt"), "--insecure", "--cert", file("lamp.crt"), "--key", file("lamp.key")];
-      const words = `-h 127.0.0.1 -p ${broker.port} -i pump -q 1 -m on`.split(" ");
+      const broker = await programs.mosquitto(ca.folder);
+      const own = ["--cert", ca.file("lamp.crt"), "--key", ca.file("lamp.key")];
+      const words = [...`-h 127.0.0.1 -p ${broker.port} -i pump -q 1 -m on --insecure`.split(" "), ...own];
       for (const owner of ["pump", "lamp"])
-        await run("mosquitto_pub", [...words, ...shown, "-t", `devices/${owner}/state`]);
+        await run("mosquitto_pub", [...words, "--cafile", ca.file("ca.crt"), "-t", `devices/${owner}/state`]);
       const log = await broker.until(/Received PUBLISH .*'devices\/lamp\/state'/);
       expect(log).to.match(/Denied PUBLISH from lamp .*'devices\/pump\/state'/);
     });
+
+    withMbedTls(() => {
+      it("get no message from examples/mbedtls if they are revoked, or their issuer has no list", async () => {
+        expect(await run("make", ["-C", path("examples/mbedtls"), `OUT=${ca.folder}`])).to.include({ code: 0 });
+        copyFileSync(ca.file("ca.crt"), ca.file("root.pem"));
+        const { port } = await programs.mosquitto(ca.folder, false);
+        const publish = (): Promise<Ran> =>
+          run("env", ["-C", ca.folder, "./client", "publish", "127.0.0.1", String(port), SERVER_NAME, "topic", "on"]);
+        expect((await publish()).stderr).to.equal("");
+        ca.revoke("tls");
+        expect((await publish()).stderr).to.include("has been revoked");
+        copyFileSync((await ThrowAwayCa.create("p256", "another issuer")).file("crl.pem"), ca.file("crl.pem"));
+        expect((await publish()).stderr).to.include("CRL is not correctly signed");
+        rmSync(ca.file("crl.pem"));
+        expect((await publish()).stderr).to.match(/^crl.pem: /);
+      });
+    });
+  });
+});
+
+describe("the clients in pages and examples", () => {
+  /** Validators, whose certificates no list names, and another CA. */
+  const OF_NO_DEVICE = /\/\.well-known\/est\/|\/v1\/bundle|\/crl\/|\$CA_URL/;
+
+  it("check the revocation list of each device that they call", () => {
+    const files = ["docs", "examples"].flatMap((folder) =>
+      readdirSync(path(folder), { recursive: true, encoding: "utf8" })
+        .filter((name) => /\.(md|sh|conf|cfg)$/.test(name) && !name.includes("node_modules"))
+        .map((name) => `${folder}/${name}`),
+    );
+    const clients = ["README.md", ...files]
+      .flatMap((name) => read(name).replaceAll("\\\n", "").split("\n"))
+      .filter((line) => /--cacert |--cafile |-CAfile /.test(line) && !OF_NO_DEVICE.test(line));
+    expect(clients).to.have.length.above(4);
+    for (const line of clients) expect(line).to.match(/--crlfile |-crl_check.* -CRLfile /);
   });
 });

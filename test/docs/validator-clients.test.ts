@@ -14,7 +14,7 @@ import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
 import { linkToSign } from "../../src/ca/core/x509/x509-link.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { certificateFields, facts, makeCrossCertificate, makeRoot, seed, signX509 } from "../ca/core/fixtures.js";
-import { Programs, prepareBroker } from "../e2e/tls-programs.js";
+import { Programs, answeringFor, prepareBroker } from "../e2e/tls-programs.js";
 import { crlTwinOf, madeTwins, twinOf } from "../issuer/core/made-twins.js";
 import { run, withTool } from "../tools.js";
 
@@ -106,19 +106,22 @@ for (const issuer of ["ed25519", REKEYED, "p256"]) {
 
     withTool("haproxy", "HAProxy", () => {
       it("admit a device but no validator in HAProxy", async () => {
-        expect(await statusesAt(await programs.haproxy(folder, "ca.crt"))).to.deep.equal(["200", "403"]);
+        const port = await programs.haproxy(folder, answeringFor(certificateFields().scope, "ca.crt"));
+        expect(await statusesAt(port)).to.deep.equal(["200", "403"]);
       });
     });
 
     withTool("mosquitto_pub", "mosquitto", () => {
       it("admit a device but no validator in mosquitto", async () => {
-        const admitted = async (usesScript: boolean) => {
-          const { port } = await programs.mosquitto(folder, usesScript);
+        const admitted = async (usesScript: boolean, ...scopes: string[]) => {
+          const { port } = await programs.mosquitto(folder, usesScript, scopes);
           const words = `-h 127.0.0.1 -p ${port} -q 1 -t t -m on --cafile ${join(folder, "ca.crt")}`;
           return (await asBoth("mosquitto_pub", words)).map(({ code }) => code === 0);
         };
         expect(await admitted(false), "with the unchanged ca.crt").to.deep.equal([true, true]);
         expect(await admitted(true)).to.deep.equal([true, false]);
+        expect(await admitted(true, certificateFields().scope), "with its scope").to.deep.equal([true, false]);
+        expect(await admitted(true, "grp:other"), "with another scope").to.deep.equal([false, false]);
       });
 
       it("leave mosquitto no anchor once the agent has withdrawn that of stolen keys", async () => {

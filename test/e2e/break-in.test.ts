@@ -121,7 +121,7 @@ function onTutorial(): void {
   after(() => mesh?.close());
 
   it("refuses a validator's certificate at the tutorial's nginx", async () => {
-    await type(`mkdir -p member/tls; cp lamp/tls/ca.crt member/tls
+    await type(`mkdir -p member/tls; cp server/tls/{ca.crt,crl.pem} member/tls
       echo '${pem("CERTIFICATE", thief.certificate)}' > member/tls/tls.crt
       echo '${thief.tls.key.export({ format: "pem", type: "pkcs8" })}' > member/tls/tls.key`);
     expect(await type("call member")).to.contain("403 Forbidden");

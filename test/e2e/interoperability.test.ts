@@ -46,7 +46,7 @@ import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { guarded } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
-import { prepareBroker } from "./tls-programs.js";
+import { prepareBroker, withSnippet } from "./tls-programs.js";
 
 /** A fleet that is eligible for X.509: certificates of an hour, eight in each hour. */
 const POLICY = { maximumLifetime: 3_600, quota: 8 };
@@ -433,7 +433,7 @@ describe("interoperability", () => {
     copyFileSync(file("mesh.pem"), join(made, "ca.crt"));
     copyFileSync(file("crl.pem"), join(made, "crl.pem"));
     const config = readFileSync(new URL(`../../examples/${example}`, import.meta.url), "utf8");
-    writeFileSync(join(made, example), config.replace(port[0], String(port[1])));
+    writeFileSync(join(made, example), withSnippet(config).replace(port[0], String(port[1])));
     return made;
   }
 

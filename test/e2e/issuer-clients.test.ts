@@ -29,7 +29,7 @@ import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { type NameServer, startNameServer } from "./name-server.js";
 import { type Command, command, succeed } from "./processes.js";
 import { type PeerFiles, TlsPeer, withStacks } from "./tls-peers.js";
-import { Programs, postgresProgram } from "./tls-programs.js";
+import { Programs, answeringFor, postgresProgram } from "./tls-programs.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 /** Where the ACME client listens on port 443. */
@@ -256,6 +256,7 @@ describe("other TLS software with the P-256 issuer", () => {
         expect(serial()).not.to.equal(first);
         const broker = await programs.mosquitto(out(SERVER));
         const topic = `devices/${nameOf(FIRMWARE)}/state`;
+        copyFileSync(out(SERVER, "crl.pem"), out(FIRMWARE, "crl.pem"));
         expectOutput(await client("publish", [broker.port, nameOf(SERVER)], [topic, "on"]));
         expect(await broker.until(/Received PUBLISH .*'devices\/[^/]+\/state', \.\.\. \(2 bytes\)/)).to.include(
           `u'${nameOf(FIRMWARE)}'`,
@@ -287,7 +288,7 @@ describe("other TLS software with the P-256 issuer", () => {
 
     withTool("haproxy", "HAProxy", () => {
       it("HAProxy with tls.pem and crl-file under the root refuses it, and accepts others", async () => {
-        const port = await programs.haproxy(out(SERVER));
+        const port = await programs.haproxy(out(SERVER), answeringFor(SCOPE, "root.pem"));
         const get = (position: number): Promise<Ran> => {
           const own = [
             "--cacert",

@@ -41,8 +41,13 @@ export interface Running {
   until(printed: RegExp): Promise<string>;
 }
 
+interface Started extends Running {
+  readonly child: ChildProcess;
+  readonly ended: Promise<unknown>;
+}
+
 export class Programs {
-  readonly #running: { readonly child: ChildProcess; readonly ended: Promise<unknown> }[] = [];
+  readonly #running: Started[] = [];
   readonly #folders: string[] = [];
 
   /** Ends all programs, and removes their folders. */
@@ -63,7 +68,6 @@ export class Programs {
   #start(program: string, words: readonly string[], cwd: string, user?: typeof UNPRIVILEGED): Running {
     const child = spawn(program, words, { cwd, stdio: ["ignore", "pipe", "pipe"], ...user });
     guarded(child);
-    this.#running.push({ child, ended: once(child, "exit") });
     let output = "";
     for (const stream of [child.stdout, child.stderr])
       stream.setEncoding("utf8").on("data", (text) => (output += text));
@@ -71,24 +75,29 @@ export class Programs {
       if (pattern.test(output)) return output;
       throw new Error(output);
     };
-    return {
+    const started: Started = {
+      child,
+      ended: once(child, "exit"),
       pid: child.pid as number,
       until: (pattern) => eventually(`${program} prints ${pattern}`, () => printed(pattern)),
     };
+    this.#running.push(started);
+    return started;
   }
 
-  /** Starts HAProxy, which demands a certificate under the root, and answers with its common name. @returns its port */
-  async haproxy(files: string, anchors = "root.pem"): Promise<number> {
+  /** Has the last program read its files again, and waits until it prints a match. */
+  async reload(printed: RegExp): Promise<void> {
+    const { child, until } = this.#running.at(-1) as Started;
+    child.kill(child.spawnfile === "haproxy" ? "SIGUSR2" : "SIGHUP");
+    await until(printed);
+  }
+
+  /** Starts HAProxy with examples/haproxy.cfg, changed by `edit`. @returns its port */
+  async haproxy(files: string, edit: (example: string) => string): Promise<number> {
     const [port = 0] = await freePorts(1);
     const config = join(this.#folder(), "haproxy.cfg");
-    const lines = [
-      "global\n  log stdout format raw daemon\n  nbthread 1\n  tune.ssl.cachesize 0",
-      "defaults\n  mode http\n  timeout client 30s\n  timeout connect 30s\n  timeout server 30s",
-      `frontend devices\n  bind 127.0.0.1:${port} ssl crt tls.pem ca-file ${anchors} crl-file crl.pem verify required no-tls-tickets`,
-      "  http-request deny if { ssl_c_s_dn(ou) -m str validator }",
-      '  http-request return status 200 content-type text/plain lf-string "%[ssl_c_s_dn(cn)]"\n',
-    ];
-    writeFileSync(config, lines.join("\n"));
+    const example = readFileSync(new URL("../../examples/haproxy.cfg", import.meta.url), "utf8");
+    writeFileSync(config, edit(example).replace(":8443 ", `:${port} `).replace("\nglobal", "$&\n  nbthread 1"));
     await this.#start("haproxy", ["-W", "-db", "-f", config], files).until(/Loading success/);
     return port;
   }
@@ -115,8 +124,8 @@ export class Programs {
   /** Starts nginx with a configuration for the port 8443, whose paths are relative to `files`. @returns its port */
   async nginx(files: string, example: string): Promise<number> {
     const [port = 0] = await freePorts(1);
-    const config = example
-      .replace(":8443 ", `:${port} `)
+    const config = withSnippet(example)
+      .replaceAll(":8443 ", `:${port} `)
       .replace("daemon off; ", "")
       .replace("error_log stderr;", `error_log stderr notice; daemon off; ${IS_ROOT ? "user root;" : ""}`);
     writeFileSync(join(files, "nginx.conf"), config);
@@ -124,14 +133,18 @@ export class Programs {
     return port;
   }
 
-  /** Starts mosquitto with examples/mosquitto.conf. @param isOfMesh false if `ca.crt` is that of another CA */
-  async mosquitto(files: string, isOfMesh = true): Promise<Running & { readonly port: number }> {
+  /** Starts mosquitto with examples/mosquitto.conf. The parameters are those of `prepareBroker`. */
+  async mosquitto(
+    files: string,
+    isOfMesh = true,
+    scopes: readonly string[] = [],
+  ): Promise<Running & { readonly port: number }> {
     const [port = 0] = await freePorts(1);
     const config = join(this.#folder(), "mosquitto.conf");
     const example = readFileSync(new URL("../../examples/mosquitto.conf", import.meta.url), "utf8");
     // As its comment says for mbed TLS 2.
     const adapted = example.replace("8883", String(port)).replace("tls_version tlsv1.3", "tls_version tlsv1.2");
-    prepareBroker(files, isOfMesh);
+    prepareBroker(files, isOfMesh, scopes);
     writeFileSync(config, `${adapted}${IS_ROOT ? "user root\n" : ""}`);
     const openssl = fileURLToPath(new URL("../../examples/mosquitto-openssl.cnf", import.meta.url));
     const broker = this.#start("env", [`OPENSSL_CONF=${openssl}`, "mosquitto", "-v", "-c", config], files);
@@ -203,10 +216,29 @@ export class Programs {
   }
 }
 
-/** Adds the files that examples/mosquitto.conf needs besides those of `device run`. */
-export function prepareBroker(files: string, isOfMesh = true): void {
+/** Lets a configuration of nginx include the checkout's snippet, in place of an installed one. */
+export function withSnippet(config: string): string {
+  const snippet = fileURLToPath(new URL("../../deploy/nginx/gateway.conf", import.meta.url));
+  return config.replace(/include \S*gateway\.conf;/, `include "${snippet}";`);
+}
+
+/** Returns a change of examples/haproxy.cfg: it admits this scope, and answers with the common name itself. */
+export function answeringFor(scope: string, anchors: string): (example: string) => string {
+  return (example) =>
+    example
+      .replace("grp:city/lamps", scope)
+      .replace("ca-file ca.crt", `ca-file ${anchors}`)
+      .replace("default_backend service", 'http-request return content-type text/plain lf-string "%[ssl_c_s_dn(cn)]"');
+}
+
+/**
+ * Adds the files that examples/mosquitto.conf needs besides those of `device run`.
+ * @param isOfMesh false if `ca.crt` is that of another CA
+ * @param scopes the admitted scopes; all if there are none
+ */
+export function prepareBroker(files: string, isOfMesh = true, scopes: readonly string[] = []): void {
   for (const name of ["mosquitto.acl", "mosquitto-ca.sh"])
     copyFileSync(new URL(`../../examples/${name}`, import.meta.url), join(files, name));
-  if (isOfMesh) execFileSync("sh", ["mosquitto-ca.sh", "ca.crt", "devices-ca.crt"], { cwd: files });
+  if (isOfMesh) execFileSync("sh", ["mosquitto-ca.sh", "ca.crt", "devices-ca.crt", ...scopes], { cwd: files });
   else copyFileSync(join(files, "ca.crt"), join(files, "devices-ca.crt"));
 }

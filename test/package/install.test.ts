@@ -239,7 +239,7 @@ describe("the package", function () {
     let mesh: TutorialMesh;
 
     before(async () => {
-      mesh = await startTutorial([programs(full), ...OLDER].join(delimiter));
+      mesh = await startTutorial([programs(full), ...OLDER].join(delimiter), join(full, "node_modules", "swarmkeep"));
     });
     after(() => mesh?.close());
 

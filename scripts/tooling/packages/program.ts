@@ -56,6 +56,7 @@ export function addFrame(root: string, name: ProgramPackage): void {
   const share = join(root, "usr/share/swarmkeep");
   copyFolder(join(CHECKOUT, "deploy/systemd/drop-ins"), join(share, "drop-ins"));
   copyFolder(join(CHECKOUT, "deploy/monitoring"), join(share, "monitoring"), (file) => !file.includes(".test."));
+  copyFolder(join(CHECKOUT, "deploy/nginx"), join(share, "nginx"));
   const documents = join(root, "usr/share/doc", name);
   write(join(documents, "copyright"), filled("copyright", { NODE: NODE_VERSION }));
   write(join(documents, "changelog.gz"), compressed(readSource("CHANGELOG.md")));

@@ -59,7 +59,7 @@ function packedFiles(): string[] {
 }
 
 export function stageServer(root: string): Control {
-  const isUsed = (file: string): boolean => !/\.d\.ts$|^deploy\/(debian|systemd|monitoring)\//.test(file);
+  const isUsed = (file: string): boolean => !/\.d\.ts$|^deploy\/(debian|systemd|monitoring|nginx)\//.test(file);
   for (const file of packedFiles().filter(isUsed)) copy(join(CHECKOUT, file), join(root, HOME, file));
   for (const folder of libraryFolders()) {
     const isWanted = (file: string): boolean => !file.startsWith("node_modules/") && !UNUSED.test(file);

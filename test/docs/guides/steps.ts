@@ -11,7 +11,7 @@ export interface Step {
   readonly place: string;
   /** The heading above it. */
   readonly section: string;
-  /** As on the page; a loop or a here-document has several lines. */
+  /** As on the page; a loop, a function or a here-document has several lines. */
   readonly text: string;
   /** The comment at the end of the command, without `#`. */
   readonly comment: string;
@@ -57,7 +57,7 @@ function stepsOfBlock(lines: readonly string[], page: string, firstLine: number)
   let documentEnd: string | undefined;
   for (const [at, line] of lines.entries()) {
     const last = commands.at(-1);
-    if (last !== undefined && (documentEnd !== undefined || last.text.endsWith("\\") || /^( |done\b)/.test(line))) {
+    if (last !== undefined && (documentEnd !== undefined || last.text.endsWith("\\") || /^( |done\b|\}$)/.test(line))) {
       last.text += `\n${line}`;
       if (line === documentEnd) documentEnd = undefined;
     } else if (line.startsWith("#> ")) {

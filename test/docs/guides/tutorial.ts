@@ -19,8 +19,12 @@ export interface TutorialMesh {
   close(): Promise<void>;
 }
 
-/** Runs the first step, which starts `up`. @param path has the program, and the Node for it */
-export async function startTutorial(path: string): Promise<TutorialMesh> {
+/**
+ * Runs the first step, which starts `up`.
+ * @param path has the program, and the Node for it
+ * @param installed the folder of its package, in place of a global installation
+ */
+export async function startTutorial(path: string, installed = process.cwd()): Promise<TutorialMesh> {
   const [home, work] = [await scratchFolder(), await scratchFolder()];
   const [first, second] = [1, 2].map(() => new Terminal(work, { HOME: home, PATH: path })) as [Terminal, Terminal];
   const close = async (): Promise<void> => {
@@ -34,7 +38,8 @@ export async function startTutorial(path: string): Promise<TutorialMesh> {
     const [, explorer] = /^explorer +http:\/\/(\S+)$/m.exec(printed) ?? [];
     if (explorer === undefined) throw new Error(`up names no explorer: ${printed}`);
     const [port = 0] = await freePorts(1);
-    const readers: Readers = { own: second, replaced: { ":8443": `:${port}`, "127.0.0.1:8480": explorer } };
+    const replaced = { ":8443": `:${port}`, "127.0.0.1:8480": explorer, "$(npm root --global)/swarmkeep": installed };
+    const readers: Readers = { own: second, replaced };
     return {
       folder: join(home, ".swarmkeep", "own-mesh"),
       printed,
