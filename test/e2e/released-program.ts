@@ -21,6 +21,12 @@ export interface ReleasedVersion {
 /** Newest first. */
 export const RELEASED_VERSIONS: readonly [ReleasedVersion, ...ReleasedVersion[]] = [
   {
+    version: "0.6.0",
+    commit: "5ae0ce274afbef04b7b747a88743f53daeaa3105",
+    shownAs: "0.6.0",
+    build: (folder) => buildWithBorrowedTools(folder, "scripts/tooling", ["bundle", "program"]),
+  },
+  {
     version: "0.5.0",
     commit: "289f16ea60f4c3ba1a9e640a5144ba6fb3e3d59c",
     shownAs: "0.5.0",
@@ -98,8 +104,9 @@ async function buildInto(folder: string, released: ReleasedVersion): Promise<voi
 /**
  * Builds with the tools of this checkout, which take a minute to install again, and compiles no contract.
  * @param scripts the folder of the version's build scripts
+ * @param bundles the names of its configurations of vite
  */
-async function buildWithBorrowedTools(folder: string, scripts: string): Promise<void> {
+async function buildWithBorrowedTools(folder: string, scripts: string, bundles = ["bundle"]): Promise<void> {
   const installed = (name: string): string => join(folder, "node_modules", name);
   await install(folder, "--omit=dev");
   await symlink(TOOLS, join(dirname(folder), "node_modules"));
@@ -111,7 +118,8 @@ async function buildWithBorrowedTools(folder: string, scripts: string): Promise<
   }
   await runIn(folder, process.execPath, `${scripts}/contracts.mjs`);
   await runIn(folder, join(TOOLS, ".bin", "tsc"), ...TRANSPILE);
-  await runIn(folder, join(TOOLS, ".bin", "vite"), "build", "--config", `${scripts}/bundle.config.ts`);
+  for (const name of bundles)
+    await runIn(folder, join(TOOLS, ".bin", "vite"), "build", "--config", `${scripts}/${name}.config.ts`);
   for (const name of links) await rm(installed(name));
 }
 

@@ -1,7 +1,7 @@
 /** Scenario: the meshes that `swarmkeep up` of released versions stored continue, and all that they protected opens. */
 import { ECDH, verify } from "node:crypto";
 import { existsSync } from "node:fs";
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -219,39 +219,60 @@ function scenario(storedBy: Version): void {
     await expectP256Signature("../restored-customer");
   });
 
-  if (VERSIONS.indexOf(storedBy) < VERSIONS.indexOf("0.5.0")) return;
-
-  it("gives its device a chain to the stored root of the company", async () => {
-    const chain = mesh.file("tls", "company", "tls.crt");
-    await mesh.succeed("devices/lamp", "device", "run", "--once", "--out", mesh.file("tls", "company"));
-    const words = ["verify", "-CAfile", sample("company-root.pem"), "-untrusted", chain, chain];
-    expect(await mesh.tool("openssl", ...words)).to.include({ code: 0, stderr: "" });
-  });
-
-  it("exports the stored entries of its audit record", async () => {
-    // The time since the mesh was stored is a gap in the record.
-    const entriesOf = (text: string): object[] =>
-      text
-        .split("\n")
-        .map((line) => JSON.parse(line))
-        .filter(({ type }) => type !== "gap");
-    const entries = entriesOf(await mesh.succeed("registrar", "fleet", "audit", "--offline"));
-    for (const [i, entry] of entriesOf(await textOf("audit.jsonl")).entries())
-      expect(entries[i]).to.deep.include(entry);
-  });
-
-  it("shows a replaced device to the stored API token, which has only its stored rights", async () => {
-    const [port] = await freePorts(1);
-    await mesh.serve("registrar", "fleet", "run", `--api=127.0.0.1:${port}`);
-    const call = callerOf(`http://127.0.0.1:${port}`, await textOf("backend.token"));
-    const { body } = await eventually("the API answers", () => call("GET /v1/fleets/2/devices/SN-004"));
-    expect(body.device, JSON.stringify(body)).to.nested.include({
-      index: 512,
-      "predecessor.index": 259,
-      "predecessor.state": "revoked",
+  if (storedBy === "0.5.0") {
+    it("gives its device a chain to the stored root of the company", async () => {
+      const chain = mesh.file("tls", "company", "tls.crt");
+      await mesh.succeed("devices/lamp", "device", "run", "--once", "--out", mesh.file("tls", "company"));
+      const words = ["verify", "-CAfile", sample("company-root.pem"), "-untrusted", chain, chain];
+      expect(await mesh.tool("openssl", ...words)).to.include({ code: 0, stderr: "" });
     });
-    expect((await call("POST /v1/fleets/2/hold", { devices: ["SN-001"] })).status).to.equal(403);
-  });
+
+    it("exports the stored entries of its audit record", async () => {
+      // The time since the mesh was stored is a gap in the record.
+      const entriesOf = (text: string): object[] =>
+        text
+          .split("\n")
+          .map((line) => JSON.parse(line))
+          .filter(({ type }) => type !== "gap");
+      const entries = entriesOf(await mesh.succeed("registrar", "fleet", "audit", "--offline"));
+      for (const [i, entry] of entriesOf(await textOf("audit.jsonl")).entries())
+        expect(entries[i]).to.deep.include(entry);
+    });
+
+    it("shows a replaced device to the stored API token, which has only its stored rights", async () => {
+      const [port] = await freePorts(1);
+      await mesh.serve("registrar", "fleet", "run", `--api=127.0.0.1:${port}`);
+      const call = callerOf(`http://127.0.0.1:${port}`, await textOf("backend.token"));
+      const { body } = await eventually("the API answers", () => call("GET /v1/fleets/2/devices/SN-004"));
+      expect(body.device, JSON.stringify(body)).to.nested.include({
+        index: 512,
+        "predecessor.index": 259,
+        "predecessor.state": "revoked",
+      });
+      expect((await call("POST /v1/fleets/2/hold", { devices: ["SN-001"] })).status).to.equal(403);
+    });
+  }
+
+  if (storedBy === "0.6.0") {
+    it("opens a file of joint shards with the owner's key, and seals for that owner again", async () => {
+      const open = (file: string) =>
+        mesh.succeed("registrar", "shards", "open", file, "--key", sample("owner.key"), "--out", "-");
+      expect(await open(sample("message.joint"))).to.equal(message);
+      await mesh.succeed("devices/pump", "device", "renew");
+      await mesh.succeed("devices/pump", "device", "seal", sample("message.txt"), "--out", sample("new.joint"));
+      expect(await open(sample("new.joint"))).to.equal(message);
+    });
+
+    it("adds to its named fleet and to the stored file of tokens, and updates a device", async () => {
+      const tokens = await textOf("tokens.csv");
+      await writeFile(sample("joined.csv"), "Serial number,Name\nJ-003,tap\nJ-002,gate valve\nJ-001,pump\n");
+      const words = ["pumps", "--update", "--inventory", sample("joined.csv"), "--out", sample("tokens.csv"), "--json"];
+      const result = JSON.parse(await mesh.succeed("registrar", "fleet", "add", ...words));
+      expect(result).to.include({ added: 1, updated: 1, issued: 1, tokens: 3 });
+      expect(await textOf("tokens.csv")).to.contain(tokens);
+      expect(await mesh.succeed("registrar", "fleet", "show", "gate valve")).to.contain("J-002");
+    });
+  }
 
   if (storedBy !== VERSIONS.at(-1)) return;
 
