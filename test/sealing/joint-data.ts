@@ -26,13 +26,20 @@ export const publicForms = {
   der: createPublicKey(ownerKey).export({ format: "der", type: "spki" }),
 };
 
-/** Seals `READING` as device 7 of fleet 1. @param options `changes` apply after the envelope is made, and are certified */
+/**
+ * Seals `READING` as device 7 of fleet 1.
+ * @param options `claims` apply before the envelope is made, and `changes` after it. Both are certified.
+ */
 export async function sealedJointly({
   owner = jointTerms.settings.owner,
   isCertified = true,
+  claims = {} as Partial<JointEntry>,
   changes = {} as Partial<JointEntry>,
 } = {}): Promise<Buffer> {
-  const payload = jointEntryPayload({ ...(await withEnvelope(sampleEntry, seed("joint"), owner)), ...changes });
+  const payload = jointEntryPayload({
+    ...(await withEnvelope({ ...sampleEntry, ...claims }, seed("joint"), owner)),
+    ...changes,
+  });
   const signature = groupSign(COSE_ALG.bls, isCertified ? jointEntryToSign(externalAad, payload) : seed("other"));
   const source = { length: READING.length, chunks: () => [Buffer.from(READING)] };
   const pieces = sealJoint(

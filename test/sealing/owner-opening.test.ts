@@ -58,7 +58,9 @@ describe("opening with an owner's key", () => {
   it("proves no origin for data made with only the owner's public key", async () => {
     const forged = await sealedJointly({ isCertified: false });
     expect(await open(await sealedJointly(), { mesh })).to.include({ origin: "proven", device: 7 });
-    expect(await open(forged, { mesh })).to.include({ origin: "unproven" });
+    expect(await codeOf(open(forged, { mesh }))).to.equal("origin-forged");
+    expect(await open(forged, { mesh, acceptForged: true })).to.include({ origin: "unproven" });
+    expect(await open(forged)).to.include({ origin: "unproven" });
     expect(await codeOf(open(forged, { mesh, requireOrigin: "retired-keys" }))).to.equal("origin-unproven");
   });
 
@@ -80,6 +82,26 @@ describe("opening with an owner's key", () => {
     expect(await codeOf(open(data, { mesh: rekeyed, requireOrigin: "proven" }))).to.equal("origin-unproven");
     const { origin, reason } = await open(data, { mesh: after() });
     expect(`${origin}: ${reason}`).to.match(/^unproven: .*recovery/);
+  });
+
+  it("refuses forged data under every generation that the bundle disproves", async () => {
+    const outcome = async (generation: number, link?: { since: number }, isNewest = false) => {
+      const generations = [
+        { generation: 2, keys: mesh.trust.keys },
+        { generation: 3, link },
+      ];
+      const trust = { ...mesh.trust, generation: 3, generations } as JointTrust;
+      const forged = await sealedJointly({ isCertified: false, claims: { generation } });
+      return open(forged, { mesh: { ...mesh, trust, isNewest } }).then(
+        ({ origin }) => origin,
+        ({ code }: ShardError) => code,
+      );
+    };
+    // A re-key before or after the key's period, and a recovery.
+    for (const link of [{ since: sampleEntry.until }, { since: sampleEntry.from - 100 }, undefined])
+      expect(await outcome(2, link)).to.equal("origin-forged");
+    expect([await outcome(0), await outcome(4, undefined, true)]).to.deep.equal(["origin-forged", "origin-forged"]);
+    expect([await outcome(1, undefined, true), await outcome(4)]).to.deep.equal(["unproven", "unproven"]);
   });
 
   it("refuses another key, fleet, device or domain", async () => {

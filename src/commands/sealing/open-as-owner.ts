@@ -2,6 +2,7 @@
 import { Refusal } from "../../base/encoding/refusal.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount } from "../../base/runtime/option-values.js";
+import { when } from "../../base/statements/time.js";
 import {
   type OwnerKey,
   type OwnerOpenOptions,
@@ -19,13 +20,14 @@ export interface OwnerOptions extends ContextOptions, TrustOptions {
   readonly device?: string;
   readonly fleet?: string;
   readonly requireOrigin?: string;
+  readonly acceptForged?: boolean;
 }
 
 const ORIGINS = { proven: "proven", "retired-keys": "retired-keys" } as const;
 const CAVEATS: Readonly<Record<OwnerOpenedData["origin"], string>> = {
   proven: "Not checked: whether the device was revoked, or the version invalidated.",
   "retired-keys": "A thief of those keys could have made this file.",
-  unproven: "Anybody who knows the owner's public key could have made this file.",
+  unproven: "Anybody who knows the owner's public key could have made this file: --require-origin refuses it.",
 };
 
 export async function openAsOwner(
@@ -34,12 +36,13 @@ export async function openAsOwner(
   options: OwnerOptions,
   file: string,
 ): Promise<void> {
-  const { out, device, fleet, requireOrigin: required } = options;
+  const { out, device, fleet, requireOrigin: required, acceptForged } = options;
   const given: OwnerOpenOptions = {
     ...dataContextOf(options),
     device: device === undefined ? undefined : parseCount(device, "--device"),
     fleetId: fleet === undefined ? undefined : parseCount(fleet, "--fleet"),
     requireOrigin: required === undefined ? undefined : choose<JointOrigin>(ORIGINS, required, "--require-origin"),
+    acceptForged,
     mesh: await meshOf(context, options),
   };
   const opened = await writeOpened(file, out, (sealed) => openWithOwnerKey(key, sealed, given));
@@ -50,6 +53,7 @@ export async function openAsOwner(
     [
       `opened in ${out}: ${origin === "proven" ? "" : "claims to be "}sealed by ${sealer}`,
       `origin ${origin}: ${reason}`,
+      `key of period ${opened.period}: ${when(opened.from)} to ${when(opened.until)}`,
       CAVEATS[origin],
     ].join("\n"),
   );
@@ -64,7 +68,7 @@ async function meshOf(context: CommandContext, options: TrustOptions): Promise<O
   if (!hasTrust(options)) return { reason: "no trust bundle was given with --bundle and --root" };
   try {
     const { trust, checks } = await commandTrust(context, options);
-    return { trust, bls: checks.bls };
+    return { trust, bls: checks.bls, isNewest: options.bundle === undefined && options.validator !== undefined };
   } catch (error) {
     if (!(error instanceof Refusal) || error.code === "malformed") throw error;
     return { reason: `the trust bundle was refused: ${error.message}` };
@@ -73,10 +77,13 @@ async function meshOf(context: CommandContext, options: TrustOptions): Promise<O
 
 /** Keeps a script's demands from being ignored with another kind of key. @throws SwarmkeepError `option-conflict` */
 export function expectNoOwnerOptions(options: OwnerOptions): void {
-  if (!hasTrust(options) && (options.fleet ?? options.requireOrigin) === undefined) return;
-  throw new SwarmkeepError("--require-origin, --fleet and a trust bundle apply only to an owner's key", {
-    kind: "usage",
-    code: "option-conflict",
-    advice: "Give the owner's key with --key, or leave them out for data of a registrar's shards.",
-  });
+  if (!hasTrust(options) && (options.fleet ?? options.requireOrigin ?? options.acceptForged) === undefined) return;
+  throw new SwarmkeepError(
+    "--require-origin, --accept-forged, --fleet and a trust bundle apply only to an owner's key",
+    {
+      kind: "usage",
+      code: "option-conflict",
+      advice: "Give the owner's key with --key, or leave them out for data of a registrar's shards.",
+    },
+  );
 }

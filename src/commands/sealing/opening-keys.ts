@@ -24,16 +24,16 @@ const PROBLEMS = new Map([
 ]);
 
 /** @throws SwarmkeepError `bad-fleet-key`, `key-public`, and errors about the key's passphrase */
-export async function withKeyFile(
+export async function withKeyFile<T>(
   path: string,
   options: KeyFileOptions,
-  work: (key: FleetKey | OwnerKey) => Promise<void>,
-): Promise<void> {
+  work: (key: FleetKey | OwnerKey) => Promise<T>,
+): Promise<T> {
   const content = await readInput(path, MAXIMUM_KEY_BYTES);
   const key = await keyIn(content, path, options).finally(() => wipe(content));
   if ("fleetId" in key) return work(key).finally(() => wipeFleetKey(key));
   // The reader returns a reduced scalar, which is not a private key for `node:crypto`.
-  await work({
+  return work({
     publicKey: montgomeryCoordinate(key.publicKey),
     decrypt(peer, open) {
       const secret = montgomeryCoordinate(edwards().multiply(edwardsPoint(peer), bytesToNumberBE(key.scalar)));

@@ -1,6 +1,6 @@
 /** `shards` commands with which a fleet's owner opens the sealed data of its devices. */
 import { readFile, stat } from "node:fs/promises";
-import { basename, dirname } from "node:path";
+import { basename, dirname, join } from "node:path";
 
 import type { Command } from "commander";
 
@@ -10,6 +10,7 @@ import { parseCount } from "../../base/runtime/option-values.js";
 import { FLEET_KEY, keepPrevious, keyMaterialIn } from "../../base/runtime/key-material.js";
 import { outputFile, writeOutput } from "../../base/runtime/output.js";
 import { wipe } from "../../base/runtime/kdf.js";
+import { readOwnOrder } from "../../shards/client/registrar/joint/order.js";
 import type { FleetKey } from "../../shards/keys/fleet-key.js";
 import { WHILE_IN_FORCE } from "../../shards/keys/retention.js";
 import { openWithFleetKey, ownerKeyNeeded } from "../../sealing/keys/fleet-opening.js";
@@ -19,6 +20,7 @@ import { DEVICE, indexOfNamed } from "../fleet/named-devices.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { withTrustOptions } from "../certificates/drl.js";
 import { readPieces } from "../shards/read-pieces.js";
+import { registerCheckKey } from "./check-key.js";
 import { type OwnerOptions, expectNoOwnerOptions, openAsOwner } from "./open-as-owner.js";
 import { type KeyFileOptions, withCustodyKey, withKeyFile } from "./opening-keys.js";
 import { registerOwnerKey } from "./owner-key.js";
@@ -40,6 +42,7 @@ interface DelegateOptions {
 
 export function registerOpeningCommands(group: Command): void {
   registerOwnerKey(group);
+  registerCheckKey(group);
   const opening = group
     .command("open")
     .description("decrypt a file that a device sealed, with the owner's key, a delegated key or the registrar's master")
@@ -52,16 +55,25 @@ export function registerOpeningCommands(group: Command): void {
     .option("--key-passphrase-file <file>", "file with the passphrase of the key's file")
     .option("--custody <folder>", "data folder of `swarmkeep keys` with the owner's key")
     .option("--owner-key <name>", "the owner's key is this x25519 key in custody")
-    .option("--device <device>", `accept only data of this device: ${DEVICE}; with a key its index`)
-    .option("--fleet <number>", "with an owner's key: accept only data of this fleet")
+    .option(
+      "--device <device>",
+      `refuse data that names another device: ${DEVICE}; with a key its index. With an owner's key, only --require-origin proves the name`,
+    )
+    .option(
+      "--fleet <number>",
+      "with an owner's key: refuse data that names another fleet; only --require-origin proves the name",
+    )
     .option(
       "--require-origin <origin>",
       "with an owner's key: refuse data unless the bundle shows it as `proven`, or at least `retired-keys`",
-    );
+    )
+    .option("--accept-forged", "with an owner's key: open data even if the bundle shows that it is forged");
   contextOptions(withTrustOptions(opening)).action(action(open));
   group
     .command("delegate")
-    .description("write a key that opens the sealed data of one fleet, and can neither sign nor derive shards")
+    .description(
+      "write a key that opens one fleet's sealed data, except that of joint shards, and can neither sign nor derive shards",
+    )
     .requiredOption("--fleet <number>", "number of the fleet")
     .requiredOption("--out <file>", "file for the key, which is secret")
     .option("--replace", "keys that were delegated before do not open versions generated from now on")
@@ -136,6 +148,7 @@ async function delegate(context: CommandContext, options: DelegateOptions): Prom
     });
   }
   const device = options.device === undefined ? undefined : await indexOfNamed(context, options.device, { fleetId });
+  const isJoint = (await readOwnOrder(join(context.dataFolder("registrar"), "shards"), fleetId)) !== undefined;
   const { content, versions } = await withMaster(context, (master) =>
     device === undefined ? master.delegate(fleetId, { replace }) : master.keysOfDevice(fleetId, device, { anotherKey }),
   );
@@ -147,13 +160,15 @@ async function delegate(context: CommandContext, options: DelegateOptions): Prom
     wipe(content);
   }
   const moved = previous === undefined ? [] : [`the key that was in ${out} is now in ${previous}`];
+  const later = isJoint ? "these versions" : "these and all later versions from this registrar's master";
+  const joint = isJoint ? [`fleet ${fleetId} now has joint shards, whose data opens only with the owner's key`] : [];
   const use =
     device === undefined
-      ? `${out} opens these and all later versions of fleet ${fleetId}, also after their retention: keep it secret`
+      ? `${out} opens ${later} for fleet ${fleetId}, also after their retention: keep it secret`
       : `${out} has these versions for \`swarmkeep device restore-keys\` on device ${device}`;
   context.print(
     { file: out, previous, fleetId, device, versions: versions.map(describeVersion) },
-    [...versions.map(describeVersion).map(lineOf), ...moved, use].join("\n"),
+    [...versions.map(describeVersion).map(lineOf), ...moved, use, ...joint].join("\n"),
   );
 }
 

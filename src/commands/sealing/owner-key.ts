@@ -13,6 +13,9 @@ import { masterCode, ownerFingerprint } from "../../shards/core/master-approval.
 import { ownerKeyText, parseOwnerPublicKey } from "../../shards/keys/owner-public-key.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 
+export const LOSS_OF_OWNER_KEY =
+  "Nobody can restore this key. Without it, data opens only on its device, by default for 90 days: older data is lost, and so is all data of revoked or lost devices.";
+
 export function registerOwnerKey(group: Command): void {
   group
     .command("owner-key")
@@ -36,9 +39,11 @@ async function create(context: CommandContext, { out }: { readonly out: string }
   context.print(
     { file: out, publicKey, code },
     [
-      `private key   ${out}, not encrypted: keep it secret, and back it up, since nobody can restore it`,
+      `private key   ${out}, not encrypted: keep it secret, and back it up`,
       `public key    ${publicKey}`,
       `owner's code  ${code}`,
+      LOSS_OF_OWNER_KEY,
+      "Check a backup with `swarmkeep shards check-key FILE`.",
       `Next, at the registrar: \`swarmkeep shards generate --joint --fleet NUMBER --owner ${publicKey}\``,
     ].join("\n"),
   );

@@ -41,6 +41,7 @@ import { decodeFile } from "../shared/wrong-file.js";
 interface VerifyOptions extends TrustOptions, GraceOption, ListAgeOption {
   readonly proof?: string;
   readonly retiredKeys?: boolean;
+  readonly refuseEnded?: boolean;
   readonly signature: string;
   readonly mesh?: string;
   readonly device?: string;
@@ -55,7 +56,7 @@ type Signer = OneTimeSigner & Partial<JointSigner>;
 const STATUS: Readonly<Record<OneTimeSigner["status"], string>> = {
   active: "in force",
   grace: "in its grace period",
-  ended: "ended; the signature does not show that it was made before the end",
+  ended: "ended; the signature does not show that it was made before the end, so --refuse-ended refuses it",
 };
 
 /** Without the ledger, only the key's certified times are known. */
@@ -83,6 +84,7 @@ export function registerVerify(group: Command): void {
       "--retired-keys",
       "accept a joint key from before a re-key, which a thief of the old group keys could forge",
     )
+    .option("--refuse-ended", "refuse a key whose period or version has ended; only --mesh sees an early rotation")
     .option("--device <index>", "accept only this device")
     .option("--fleet <number>", "accept only devices of this fleet")
     .option("--scope <scope>", "with --mesh: scope in the device's certificate, if a part of its fleet is limited")
@@ -155,7 +157,7 @@ function describeSigner(signer: Signer, expected: SignerOptions): string[] {
       : `, period ${period} (${when(from)} to ${when(until)}), turn ${turn}`;
   const isAnyone = expected.device === undefined && expected.fleetId === undefined;
   const unproven = [
-    head && "that its version was not invalidated or shortened, nor the device limited: use --mesh",
+    head && "that its version was not invalidated, shortened or replaced, nor the device limited: use --mesh",
     grace && "that the device was not revoked since: the revocation head has expired",
     origin === "retired-keys" && `that no thief of the retired group keys of generation ${generation} forged it`,
     isAnyone && "that this is the signer you expect: any registrar's device passes without --device or --fleet",
@@ -178,12 +180,14 @@ function oneTimeRootOf(options: VerifyOptions): string | undefined {
 
 /** @throws SwarmkeepError `option-conflict` */
 function expectationsOf(options: VerifyOptions, root: string | undefined): SignerOptions {
-  const { mesh, device, fleet, scope, retiredKeys } = options;
+  const { mesh, device, fleet, scope, retiredKeys, refuseEnded } = options;
   if ([mesh !== undefined, usesBundle(options), root !== undefined].filter(Boolean).length !== 1) {
     throw conflict("exactly one of --mesh, a bundle with a revocation proof, and --one-time-root is required");
   }
-  if (root !== undefined && (device ?? fleet ?? retiredKeys) !== undefined) {
-    throw conflict("a one-time root proves no signer, so --device, --fleet and --retired-keys cannot apply");
+  if (root !== undefined && (device ?? fleet ?? retiredKeys ?? refuseEnded) !== undefined) {
+    throw conflict(
+      "a one-time root proves no signer, so --device, --fleet, --retired-keys and --refuse-ended cannot apply",
+    );
   }
   if (scope !== undefined && mesh === undefined) throw conflict("--scope is for limits, which only --mesh can check");
   return {
@@ -191,6 +195,7 @@ function expectationsOf(options: VerifyOptions, root: string | undefined): Signe
     fleetId: fleet === undefined ? undefined : parseCount(fleet, "--fleet"),
     scope: scope === undefined ? undefined : checkedScope(scope),
     retiredKeys,
+    refuseEnded,
   };
 }
 

@@ -33,20 +33,28 @@ export interface OriginTrust {
   readonly bls: SwarmSignatures;
   /** Seconds since 1970; by default this machine's time. */
   readonly now?: number;
+  /** Whether the bundle was just fetched from a validator, so that data of a later generation counts as forged. */
+  readonly isNewest?: boolean;
 }
 
 export interface OwnerOpenOptions extends OpenOptions {
-  /** Accepts only data of this fleet. Devices of any fleet can seal data for a public key. */
+  /** Refuses data that names another fleet. Only `requireOrigin` proves that name, or that of `device`. */
   readonly fleetId?: number | undefined;
   /** The verified mesh, or the reason why there is none. Without it, the origin is `unproven`. */
   readonly mesh?: OriginTrust | { readonly reason: string } | undefined;
   /** Refuses data with a weaker origin. */
   readonly requireOrigin?: JointOrigin | undefined;
+  /** Opens data that `mesh` shows to be forged, as `unproven`. */
+  readonly acceptForged?: boolean | undefined;
 }
 
 export interface OwnerOpenedData extends OpenedData {
   readonly period: number;
   readonly turn: number;
+  /** Start of the key's period, in seconds since 1970. A device that keeps its key can also seal after the period. */
+  readonly from: number;
+  /** End of that period. */
+  readonly until: number;
   /**
    * Whether the committee certified the key for this device. If `unproven`, anybody who knows the owner's public key may
    * have made the data and its other fields. Revocations and invalidations are not checked.
@@ -59,7 +67,7 @@ export interface OwnerOpenedData extends OpenedData {
 /**
  * Opens data that a device sealed under joint shards, without the device, its registrar or a connection.
  * @param key the owner's X25519 private key
- * @throws ShardError `not-sealed`, `other-key`, `other-origin`, `origin-unproven`
+ * @throws ShardError `not-sealed`, `other-key`, `other-origin`, `origin-unproven`, `origin-forged`
  * @example
  * ```ts
  * const { origin, pieces } = await openWithOwnerKey(ownerKey, [sealedJointly], { mesh: { trust, bls: checks.bls } });
@@ -78,12 +86,19 @@ export async function openWithOwnerKey(
       throw new ShardError("other-key", "the data was sealed under a registrar's shards, which no owner's key opens");
     }
     const { entry, signed } = data.joint;
-    const { fleetId, device, version, period, turn } = entry;
+    const { fleetId, device, version, period, turn, from, until } = entry;
     // These checks come first, since a key in custody has a quota and may need approvals.
     expectSealer(entry, options);
-    const found = originOf(signed, options.mesh);
+    const { isForged, ...found } = originOf(signed, options.mesh);
     if (found.origin !== "proven" && found.origin !== (options.requireOrigin ?? found.origin)) {
       throw new ShardError("origin-unproven", `the data's origin is not proven: ${found.reason}`, found);
+    }
+    if (isForged && options.acceptForged !== true) {
+      throw new ShardError("origin-forged", `the data is forged or modified: ${found.reason}`, {
+        fleetId,
+        device,
+        version,
+      });
     }
     const both = await openEnvelope(key, entry);
     if (both === undefined) {
@@ -92,7 +107,7 @@ export async function openWithOwnerKey(
     }
     const keys = splitKeys(both);
     wipe(both);
-    return { ...openWith(data, options, [{ fleetId, device, version, keys }]), period, turn, ...found };
+    return { ...openWith(data, options, [{ fleetId, device, version, keys }]), period, turn, from, until, ...found };
   });
 }
 
@@ -104,7 +119,10 @@ function expectSealer({ fleetId, device, version }: Origin, wanted: OwnerOpenOpt
   throw new ShardError("other-origin", message, { fleetId, device, version });
 }
 
-function originOf(signed: Uint8Array, mesh: OwnerOpenOptions["mesh"]): Pick<OwnerOpenedData, "origin" | "reason"> {
+function originOf(
+  signed: Uint8Array,
+  mesh: OwnerOpenOptions["mesh"],
+): Pick<OwnerOpenedData, "origin" | "reason"> & { readonly isForged?: boolean } {
   if (mesh === undefined || "reason" in mesh) {
     return { origin: "unproven", reason: mesh?.reason ?? "no trust bundle was given" };
   }
@@ -117,7 +135,8 @@ function originOf(signed: Uint8Array, mesh: OwnerOpenOptions["mesh"]): Pick<Owne
     };
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
-    return { origin: "unproven", reason: error.message };
+    const isForged = error.code === "bad-signature" || (error.code === "generation-unknown" && mesh.isNewest === true);
+    return { origin: "unproven", reason: error.message, isForged };
   }
 }
 

@@ -15,6 +15,7 @@ import {
   type ExpectedSigner,
   type OneTimeSigner,
   type Signer,
+  expectNotEnded,
   expectSigned,
   expectSigner,
   recordUse,
@@ -84,8 +85,8 @@ const STATUS: Readonly<Record<number, OneTimeSigner["status"]>> = { 2: "active",
  * earlier, since a signature carries no time.
  * @param digest result of `messageDigest` in `swarmkeep/shards`
  * @throws SwarmkeepError `no-entry`, `bad-signature`, `wrong-signer`, `revoked`, `on-hold`, `map-limited`,
- *   `scope-needed`; ShardError `map-mismatch`, `map-invalid`, `map-pending`, `key-used`; Refusal `malformed`, and with
- *   joint shards `generation-old`, `generation-unknown`; errors of the provider
+ *   `scope-needed`; ShardError `map-mismatch`, `map-invalid`, `map-pending`, `key-ended`, `key-used`; Refusal
+ *   `malformed`, and with joint shards `generation-old`, `generation-unknown`; errors of the provider
  * @example
  * ```ts
  * const signer = await verifyDeviceSignature(signature, digest, { anchor: address, provider }, { fleetId: 1 });
@@ -115,8 +116,10 @@ export async function verifyDeviceSignature(
   // A version that was not copied when the mesh moved to new contracts has no status there, and counts as ended.
   const stored = map.isLeft === true ? 0n : await fleet.contracts.shards.statusAt(fleetId, map.subject, version, now);
   const status = STATUS[Number(stored)] ?? "ended";
+  const result = status === "active" || found.status === "ended" ? found : { ...found, status };
+  expectNotEnded(result, options);
   recordUse(signature, found.root, digest, options.used);
-  return status === "active" || found.status === "ended" ? found : { ...found, status };
+  return result;
 }
 
 async function identifyByMap(

@@ -11,6 +11,8 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
  * - `other-origin`: data was sealed by another device or fleet than that of the keys.
  * - `other-key`: data was sealed for another owner, or needs another kind of key.
  * - `origin-unproven`: the origin of sealed data is weaker than required.
+ * - `origin-forged`: the mesh's group keys show that the committee did not certify the key of sealed data.
+ * - `key-ended`: a signature's key has ended, and the verifier refuses such keys.
  * - `budget-spent`: a key has reached its limit of messages or signatures.
  * - `key-used`: a one-time key was used before.
  * - `bad-scheme`: the numbers of shards and threshold are invalid for the scheme.
@@ -27,6 +29,8 @@ export type ShardErrorCode =
   | "other-origin"
   | "other-key"
   | "origin-unproven"
+  | "origin-forged"
+  | "key-ended"
   | "budget-spent"
   | "key-used"
   | "bad-scheme";
@@ -48,6 +52,10 @@ const ADVICE: Readonly<Record<ShardErrorCode, string>> = {
     "Open data of joint shards with the owner's key of its version (`swarmkeep shards open --key`), and other data with the registrar's folder or a delegated key.",
   "origin-unproven":
     "Check it with the mesh's newest trust bundle. If the origin stays unproven, use the data only if you know its source by other means.",
+  "origin-forged":
+    "Check that the trust bundle is that of the device's mesh. If it is, do not trust the data. To read it anyway, give `swarmkeep shards open --accept-forged`, or the library's `acceptForged`.",
+  "key-ended":
+    "Have the device sign again. If you received the signature before its key ended, verify it without `swarmkeep shards verify --refuse-ended`, or the library's `refuseEnded`.",
   "budget-spent": "Rotate the shards, or continue in the next epoch.",
   "key-used": "Sign with the next one-time key.",
   "bad-scheme":

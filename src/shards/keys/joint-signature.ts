@@ -12,6 +12,7 @@ import {
   type ExpectedSigner,
   type JointKey,
   type OneTimeSigner,
+  expectNotEnded,
   expectSigned,
   expectSigner,
   recordUse,
@@ -39,7 +40,7 @@ export interface JointSigner extends Required<OneTimeSigner> {
  * `swarmkeep/contracts` also sees invalidated or shortened versions, and limits.
  * @param digest result of `messageDigest`
  * @throws Refusal `wrong-kind`, `malformed`, `generation-old`, `generation-unknown`, and as `verifyDrlProof`;
- *   SwarmkeepError `bad-signature`, `wrong-signer`; ShardError `map-pending`, `key-used`
+ *   SwarmkeepError `bad-signature`, `wrong-signer`; ShardError `map-pending`, `key-ended`, `key-used`
  * @example
  * ```ts
  * const { signature, digest, trust, drlProof, now, memory, checks } = joint;
@@ -55,6 +56,7 @@ export function verifyJointSignature(
   const signer = certifiedSigner(signature, digest, { trust, now, bls: checks.bls }, verification);
   const proof = decodeDrlProof(drlProof);
   const grace = verifyDrlProof(proof, signer.device, { ...verification, receivedAt: undefined });
+  expectNotEnded(signer, verification);
   recordUse(signature, signer.root, digest, used);
   return { ...signer, head: proof.head, ...(grace && { grace }) };
 }

@@ -1,5 +1,6 @@
 /** The signer of a one-time signature, and the checks that verifiers make both with the ledger and without it. */
 import { SwarmkeepError } from "../../base/statements/errors.js";
+import { ShardError } from "../core/errors.js";
 import type { JointOrigin } from "../core/joint/verify-entry.js";
 import { type OneTimeSignature, verifyOnce } from "./one-time-keys.js";
 
@@ -14,6 +15,11 @@ export interface ExpectedSigner {
   readonly used?: Set<number> | ((root: Uint8Array) => Set<number>) | undefined;
   /** Accepts a joint key that retired group keys certified, although their thief could forge it. */
   readonly retiredKeys?: boolean | undefined;
+  /**
+   * Refuses a key whose status is `ended`, even if it signed before its end. Only the ledger shows that a rotation has
+   * ended a key early.
+   */
+  readonly refuseEnded?: boolean | undefined;
 }
 
 /** The fields that a signer has only with joint shards. */
@@ -60,6 +66,13 @@ export function expectSigner(
     advice: "Do not trust the file: another device signed it.",
     details: signer,
   });
+}
+
+/** @throws ShardError `key-ended` */
+export function expectNotEnded(signer: OneTimeSigner, { refuseEnded }: ExpectedSigner): void {
+  if (refuseEnded !== true || signer.status !== "ended") return;
+  const { device, fleetId, version } = signer;
+  throw new ShardError("key-ended", `${signedBy(signer)}, with a key that has ended`, { device, fleetId, version });
 }
 
 export function expectSigned(signature: OneTimeSignature, root: Uint8Array, digest: Uint8Array, device: number): void {

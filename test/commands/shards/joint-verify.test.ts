@@ -1,5 +1,6 @@
 /** A verifier without a device's folder gets its bundle and revocation proof from a validator. */
 import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -13,7 +14,8 @@ import { externalAad, hex } from "../../ca/core/fixtures.js";
 import { expectSentence } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { type TlsMesh, startTlsMesh } from "../../device/tls-mesh.js";
-import { sampleEntry } from "../../shards/joint/samples.js";
+import { sealedJointly } from "../../sealing/joint-data.js";
+import { ownerKey, sampleEntry } from "../../shards/joint/samples.js";
 
 describe("the bundle and proof for a joint signature", () => {
   let tls: TlsMesh;
@@ -32,11 +34,13 @@ describe("the bundle and proof for a joint signature", () => {
     const [seed, content] = [randomBytes(32), randomBytes(8)];
     const tree = await OneTimeTree.derive(seed, sampleEntry.oneTimeKeys, sampleEntry.oneTimeType);
     oneTimeRoot = hex(tree.root);
-    const until = Math.floor(Date.now() / 1000) + 3_600;
-    const payload = jointEntryPayload({ ...sampleEntry, from: 0, until, keepUntil: until, oneTimeRoot: tree.root });
-    const entry = encodeJointEntry(payload, tls.mesh.groupSign(jointEntryToSign(externalAad, payload)));
     await writeFile(file("log"), content);
-    await writeFile(file("log.sig"), encodeOneTimeSignature(tree.sign(seed, 0, sha512(content), entry)));
+    for (const [name, left] of Object.entries({ "log.sig": 3_600, "ended.sig": -1 })) {
+      const until = Math.floor(Date.now() / 1000) + left;
+      const payload = jointEntryPayload({ ...sampleEntry, from: 0, until, keepUntil: until, oneTimeRoot: tree.root });
+      const entry = encodeJointEntry(payload, tls.mesh.groupSign(jointEntryToSign(externalAad, payload)));
+      await writeFile(file(name), encodeOneTimeSignature(tree.sign(seed, 0, sha512(content), entry)));
+    }
   });
   after(async () => {
     await tls.close();
@@ -53,6 +57,37 @@ describe("the bundle and proof for a joint signature", () => {
     expect((await verify(...validator())).stdout)
       .to.contain("within its period")
       .and.not.contain("in force");
+  });
+
+  it("refuses an ended key without the ledger only with --refuse-ended", async () => {
+    const ended = ["--signature", file("ended.sig"), ...validator()];
+    expect(await verify(...ended)).to.include({ code: 0 });
+    expectSentence(await verify(...ended, "--refuse-ended"), "refused", "key-ended");
+    expect(await verify(...validator(), "--refuse-ended")).to.include({ code: 0 });
+    expectSentence(await verify("--refuse-ended"), "usage", "option-conflict");
+  });
+
+  it("opens forged data only with the option that the error names, whichever generation it claims", async () => {
+    await writeFile(file("owner.key"), ownerKey.export({ format: "pem", type: "pkcs8" }), { mode: 0o600 });
+    const open = (...words: string[]) =>
+      run(
+        "shards",
+        "open",
+        file("forged"),
+        "--key",
+        file("owner.key"),
+        "--out",
+        file("opened"),
+        ...validator(),
+        ...words,
+      );
+    for (const generation of [1, 2]) {
+      await writeFile(file("forged"), await sealedJointly({ isCertified: false, claims: { generation } }));
+      const refused = await open();
+      expectSentence(refused, "refused", "origin-forged");
+      expect([refused.stderr.includes("--accept-forged"), existsSync(file("opened"))]).to.deep.equal([true, false]);
+    }
+    expect((await open("--accept-forged")).stdout).to.contain("origin unproven");
   });
 
   it("uses a context's mesh only if no other way to verify is typed", async () => {

@@ -17,7 +17,7 @@ import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { startCustodians } from "../../custody/client/custodian-servers.js";
 import { codeOf } from "../../errors.js";
 import { READING, publicForms, sealedJointly } from "../../sealing/joint-data.js";
-import { ownerKey } from "../../shards/joint/samples.js";
+import { ownerKey, sampleEntry } from "../../shards/joint/samples.js";
 
 function json({ code, stdout, stderr }: Outcome): Record<string, string> {
   expect(code, stderr).to.equal(0);
@@ -56,6 +56,16 @@ describe("the commands of a fleet's owner", () => {
       expect(await codeOf(readOwnerOption(given))).to.equal("bad-owner-key");
       expect(await readOwnerOption(given).catch(String)).not.to.contain(digits);
     }
+  });
+
+  it("prints the public key and code of a key file without a mesh", async () => {
+    const { publicKey, code } = json(await shards("owner-key", "--out", file("new"), "--json"));
+    expect(json(await shards("check-key", file("new"), "--json"))).to.include({ publicKey, code, fleets: null });
+    expect((await shards("check-key", file("key"))).stdout)
+      .to.contain(publicForms.age)
+      .and.contain("data is lost");
+    expectSentence(await shards("check-key", file("key"), "--fleet", "1"), "usage", "option-missing");
+    expectSentence(await shards("check-key", file("owner.pub")), "usage", "key-public");
   });
 
   it("writes no owner's key into a data folder, even through links", async () => {
@@ -107,7 +117,15 @@ describe("the commands of a fleet's owner", () => {
     expectSentence(await open("--key", file("key"), ...required), "refused", "origin-unproven");
     expectSentence(await open(...checked, "--fleet", "2"), "refused", "other-origin");
     expect(existsSync(file("opened"))).to.equal(false);
-    const sealer = { fleetId: 1, device: 7, version: 2, period: 3, turn: 0 };
+    const sealer = {
+      fleetId: 1,
+      device: 7,
+      version: 2,
+      period: 3,
+      turn: 0,
+      from: sampleEntry.from,
+      until: sampleEntry.until,
+    };
     expect(json(await open(...checked, ...required, "--json"))).to.deep.equal({
       file: file("opened"),
       ...sealer,

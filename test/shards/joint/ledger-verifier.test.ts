@@ -64,6 +64,15 @@ describe("a joint signature against the mesh", () => {
     expect(await verify(first, { now: (await time.latest()) + 600 })).to.include({ status: "ended" });
   });
 
+  it("refuses on request a key whose period or version has ended, and does not count it as used", async () => {
+    const [now, used] = [await time.latest(), new Set<number>()];
+    await expectFailure(verify(first, { refuseEnded: true, used, now: now + 4_000 }), "key-ended");
+    expect(await verify(first, { refuseEnded: true, now: now + 3_000 })).to.include({ status: "grace" });
+    await shards().shorten(1, 0, 1, now, 0);
+    await expectFailure(verify(first, { refuseEnded: true, used }), "key-ended");
+    expect(await verify(first, { used })).to.include({ status: "ended" });
+  });
+
   it("records used joint keys for each root", async () => {
     const sets: Record<string, Set<number>> = {};
     const used = (root: Uint8Array) => (sets[root.join()] ??= new Set());

@@ -36,17 +36,24 @@ export function verifyJointEntry(
 ): { readonly entry: JointEntry; readonly origin: JointOrigin } {
   const { payload, signature, ...entry } = decodeJointEntry(encoded);
   const isRetired = isReplaced(entry.generation, trust, now);
-  const keys = isRetired ? retiredKeys(entry, trust) : keysOf(entry.generation, trust, now);
-  if (!bls.verify(keys.bls, jointEntryToSign(trust.externalAad, payload), signature)) {
+  const keys = isRetired
+    ? trust.generations.find(({ generation }) => generation === entry.generation)?.keys
+    : keysOf(entry.generation, trust, now);
+  // Keys that no longer prove an entry still disprove one. Generations count from 1.
+  if (
+    entry.generation === 0 ||
+    (keys && !bls.verify(keys.bls, jointEntryToSign(trust.externalAad, payload), signature))
+  ) {
     throw new Refusal("bad-signature", `the key of device ${entry.device} is not certified by this mesh's committee`, {
       advice: "Check that the device belongs to this mesh. If it does, the file was modified.",
     });
   }
+  if (isRetired) expectSuccession(entry, trust);
   return { entry, origin: isRetired ? "retired-keys" : "proven" };
 }
 
-/** Returns earlier keys only if an unbroken chain of successions leads from them to the keys in force. */
-function retiredKeys({ generation, from }: JointEntry, trust: JointTrust): GroupKeys {
+/** Accepts earlier keys only if they are known, and an unbroken chain of successions leads to the keys in force. */
+function expectSuccession({ generation, from }: JointEntry, trust: JointTrust): void {
   const [own, ...later] = trust.generations.filter((one) => one.generation >= generation);
   const certified = `the device's key was certified by generation ${generation}`;
   const retired = later[0]?.link?.since;
@@ -61,5 +68,4 @@ function retiredKeys({ generation, from }: JointEntry, trust: JointTrust): Group
       advice: "Do not trust the file, and inform the founder: the retired group keys may be stolen.",
     });
   }
-  return own.keys;
 }
