@@ -3,9 +3,12 @@
  */
 import { existsSync } from "node:fs";
 
-import type { RegistrarFolder } from "../fleet/registrar-folder.js";
+import { hasDataFolder } from "../base/runtime/data-folder.js";
+import { visibleText } from "../base/statements/text.js";
+import { withSender } from "../committee/client/ledger.js";
+import { type RegistrarFolder, openSharedRegistrar } from "../fleet/registrar-folder.js";
 import { describeEnding } from "../commands/shards/retention.js";
-import { isFleetLocked } from "../shards/client/registrar/fleet-lock.js";
+import { isFleetLocked, withFleetLock } from "../shards/client/registrar/fleet-lock.js";
 import { jointFleetsIn } from "../shards/client/registrar/joint/order.js";
 import {
   type JointFleet,
@@ -16,18 +19,43 @@ import {
   renewJoint,
 } from "../shards/client/registrar/joint/rotation.js";
 import { masterFor } from "../shards/client/registrar/joint/unneeded-master.js";
+import { repeatLostChanges } from "../shards/client/registrar/lost-changes.js";
+import { postedFleets } from "../shards/client/registrar/replaced-folder.js";
 import { answerRootRequests } from "../shards/client/registrar/root-answers.js";
 import { keptRuns } from "../shards/client/registrar/shard-folder.js";
 import { versionInForce } from "../shards/client/registrar/shard-recovery.js";
 import { fleetsIn } from "../shards/client/registrar/shard-retention.js";
 import { generateShards } from "../shards/client/registrar/shard-runs.js";
 import { eraseDueKeys, generatorTurns, isDue } from "../shards/client/registrar/shard-service.js";
+import { beginWithdrawals, readWithdrawals } from "../shards/client/registrar/withdrawals.js";
 import type { LocalMesh } from "./local-mesh.js";
 
 /** Returns the fleets for which the registrar has generated shards. */
 export async function fleetsWithShards({ folder }: RegistrarFolder): Promise<readonly number[]> {
   const path = folder.file("shards");
   return existsSync(path) ? [...new Set([...(await fleetsIn(path)), ...(await jointFleetsIn(path))])] : [];
+}
+
+/** Repeats the changes of shards that the chain has lost in a restore. A failure is reported, and the mesh still starts. */
+export async function repeatShardChanges({ workspace, ledger }: LocalMesh, say: (text: string) => void): Promise<void> {
+  const path = workspace.folder.file("registrar");
+  const folder = workspace.folder.file("registrar", "shards");
+  if (!(await hasDataFolder(path))) return;
+  const withdrawn = (await readWithdrawals(folder)).map(({ fleetId }) => fleetId);
+  for (const fleetId of new Set([...(await postedFleets(folder)), ...withdrawn])) {
+    try {
+      const registrar = await openSharedRegistrar(path, workspace.passphrase);
+      await withFleetLock(folder, fleetId, () =>
+        withSender(ledger.endpoint, registrar, (sender) => repeatLostChanges({ ledger, sender, folder }, fleetId, say)),
+      ).finally(() => registrar.close());
+    } catch (error) {
+      const cause = visibleText(error instanceof Error ? error.message : String(error));
+      say(
+        `warning: the shards of fleet ${fleetId} were not compared with the chain, so run \`swarmkeep doctor\`: ${cause}`,
+      );
+    }
+  }
+  await beginWithdrawals(folder);
 }
 
 /** Erases the keys of a fleet's versions whose retention is over. */

@@ -21,6 +21,7 @@ import { provideIssuer } from "./local-issuer.js";
 import { type LocalAcme, provideAcme } from "./local-acme.js";
 import { provideContext } from "./local-context.js";
 import { type LocalMesh, bringUp, holdEpoch, together } from "./local-mesh.js";
+import { repeatShardChanges } from "./local-shards.js";
 import { keepRenewing } from "./renewals.js";
 import { LOCALHOST } from "./validator-folders.js";
 import { provideOwnNames, provideCommonNames } from "./own-names.js";
@@ -200,7 +201,9 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
         afterStart: () =>
           together(hasRegistrar ? explore() : undefined, startCustodian(workspace, running, customer, progress)),
       });
+      const repeatShards = () => repeatShardChanges(local, (text) => progress.say(`  ${text}`));
       if (local.elsewhere.length > 0) {
+        await repeatShards();
         if (!hasRegistrar) await startExplorerProcess(workspace, running, progress);
         await closeAll(running);
         return local;
@@ -210,6 +213,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
         granted,
         together(hasRegistrar ? undefined : granted.then(explore), provideIssuer(local, progress)),
       );
+      await repeatShards();
       if (local.obstacle === undefined) {
         // A registrar whose grants were all cancelled does not get its names back by a restart.
         const isGranted = (await grantsOf(local.ledger, registrar.address)).length > 0;

@@ -9,6 +9,7 @@ import {
   renewJoint,
 } from "../shards/client/registrar/joint/rotation.js";
 import { endShards, liftedLimits } from "../shards/client/registrar/map-changes.js";
+import { noteWithdrawal } from "../shards/client/registrar/withdrawals.js";
 import { authorOf, rotationNotes } from "./audit/orders.js";
 import type { PartRunner } from "./operations/changes.js";
 import { ownFleet } from "./own-fleet.js";
@@ -45,7 +46,11 @@ export async function rotateOnAlert(
         };
         // The new version comes first, so that a failure never leaves the fleet without one.
         const { version, validUntil } = newest.version > endedVersion ? newest : await renew();
-        if (endedVersion < version) await endShards(on, { fleetId, subject: 0, version: endedVersion });
+        if (endedVersion < version) {
+          const ended = { fleetId, subject: 0, version: endedVersion };
+          await endShards(on, ended);
+          await noteWithdrawal(ledger, folder, ended);
+        }
         return { fleet: fleetId, version, validUntil, endedVersion, warnings: [foreignSettings(fleet) ?? []].flat() };
       }),
     );
@@ -56,6 +61,6 @@ function notJoint(fleetId: number): never {
   throw refused(
     "not-joint",
     `fleet ${fleetId} has no joint shards`,
-    `Run \`swarmkeep shards generate --fleet ${fleetId}\`, which rotates shards of the registrar's way.`,
+    `Run \`swarmkeep shards generate --fleet ${fleetId}\`, which rotates shards of the registrar's way. For rotations on an alert, add --joint and --owner.`,
   );
 }

@@ -20,6 +20,7 @@ export type Check =
   | "reachability"
   | "signing"
   | "fleets"
+  | "shards"
   | "share-repair"
   | "batches"
   | "channel-keys"

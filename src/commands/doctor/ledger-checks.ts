@@ -33,6 +33,7 @@ import { conditionFinding } from "./condition-finding.js";
 import type { Examined } from "./folder-checks.js";
 import { checkBudgets } from "./grant-budgets.js";
 import { checkAuthorship, checkLeftOut, checkRootKey } from "./root-checks.js";
+import { checkShards } from "./shard-checks.js";
 import { SYNCHRONISE, checkBundle, clockFinding, reportsOf } from "./swarm-checks.js";
 import { checkFleetScopes } from "./fleet-scopes.js";
 import { checkTightenedFleets } from "./tightened-fleets.js";
@@ -243,6 +244,7 @@ async function checkMember({ path, role }: Examined, ledger: MeshLedger, status:
     ...scopes,
     ...lifetimes,
     ...batches,
+    ...(role === "registrar" ? await attempt("shards", () => checkShards(ledger, account, path)) : []),
     ...budgets,
     ...keys,
     ...(role === "validator" ? standingOf(member) : []),

@@ -66,6 +66,8 @@ export async function backUp(
   };
   const copy = await scratchFor(out, root);
   try {
+    // Taken first, so that no change that the copy lacks is dated before it.
+    const createdAt = Math.floor(Date.now() / 1_000);
     const wasInUse = (await lockHolder(root)) !== undefined;
     const changing = await takeSnapshot(root, copy, {
       isWanted,
@@ -82,7 +84,7 @@ export async function backUp(
       await (await LeaseStore.open(join(copy, "presence.cbor"))).markAsOld();
     }
     const files = await secrets.addTo(copy, isWholeMesh(role), sealing);
-    const facts = { role, createdAt: Math.floor(Date.now() / 1_000), leftOut: listOf(leftOut) };
+    const facts = { role, createdAt, leftOut: listOf(leftOut) };
     const { manifest, content } = packed(copy, facts, files.sealed.length > 0);
     const hash = createHash("sha256");
     const previous = await writeArchive(out, hashed(content, hash));

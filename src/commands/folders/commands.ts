@@ -73,8 +73,13 @@ export function registerRestore(group: Command): void {
         const sha256 = options.sha256 === undefined ? undefined : parseHex(options.sha256, "--sha256", 32);
         const folder = chosenFolder(context, options);
         const [replace, { passphrase }] = [options.replace === true, context];
-        const restored = await restore(piecesOf(name), folder, { name, replace, sha256, passphrase });
-        const next = stepsAfterRestore(restored.role);
+        const { laterShards, ...restored } = await restore(piecesOf(name), folder, {
+          name,
+          replace,
+          sha256,
+          passphrase,
+        });
+        const next = [...stepsAfterRestore(restored.role), ...laterShards];
         const lines = [
           `${restored.folder}: ${contentOf(restored)}, as of ${new Date(restored.createdAt * 1_000).toISOString()}`,
           ...(restored.setAside === undefined ? [] : [`The earlier data is in ${restored.setAside}.`]),

@@ -15,14 +15,17 @@ import { lockHolder, takeLock } from "../../base/runtime/lock.js";
 import { readPassphrase } from "../../base/runtime/passphrase.js";
 import { isWindows } from "../../base/runtime/windows-files.js";
 import { isValidatorTightened, tightenValidator } from "../../committee/node/office/repair-approvals.js";
+import { dateApprovedMasters } from "../../shards/node/approved-masters.js";
 import { type Manifest, badBackup, unpack } from "./archive.js";
 import { hashed } from "./backup.js";
 import { rolesWithin } from "./nested.js";
 import { openSecrets } from "./plain-secrets.js";
-import { isTransient } from "./roles.js";
+import { isTransient, isWholeMesh } from "./roles.js";
 import { walk } from "./walk.js";
 
 const UNPACKING = ".swarmkeep-restore-";
+/** Roles with decisions about shards. A device's installation lacks the packages that their code needs. */
+const HAS_SHARDS: readonly string[] = ["validator", "registrar"];
 
 export interface RestoreOptions {
   /** The archive's name, for error messages. */
@@ -35,7 +38,12 @@ export interface RestoreOptions {
   readonly passphrase?: (folder: string) => Promise<string>;
 }
 
-export type Restored = Manifest & { readonly folder: string; readonly setAside: string | undefined };
+export type Restored = Manifest & {
+  readonly folder: string;
+  readonly setAside: string | undefined;
+  /** Lines that name the later changes of shards that were kept, and the commands that repeat the others. */
+  readonly laterShards: readonly string[];
+};
 
 /** @throws SwarmkeepError `folder-exists`, `folder-locked`, `folder-role`, and errors of `unpack` and `openSecrets` */
 export async function restore(
@@ -58,6 +66,7 @@ export async function restore(
   const parent = isFilled ? folder : dirname(folder);
   const lock = isTaken ? await takeLock(folder) : undefined;
   let [draft, aside]: (string | undefined)[] = [];
+  let laterShards: readonly string[] = [];
   try {
     await makeFolder(parent);
     draft = await mkdtemp(join(parent, UNPACKING));
@@ -70,6 +79,8 @@ export async function restore(
       await carryRevocations(folder, draft);
       await keepWithheld(folder, draft);
       await keepTightened(folder, draft);
+      if (HAS_SHARDS.includes(manifest.role) || isWholeMesh(manifest.role))
+        laterShards = await (await import("./later-shards.js")).keepLaterShards(folder, draft, manifest);
       // Windows cannot rename a folder with an open file, so release the lock. If another process takes it, the rename
       // fails.
       if (isWindows()) await lock?.release();
@@ -78,7 +89,7 @@ export async function restore(
     if (isFilled) await moveContent(draft, folder);
     else await rename(draft, folder);
     await syncFolder(parent);
-    return { ...manifest, folder, setAside: aside };
+    return { ...manifest, folder, setAside: aside, laterShards };
   } catch (error) {
     throw fileError(folder, error);
   } finally {
@@ -108,7 +119,10 @@ async function unpackChecked(
     throw badBackup(name, `it has no data folder of the role ${manifest.role}`);
   }
   await openSecrets(draft, name, passphrase);
-  for (const inner of (await rolesWithin(draft)).keys()) await markAsRestored(join(draft, inner), manifest.createdAt);
+  for (const [inner, role] of await rolesWithin(draft)) {
+    await markAsRestored(join(draft, inner), manifest.createdAt);
+    if (role === "validator") await dateApprovedMasters(join(draft, inner, "approvals"), manifest.createdAt);
+  }
   await syncAll([
     draft,
     ...[...walk(draft, ({ name: one }) => !isTransient(one))].map(({ path }) => join(draft, path)),

@@ -74,6 +74,8 @@ export function omissionOf(role: string, path: string, withShares: boolean): str
 
 const WHOLE_MESH =
   "The chain and the record of issued certificates are back at the time of the backup. Later revocations, codes and rules are kept only if --replace has set the earlier data aside: otherwise repeat them before devices reach the validators.";
+const OWN_SHARDS =
+  "With --replace, the next start also repeats later invalidations, rotations on an alert and changes of owner of shards. Otherwise repeat those yourself, and in any case each later `swarmkeep shards limit`.";
 const RECOVERY_FILES =
   "A backup has no recovery files. Before you delete an earlier folder, save those in its folder `recovery`.";
 const READER =
@@ -85,6 +87,7 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
     "Make sure that the original is stopped, then start it with `swarmkeep validator run`. The other members repair its shares.",
     "Tightened members do so only after their operators have approved `swarmkeep mesh handover --restored ACCOUNT`.",
     "If `swarmkeep validator tighten` or `replace-tls-key` was used after the backup, run it again.",
+    "Only --replace keeps a later `swarmkeep validator approve-shard-master`. Without it, run that again.",
     "If it has a node of a consortium's ledger, start that first with `swarmkeep chain run`.",
     "If the original ran after the backup began, it signs nothing until another committee takes office or a certificate period is over. `swarmkeep mesh handover` ends that wait early.",
     "It gets later codes and rules from the other members, and channel keys from the `swarmkeep fleet run` of each registrar.",
@@ -103,7 +106,8 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
     "Batches that were provisioned after the backup are missing; their devices can still be revoked by index.",
     "Run `swarmkeep fleet audit` soon: it collects the entries since the backup, while the validators still have them.",
     "Later idempotency keys are missing too: a backend that repeats such a request would register its devices again.",
-    "If `swarmkeep shards delegate --replace` was used since, run it again.",
+    "If `swarmkeep shards delegate --replace` or `replace-master` was used since, run it again.",
+    "Only --replace keeps a later choice of joint shards or of their owner. Without it, alerts fail until you repeat that choice: `swarmkeep doctor` names the fleets.",
     "If `swarmkeep fleet keys NAME --withhold` was used since, run it again before you start a daemon.",
     "All tokens of its API have ended, since the backup misses later revocations: run `swarmkeep fleet token create NAME --fleet NUMBER --allow OPERATIONS`.",
   ],
@@ -114,9 +118,9 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
   ],
   device: [
     "Make sure that the original is stopped, then run `swarmkeep device renew`.",
-    "It signs with one-time keys again when its registrar has generated the next version of the shards.",
+    "With joint shards, it takes a new key at its next online use. With shards from the registrar, it makes one-time signatures again from their next version on.",
   ],
-  [OWN_MESH]: [WHOLE_MESH, RECOVERY_FILES, "Start it with `swarmkeep up`."],
+  [OWN_MESH]: [WHOLE_MESH, OWN_SHARDS, RECOVERY_FILES, "Start it with `swarmkeep up`."],
   "local-mesh": [WHOLE_MESH],
 };
 

@@ -12,6 +12,7 @@ import { expectMembersAble } from "../../fleet/compat/able-members.js";
 import type { JointChanges } from "../../shards/client/registrar/joint/order.js";
 import {
   type JointFleet,
+  expectNotBehind,
   expectOwnJoint,
   expectStillJoint,
   firstJointOrder,
@@ -21,6 +22,7 @@ import {
 } from "../../shards/client/registrar/joint/rotation.js";
 import { type JointVersion, newestJoint } from "../../shards/client/registrar/joint/versions.js";
 import { liftedLimits } from "../../shards/client/registrar/map-changes.js";
+import { keptRuns } from "../../shards/client/registrar/shard-folder.js";
 import { mayHaveRoots } from "../../shards/client/registrar/shard-roots.js";
 import { type Generator, devicesOf } from "../../shards/client/registrar/shard-runs.js";
 import { masterCode, ownerFingerprint } from "../../shards/core/master-approval.js";
@@ -61,6 +63,12 @@ export async function generateJointly(
   else warnOfForeign(context, fleet);
   const hasRoots = await mayHaveRoots(generator, fleetId);
   const posted = await generateJoint(generator, fleet, order);
+  if (fleet?.own === undefined && (await keptRuns(generator.folder, fleetId)).length > 0) {
+    warn(
+      context,
+      `this folder's master and delegated keys open no data from version ${posted.version} on: give backends the owner's key`,
+    );
+  }
   const { fields, text } = describeJoint(posted);
   const [code, needsApproval] = [masterCode(ownerFingerprint(order.owner)), posted.followsOthers || hasRoots];
   const lifted = await liftedLimits(generator.ledger, { fleetId, version: posted.version - 1 }, posted.validFrom);
@@ -74,7 +82,7 @@ export async function generateJointly(
   if (needsApproval) {
     lines.push(
       "approval     a device with a shard root or another owner gets no key until this owner is approved",
-      ...(await approvalSteps(generator, code, fleetId)),
+      ...(await approvalSteps(generator.folder, code, [fleetId])),
       "or run on such a device:",
       `  swarmkeep device reconstruct --owner ${code}`,
     );
@@ -82,9 +90,16 @@ export async function generateJointly(
   context.print({ ...fields, code, needsApproval, liftedLimits: lifted.length }, lines.join("\n"));
 }
 
-/** Returns the operators' command; in the folder of a local mesh, one for each of its validators. */
-export async function approvalSteps({ folder }: Generator, code: string, fleetId: number): Promise<string[]> {
-  const command = `  swarmkeep validator approve-shard-master ${code} --fleet ${fleetId}`;
+/**
+ * Returns the operators' command; in the folder of a local mesh, one for each of its validators.
+ * @param folder the registrar's folder `shards`
+ */
+export async function approvalSteps(
+  folder: string,
+  code: string,
+  fleets: readonly (number | string)[],
+): Promise<string[]> {
+  const command = `  swarmkeep validator approve-shard-master ${code} --fleet ${fleets.join(" ")}`;
   const validators = join(dirname(dirname(folder)), "validators");
   const names = existsSync(join(dirname(validators), "start.json")) ? await readdir(validators).catch(() => []) : [];
   const own = names.filter((name) => /^\d+$/.test(name)).map((name) => shellWord(join(validators, name)));
@@ -112,7 +127,7 @@ function warnOfForeign(context: CommandContext, fleet: JointFleet): void {
   if (warning !== undefined) warn(context, warning);
 }
 
-/** @throws SwarmkeepError `joint-version-unusable`, `members-outdated`, `owner-needed`, `shard-way-differs` */
+/** @throws SwarmkeepError `joint-version-lost`, `joint-version-unusable`, `members-outdated`, `owner-needed`, `shard-way-differs` */
 export async function checkJoint(context: CommandContext, generator: Generator, fleet: JointFleet): Promise<void> {
   const { fleetId } = fleet;
   const { order, ...newest } = expectStillJoint(fleet);
@@ -123,6 +138,7 @@ export async function checkJoint(context: CommandContext, generator: Generator, 
       advice: `Run \`swarmkeep shards generate --fleet ${fleetId}\`.`,
       details: { fleetId, version: newest.version },
     });
+  expectNotBehind(fleet);
   if (order === undefined) throw unusable("has settings that do not match its root");
   if (newest.isInvalidated) throw unusable("is invalidated");
   if (newest.isLeft) throw unusable("was not copied to the mesh's new contracts");

@@ -11,6 +11,7 @@ import { type CommandContext, action } from "../../terminal/command.js";
 import { type TokenOptions, tokenKeyLocation, withTokenOptions } from "../shared/options.js";
 import { withRegistrar, withSharedRegistrar } from "../shared/sessions.js";
 import { YES, confirmPermanent } from "../shared/terminal.js";
+import { approvalSteps } from "./joint.js";
 
 interface ReplaceOptions extends TokenOptions {
   readonly lost?: boolean;
@@ -46,7 +47,7 @@ async function replace(context: CommandContext, options: ReplaceOptions): Promis
       [
         "the master was replaced: back up this folder, and give backends new keys from `swarmkeep shards delegate`",
         "devices keep using the old master until these steps are done",
-        ...steps(code, fleets),
+        ...(await steps(registrar, code, fleets)),
       ].join("\n"),
     );
   });
@@ -55,7 +56,7 @@ async function replace(context: CommandContext, options: ReplaceOptions): Promis
 async function printCode(context: CommandContext): Promise<void> {
   await withSharedRegistrar(context, async (registrar) => {
     const code = await codeOf(registrar);
-    context.print({ code }, steps(code, []).join("\n"));
+    context.print({ code }, (await steps(registrar, code, [])).join("\n"));
   });
 }
 
@@ -64,11 +65,10 @@ async function codeOf(registrar: RegistrarFolder): Promise<string> {
   return masterCode((await signingMaster(source).finally(() => source.close())).publicKey);
 }
 
-function steps(code: string, fleets: readonly number[]): string[] {
+async function steps({ folder }: RegistrarFolder, code: string, fleets: readonly number[]): Promise<string[]> {
   const named = fleets.length > 0 ? fleets : ["NUMBER"];
   return [
-    "each validator's operator confirms the code with you, and runs:",
-    `  swarmkeep validator approve-shard-master ${code} --fleet ${named.join(" ")}`,
+    ...(await approvalSteps(folder.file("shards"), code, named)),
     "then run:",
     ...named.map((fleet) => `  swarmkeep shards generate --fleet ${fleet}`),
   ];

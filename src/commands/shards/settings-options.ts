@@ -77,8 +77,14 @@ export function changesOf(options: SettingsOptions): SettingsChanges {
 
 export function generateOptions(command: Command): Command {
   return settingsOptions(command)
-    .option("--joint", "let the committee and each device generate its keys; later versions stay joint")
-    .option("--no-joint", "go back to keys that this registrar generates")
+    .option(
+      "--joint",
+      "recommended: each device makes its keys, the committee certifies them, and --owner opens the data; later versions stay joint",
+    )
+    .option(
+      "--no-joint",
+      "let this registrar generate the keys, and so know them; the default for a fleet's first version",
+    )
     .option(
       "--owner <key>",
       "joint: the public key (age1... or PEM) of the owner, who opens the fleet's sealed data, or its file; see `shards owner-key`",

@@ -30,6 +30,8 @@ import {
   shortenShards,
   withdrawHolder,
 } from "../../shards/client/registrar/map-changes.js";
+import { noteWithdrawal } from "../../shards/client/registrar/withdrawals.js";
+import type { MapName } from "../../shards/core/messages.js";
 import { systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readPin } from "../../base/runtime/passphrase.js";
@@ -44,10 +46,10 @@ import { type CommandContext, action, asSwarmkeepError, parseHex, renderError } 
 import { type DailyFeesOptions, dailyFeesOf, dailyFeesOption } from "../shared/daily-fees.js";
 import { type TokenOptions, tokenKeyLocation, withTokenOptions } from "../shared/options.js";
 import { withRegistrar, withSharedRegistrar } from "../shared/sessions.js";
-import { YES } from "../shared/terminal.js";
+import { YES, confirmPermanent } from "../shared/terminal.js";
 import { type DeliveryOptions, devicePassphraseOption, passphrasesOf, printKeyEvent } from "../fleet/channel-keys.js";
 import { keepKeys } from "../../fleet/channel-keys/service.js";
-import { DEVICE, confirmDevices, namedDevice } from "../fleet/named-devices.js";
+import { DEVICE, confirmDevices, namedDevice, warn } from "../fleet/named-devices.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import { approvalSteps, checkJoint, describeJoint, generateJointly, tellJoint, warnOfInvalidation } from "./joint.js";
 import {
@@ -64,13 +66,15 @@ import { registerVerify } from "./verify.js";
 
 export function registerGeneratorCommands(group: Command): void {
   withTokenOptions(
-    group.command("init").description("create the master secret from which devices' keys are derived"),
+    group.command("init").description("create the master secret for shards from the registrar; joint shards need none"),
     "it contains the registrar's account",
   ).action(action(init));
   generateOptions(
     group
       .command("generate")
-      .description("create the next version of a fleet's shards; repeat the command to continue after an interruption"),
+      .description(
+        "create the next version of a fleet's shards, at first preferably with --joint; repeat the command to continue after an interruption",
+      ),
   ).action(action(generate));
   settingsOptions(
     group
@@ -98,6 +102,7 @@ export function registerGeneratorCommands(group: Command): void {
     )
     .requiredOption("--fleet <number>", "number of the fleet")
     .requiredOption("--version <number>", "version of the shards")
+    .option("--yes", YES)
     .action(action(invalidate));
   group
     .command("shorten")
@@ -200,6 +205,7 @@ async function generate(context: CommandContext, options: GenerateOptions): Prom
     if (isJoint) return generateJointly(context, generator, fleet, jointChanges);
     if (fleet !== undefined) return goBack(context, generator, changes);
     const inForce = await versionInForce(generator, changes.fleetId);
+    if (inForce === undefined && options.joint === undefined) warn(context, registrarsWay(fleetId));
     if (inForce !== undefined && inForce.run === undefined)
       process.stderr.write(`warning: ${describeUnknown(inForce)}\n`);
     else if (inForce?.unconfirmedSeconds !== undefined && changes.retainSeconds === undefined)
@@ -212,11 +218,15 @@ async function generate(context: CommandContext, options: GenerateOptions): Prom
   });
 }
 
+function registrarsWay(fleetId: number): string {
+  return `without --joint, this registrar knows every key of fleet ${fleetId} and has to keep rotating them. For keys that only the devices know, run \`swarmkeep shards generate --joint --fleet ${fleetId} --owner KEY\` before they take their first. --no-joint omits this warning`;
+}
+
 async function goBack(context: CommandContext, generator: Generator, changes: SettingsChanges): Promise<void> {
   const code = masterCode((await signingMaster(generator.source)).publicKey);
   const { fields, text } = describeRun(await leaveJoint(generator, changes, (ending) => warnOfEnding(context, ending)));
   const note = "approval     a device that has used joint shards gets no key until this master is approved";
-  const steps = await approvalSteps(generator, code, changes.fleetId);
+  const steps = await approvalSteps(generator.folder, code, [changes.fleetId]);
   context.print({ ...fields, code, needsApproval: true }, [text, note, ...steps].join("\n"));
 }
 
@@ -365,12 +375,38 @@ function nameOf({ fleet, version }: VersionOptions) {
   return { fleetId: parseCount(fleet, "--fleet"), subject: 0, version: parseCount(version, "--version", 0xffff_ffff) };
 }
 
-async function invalidate(context: CommandContext, options: VersionOptions): Promise<void> {
-  const name = nameOf(options);
+/** The withdrawal stands without its record, so a failure only warns. */
+function record(
+  context: CommandContext,
+  { ledger }: Pick<Generator, "ledger">,
+  { folder }: RegistrarFolder,
+  name: MapName,
+): Promise<void> {
+  return noteWithdrawal(ledger, folder.file("shards"), name).catch((error: unknown) =>
+    warn(
+      context,
+      `this change is not recorded, so a restored local mesh would lose it: ${asSwarmkeepError(error).message}`,
+    ),
+  );
+}
+
+async function invalidate(
+  context: CommandContext,
+  options: VersionOptions & { readonly yes?: boolean },
+): Promise<void> {
+  const [name, isAgreed] = [nameOf(options), options.yes === true];
   await withRegistrarOnLedger(context, async (on, registrar) => {
     const already = await isInvalidated(on.ledger, name);
-    if (!already) await warnOfInvalidation(context, on.ledger, name);
-    if (!already) await invalidateShards(on, name);
+    if (!already) {
+      await warnOfInvalidation(context, on.ledger, name);
+      if (!isAgreed)
+        await confirmPermanent(false, () => [
+          `about to invalidate version ${name.version} of fleet ${name.fleetId}, and with it all signatures that its devices have made`,
+          "To end a version and keep its signatures, use `swarmkeep shards shorten` instead.",
+        ]);
+      await invalidateShards(on, name);
+    }
+    await record(context, on, registrar, name);
     context.print(
       { ...name, invalidated: true, ...(already && { already }) },
       `version ${name.version} of fleet ${name.fleetId} ${already ? "was already" : "is"} invalidated`,
@@ -389,9 +425,10 @@ async function shorten(
   const name = nameOf(options);
   const seconds = parseDuration(options.lifetime, "--lifetime");
   const grace = options.grace === undefined ? 0 : parseDuration(options.grace, "--grace");
-  await withRegistrarOnLedger(context, async (on) => {
+  await withRegistrarOnLedger(context, async (on, registrar) => {
     const until = (await blockTime(on.ledger.endpoint)) + seconds;
     await shortenShards(on, name, until, grace);
+    await record(context, on, registrar, name);
     context.print(
       { ...name, validUntil: when(until), graceSeconds: grace },
       `version ${name.version} of fleet ${name.fleetId} ends at ${when(until)}`,

@@ -202,7 +202,8 @@ async function requireMaster(registrar: RegistrarFolder, pin?: () => Promise<str
   throw new SwarmkeepError("this registrar has no master secret for shards yet", {
     kind: "usage",
     code: "no-shard-master",
-    advice: "Create one with `swarmkeep shards init`. Joint shards need none: see `swarmkeep shards generate --joint`.",
+    advice:
+      "Joint shards need none: run `swarmkeep shards generate --joint --fleet NUMBER --owner KEY`. For keys that this registrar generates and knows, create one with `swarmkeep shards init`.",
     details: { path: pathOf(registrar) },
   });
 }

@@ -313,7 +313,7 @@ export function noVersion(fleetId: number): SwarmkeepError {
   return new SwarmkeepError(`this data folder has no version of the shards of fleet ${fleetId}`, {
     kind: "usage",
     code: "no-shard-version",
-    advice: "Run `swarmkeep shards generate --fleet NUMBER` first, with this data folder.",
+    advice: `For a fleet without shards, run \`swarmkeep shards generate --joint --fleet ${fleetId} --owner KEY\`; the owner's key then opens its data. Only versions of --no-joint from this data folder have holders and delegated keys.`,
     details: { fleetId },
   });
 }

@@ -24,7 +24,7 @@ import { signingMaster } from "../../keys/root-signature.js";
 import { checkSharing } from "../../keys/splitting.js";
 import { type MeshLedger, blockTime, assertNotMoving } from "../../../committee/client/ledger.js";
 import { firstVersionOf } from "./carried-key.js";
-import { invalidateDeviceMaps } from "./map-changes.js";
+import { type RegistrarOnLedger, invalidateDeviceMaps } from "./map-changes.js";
 import { answerRootRequests } from "./root-answers.js";
 import { newestVersion } from "./newest-version.js";
 import { type SlowPace, slowPace } from "./pace.js";
@@ -163,17 +163,22 @@ export async function generateShards(
  */
 async function nextVersion(generator: Generator, fleetId: number): Promise<number> {
   const { ledger, folder } = generator;
-  let version = (await newestVersion(ledger, fleetId)) + 1;
+  const version = (await newestVersion(ledger, fleetId)) + 1;
   const runs = await keptRuns(folder, fleetId);
   const newest = runs.findLast((run) => run.isOnLedger);
   if (newest === undefined || newest.version < version) return version;
   // If only the newest version is missing, it is submitted again, unless its key is erased.
   if (runs.every((run) => run.version <= version) && (await isRetained(generator, newest))) return version;
-  for (; version <= newest.version; version++) {
-    const validFrom = await blockTime(ledger.endpoint);
-    await putOnLedger(generator, { ...newest, version, validFrom, graceSeconds: 0, root: toHex0x(randomBytes(32)) });
+  await fillVersions(generator, { ...newest, graceSeconds: 0 }, version);
+  return newest.version + 1;
+}
+
+/** Posts maps without entries, with the settings of `last`, from version `first` up to its number. */
+export async function fillVersions(on: RegistrarOnLedger, last: Run, first: number): Promise<void> {
+  for (let version = first; version <= last.version; version++) {
+    const validFrom = await blockTime(on.ledger.endpoint);
+    await putOnLedger(on, { ...last, version, validFrom, root: toHex0x(randomBytes(32)) });
   }
-  return version;
 }
 
 async function isRetained(generator: Generator, { fleetId, version }: Run): Promise<boolean> {
@@ -339,7 +344,7 @@ export async function entryIdOf(
   }
 }
 
-async function putOnLedger({ ledger, sender }: Generator, run: Run): Promise<void> {
+async function putOnLedger({ ledger, sender }: RegistrarOnLedger, run: Run): Promise<void> {
   assertNotMoving(ledger);
   const { root, version, scheme, threshold, shards, replicas, validFrom, validSeconds, graceSeconds } = run;
   const validUntil = validFrom + validSeconds;

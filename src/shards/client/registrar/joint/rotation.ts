@@ -76,12 +76,32 @@ export function expectOwnJoint(fleet: JointFleet): NewestJoint {
   return newest;
 }
 
+/** Whether the ledger has lost versions of this folder, as after a restore of a local mesh. */
+function isBehind({ newest, own }: JointFleet): boolean {
+  return newest !== undefined && own !== undefined && newest.version < own.version;
+}
+
+/** @throws SwarmkeepError `joint-version-lost` */
+export function expectNotBehind(fleet: JointFleet): void {
+  if (!isBehind(fleet)) return;
+  const { fleetId, newest, own } = fleet;
+  throw new SwarmkeepError(
+    `the ledger has version ${newest?.version} of fleet ${fleetId}, which devices refuse if they have seen this folder's version ${own?.version}`,
+    {
+      kind: "refused",
+      code: "joint-version-lost",
+      advice: `Run \`swarmkeep shards generate --fleet ${fleetId}\`.`,
+      details: { fleetId },
+    },
+  );
+}
+
 /** The error omits the ledger's owner, so that nobody copies a thief's key from it. */
 function foreignOwner(fleetId: number): SwarmkeepError {
   return new SwarmkeepError(`this folder did not choose the owner in the newest version of fleet ${fleetId}`, {
     kind: "usage",
     code: "owner-needed",
-    advice: `If no copy of this folder posted that version, the registrar's account may be stolen. Run \`swarmkeep shards generate --joint --fleet ${fleetId} --owner KEY\` with the real owner's public key.`,
+    advice: `Unless this folder was restored, or a copy of it posted that version, the registrar's account may be stolen. Run \`swarmkeep shards generate --joint --fleet ${fleetId} --owner KEY\` with the real owner's public key.`,
     details: { fleetId },
   });
 }
@@ -123,7 +143,7 @@ export function nextJointOrder(
   changes: JointChanges,
   first = FIRST_JOINT_ORDER,
 ): JointOrder {
-  const { fleetId, owner = fleet && chosenOwner(fleet) } = changes;
+  const { fleetId, owner = fleet && (isBehind(fleet) ? fleet.own?.order.owner : chosenOwner(fleet)) } = changes;
   if (owner === undefined) {
     if (fleet !== undefined) throw foreignOwner(fleetId);
     throw new SwarmkeepError(`joint shards need the public key of the owner of fleet ${fleetId}`, {
@@ -181,11 +201,19 @@ async function postOrder(
  * @throws SwarmkeepError `shard-way-differs`, `owner-needed`; errors from the ledger
  */
 export async function renewJoint(on: JointRegistrar, fleet: JointFleet): Promise<JointVersion> {
-  const { fleetId } = fleet;
   const { version } = expectStillJoint(fleet);
-  const order = nextJointOrder(fleet, { fleetId });
+  return repostJoint(on, fleet, nextJointOrder(fleet, { fleetId: fleet.fleetId }), version);
+}
+
+/** Posts an order with the limits of the ledger's `version`, which may be of either way. @throws errors from the ledger */
+export async function repostJoint(
+  on: JointRegistrar,
+  fleet: JointFleet,
+  order: JointOrder,
+  version: number,
+): Promise<JointVersion> {
   await expectCanPost(on, order);
-  return postOrder(on, fleet, order, await carryLimits(on, fleetId, version));
+  return postOrder(on, fleet, order, await carryLimits(on, fleet.fleetId, version));
 }
 
 export function isRenewalDue({ validFrom, validUntil, isInvalidated, isLeft }: NewestJoint, now: number): boolean {
