@@ -75,7 +75,7 @@ export function omissionOf(role: string, path: string, withShares: boolean): str
 const WHOLE_MESH =
   "The chain and the record of issued certificates are back at the time of the backup. Later revocations, codes and rules are kept only if --replace has set the earlier data aside: otherwise repeat them before devices reach the validators.";
 const OWN_SHARDS =
-  "With --replace, the next start also repeats later invalidations, rotations on an alert and changes of owner of shards. Otherwise repeat those yourself, and in any case each later `swarmkeep shards limit`.";
+  "With --replace, the next start also repeats later invalidations, rotations on an alert and changes of owner of shards. Otherwise repeat those yourself, and in any case each later `swarmkeep shards limit` and `shards delegate --replace`.";
 const RECOVERY_FILES =
   "A backup has no recovery files. Before you delete an earlier folder, save those in its folder `recovery`.";
 const READER =

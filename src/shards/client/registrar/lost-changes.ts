@@ -53,7 +53,7 @@ async function repeatVersions(
   if (lost !== undefined && lost.version > version) {
     await fillVersions(on, lost, version + 1);
     say(
-      `Fleet ${fleetId} has lost the shards of version ${lost.version}, and gets no keys until the steps that \`restore\` printed are done.`,
+      `Fleet ${fleetId} has lost the shards of version ${lost.version}, and gets no keys until \`swarmkeep shards generate --fleet ${fleetId}\`.`,
     );
   }
   await removeLostRun(folder, fleetId);
