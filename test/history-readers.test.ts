@@ -54,6 +54,7 @@ describe("readers of history", () => {
       "commands/validator/rewards.ts",
       "committee/client/mesh-state.ts",
       "operator/mesh/rotation-history.ts",
+      "shards/client/owner-versions.ts",
     ]);
   });
 });

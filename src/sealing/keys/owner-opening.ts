@@ -89,7 +89,7 @@ export async function openWithOwnerKey(
     const { fleetId, device, version, period, turn, from, until } = entry;
     // These checks come first, since a key in custody has a quota and may need approvals.
     expectSealer(entry, options);
-    const { isForged, ...found } = originOf(signed, options.mesh);
+    const { isForged, ...found } = originOf(signed, entry, options.mesh);
     if (found.origin !== "proven" && found.origin !== (options.requireOrigin ?? found.origin)) {
       throw new ShardError("origin-unproven", `the data's origin is not proven: ${found.reason}`, found);
     }
@@ -121,21 +121,23 @@ function expectSealer({ fleetId, device, version }: Origin, wanted: OwnerOpenOpt
 
 function originOf(
   signed: Uint8Array,
+  { generation }: JointEntry,
   mesh: OwnerOpenOptions["mesh"],
 ): Pick<OwnerOpenedData, "origin" | "reason"> & { readonly isForged?: boolean } {
   if (mesh === undefined || "reason" in mesh) {
     return { origin: "unproven", reason: mesh?.reason ?? "no trust bundle was given" };
   }
   try {
-    const { entry, origin } = verifyJointEntry(signed, mesh.trust, mesh.now ?? seconds(systemClock), mesh.bls);
+    const { origin } = verifyJointEntry(signed, mesh.trust, mesh.now ?? seconds(systemClock), mesh.bls);
     if (origin === "proven") return { origin };
     return {
       origin,
-      reason: `the device's key was certified by the retired group keys of generation ${entry.generation}`,
+      reason: `the device's key was certified by the retired group keys of generation ${generation}`,
     };
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
-    const isForged = error.code === "bad-signature" || (error.code === "generation-unknown" && mesh.isNewest === true);
+    const isNeverUsed = generation === 0 || (error.code === "generation-unknown" && mesh.isNewest === true);
+    const isForged = error.code === "bad-signature" || isNeverUsed;
     return { origin: "unproven", reason: error.message, isForged };
   }
 }

@@ -39,11 +39,8 @@ export function verifyJointEntry(
   const keys = isRetired
     ? trust.generations.find(({ generation }) => generation === entry.generation)?.keys
     : keysOf(entry.generation, trust, now);
-  // Keys that no longer prove an entry still disprove one. Generations count from 1.
-  if (
-    entry.generation === 0 ||
-    (keys && !bls.verify(keys.bls, jointEntryToSign(trust.externalAad, payload), signature))
-  ) {
+  // Keys that no longer prove an entry still disprove one.
+  if (keys && !bls.verify(keys.bls, jointEntryToSign(trust.externalAad, payload), signature)) {
     throw new Refusal("bad-signature", `the key of device ${entry.device} is not certified by this mesh's committee`, {
       advice: "Check that the device belongs to this mesh. If it does, the file was modified.",
     });

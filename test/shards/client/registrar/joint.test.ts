@@ -189,10 +189,12 @@ describe("a registrar of joint shards", () => {
     await run("init");
     const clock = performance.now.bind(performance);
     world.onDelivery = () => void (performance.now = () => clock() + 300_000);
-    const { stderr } = await run("generate --fleet 1 --one-time-keys 1 --lifetime 20m --grace 1s").finally(() => {
-      Reflect.deleteProperty(performance, "now");
-      world.onDelivery = () => undefined;
-    });
+    const { stderr } = await run("generate --no-joint --fleet 1 --one-time-keys 1 --lifetime 20m --grace 1s").finally(
+      () => {
+        Reflect.deleteProperty(performance, "now");
+        world.onDelivery = () => undefined;
+      },
+    );
     expect(stderr).to.match(/^warning: fleet 1 cannot be generated in time: .* but a rotation has 4 min/);
   });
 
