@@ -103,7 +103,8 @@ describe("a registrar's shards over time", () => {
     await restore();
     await restore();
     await up();
-    expect((await mapOf(1)).terms.toObject()).to.include({ validUntil, graceSeconds: 0n });
+    const { terms } = await mapOf(1);
+    expect([terms.validUntil, terms.graceSeconds]).to.deep.equal([validUntil, 0n]);
     expect(await shards("check")).to.include({ version: 3, owner: first });
   });
 
