@@ -137,11 +137,14 @@ tests:
     input_series:
       - { series: 'swarmkeep_reenrolment_timestamp_seconds{fleet="1"}', values: "_ _ 100" }
       - { series: 'swarmkeep_reenrolment_timestamp_seconds{fleet="2"}', values: "-86400x2" }
+      - { series: 'swarmkeep_second_holder_timestamp_seconds{fleet="2"}', values: "_ 50 stale" }
+      - { series: 'swarmkeep_second_holder_timestamp_seconds{fleet="3"}', values: "-86400x2" }
     promql_expr_test:
       - expr: count by (alertname, fleet) (ALERTS{alertstate="firing"})
         eval_time: 2m
         exp_samples:
           - { labels: '{alertname="SwarmkeepDeviceReenrolled", fleet="1"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepSecondKeyHolder", fleet="2"}', value: 1 }
   - interval: 1m
     input_series:
       - { series: 'swarmkeep_deadline_timestamp_seconds{subject="root"}', values: "1728000x60" }

@@ -92,6 +92,12 @@ groups:
         annotations:
           summary: A certified device of fleet {{ $labels.fleet }} has enrolled with another key
           description: The signers' logs and `swarmkeep fleet devices --reenrolled` name it. Ask the fleet's owner whether that was intended.
+      - alert: SwarmkeepSecondKeyHolder
+        expr: time() - max by (fleet) (last_over_time(swarmkeep_second_holder_timestamp_seconds[1d])) < 86400
+        labels: { severity: warning }
+        annotations:
+          summary: Two parties take joint keys as one device of fleet {{ $labels.fleet }}
+          description: The validator's log names the device. Act once `swarmkeep fleet show` confirms it, since one validator can be wrong.
       - alert: SwarmkeepShareRepair
         # By the event's time: the increase of a counter would miss an event before the first scrape.
         expr: time() - max_over_time(swarmkeep_share_repair_timestamp_seconds[1h]) < 3600
@@ -289,7 +295,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "Two keys keep renewing for {{ $value }} devices of fleet {{ $labels.fleet }}"
+          summary: "{{ $value }} devices of fleet {{ $labels.fleet }} have two keys that keep renewing, or a second holder of their key"
           description: "`swarmkeep fleet devices --cloned` lists them. `fleet show` gives the remedy, and says whether it may be a replay."
       - alert: SwarmkeepChannelKeysMissing
         expr: swarmkeep_fleet_missing_channel_keys_count > 0

@@ -28,6 +28,7 @@ import {
   revocationsIn,
   twinNote,
 } from "../ca/record/notes.js";
+import { confirmedSecondHolders, isSecondHolder } from "../ca/record/second-holder.js";
 import { agreedByMoreThan } from "../base/statements/quorum.js";
 import { bareSerialCounts, bySerialAlone } from "./compat/bare-serials.js";
 
@@ -265,13 +266,16 @@ export function refusalsIn(reports: readonly Report[], f: number, now: number): 
       reasons.set(key, (reasons.get(key) ?? new Map()).set(name, refusal));
     }
   }
+  const secondHolders = confirmedSecondHolders(reports, f, now);
   const merged = [...reasons.values()].flatMap((members): DeviceRefusal[] => {
     const newestFirst = [...members.values()].sort((a, b) => b.time - a.time);
     const [newest] = newestFirst;
     if (newest === undefined) return [];
     const recent = newestFirst.filter(({ isRelayed, time }) => !isRelayed && time > newest.time - SAME_SECONDS);
     // Compare the texts too. Otherwise one member could insert its own advice into a refusal that others confirm.
-    const [agreed] = agreedByMoreThan(f, recent, ({ message, advice }) => JSON.stringify([message, advice]));
+    const [agreed] = isSecondHolder(newest)
+      ? [secondHolders.get(newest.index)]
+      : agreedByMoreThan(f, recent, ({ message, advice }) => JSON.stringify([message, advice]));
     const { isRelayed: _, ...refusal } = agreed ?? newest;
     return [{ ...refusal, isConfirmed: agreed !== undefined, members: [...members.keys()].sort() }];
   });

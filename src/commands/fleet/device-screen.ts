@@ -109,6 +109,7 @@ function shardsInWords(shards: ShardStanding | null, now: number): string {
 
 export function deviceScreen(report: DeviceReport, now: number): string {
   const { index, fleet, batch, certificates, lastRenewal, lastRefusal, reenrolment } = report;
+  const secondHolder = report.clone?.secondHolder;
   const none = report.state === "unknown" ? "unknown" : "none";
   const cells = Object.entries(report.columns).filter(([, cell]) => cell !== "");
   const others = [...cells.map(([heading, cell]) => `${heading}: ${cell}`).join("; ")];
@@ -123,12 +124,18 @@ export function deviceScreen(report: DeviceReport, now: number): string {
     ["state", stateInWords(report, now)],
     [
       "WARNING",
-      report.clone &&
+      report.clone?.keys[0] &&
         `two keys of this device keep renewing: it was copied, or a key has leaked${report.clone.mayBeReplay ? ", or a request was replayed" : ""}`,
     ],
     ...(report.clone?.keys ?? []).map(
       (key, i) => ["  key", `${key} renewed ${moment(report.clone?.renewed[i] ?? now, now)}`] as const,
     ),
+    [
+      "WARNING",
+      secondHolder === undefined
+        ? null
+        : `a second holder of this device's key takes joint keys, last seen ${moment(secondHolder, now)}`,
+    ],
     ["  remedy", report.clone?.remedy],
     ["WARNING", reenrolment && "another key was enrolled as this device, without the consent of its previous key"],
     ["  key", reenrolment && `${reenrolment.key} enrolled ${moment(reenrolment.time, now)} by ${reenrolment.proof}`],

@@ -64,7 +64,7 @@ export function registerQuestions(group: Command): void {
     .option("--revoked", "devices that are revoked or held")
     .option("--state <state...>", `devices in these states: ${DEVICE_STATES.join(", ")}`)
     .option("--refused", "only devices that were refused after their newest certificate")
-    .option("--cloned", "only devices of which two keys keep renewing")
+    .option("--cloned", "only devices of which two keys keep renewing, or two parties take joint keys")
     .option("--reenrolled", "only devices that had a certificate, and then enrolled with another key")
     .option("--expires-within <time>", "only devices whose certificate expires within this time, such as 12h")
     .option("--search <text>", "only devices with this text in any column of the inventory")

@@ -61,14 +61,19 @@ export type RefusalEntry = {
   readonly isConfirmed: boolean;
 };
 
-/** Two keys of one device that keep renewing, as in two copies of its folder, or after its key has leaked. */
+/**
+ * Two keys of one device that keep renewing, or two parties that take its joint keys, as with two copies of its folder, or
+ * after its key has leaked.
+ */
 export type CloneWarning = {
-  /** SHA-256 of the SubjectPublicKeyInfo of each key, in hexadecimal. */
+  /** SHA-256 of the SubjectPublicKeyInfo of each key, in hexadecimal. Empty if only `secondHolder` shows the clone. */
   readonly keys: readonly string[];
   /** When each of them has renewed. */
   readonly renewed: readonly number[];
   /** Set if a renewal came without a handshake, so that it may be the replay of a request for a former key. */
   readonly mayBeReplay?: boolean;
+  /** When more than f validators last found that two parties take joint keys as this device. */
+  readonly secondHolder?: number;
   readonly remedy: string;
 };
 
@@ -90,7 +95,7 @@ export type DeviceStatus = KnownDevice & {
   /** The notBefore time of the device's newest certificate. */
   readonly lastIssued: number | null;
   readonly lastRefusal: RefusalEntry | null;
-  /** Present while a certificate from these renewals is valid, unless the device is revoked. */
+  /** Present while a certificate from these renewals is valid, or for seven days after `secondHolder`, unless the device is revoked. */
   readonly clone?: CloneWarning;
   /** The latest one. Present until seven days after its certificate has ended, unless the device is revoked. */
   readonly reenrolment?: ReenrolmentWarning;

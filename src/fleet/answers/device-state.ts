@@ -16,6 +16,8 @@ export interface DeviceRecord {
   readonly lastRefusal: RefusalEntry | null;
   readonly clone?: Clone | undefined;
   readonly reenrolment?: IssuedCertificate | undefined;
+  /** When members last found that two parties take its joint keys. */
+  readonly secondHolder?: number | undefined;
 }
 
 export const NO_RECORD: DeviceRecord = { certificates: [], lastRefusal: null };
@@ -48,6 +50,13 @@ export function withCloneWarning(standing: Standing, clone: Clone | undefined, i
     : `Give the genuine device a new key with \`swarmkeep fleet replace index:${index}\`, which revokes both of these.`;
   const { until: _, ...evidence } = clone;
   return { ...standing, clone: { ...evidence, remedy } };
+}
+
+/** Adds the finding of a second holder to the warning of a clone. It lasts while members keep it, or until a revocation. */
+export function withSecondHolder(standing: Standing, secondHolder: number | undefined, index: number): Standing {
+  if (secondHolder === undefined || standing.state === "revoked") return standing;
+  const remedy = `Unless the device was set up again or a disk image was put back at that time, run \`swarmkeep fleet replace index:${index}\`, which revokes both holders.`;
+  return { ...standing, clone: { keys: [], renewed: [], remedy, ...standing.clone, secondHolder } };
 }
 
 /** Adds the warning of a re-enrolment. It outlasts the certificate, whose lifetime the requester can choose. */

@@ -19,7 +19,7 @@ export class FleetMetrics {
   );
   readonly #cloned = this.metrics.gauge(
     "swarmkeep_fleet_cloned_devices_count",
-    "Devices of which two keys keep renewing, and that are not revoked",
+    "Devices of which two keys keep renewing or two parties take joint keys, and that are not revoked",
     ["fleet"],
   );
   readonly #missingKeys = this.metrics.gauge(

@@ -32,6 +32,7 @@ import {
   withCloneWarning,
   withReenrolmentWarning,
   withRegistrarRemedy,
+  withSecondHolder,
 } from "./device-state.js";
 import type { FleetLedger } from "./fleet-ledger.js";
 
@@ -76,7 +77,7 @@ type Records = ReadonlyMap<number, DeviceRecord>;
 
 const SECOND_KEY_WARNINGS = {
   clone: (devices: string) =>
-    `two keys keep renewing for ${devices}: \`swarmkeep fleet devices --cloned\` lists them, and \`swarmkeep fleet show\` gives the remedy`,
+    `two parties take joint keys or two keys keep renewing for ${devices}: \`swarmkeep fleet devices --cloned\` lists them, and \`swarmkeep fleet show\` gives the remedy`,
   reenrolment: (devices: string) =>
     `another key was enrolled for ${devices}: \`swarmkeep fleet devices --reenrolled\` lists them`,
 };
@@ -248,7 +249,11 @@ export class RegistrarAnswers implements FleetAnswers {
     const listing = this.#sources.ledger.listing(index);
     const record = records && withRegistrarRemedy(records.get(index) ?? NO_RECORD, listing, index);
     const standing = withCloneWarning(standingOf(listing, record, this.now), record?.clone, index, this.now);
-    return withReenrolmentWarning(standing, record?.reenrolment, this.now);
+    return withReenrolmentWarning(
+      withSecondHolder(standing, record?.secondHolder, index),
+      record?.reenrolment,
+      this.now,
+    );
   }
 
   #recordOf(fleet: number): Promise<Records> {
@@ -261,7 +266,8 @@ export class RegistrarAnswers implements FleetAnswers {
   #warnOfSecondKeys(fleet: number, records: Records): Records {
     for (const kind of ["clone", "reenrolment"] as const) {
       let count = 0;
-      for (const [index, record] of records) if (record[kind] && this.#standing(records, index)[kind]) count += 1;
+      for (const [index, record] of records)
+        if ((record[kind] ?? record.secondHolder) && this.#standing(records, index)[kind]) count += 1;
       const devices = `${count} ${count === 1 ? "device" : "devices"} of fleet ${fleet}`;
       if (count > 0) this.#warnings.add(SECOND_KEY_WARNINGS[kind](devices));
     }

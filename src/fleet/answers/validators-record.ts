@@ -5,6 +5,7 @@ import type { Account } from "../../ledger/account.js";
 import { type Served, type ServedHistory, earliestEnd } from "../../ca/core/company/company-history.js";
 import type { Clone } from "../../ca/record/clones.js";
 import { isEnrolment } from "../../ca/record/notes.js";
+import { isSecondHolder } from "../../ca/record/second-holder.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
@@ -55,6 +56,7 @@ export class ValidatorsRecord implements RecordSource {
     const devices = new Map<number, DeviceRecord>();
     const clones = new Map<number, Clone>();
     const reenrolments = new Map<number, IssuedCertificate>();
+    const secondHolders = new Map<number, number>();
     for await (const part of range === undefined ? record.lastCertificates(within) : record.certificates(range)) {
       for (const device of part.doubtful ?? []) doubtful.push(device);
       for (const [device, clone] of part.clones ?? clonesIn(part.items)) clones.set(device, clone);
@@ -89,6 +91,10 @@ export class ValidatorsRecord implements RecordSource {
       for (const one of this.#items(part)) {
         const { certificates, lastRefusal } = devices.get(one.index) ?? NO_RECORD;
         if (isMetDemand(one, certificates[0])) continue;
+        if (isSecondHolder(one) && one.isConfirmed) {
+          secondHolders.set(one.index, one.time);
+          continue;
+        }
         // A refusal of an unauthenticated request must not hide why the device itself is still being refused.
         const isKept = lastRefusal?.isProven && !one.isProven && lastRefusal.time >= (certificates[0]?.notBefore ?? 0);
         if (!isKept) devices.set(one.index, { certificates, lastRefusal: refusalOf(one) });
@@ -97,6 +103,8 @@ export class ValidatorsRecord implements RecordSource {
     for (const [device, clone] of clones) devices.set(device, { ...(devices.get(device) ?? NO_RECORD), clone });
     for (const [device, reenrolment] of reenrolments)
       devices.set(device, { ...(devices.get(device) ?? NO_RECORD), reenrolment });
+    for (const [device, secondHolder] of secondHolders)
+      devices.set(device, { ...(devices.get(device) ?? NO_RECORD), secondHolder });
     return devices;
   }
 

@@ -69,7 +69,12 @@ const CLONE = s.named(
       renewed: s.list("When each of them has renewed", s.integer("A time")),
       remedy: s.string("The next step"),
     },
-    { mayBeReplay: s.boolean("Set if a renewal had no handshake, and so may be a replay") },
+    {
+      mayBeReplay: s.boolean("Set if a renewal had no handshake, and so may be a replay"),
+      secondHolder: s.integer(
+        "When validators last found that two parties take its joint keys. Both lists can then be empty",
+      ),
+    },
   ),
 );
 const REENROLMENT = s.named(

@@ -105,7 +105,7 @@ const LIST = route({
       batch: BATCH,
       states: s.list("Only devices in one of these states", STATE, 16),
       refused: s.boolean("Only devices that were refused after their newest certificate"),
-      cloned: s.boolean("Only devices of which two keys keep renewing"),
+      cloned: s.boolean("Only devices of which two keys keep renewing, or two parties take joint keys"),
       reenrolled: s.boolean("Only devices that had a certificate, and then enrolled with another key"),
       expiresWithin: s.integer("Only devices whose certificate ends within this number of seconds"),
       search: s.text("A part of any cell of the inventory", 256),

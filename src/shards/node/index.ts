@@ -14,6 +14,7 @@ import { jointRoutes } from "./joint-routes.js";
 import { JointTurns } from "./joint-turns.js";
 import { MapProver } from "./map-prover.js";
 import { askingDevice, mapForSubject, signMap } from "./map-signing.js";
+import { reportSecondHolders } from "./second-holders.js";
 import { type IpfsSettings, type ShardStoreOptions, openIpfsKeys, openShardStore } from "./shard-store.js";
 import { proveShardMaps } from "../ledger/map-proof.js";
 import { ShardMapState } from "../ledger/shard-map-state.js";
@@ -36,7 +37,9 @@ export async function openValidatorShards(
   const holding = await openHolding(host, { quota, ipfs }, { quota });
   const reader = new MeshReader(source, context.places);
   const maps = new MapProver((versions, header) => proveShardMaps(reader, versions, header));
-  const turns = await JointTurns.open(member.issuing.issued.store, host);
+  const { store, refusals } = member.issuing.issued;
+  const turns = await JointTurns.open(store, host);
+  turns.onSecondHolder = reportSecondHolders(refusals, member.metrics, host.log);
   const routes: CalledRoute[] = [
     {
       method: "GET",
@@ -63,7 +66,7 @@ export async function openValidatorShards(
     },
   ];
   return {
-    routes: [...routes, ...jointRoutes({ ...member, maps, turns }), ...holding.routes],
+    routes: [...routes, ...jointRoutes({ ...member, maps, turns, refusals }), ...holding.routes],
     async onFinalised(finalised) {
       await holding.onFinalised?.(finalised);
       await turns.deleteExpired(member.nowSeconds());

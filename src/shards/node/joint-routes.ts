@@ -8,6 +8,7 @@ import { TokenBuckets } from "../../base/net/token-buckets.js";
 import type { Metrics } from "../../base/runtime/metrics.js";
 import { FairQueue } from "../../base/runtime/work-queue.js";
 import { type SwarmkeepError, refused } from "../../base/statements/errors.js";
+import type { RefusalLog } from "../../ca/node/published.js";
 import { encodePartialAnswer } from "../../committee/core/api.js";
 import {
   type CalledRoute,
@@ -22,7 +23,7 @@ import {
   jointEntryPayload,
   jointEntryToSign,
 } from "../core/joint/entry.js";
-import { JOINT_REFUSAL, decodeJointShardRequest, encodeJointShard } from "../core/joint/messages.js";
+import { JOINT_REFUSAL, REQUEST_NUMBER, decodeJointShardRequest, encodeJointShard } from "../core/joint/messages.js";
 import { jointName } from "../core/joint/name.js";
 import { type JointTerms, encodeJointTerms } from "../core/joint/terms.js";
 import { SHARD_PATH } from "../core/paths.js";
@@ -34,6 +35,7 @@ import { signedBy } from "./signed-request.js";
 export interface JointOptions extends MapProofOptions {
   readonly calling: CallerOptions;
   readonly turns: Pick<JointTurns, "claim">;
+  readonly refusals: Pick<RefusalLog, "note">;
   readonly metrics: Pick<Metrics, "counter">;
 }
 
@@ -48,6 +50,7 @@ type Serve = (
   request: Uint8Array,
   device: AskingDevice,
   terms: JointTerms,
+  query: Exchange["query"],
 ) => Promise<Uint8Array> | Uint8Array;
 
 export function jointRoutes(options: JointOptions): CalledRoute[] {
@@ -64,7 +67,8 @@ export function jointRoutes(options: JointOptions): CalledRoute[] {
     () => QUEUE.waiting,
   );
 
-  const forDevice = async (kind: string, serve: Serve, { body, peer, signal, countFor }: Exchange): Promise<Answer> => {
+  const forDevice = async (kind: string, serve: Serve, exchange: Exchange): Promise<Answer> => {
+    const { body, query, peer, signal, countFor } = exchange;
     expectNoChannelKey(peer);
     const { projection, committee, expectIssued } = signingStatus.inOffice();
     const { request, caller, shown } = signedBy(calling, body, peer.channelBinding);
@@ -78,7 +82,7 @@ export function jointRoutes(options: JointOptions): CalledRoute[] {
     // Registrars take turns, so that one with many fleets or short periods does not displace the others.
     const answer = await queue.run(projection.fleets.get(fleetId)?.registrar ?? "", async () => {
       signal.throwIfAborted();
-      return serve(options, request, device, await provenTerms(options, Number(fleetId), device));
+      return serve(options, request, device, await provenTerms(options, Number(fleetId), device), query);
     });
     signed.inc({ kind });
     return { body: answer };
@@ -114,8 +118,9 @@ const giveShard: Serve = ({ context, signingStatus, nowSeconds }, request, { ind
   return encodeJointShard({ seat: signer.seat, partial: signer.jointShard(jointName(context.meshId, index, asked)) });
 };
 
-const certify: Serve = async (options, payload, device, terms) => {
-  const { context, signingStatus, turns, nowSeconds } = options;
+const certify: Serve = async (options, payload, device, terms, query) => {
+  const { context, signingStatus, turns, refusals, nowSeconds } = options;
+  const number = indexParameter(query.get(REQUEST_NUMBER) ?? "0");
   const entry = decodeJointEntryPayload(payload);
   const expectFits = (current: JointTerms): void => {
     expectCurrentTurn(current, device.index, entry, nowSeconds());
@@ -127,7 +132,11 @@ const certify: Serve = async (options, payload, device, terms) => {
     throw differs(`other values than this member's ledger for ${fields.join(", ")}`);
   };
   expectFits(terms);
-  if (!(await turns.claim(entry, nowSeconds()))) throw turnTaken(entry);
+  if (!(await turns.claim(entry, nowSeconds(), number))) {
+    const refusal = turnTaken(entry);
+    refusals.note(refusal, "own", nowSeconds(), () => ({ index: device.index, isProven: true }));
+    throw refusal;
+  }
   // A revocation or a new version may have become final during the write.
   expectFits(jointTermsFor(options, terms.fleetId, device));
   const { signer } = signingStatus.inOffice();
@@ -148,7 +157,7 @@ function turnTaken({ device, version, period, turn }: JointEntry): SwarmkeepErro
   return refused(
     JOINT_REFUSAL.turnTaken,
     `this member has certified another key of device ${device} for turn ${turn} of period ${period}`,
-    "Use the next turn. Unless the device's folder was restored, its identity key may have been copied: tell its registrar.",
+    "The device takes its next turn. That is expected after `swarmkeep restore`; otherwise its folder or its key may have been copied.",
     { device, version, period, turn },
   );
 }

@@ -293,6 +293,22 @@ describe("a registrar's answers", () => {
     expect(await codeOf(listed({ cloned: true }, { failure: OUTAGE }))).to.equal("record-unavailable");
   });
 
+  it("warn of a second holder that more than f members report, until the device is revoked", async () => {
+    const refusals = [0, 1, 3].map((index) => ({ ...refusal(index, 60, "second-holder"), isConfirmed: index !== 1 }));
+    const answers = await answersOf(path, { ...WORLD, refusals });
+    const [screen, doubtful] = [deviceScreen(await answers.report(0), NOW), deviceScreen(await answers.report(1), NOW)];
+    expect(screen).to.match(/WARNING +a second holder .*60 s ago.*`swarmkeep fleet replace index:0`/s);
+    expect(screen).not.to.contain("two keys");
+    expect(doubtful).to.contain("unconfirmed").and.not.to.contain("WARNING");
+    let table = "";
+    for await (const part of devicesText(answers, filterOf({ cloned: true }), "table")) table += part;
+    expect(table.match(/^\d+|\w+, CLONED/gm)).to.deep.equal(["0", "active, CLONED"]);
+    expect(answers.warnings().join()).to.contain("for 1 device of fleet 1");
+    const gauges = new FleetMetrics();
+    await gauges.read(answers);
+    expect(await gauges.metrics.text()).to.contain('swarmkeep_fleet_cloned_devices_count{fleet="1"} 1');
+  });
+
   it("are metrics, which an outage does not set to zero", async () => {
     const gauges = new FleetMetrics();
     await gauges.read(await answersOf(path, WORLD));

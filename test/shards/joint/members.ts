@@ -6,8 +6,10 @@ import { solidityPacked } from "ethers";
 import { toHex0x } from "../../../src/base/encoding/hex.js";
 import type { Exchange } from "../../../src/base/net/server.js";
 import { seconds } from "../../../src/base/runtime/clock.js";
-import { createMetrics } from "../../../src/base/runtime/metrics.js";
+import type { Logger } from "../../../src/base/runtime/log.js";
+import { type Metrics, createMetrics } from "../../../src/base/runtime/metrics.js";
 import { SqliteStore } from "../../../src/base/runtime/sqlite-store.js";
+import { RefusalLog } from "../../../src/ca/node/record/refusal-log.js";
 import { decodePartialAnswer } from "../../../src/committee/core/api.js";
 import { meshContext } from "../../../src/committee/node/mesh-context.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
@@ -17,6 +19,7 @@ import { type ShardEvent, ShardMapState } from "../../../src/shards/ledger/shard
 import { type JointOptions, jointRoutes } from "../../../src/shards/node/joint-routes.js";
 import { JointTurns } from "../../../src/shards/node/joint-turns.js";
 import { mapForSubject } from "../../../src/shards/node/map-signing.js";
+import { reportSecondHolders } from "../../../src/shards/node/second-holders.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
 import { externalAad, meshId } from "../../ca/core/fixtures.js";
 import { addresses } from "../../committee/node/addresses.js";
@@ -52,6 +55,10 @@ export class JointMembers {
   expectIssued: SigningStatus["expectIssued"] = () => undefined;
   /** Called when a member has recorded a turn, before it answers. */
   onClaimed: () => void = () => undefined;
+  /** The fields of the members' warnings. */
+  readonly logged: object[] = [];
+  /** By seat. */
+  readonly records = new Map<number, { readonly refusals: RefusalLog; readonly metrics: Metrics }>();
   readonly #mesh: TestMesh;
   readonly #folder: string;
   readonly #stores: SqliteStore[] = [];
@@ -95,9 +102,13 @@ export class JointMembers {
   }
 
   async #open(validator: Validator): Promise<void> {
-    const store = await SqliteStore.open(join(this.#folder, `${validator.seat}.sqlite`), "");
+    const store = await SqliteStore.open(join(this.#folder, `${validator.seat}.sqlite`), RefusalLog.SCHEMA);
     this.#stores.push(store);
     const turns = await JointTurns.open(store);
+    const [refusals, metrics] = [new RefusalLog(store), createMetrics(false)];
+    const warn = (fields: object): void => void this.logged.push({ seat: validator.seat, ...fields });
+    turns.onSecondHolder = reportSecondHolders(refusals, metrics, { warn } as Pick<Logger, "warn">);
+    this.records.set(validator.seat, { refusals, metrics });
     const nowSeconds = (): number => seconds(this.#mesh.clock) + validator.timeError;
     const signingStatus = this.#statusOf(validator, nowSeconds);
     const options: JointOptions = {
@@ -106,8 +117,9 @@ export class JointMembers {
       nowSeconds,
       calling: { context, ledger: signingStatus, signatures: checks.device, nowSeconds },
       maps: { prove: () => this.prove() },
-      turns: { claim: (entry, now) => turns.claim(entry, now).finally(() => this.onClaimed()) },
-      metrics: createMetrics(false),
+      turns: { claim: (...given) => turns.claim(...given).finally(() => this.onClaimed()) },
+      refusals,
+      metrics,
     };
     const routes = jointRoutes(options);
     validator.joint = async (call) => {

@@ -70,6 +70,31 @@ describe("a member's record of certified turns", () => {
     expect(await isKept()).to.equal(true);
   });
 
+  it("reports a request whose number does not rise, and turns out of order from a device without numbers", async () => {
+    const signs: string[] = [];
+    turns.onSecondHolder = (_, sign) => void signs.push(sign);
+    const claim = async (turn: number, number: number, root = turn): Promise<string | undefined> => {
+      await turns.claim({ ...ofNextPeriod(turn), oneTimeRoot: new Uint8Array(32).fill(root) }, from, number);
+      return signs.pop();
+    };
+    const steps: [turn: number, number: number, sign?: string, root?: number][] = [
+      [1, 0],
+      [30, 0],
+      [30, 0],
+      [1, 0, "turn-taken", 99],
+      [2, 5, "later-turn-taken"],
+      [31, 5, "number-repeated"],
+      [32, 1_000],
+      [33, 6, "number-repeated"],
+      [34, 7],
+      [34, 8],
+      [35, 8, "number-repeated"],
+      [36, 0, "number-repeated"],
+    ];
+    for (const [turn, number, sign, root] of steps)
+      expect(await claim(turn, number, root), `turn ${turn}`).to.equal(sign);
+  });
+
   it("starts with an empty record of turns after its database was damaged", async () => {
     await issued.close();
     await writeFile(join(folder, "issued", "issued.sqlite"), Buffer.alloc(8_192, 1));

@@ -41,6 +41,7 @@ import {
   witnessesOf,
 } from "../../record/merging.js";
 import type { DeviceRange, HandoverRequest, RecordPage } from "../../record/pages.js";
+import { confirmedSecondHolders } from "../../record/second-holder.js";
 import { CopyGaps } from "./copy-gaps.js";
 import type { DevicesFirst } from "./devices-first.js";
 import type { IssuedStore, SerialRules } from "./issued-store.js";
@@ -385,6 +386,9 @@ export class Handover {
       this.taken.certificates += certificates.length;
     } else {
       const latest = seconds(clock) + CLOCK_SKEW_SECONDS;
+      // This member vouches for these from now on, so that the warning outlasts the committee that raised it.
+      const secondHolders = [...confirmedSecondHolders(reports, f, latest).values()];
+      await Promise.all(secondHolders.map((found) => issued.refusals.add(found)));
       this.#relayLimit += reports.map(({ entries }) => entries.length).toSorted((a, b) => b - a)[f] ?? 0;
       for (const { name, entries } of reports.filter((report) => report.name !== account)) {
         const relayed = byDevice(entries).flatMap((own) => {

@@ -8,6 +8,7 @@ import type { SqliteStore } from "../../../base/runtime/sqlite-store.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type Entry, RECORD_KEPT, type RefusalEntry, type Way, refusalEntry, refusalOf } from "../../record/entries.js";
 import type { DeviceRange } from "../../record/pages.js";
+import { isSecondHolder, secondHolderEntry } from "../../record/second-holder.js";
 import { EntryTable, type Slice, keyOf, timeFrom } from "./entry-table.js";
 
 /** Errors that clients overcome by themselves, or that say nothing about the device. */
@@ -72,21 +73,30 @@ export class RefusalLog {
 
   /** Stores a refusal in place of an earlier one for the same reason. */
   add(refusal: RefusalEntry): Promise<void> {
+    return this.#store.write(() => this.#insert(refusal));
+  }
+
+  /** Must be called within a database write. */
+  addSecondHolder(index: number, time: number): void {
+    this.#insert(secondHolderEntry(index, time));
+  }
+
+  #insert(refusal: RefusalEntry): void {
     const { index, isProven, isRelayed, time } = refusal;
     const entry = refusalEntry(refusal);
     const { code } = refusalOf(entry);
-    return this.#store.write(() => {
-      const rivals = this.#table.ofDevice(index).filter((one) => {
-        const other = refusalOf(one);
-        return other.isProven === isProven && other.isRelayed === isRelayed;
-      });
-      const same = rivals.find((one) => refusalOf(one).code === code);
-      if (same !== undefined && refusalOf(same).time >= time) return;
-      const all = [...rivals.filter((one) => one !== same), entry].sort();
-      const kept: readonly Entry[] = all.slice(-RECORD_KEPT.reasons[isProven ? "proven" : "unproven"]);
-      this.#table.remove(rivals.filter((one) => !kept.includes(one)));
-      if (kept.includes(entry)) this.#table.add([entry]);
+    const rivals = this.#table.ofDevice(index).filter((one) => {
+      const other = refusalOf(one);
+      // A second holder could otherwise evict its own report, by causing other refusals.
+      if (isSecondHolder(other) !== isSecondHolder(refusal)) return false;
+      return other.isProven === isProven && other.isRelayed === isRelayed;
     });
+    const same = rivals.find((one) => refusalOf(one).code === code);
+    if (same !== undefined && refusalOf(same).time >= time) return;
+    const all = [...rivals.filter((one) => one !== same), entry].sort();
+    const kept: readonly Entry[] = all.slice(-RECORD_KEPT.reasons[isProven ? "proven" : "unproven"]);
+    this.#table.remove(rivals.filter((one) => !kept.includes(one)));
+    if (kept.includes(entry)) this.#table.add([entry]);
   }
 
   page(range: DeviceRange, since: number): Slice {

@@ -13,7 +13,7 @@ const NOTES: Readonly<Record<Selection, string>> = {
   overdue: "stopped renewing",
   "never-enrolled": "no certificate on record",
   refused: "since their last certificate",
-  cloned: "two keys keep renewing",
+  cloned: "two keys keep renewing, or a key has a second holder",
   held: "can be released",
   revoked: "permanently",
 };

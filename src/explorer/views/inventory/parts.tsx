@@ -36,16 +36,23 @@ export function State({ device: { state, clone } }: { device: DeviceStatus }): J
   );
 }
 
-function Clone({ clone: { keys, renewed, mayBeReplay, remedy } }: { clone: CloneWarning }): JSX.Element {
+function Clone({ clone }: { clone: CloneWarning }): JSX.Element {
+  const { keys, renewed, mayBeReplay, secondHolder, remedy } = clone;
   return (
     <>
-      Two keys of this device keep renewing: it was copied, or a key has leaked
+      {keys.length > 0 ? "Two keys of this device keep renewing" : "This device's key has a second holder"}: it was
+      copied, or a key has leaked
       {mayBeReplay ? ", or a request was replayed." : "."}
       {keys.map((key, i) => (
         <span key={key} class="block">
           <code title={key}>{key.slice(0, 16)}…</code> renewed <Time at={renewed[i] ?? 0} />
         </span>
       ))}
+      {secondHolder !== undefined && (
+        <span class="block">
+          two parties took joint keys <Time at={secondHolder} />
+        </span>
+      )}
       <span class="block quiet">
         <Marked text={remedy} />
       </span>

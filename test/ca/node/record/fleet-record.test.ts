@@ -254,6 +254,24 @@ describe("a registrar's record of certificates", () => {
     );
   });
 
+  it("has a second holder by more than f members, despite other refusals, a liar and a new committee", async () => {
+    const mesh = await RecordMesh.found(8);
+    const report = (number: number, index: number, time: number): Promise<void> => {
+      const { store, refusals } = mesh.at(number).issued;
+      return store.write(() => refusals.addSecondHolder(index, time));
+    };
+    await Promise.all([report(1, 7, NOW - 9_000), report(2, 7, NOW - 5_000), report(4, 7, NOW), report(4, 8, NOW)]);
+    for (const number of [1, 2]) for (let i = 0; i < 9; i++) await refuse(mesh, number, 7, refusal(`reason-${i}`));
+    const confirmed = async (): Promise<number[][]> =>
+      (await all(mesh.record().refusals()))
+        .filter(({ code, isConfirmed }) => code === "second-holder" && isConfirmed)
+        .map(({ index, time }) => [index, time]);
+    expect(await confirmed()).to.deep.equal([[7, NOW - 5_000]]);
+    await mesh.rotate([5, 6, 7, 8], [1, 2, 3]);
+    await mesh.settled([5, 6, 7, 8]);
+    expect(await confirmed()).to.deep.equal([[7, NOW - 5_000]]);
+  });
+
   it("is followed without gaps or repeats, across a rotation and an outage", async () => {
     const mesh = await RecordMesh.found(5);
     await mesh.sign([1, 2, 3], 5, 0, factsOf(5, 0, NOW - 9_000));
