@@ -2,7 +2,7 @@
 import type { DeviceShards, DeviceShardsOptions } from "./shards/shards-interface.js";
 import { type AgentShards, createDeviceShards } from "./shards/shards.js";
 import { jointFiles } from "./shards/joint/files.js";
-import { jointKeys } from "../sealing/client/joint-keys.js";
+import { damagedKeysPath, jointKeys } from "../sealing/client/joint-keys.js";
 import type { Clock } from "../base/runtime/clock.js";
 import { erasureTime } from "../sealing/client/erasure-time.js";
 import { nextKeysPath, retainedKeys } from "../sealing/client/retained-keys.js";
@@ -16,7 +16,7 @@ export function createSealingShards(options: DeviceShardsOptions, machine: Clock
   const joint = jointFiles(options.store.folder);
   const ofJoint = jointKeys(joint.retained, erasureTime(joint.erasureTime, options.clock, machine), options.onWarning);
   return createDeviceShards(options, {
-    files: [path, nextKeysPath(path), joint.retained],
+    files: [path, nextKeysPath(path), joint.retained, damagedKeysPath(joint.retained)],
     open(access) {
       const sealing = createSealing(access, retainedKeys(path), believedTime, ofJoint);
       const { retain, retainJoint, retainStored, changeRoot, ...methods } = sealing;

@@ -1,4 +1,6 @@
 /** The keys with which a device opens what it has sealed under joint shards. No signing key follows from them. */
+import { rename } from "node:fs/promises";
+
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { eraseFile } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -23,6 +25,11 @@ export interface JointKeys {
   read(storageKey: Uint8Array): Promise<readonly VersionKeys[]>;
 }
 
+/** Returns the path at which the last damaged file is kept. */
+export function damagedKeysPath(path: string): string {
+  return `${path}.damaged`;
+}
+
 /** @param believedTime see `erasureTime` */
 export function jointKeys(
   path: string,
@@ -30,8 +37,8 @@ export function jointKeys(
   onWarning: ((warning: SwarmkeepError) => void) | undefined,
 ): JointKeys {
   const retained = retainedKeys(path);
-  const damaged = (cause: unknown): SwarmkeepError =>
-    new SwarmkeepError(`${path} is damaged, or belongs to another device`, {
+  const damaged = (cause: unknown, outcome = ""): SwarmkeepError =>
+    new SwarmkeepError(`${path} is damaged, or belongs to another device${outcome}`, {
       kind: "environment",
       code: "retained-keys-damaged",
       advice: ASK_OWNER,
@@ -50,9 +57,11 @@ export function jointKeys(
         await retained.change(storageKey, change);
       } catch (error) {
         if (!isDamage(error)) throw error;
-        // Nobody can write these keys again, so the device begins a new file.
-        onWarning?.(damaged(error));
-        await eraseFile(path);
+        // Nobody can write these keys again, so the device begins a new file. The old one may belong to another folder.
+        const aside = damagedKeysPath(path);
+        await eraseFile(aside);
+        await rename(path, aside);
+        onWarning?.(damaged(error, `: it is now ${aside}, and the device begins a new file`));
         await retained.change(storageKey, change);
       } finally {
         wipeDeviceKeys([current]);

@@ -54,14 +54,21 @@ export function keyKept(certified: Certified, cause: SwarmkeepError): SwarmkeepE
     {
       kind: "network",
       code: "key-kept",
-      advice:
-        cause.kind === "network" && cause.code !== "members-too-old"
-          ? "Nothing has to be repeated. Check the network and this device's clock: it needs the validators for a new key by then."
-          : cause.advice,
+      advice: adviceForKept(cause),
       details: { version, period, keepUntil, reason: cause.code },
       cause,
     },
   );
+}
+
+/** After a recovery, a device cannot tell whether members are away, or have keys that it does not know. */
+function adviceForKept(cause: SwarmkeepError): string {
+  const isAway = cause.kind === "network" && cause.code !== "members-too-old";
+  if (!isAway && !(cause instanceof RemoteError)) return cause.advice;
+  const first = isAway
+    ? "Check the network and this device's clock: it needs the validators for a new key by then."
+    : cause.advice;
+  return `${first} After a recovery of the mesh, it needs \`swarmkeep device join --token-file FILE\` with a new token, or \`swarmkeep device recover ...\`.`;
 }
 
 export function turnTaken({ version, period, turn }: JointClaims): SwarmkeepError {

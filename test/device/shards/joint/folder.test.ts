@@ -1,4 +1,4 @@
-import { cp, rm, stat, writeFile } from "node:fs/promises";
+import { cp, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -124,6 +124,9 @@ describe("the folder of a device with joint shards", () => {
     await writeFile(file("retained-keys.sealed"), "damaged");
     expect(await world.open(await world.seal("third"))).to.equal("third");
     expect(world.warnings).to.deep.equal(["retained-keys-damaged"]);
+    expect(await readFile(file("retained-keys.sealed.damaged"), "utf8")).to.equal("damaged");
+    await world.shards.erase();
+    await expectFailure(stat(file("retained-keys.sealed.damaged")), "ENOENT");
   });
 
   it("lets commands sign and seal beside a running agent, which fetches the key of each period", async () => {

@@ -85,7 +85,7 @@ describe("a device with joint shards", () => {
   it("gives up at most one turn of a period on the word of a member that it needs", async () => {
     await world.bring();
     world.mesh.validator(1).onCall = ({ path }) => {
-      if (path === SHARD_PATH.jointEntry) throw refused("turn-taken", "a lie", "None.");
+      if (path.startsWith(SHARD_PATH.jointEntry)) throw refused("turn-taken", "a lie", "None.");
     };
     world.mesh.validator(2).misbehaviour = "dead";
     for (let i = 0; i < 2; i++) await expectFailure(world.sign(), "too-few-validators");
@@ -114,6 +114,18 @@ describe("a device with joint shards", () => {
     await expectFailure(world.sign(), "map-ended");
     await expectFailure(world.sign(OFFLINE), "map-ended");
     expect(await world.open(sealed, {})).to.equal("kept");
+  });
+
+  it("names the step after a recovery when it keeps its key for lack of the new group keys", async () => {
+    await world.bring({ oneTimeKeys: 4 });
+    await world.sign();
+    await world.mesh.recover();
+    const warnings: string[] = [];
+    await world.restart(() => ({ onWarning: ({ code, advice }) => void warnings.push(`${code}: ${advice}`) }));
+    await world.sign();
+    for (const one of world.mesh.validators) one.misbehaviour = "dead";
+    await world.sign();
+    expect(warnings.filter((one) => /^key-kept: .*a new token/.test(one))).to.have.length(2);
   });
 
   it("says that members are too old for joint shards", async () => {
@@ -160,7 +172,7 @@ describe("a device with joint shards", () => {
     await world.sign();
     for (const one of world.mesh.validators) {
       one.onCall = ({ path }) => {
-        if (path === SHARD_PATH.jointEntry) throw refused("turn-taken", "another key is certified", "None.");
+        if (path.startsWith(SHARD_PATH.jointEntry)) throw refused("turn-taken", "another key is certified", "None.");
       };
     }
     world.pass(PERIOD);
