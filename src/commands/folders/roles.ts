@@ -119,6 +119,7 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
   device: [
     "Make sure that the original is stopped, then run `swarmkeep device renew`.",
     "With joint shards, it takes a new key at its next online use. With shards from the registrar, it makes one-time signatures again from their next version on.",
+    "Later changes of its owner or master are kept only if --replace has set its earlier folder aside: otherwise pin the present one with `swarmkeep device reconstruct --owner CODE`.",
   ],
   [OWN_MESH]: [WHOLE_MESH, OWN_SHARDS, RECOVERY_FILES, "Start it with `swarmkeep up`."],
   "local-mesh": [WHOLE_MESH],

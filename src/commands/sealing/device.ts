@@ -122,10 +122,10 @@ function keyOf({ version, period, turn }: SealedVersion): string {
   return period === undefined ? `version ${version}` : `version ${version}, period ${period}, turn ${turn}`;
 }
 
-function lifeOf({ retainedUntil, endsWithVersion, period }: SealedVersion): string {
-  if (period !== undefined) {
+function lifeOf({ retainedUntil, endsWithVersion, owner }: SealedVersion): string {
+  if (owner !== undefined) {
     const end = endsWithVersion ? "its next key" : when(retainedUntil);
-    return `opens on this device until ${end}, and with the owner's key at any time`;
+    return `opens on this device until ${end}, and with the owner's key at any time\nowner ${owner}`;
   }
   return endsWithVersion
     ? `opens until the next version, at the latest until ${when(retainedUntil)}: the registrar retains no versions`

@@ -46,7 +46,7 @@ export function registerShardCommands(group: Command, withShards: WithShards): v
       .description("fetch and store this device's shards, and check that its key can be rebuilt")
       .option(
         "--owner <key>",
-        "with joint shards: seal only for the owner with this public key or code, or one that operators approve",
+        "pin the owner with this public key or code, or a master's code, and fail unless the key is for it",
       ),
   ).action(
     action<UseOptions & { owner?: string }>((context, { offline = false, owner }) =>

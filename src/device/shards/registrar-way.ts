@@ -6,11 +6,14 @@
  * ```
  * shard-map.cbor    the newest map, signed by the committee; empty after a recovery, and with joint shards
  * shards.cbor       this device's entry and its sealed shards, as received from holders
+ * shard-master.txt  the code of the master that has signed the device's root
  * one-time.keys     the public one-time keys of these shards
  * one-time.json     the next one-time key, by version of the map
  * messages.json     reserved numbers of sealed messages, by version of the map
  * ```
  */
+import { existsSync } from "node:fs";
+
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, list, tuple, uint } from "../../base/encoding/reader.js";
 import { restoredAt } from "../../base/runtime/data-folder.js";
@@ -32,7 +35,10 @@ import { ShardError } from "../../shards/core/errors.js";
 import { type FetchedShards, checkMapTime, withSeed } from "../../shards/keys/reconstruct.js";
 import type { InForce, KeyAccess, RebuildOptions, Retaining } from "../../shards/client/key-user.js";
 import { durableBudget, setCountersAside, takeNumbers } from "./shard-counters.js";
-import { expectApprovedRoot } from "./root-approval.js";
+import { DeviceMaster } from "./device-master.js";
+import { expectNoOpenPin } from "./former-owners.js";
+import { jointFiles } from "./joint/files.js";
+import { signerOfRoot } from "./root-approval.js";
 import { MAP_FILE } from "./shard-recovery.js";
 import { type RootedShards, noShardRoot } from "./shard-root.js";
 import { keysOf } from "../../committee/core/succession.js";
@@ -62,9 +68,7 @@ export interface RegistrarWay
 }
 
 export interface RegistrarHooks extends Pick<Retaining, "retain" | "retainStored" | "changeRoot"> {
-  /** Whether the device would give up an owner of joint shards by taking a registrar's shards. */
-  hasOwner(hasRoot: boolean): boolean;
-  /** Called before the device takes them. */
+  /** Gives up a pin and joint shards, if the device has them, before it takes a registrar's shards. */
   leaveOwner(): Promise<void>;
 }
 
@@ -78,7 +82,7 @@ export function registrarWay(
   standing: ShardStanding,
   hooks: RegistrarHooks,
 ): RegistrarWay {
-  const { store, mesh, checks, clock, keystore } = options;
+  const { store, mesh, clock, keystore } = options;
   const { index, meshId } = store.provisioning;
   const { retain, retainStored, changeRoot } = hooks;
   const file = {
@@ -88,6 +92,8 @@ export function registrarWay(
     oneTime: store.folder.file("one-time.json"),
     messages: store.folder.file("messages.json"),
   };
+  const ofJoint = jointFiles(store.folder);
+  const master = new DeviceMaster(options);
   const holders = holderRequests(options);
   const signedMap = signedMaps(options, standing);
   let signer: Signer | undefined;
@@ -120,6 +126,30 @@ export function registrarWay(
     await replaceErasing(file.shards, encodeCbor([fetched.placed, [...fetched.sealed]]));
   };
 
+  /** Stores fetched shards if the device may seal for their master. */
+  const adopt = async (
+    known: Uint8Array | undefined,
+    found: RootedShards,
+    context: ShardContext,
+    terms: ShardMapTerms,
+    { signal, isConfirmed }: RebuildOptions,
+  ): Promise<void> => {
+    const { root } = found;
+    const isTrusted = master.isTrusted(known);
+    const isChange = !isTrusted || (known !== undefined && root !== known);
+    if (!isChange && master.isKnown) return keep(known, found);
+    const signed = await signerOfRoot(root, context, terms, await holders.connect(signal), signal);
+    if (isChange) {
+      const offered = { root, isKnown: root === known, master: signed, fleetId: terms.fleetId };
+      const commit = async (): Promise<void> => {
+        if (!isTrusted) await hooks.leaveOwner();
+        await keep(known, found);
+      };
+      await master.change(known, { ...offered, isConfirmed: (await isConfirmed?.(root)) === true }, commit, signal);
+    } else await keep(known, found);
+    await master.remember(signed);
+  };
+
   /**
    * Reads the cached shards; undefined if they are missing or unusable.
    * @param entryOf checks the entry
@@ -142,27 +172,22 @@ export function registrarWay(
   const obtainShards = async (
     context: ShardContext,
     terms: ShardMapTerms,
-    { offline = false, signal, isConfirmed }: RebuildOptions,
+    given: RebuildOptions,
   ): Promise<RootedShards> => {
+    const { offline = false, signal } = given;
     const known = await keystore.shardRoot?.();
     let found: RootedShards | undefined;
     try {
-      const hasOwner = hooks.hasOwner(known !== undefined);
+      const isTrusted = master.isTrusted(known);
       const stored = known && (await storedShards((placed) => checkEntry(placed, terms.root, context)));
-      if (known !== undefined && stored !== undefined && !hasOwner)
+      if (known !== undefined && stored !== undefined && isTrusted)
         return { root: Uint8Array.from(known), fetched: stored };
-      if (offline) throw new ShardError("too-few-shards", "no shards of this version are stored");
+      if (offline) {
+        await expectNoOpenPin(ofJoint, terms.fleetId);
+        throw new ShardError("too-few-shards", "no shards of this version are stored");
+      }
       found = await holders.shards(known, context, terms, signal);
-      const isChange = hasOwner || (known !== undefined && found.root !== known);
-      if (isChange && (await isConfirmed?.(found.root)) !== true)
-        await expectApprovedRoot(found.root, context, terms, {
-          mesh,
-          checks,
-          fetch: await holders.connect(signal),
-          signal,
-        });
-      if (hasOwner) await hooks.leaveOwner();
-      await keep(known, found);
+      await adopt(known, found, context, terms, given);
       return { ...found, root: Uint8Array.from(found.root) };
     } finally {
       wipe(known, found?.root);
@@ -239,7 +264,8 @@ export function registrarWay(
     storedShards: () => storedShards(({ entry }) => decodeEntry(entry)),
     async signOnce(digest, given) {
       if (given?.offline === true) await standing.expectGood();
-      if (given?.offline !== true || signer?.terms.version !== mapVersion) return rebuildAndSign(digest, given);
+      if (given?.offline !== true || signer?.terms.version !== mapVersion || existsSync(ofJoint.openPin))
+        return rebuildAndSign(digest, given);
       keysOf(signer.terms.generation, mesh.trust, seconds(clock));
       checkMapTime(signer.terms, seconds(clock));
       return sign(signer, digest);
@@ -248,7 +274,12 @@ export function registrarWay(
     async leave() {
       forget();
       const root = await keystore.shardRoot?.();
-      if (root !== undefined) await retainStored(root).finally(() => wipe(root));
+      try {
+        if (root !== undefined) await retainStored(root);
+        await master.leave(root);
+      } finally {
+        wipe(root);
+      }
       await writeAtomically(file.map, "");
       for (const path of [file.shards, file.tree]) await eraseFile(path);
     },

@@ -28,8 +28,18 @@ const KEPT_VERSIONS = 64;
 
 const files = new KeyedQueues();
 
+/** Returns a name for a root that does not reveal it. */
+export function rootName(root: Uint8Array): string {
+  return bytesToHex(hmac(root, TAG.rootName).subarray(0, 8));
+}
+
 function pathOfRoot(path: string, root: Uint8Array): string {
-  return path.replace(/\.json$/, `-${bytesToHex(hmac(root, TAG.rootName).subarray(0, 8))}.json`);
+  return path.replace(/\.json$/, `-${rootName(root)}.json`);
+}
+
+/** Whether the device has ever replaced this root. */
+export function hasCountersAside(path: string, root: Uint8Array): boolean {
+  return existsSync(pathOfRoot(path, root));
 }
 
 /** Moves the counters at `path` to the file of their root, before that root is replaced. */

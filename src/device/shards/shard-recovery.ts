@@ -1,6 +1,6 @@
 /**
  * Drops what a thief of the group keys can have told a device about its shards, once its owner confirms a recovery. A
- * false device root stays until the real master is approved, or the owner restores the device's keys.
+ * false device root stays until a new master is approved, or the user pins the real one or restores the device's keys.
  */
 import { existsSync } from "node:fs";
 

@@ -75,9 +75,10 @@ export interface DeviceShards {
     turn?: number;
   }>;
   /**
-   * Sets the owner for whom the device seals under joint shards. It then needs no approval by operators to change to
-   * this owner, and needs one for any other.
-   * @param code as printed by `swarmkeep shards owner-key`
+   * Sets the owner for whom the device seals, even one that it has left. The device uses no other key until it has one
+   * for this owner; after that it also follows the operators' approval of a new owner. Each call counts as a decision of
+   * the device's user, so do not repeat it at each start with a stored code.
+   * @param code as printed by `swarmkeep shards owner-key`, or by `swarmkeep shards master-code` for a registrar's shards
    * @throws SwarmkeepError `bad-owner-code`
    */
   pinOwner(code: string): Promise<void>;

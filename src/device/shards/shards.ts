@@ -78,7 +78,6 @@ export function createDeviceShards<Methods>(
   });
   const registrar: RegistrarWay = registrarWay(options, standing, {
     ...retaining,
-    hasOwner: (hasRoot) => joint.isUsed || (!hasRoot && joint.isPinned),
     leaveOwner: () => joint.leave(),
   });
   const joint: JointWay = new JointWay(options, standing, { retainJoint, leaveRegistrar: registrar.leave });

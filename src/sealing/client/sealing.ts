@@ -21,7 +21,6 @@ import {
 import type {
   AnyInForce,
   InForce,
-  JointKeyInForce,
   KeyAccess,
   RebuildOptions,
   Retaining,
@@ -66,6 +65,8 @@ export interface SealedVersion {
   /** Only with joint shards. */
   readonly period?: number;
   readonly turn?: number;
+  /** The code of the owner who opens the data. */
+  readonly owner?: string;
 }
 
 /** Receives sealed data; the keys are erased when it returns. */
@@ -284,7 +285,7 @@ const EXCLUDED: ReadonlySet<string> = new Set(["revoked", "map-limited"]);
 const endOf = ({ validUntil, graceSeconds }: ShardMapTerms): number => validUntil + graceSeconds;
 
 async function sealUnderJoint(
-  key: JointKeyInForce & Pick<InForce, "budget">,
+  key: Exclude<AnyInForce, InForce>,
   source: Source,
   write: WriteSealed,
   context: DataContext,
@@ -303,6 +304,7 @@ async function sealUnderJoint(
     endsWithVersion: until === WHILE_IN_FORCE,
     period,
     turn,
+    owner: key.owner,
   };
 }
 

@@ -41,7 +41,7 @@ export interface JointKeyInForce {
   readonly retainSeconds: number;
 }
 
-export type AnyInForce = InForce | (JointKeyInForce & Pick<InForce, "terms" | "budget">);
+export type AnyInForce = InForce | (JointKeyInForce & Pick<InForce, "terms" | "budget"> & { readonly owner: string });
 
 /** Access to the device's secrets. */
 export interface KeyAccess {

@@ -20,6 +20,10 @@ export function jointFiles({ file }: Pick<DataFolder, "file">) {
     certified: file(JOINT_FOLDER, "entry.cbor"),
     /** The code of the pinned owner. */
     owner: file(JOINT_FOLDER, "owner.txt"),
+    /** Exists from a pin by the device's user until the device has a key for it. */
+    openPin: file(JOINT_FOLDER, "open-pin"),
+    /** See `former-owners.ts`. */
+    former: file(JOINT_FOLDER, "former"),
     /** Asks the next holder of the lock to drop the current and the pending key. */
     recovered: file(JOINT_FOLDER, "recovered"),
     /** Exists from the members' word that the key's version is over until the device has a key that they accept. */
@@ -28,6 +32,8 @@ export function jointFiles({ file }: Pick<DataFolder, "file">) {
     /** Counters, by the key's serial number. */
     oneTime: file(JOINT_FOLDER, "one-time.json"),
     messages: file(JOINT_FOLDER, "messages.json"),
+    /** Counts the requests for a certification. */
+    requests: file(JOINT_FOLDER, "requests.json"),
     retained: file(JOINT_FOLDER, "retained-keys.sealed"),
     erasureTime: file(JOINT_FOLDER, "erasure-time.json"),
   } as const;

@@ -21,13 +21,15 @@ import { isMasterCode } from "../../../shards/core/master-approval.js";
 import type { ShardMapTerms } from "../../../shards/core/shard-map.js";
 import type { MessageBudget } from "../../../shards/keys/deterministic-aead.js";
 import { isCrowded, isReadySoon } from "../../mesh/refusals.js";
+import { MASTER_FILE } from "../device-master.js";
+import { ownerChanged, readCode } from "../former-owners.js";
 import { durableBudget, takeNumbers } from "../shard-counters.js";
 import { type ShardStanding, refusalOf } from "../shard-exclusion.js";
 import type { DeviceShards, DeviceShardsOptions, Rebuilt } from "../shards-interface.js";
 import { storedTree } from "../stored-tree.js";
 import { asMapTerms, asRebuilt, oneTimeOf } from "./as-map.js";
 import { badOwnerCode, isOutage, keyKept, keysSpent, membersTooOld, noJointKey } from "./failures.js";
-import { type Certified, type JointFiles, endsOf, jointFiles, readCopy, updateCopy } from "./files.js";
+import { type Certified, type JointFiles, endsOf, jointFiles, ownerCodeOf, readCopy, updateCopy } from "./files.js";
 import { LockedState } from "./locked-state.js";
 import { agreedTerms, isOlder } from "./members.js";
 import { obtainKey, periodName } from "./new-key.js";
@@ -68,10 +70,6 @@ export class JointWay {
     return existsSync(this.#files.certified);
   }
 
-  get isPinned(): boolean {
-    return existsSync(this.#files.owner);
-  }
-
   async map({ offline = false, signal }: UseOptions = {}): Promise<ShardMapTerms> {
     const { mesh } = this.#options;
     let problem: Error | undefined;
@@ -94,7 +92,8 @@ export class JointWay {
       const key = { signedEntry, claims, retainSeconds: terms.settings.retainSeconds };
       await this.#hooks.retainJoint({ ...key, seed }, storageKey);
       const budget = { take: () => this.#budget.take(serial) };
-      return { ...key, ...asRebuilt(certified, this.#options.mesh), budget, seed: Uint8Array.from(seed) };
+      const rebuilt = asRebuilt(certified, this.#options.mesh);
+      return { ...key, ...rebuilt, owner: ownerCodeOf(terms), budget, seed: Uint8Array.from(seed) };
     });
     try {
       return await use(inForce);
@@ -134,7 +133,12 @@ export class JointWay {
   async pinOwner(code: string): Promise<void> {
     const text = code.trim().toLowerCase();
     if (!isMasterCode(text)) throw badOwnerCode(text);
-    await this.#locked((state) => state.pin(text));
+    const { store, onWarning } = this.#options;
+    await this.#locked(async (state) => {
+      const previous = state.owner ?? (await readCode(store.folder.file(MASTER_FILE)));
+      await state.pinExplicitly(text);
+      if (previous !== undefined && previous !== text) onWarning?.(ownerChanged(previous, text, "its user's pin"));
+    });
   }
 
   async withFiles<T>(use: (storageKey: Uint8Array) => Promise<T>): Promise<T | undefined> {
@@ -142,9 +146,12 @@ export class JointWay {
   }
 
   /** Gives up key and owner for a registrar's shards. The keys of sealed data stay. */
-  leave(): Promise<void> {
-    return this.#locked(async (state) => {
+  async leave(): Promise<void> {
+    const { certified, owner, openPin } = this.#files;
+    if (![certified, owner, openPin].some((path) => existsSync(path))) return;
+    await this.#locked(async (state) => {
       await state.dropKey();
+      await state.closePin();
       await state.pin(undefined);
       for (const path of [this.#files.tree, this.#files.ended, this.#files.certified]) await eraseFile(path);
     });
@@ -195,6 +202,7 @@ export class JointWay {
       const { key } = state;
       if (key === undefined) throw problem ?? noJointKey();
       this.#expectUsable(key.certified, problem);
+      await state.closePin();
       if (problem !== undefined) onWarning?.(keyKept(key.certified, problem));
       return use(key, state);
     }, given.signal);
@@ -250,6 +258,7 @@ export class JointWay {
     if (existsSync(this.#files.ended)) await eraseFile(this.#files.ended);
     if (!this.isUsed) await this.#hooks.leaveRegistrar();
     await updateCopy(this.#files, (state.key as JointKey).certified);
+    await state.closePin();
   }
 
   /** Runs `work` with the members' terms, and repeats both if members, their terms or the clock have changed. */

@@ -2,13 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 
-import {
-  eraseFile,
-  makeFolder,
-  readIfPresent,
-  sweepTemporaries,
-  writeAtomically,
-} from "../../../base/runtime/atomic-file.js";
+import { eraseFile, makeFolder, sweepTemporaries, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { restoredAt } from "../../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { hmac, wipe } from "../../../base/runtime/kdf.js";
@@ -16,6 +10,7 @@ import { type Lock, waitForLock } from "../../../base/runtime/lock.js";
 import type { DeviceKeystore } from "../../../ca/client/provisioning/keystore.js";
 import { KEY_LENGTH } from "../../../shards/keys/derivation.js";
 import type { OneTimeTree } from "../../../shards/keys/one-time-keys.js";
+import { markLeft, readCode, unmarkLeft } from "../former-owners.js";
 import { readCounts, writeCounts } from "../shard-counters.js";
 import type { DeviceShardsOptions } from "../shards-interface.js";
 import { type JointFiles, jointFiles, ownerCodeOf } from "./files.js";
@@ -23,6 +18,8 @@ import { type JointKey, type JointSecrets, decodeJointSecrets, encodeJointSecret
 
 /** Longest wait for another process, which may be obtaining a key. */
 const LOCK_MILLISECONDS = 60_000;
+/** More than the requests that members allow a device in a second. */
+const REQUESTS_PER_SECOND = 256;
 
 export class LockedState {
   readonly files: JointFiles;
@@ -38,6 +35,7 @@ export class LockedState {
   };
   #owner: string | undefined;
   #ownerOfKey: string | undefined;
+  #isPinOpen = false;
   #counter: { readonly serial: number; next: number } | undefined;
   /** The public keys that were last used. */
   tree: OneTimeTree | undefined;
@@ -72,8 +70,10 @@ export class LockedState {
       for (const path of [files.oneTime, files.messages]) await eraseFile(path);
       this.#secrets = { ...this.#secrets, restoredAt: restored };
     } else this.#adopt(encoded);
-    const pinned = await readIfPresent(files.owner);
-    this.#owner = pinned === undefined ? this.#ownerOfKey : Buffer.from(pinned).toString().trim();
+    this.#owner = (await readCode(files.owner)) ?? this.#ownerOfKey;
+    this.#isPinOpen = existsSync(files.openPin);
+    // Earlier software recorded no former owner when it changed the pin.
+    if (this.#owner !== this.#ownerOfKey) await markLeft(files, this.#ownerOfKey);
 
     // The original of a restored folder may have used any one-time key, also of the pending seed.
     const isRestored = this.#secrets.restoredAt !== restored;
@@ -106,9 +106,25 @@ export class LockedState {
     return (this.#owner === this.#ownerOfKey && this.#secrets.key) || undefined;
   }
 
+  /** Changes the pin, and records that the device has left the previous owner. */
   async pin(owner: string | undefined): Promise<void> {
+    if (this.#owner !== owner) await markLeft(this.files, this.#owner);
     await (owner === undefined ? eraseFile(this.files.owner) : writeAtomically(this.files.owner, `${owner}\n`));
     this.#owner = owner;
+  }
+
+  /** Pins an owner for the device's user: also a former one, and against any approval until `closePin`. */
+  async pinExplicitly(owner: string): Promise<void> {
+    await writeAtomically(this.files.openPin, "");
+    this.#isPinOpen = true;
+    await this.pin(owner);
+    await unmarkLeft(this.files, owner);
+  }
+
+  /** Lets approvals count again, once the device has a key for its pin. */
+  async closePin(): Promise<void> {
+    if (this.#isPinOpen) await eraseFile(this.files.openPin);
+    this.#isPinOpen = false;
   }
 
   async save(changes: Partial<JointSecrets>): Promise<void> {
@@ -137,6 +153,16 @@ export class LockedState {
     const index = this.#counter.next++;
     await writeCounts(path, [[serial, index + 1]]);
     return index;
+  }
+
+  /**
+   * Records a request for a certification on disk, and returns its number. Members report a number that does not rise, as
+   * from a copy of the folder. A restore skips all numbers that the original can have used since the backup.
+   */
+  async numberRequest(): Promise<number> {
+    const count = ((await readCounts(this.files.requests)).get(0) ?? 0) + 1;
+    await writeCounts(this.files.requests, [[0, count]]);
+    return this.#secrets.restoredAt * REQUESTS_PER_SECOND + count;
   }
 
   /** Erases the current and the pending key. */

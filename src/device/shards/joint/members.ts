@@ -15,7 +15,12 @@ import {
   jointEntryPayload,
   jointEntryToSign,
 } from "../../../shards/core/joint/entry.js";
-import { decodeJointShard, encodeJointShardRequest, jointTermsPath } from "../../../shards/core/joint/messages.js";
+import {
+  REQUEST_NUMBER,
+  decodeJointShard,
+  encodeJointShardRequest,
+  jointTermsPath,
+} from "../../../shards/core/joint/messages.js";
 import { type JointTurn, jointName } from "../../../shards/core/joint/name.js";
 import { type JointTerms, decodeJointTerms, encodeJointTerms } from "../../../shards/core/joint/terms.js";
 import { SHARD_PATH } from "../../../shards/core/paths.js";
@@ -114,10 +119,11 @@ export async function fetchSeed(
   }
 }
 
-/** Returns the entry with the committee's signature. @throws GatherError */
+/** Returns the entry with the committee's signature. @param number see `LockedState.numberRequest` @throws GatherError */
 export async function certify(
   options: DeviceShardsOptions,
   entry: JointEntry,
+  number: number,
   signal: AbortSignal | undefined,
 ): Promise<Uint8Array> {
   const { store, mesh, checks } = options;
@@ -127,6 +133,11 @@ export async function certify(
   const request = { signed: { message, digest: coseStatementDigest(message) }, body, as: "pinned", signal } as const;
   return encodeJointEntry(
     payload,
-    await signByBls(mesh, SHARD_PATH.jointEntry, { ...WITHOUT_SPARE, ...request }, checks),
+    await signByBls(
+      mesh,
+      `${SHARD_PATH.jointEntry}?${REQUEST_NUMBER}=${number}`,
+      { ...WITHOUT_SPARE, ...request },
+      checks,
+    ),
   );
 }

@@ -13,6 +13,7 @@ import { ownerFingerprint } from "../../../shards/core/master-approval.js";
 import { withEnvelope } from "../../../shards/keys/joint-key.js";
 import { OneTimeTree } from "../../../shards/keys/one-time-keys.js";
 import { isX25519PublicKey } from "../../../base/crypto/x25519.js";
+import { expectApprovalCounts, hasLeft, ownerChanged } from "../former-owners.js";
 import { expectApproved } from "../root-approval.js";
 import { takeNumbers } from "../shard-counters.js";
 import type { DeviceShardsOptions } from "../shards-interface.js";
@@ -41,7 +42,8 @@ export async function obtainKey(order: KeyOrder): Promise<void> {
   const { options, state, terms } = order;
   const first = jointClaims(terms, options.store.provisioning.index, order.period, 0);
   const period = periodName(first);
-  await expectOwner(order);
+  const previous = state.owner;
+  const isChange = await expectOwner(order);
   const stored = state.secrets.turns;
   let turns: Turns =
     stored !== null && equalBytes(stored.period, period) ? stored : { period, next: 0, pending: 0, skipped: 0 };
@@ -51,7 +53,9 @@ export async function obtainKey(order: KeyOrder): Promise<void> {
     if (turns.pending === 0) await state.advance({ turns: { ...turns, pending: 1 } });
     turns = { ...turns, next: turns.next + 1, pending: 0 };
     try {
-      return await takeTurn(order, claims, turns);
+      await takeTurn(order, claims, turns);
+      if (isChange) options.onWarning?.(ownerChanged(previous, state.owner, "the operators' approval"));
+      return;
     } catch (error) {
       if (!(error instanceof GatherError)) throw error;
       const taken = error.failures.filter(isTaken).length;
@@ -71,17 +75,24 @@ function isTaken({ error }: { readonly error: unknown }): boolean {
   return error instanceof RemoteError && error.code === JOINT_REFUSAL.turnTaken;
 }
 
-/** The registrar's account alone can post a map, so only a device without any keys trusts its owner at first use. */
-async function expectOwner({ options, state, terms, signal }: KeyOrder): Promise<void> {
-  const { store, mesh, checks, keystore } = options;
-  if (!isX25519PublicKey(terms.settings.owner)) throw unusableOwner(terms.fleetId);
-  if (state.owner === ownerCodeOf(terms)) return;
-  const root = await keystore.shardRoot?.();
-  wipe(root);
-  if (state.owner === undefined && root === undefined && !existsSync(state.files.certified)) return;
-  const fleet = { meshId: store.provisioning.meshId, fleetId: terms.fleetId };
+/**
+ * Checks the terms' owner, and returns whether the device changes to it by an approval. The registrar's account alone can
+ * post a map, so only a device without any keys trusts its owner at first use.
+ */
+async function expectOwner({ options, state, terms, signal }: KeyOrder): Promise<boolean> {
+  const { fleetId, settings } = terms;
+  if (!isX25519PublicKey(settings.owner)) throw unusableOwner(fleetId);
+  const isFormer = hasLeft(state.files, ownerCodeOf(terms));
+  if (!isFormer) {
+    if (state.owner === ownerCodeOf(terms)) return false;
+    const root = await options.keystore.shardRoot?.();
+    wipe(root);
+    if (state.owner === undefined && root === undefined && !existsSync(state.files.certified)) return false;
+  }
+  await expectApprovalCounts(state.files, fleetId, isFormer);
   const refusal = state.owner === undefined ? ownerNotApproved : ownerNotPinned(state.owner);
-  await expectApproved(ownerFingerprint(terms.settings.owner), fleet, { mesh, checks, signal }, refusal);
+  await expectApproved(ownerFingerprint(settings.owner), fleetId, options, refusal, signal);
+  return true;
 }
 
 async function takeTurn(order: KeyOrder, claims: JointClaims, turns: Turns): Promise<void> {
@@ -92,7 +103,8 @@ async function takeTurn(order: KeyOrder, claims: JointClaims, turns: Turns): Pro
   try {
     const tree = await OneTimeTree.derive(seed, claims.oneTimeKeys, claims.oneTimeType);
     const entry = await withEnvelope({ ...claims, oneTimeRoot: tree.root }, seed, owner);
-    const certified = { signedEntry: await certify(options, entry, signal), claims: entry, terms };
+    const signedEntry = await certify(options, entry, await state.numberRequest(), signal);
+    const certified = { signedEntry, claims: entry, terms };
     if (serial === 0 && !existsSync(state.files.retained)) await strengthenStorageKey(state, seed);
     const { storageKey } = state.secrets;
     await order.retainJoint({ ...certified, seed, retainSeconds }, storageKey);

@@ -1,4 +1,5 @@
-import { readdir } from "node:fs/promises";
+import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { mock } from "node:test";
 
 import { x25519 } from "@noble/curves/ed25519.js";
@@ -7,23 +8,32 @@ import { expect } from "chai";
 import { hmac } from "../../../../src/base/runtime/kdf.js";
 import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
 import { refused } from "../../../../src/base/statements/errors.js";
+import { MAXIMUM_FORMER } from "../../../../src/device/shards/former-owners.js";
 import { approvalToSign, masterCode, ownerFingerprint } from "../../../../src/shards/core/master-approval.js";
 import { decodeShardRequest, encodeShardAnswer } from "../../../../src/shards/core/messages.js";
 import { SHARD_PATH } from "../../../../src/shards/core/paths.js";
 import { encodeHolders, shardMapToSign } from "../../../../src/shards/core/shard-map.js";
 import { type KeySource, deviceRoot, nextChain } from "../../../../src/shards/keys/derivation.js";
+import { inMemory } from "../../../../src/shards/keys/deterministic-aead.js";
 import { EntryTree, encodePlacedEntry, entryLeaf } from "../../../../src/shards/keys/entry.js";
 import { generateDevice } from "../../../../src/shards/keys/generate.js";
 import { OneTimeTree } from "../../../../src/shards/keys/one-time-keys.js";
 import { rootSignatureId, signRoot, signingMaster } from "../../../../src/shards/keys/root-signature.js";
 import { sealRoot, sealedRootId } from "../../../../src/shards/keys/sealed-root.js";
 import { toHex0x } from "../../../../src/base/encoding/hex.js";
+import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { externalAad, meshId } from "../../../ca/core/fixtures.js";
+import { swarmkeep } from "../../../cli/command-line.js";
 import { jointTerms } from "../../../shards/joint/samples.js";
-import { expectFailure } from "../../device-fixture.js";
+import { PASSPHRASE, expectFailure } from "../../device-fixture.js";
 import { DIGEST, INDEX, JointWorld, OFFLINE } from "./world.js";
 
-const source: KeySource = { mac: (message) => hmac(new Uint8Array(32).fill(5), message), close: () => undefined };
+const sourceOf = (byte: number): KeySource => ({
+  mac: (message) => hmac(new Uint8Array(32).fill(byte), message),
+  close: () => undefined,
+});
+const [source, successor] = [sourceOf(5), sourceOf(6)];
+const codeOfMaster = async (master: KeySource): Promise<string> => masterCode((await signingMaster(master)).publicKey);
 const [first, second] = [jointTerms.settings.owner, x25519.getPublicKey(new Uint8Array(32).fill(7))];
 const codeOf = (owner: Uint8Array): string => masterCode(ownerFingerprint(owner));
 
@@ -32,10 +42,13 @@ describe("the owner of a device's joint shards", () => {
   const rows = new Map<string, Uint8Array>();
   /** The code that the first `by` members approve. */
   let approved: { code: string; by: number } | undefined;
+  /** Called when a member is asked about an approval. */
+  let atQuestion: () => void;
   const ownerInUse = (): Promise<string | undefined> => world.shards.withSeed((_, { joint }) => joint?.owner);
 
   beforeEach(() => {
     approved = undefined;
+    atQuestion = () => undefined;
     for (const validator of world.mesh.validators) {
       const map = validator.holder as NonNullable<typeof validator.holder>;
       validator.holder = (call) => {
@@ -49,6 +62,7 @@ describe("the owner of a device's joint shards", () => {
           });
         }
         if (!path.startsWith(SHARD_PATH.master)) return map(call);
+        atQuestion();
         if (approved?.code === masterCode(body.subarray(0, 32)) && validator.seat <= approved.by)
           return validator.partOf(approvalToSign(meshId, 1, body));
         throw refused("master-not-approved", "it is not approved", "None.");
@@ -57,13 +71,18 @@ describe("the owner of a device's joint shards", () => {
   });
   afterEach(() => mock.restoreAll());
 
-  /** Posts a version that the registrar has generated. */
-  async function generate(version: number): Promise<void> {
+  const inJoint = (...names: string[]): string => join(world.path, "joint", ...names);
+  const approve = (code: string): void => void (approved = { code, by: 4 });
+  const expectRefusal = async (use: Promise<unknown>, reason = "has left"): Promise<void> =>
+    void expect((await expectFailure(use, "master-not-approved")).message).to.contain(reason);
+
+  /** Posts a version that the registrar has generated. @param signer signs the root in place of its master */
+  async function generate(version: number, master = source, signer = master): Promise<void> {
     const context = { meshId, device: INDEX, version };
     const sharing = { scheme: 2, threshold: 2, shards: 2 } as const;
-    const chain = await nextChain(source, meshId, 1);
+    const chain = await nextChain(master, meshId, 1);
     const made = await generateDevice(context, {
-      source,
+      source: master,
       chain,
       sharing,
       oneTime: { count: 4, type: KEY_TYPE.ed25519 },
@@ -71,8 +90,11 @@ describe("the owner of a device's joint shards", () => {
     const tree = new EntryTree(entryLeaf(made.entry));
     for (const { id, bytes } of made.shards) rows.set(id.join(), bytes);
     rows.set(made.entryId.join(), encodePlacedEntry({ entry: made.entry, position: 0, count: 1, path: tree.path(0) }));
-    rows.set(rootSignatureId(context).join(), await signRoot(await signingMaster(source), context));
-    rows.set(sealedRootId(context).join(), await sealRoot(source, world.agent.provisioning.enrolment.key, context));
+    rows.set(
+      rootSignatureId(context).join(),
+      await signRoot({ ...(await signingMaster(signer)), source: master }, context),
+    );
+    rows.set(sealedRootId(context).join(), await sealRoot(master, world.agent.provisioning.enrolment.key, context));
     const times = {
       validFrom: world.agent.now(),
       validUntil: world.agent.now() + 600,
@@ -164,9 +186,177 @@ describe("the owner of a device's joint shards", () => {
     await generate(4);
     await expectFailure(world.sign(), "master-not-approved");
     expect(await world.sign(OFFLINE)).to.equal("0/0/1");
-    approved = { code: masterCode((await signingMaster(source)).publicKey), by: 2 };
+    await generate(5, successor);
+    await expectFailure(world.sign(), "master-not-approved");
+    approved = { code: await codeOfMaster(successor), by: 2 };
     expect(await ownerInUse()).to.equal(undefined);
-    expect(await world.shards.map(OFFLINE)).to.include({ version: 4 });
+    expect(await world.shards.map(OFFLINE)).to.include({ version: 5 });
     expect(await openAll()).to.deep.equal(["registrar", "joint"]);
+    expect(world.warnings).to.deep.equal(["owner-changed", "owner-changed"]);
   });
+
+  it("returns to an owner that it has left only by a pin, whatever operators approve", async () => {
+    await world.bring();
+    const sealed = await world.seal("first");
+    world.post({ owner: second });
+    approve(codeOf(second));
+    expect(await world.shards.seal(inMemory(sealed), async () => undefined)).to.include({ owner: codeOf(second) });
+    world.post({ owner: first });
+    approve(codeOf(first));
+    await world.restart();
+    const reseal = () =>
+      world.shards.reseal(
+        () => [sealed],
+        async () => expect.fail("resealed"),
+      );
+    for (const use of [() => world.seal("a"), () => world.sign(), reseal]) await expectRefusal(use());
+    await world.agent.checkStanding();
+    expect(await world.shards.withSeed((_, { joint }) => joint?.owner, OFFLINE)).to.equal(codeOf(second));
+    await world.shards.pinOwner(codeOf(first));
+    expect(await ownerInUse()).to.equal(codeOf(first));
+    expect(world.warnings).to.deep.equal(["owner-changed", "master-not-approved", "owner-changed"]);
+    world.post({ owner: second });
+    approve(codeOf(second));
+    await expectRefusal(ownerInUse());
+  });
+
+  it("takes no key for an approved owner between a pin and the first key for that pin", async () => {
+    await world.bring();
+    approve(codeOf(first));
+    await world.shards.pinOwner(codeOf(second));
+    await world.restart();
+    await expectRefusal(ownerInUse(), "has pinned");
+    world.post({ owner: second });
+    await world.sign();
+    world.post();
+    await world.shards.pinOwner(codeOf(second));
+    await expectRefusal(ownerInUse(), "has pinned");
+    await world.sign(OFFLINE);
+    expect(await ownerInUse()).to.equal(codeOf(first));
+  });
+
+  it("returns to a master that it has left only by a pin, even if that master signs another root", async () => {
+    await world.bring();
+    await generate(2);
+    await world.sign();
+    await generate(3, successor);
+    approve(await codeOfMaster(successor));
+    await world.sign();
+    approve(await codeOfMaster(source));
+    await generate(4, sourceOf(7), source);
+    await expectRefusal(world.seal("a"));
+    await generate(5);
+    await expectRefusal(world.seal("a"));
+    approved = undefined;
+    await world.shards.pinOwner(await codeOfMaster(source));
+    expect(await world.shards.signOnce(DIGEST)).to.include({ version: 5 });
+    expect(await world.shards.signOnce(DIGEST, OFFLINE)).to.include({ version: 5 });
+  });
+
+  it("uses no shards of its registrar after the pin of an owner, and returns to neither across the two ways", async () => {
+    await world.bring();
+    await generate(2);
+    await world.sign();
+    approve(await codeOfMaster(source));
+    await world.shards.pinOwner(codeOf(first));
+    for (const options of [OFFLINE, {}]) await expectRefusal(world.sign(options), "has pinned");
+    world.post();
+    await world.sign();
+    await generate(4);
+    await expectRefusal(world.sign());
+    await world.shards.pinOwner(await codeOfMaster(source));
+    expect(await ownerInUse()).to.equal(undefined);
+    world.post();
+    approve(codeOf(first));
+    await expectRefusal(world.sign());
+  });
+
+  it("finds the former owner and roots in a folder without their record, as version 0.6.0 has left it", async () => {
+    await world.bring();
+    await generate(2);
+    await world.sign();
+    await generate(3, successor);
+    approve(await codeOfMaster(successor));
+    await world.sign();
+    world.post();
+    approve(codeOf(first));
+    await world.sign();
+    await rm(inJoint("former"), { recursive: true });
+    await writeFile(inJoint("owner.txt"), codeOf(second));
+    await world.restart();
+    await expectRefusal(world.sign());
+    for (const [i, master] of [source, successor].entries()) {
+      await generate(5 + i, master);
+      approve(await codeOfMaster(master));
+      await expectRefusal(world.sign());
+    }
+  });
+
+  it("forgets no former owner to make room, and remembers none that was merely posted", async () => {
+    await world.bring();
+    await world.sign();
+    world.post({ owner: second });
+    await expectRefusal(world.sign(), "fewer than 2 members");
+    expect(await readdir(inJoint())).not.to.include("former");
+    await mkdir(inJoint("former"));
+    for (let i = 0; i < MAXIMUM_FORMER; i++) await writeFile(inJoint("former", String(i)), "");
+    approve(codeOf(second));
+    await expectRefusal(world.sign(), "its limit of 1024");
+    await world.shards.pinOwner(codeOf(second));
+    expect(await ownerInUse()).to.equal(codeOf(second));
+  });
+
+  it("keeps a change of owner when an earlier backup replaces its folder", async () => {
+    await world.bring();
+    await world.sign();
+    await world.stop();
+    const backup = join(await scratchFolder(), "device.backup");
+    const run = async (...words: string[]): Promise<void> => {
+      const { code, stderr } = await swarmkeep([...words, "--data", world.path], { SWARMKEEP_PASSPHRASE: PASSPHRASE });
+      expect(code, stderr).to.equal(0);
+    };
+    await run("backup", "--out", backup);
+    await world.restart();
+    await world.shards.pinOwner(codeOf(second));
+    await world.stop();
+    await run("restore", backup, "--replace");
+    await world.restart();
+    approve(codeOf(first));
+    await expectRefusal(world.sign(), "has pinned");
+    world.post({ owner: second });
+    expect(await ownerInUse()).to.equal(codeOf(second));
+    world.post();
+    await expectRefusal(world.sign());
+  });
+
+  it("raises no alarm while a new committee that approves the owner has not published its list", async () => {
+    await world.bring();
+    await world.sign();
+    world.post({ owner: second });
+    approved = { code: codeOf(second), by: 2 };
+    world.mesh.rotate();
+    const list = world.mesh.bundles.pop() as Uint8Array;
+    expect([await ownerInUse(), world.warnings]).to.deep.equal([codeOf(first), ["key-kept"]]);
+    world.mesh.bundles.push(list);
+    expect(await ownerInUse()).to.equal(codeOf(second));
+  });
+
+  for (const way of ["owner", "master"] as const) {
+    it(`follows an approved ${way} after a handover, and raises no alarm while members are away`, async () => {
+      await world.bring();
+      if (way === "master") await generate(2);
+      await world.sign();
+      if (way === "master") await generate(3, successor);
+      else world.post({ owner: second });
+      approve(way === "master" ? await codeOfMaster(successor) : codeOf(second));
+      atQuestion = () => expect.fail("the member is away");
+      if (way === "master") await expectFailure(world.sign(), "too-few-validators");
+      else expect([await ownerInUse(), world.warnings]).to.deep.equal([codeOf(first), ["key-kept"]]);
+      atQuestion = () => {
+        atQuestion = () => undefined;
+        world.mesh.rotate();
+      };
+      expect(await world.shards.signOnce(DIGEST)).to.include({ version: way === "master" ? 3 : 2 });
+    });
+  }
 });

@@ -1,0 +1,116 @@
+/**
+ * The owners, masters and roots that a device has left (docs/protocol/joint-shards.md, section 6). Approvals have no order,
+ * so an old one would otherwise lead the device back to a stolen key.
+ *
+ * Each has an empty file, named by its code or by `rootName`. A file is written before the change that it records, and
+ * only the device's user removes one, by a pin or by `restoreKeys`.
+ */
+import { existsSync } from "node:fs";
+import { readdir } from "node:fs/promises";
+import { join } from "node:path";
+
+import { eraseFile, makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { readProvisioning } from "../store.js";
+import { type JointFiles, jointFiles } from "./joint/files.js";
+
+/** From this number of files on, approvals no longer count. Dropping the oldest instead would let an attacker flush them. */
+export const MAXIMUM_FORMER = 1_024;
+
+const NAME = /^[0-9a-f]{16,72}$/;
+
+export async function readCode(path: string): Promise<string | undefined> {
+  const content = await readIfPresent(path, 4_096);
+  return content && Buffer.from(content).toString().trim();
+}
+
+export function hasLeft({ former }: JointFiles, name: string): boolean {
+  return existsSync(join(former, name));
+}
+
+/** Ignores a name that is undefined, or that comes from a damaged file. */
+export async function markLeft(files: JointFiles, name: string | undefined): Promise<void> {
+  if (name === undefined || !NAME.test(name) || hasLeft(files, name)) return;
+  await makeFolder(files.former);
+  await writeAtomically(join(files.former, name), "");
+}
+
+export function unmarkLeft({ former }: JointFiles, name: string): Promise<void> {
+  return eraseFile(join(former, name));
+}
+
+/**
+ * Checks that an approval by operators can move the device to another owner or master.
+ * @param isFormer whether the device has left that one
+ * @throws SwarmkeepError `master-not-approved`
+ */
+export async function expectApprovalCounts(files: JointFiles, fleetId: number, isFormer: boolean): Promise<void> {
+  await expectNoOpenPin(files, fleetId);
+  if (isFormer) {
+    throw refusal(
+      fleetId,
+      `the shards of fleet ${fleetId} are for an owner or master that this device has left, and no approval leads back to one`,
+      "If no return was planned, the registrar's account may be stolen. Otherwise have the registrar post a new owner or master, or run `swarmkeep device reconstruct --owner CODE` with a code from the fleet's owner.",
+    );
+  }
+  if ((await namesIn(files)).length < MAXIMUM_FORMER) return;
+  throw refusal(
+    fleetId,
+    `this device remembers its limit of ${MAXIMUM_FORMER} former owners, masters and roots, and follows no further approval`,
+    "Get the code from the fleet's owner, and run `swarmkeep device reconstruct --owner CODE`.",
+  );
+}
+
+/** @throws SwarmkeepError `master-not-approved` while the device has had no key since its user's pin */
+export async function expectNoOpenPin(files: JointFiles, fleetId: number): Promise<void> {
+  const pin = existsSync(files.openPin) ? await readCode(files.owner) : undefined;
+  if (pin === undefined) return;
+  throw refusal(
+    fleetId,
+    `this device has pinned the owner ${pin.slice(0, 16)}..., and has no shards of fleet ${fleetId} for that owner`,
+    "Try again with a connection once the registrar has posted that owner. If the pin is wrong, get the code from the fleet's owner, and run `swarmkeep device reconstruct --owner CODE`.",
+  );
+}
+
+/** Returns the warning for a change. @param to undefined if the new master's code is unknown */
+export function ownerChanged(from: string | undefined, to: string | undefined, by: string): SwarmkeepError {
+  const previous = from === undefined ? "" : `, and no longer for ${from}`;
+  return new SwarmkeepError(`by ${by}, this device now seals only for ${to ?? "another master"}${previous}`, {
+    kind: "refused",
+    code: "owner-changed",
+    advice:
+      "Compare the code with that of the fleet's owner. If they differ, run `swarmkeep device reconstruct --owner CODE` with the owner's.",
+    details: { from, to },
+  });
+}
+
+/** Carries the changes of owner since a backup from a device's folder over to the restored one. */
+export async function carryOwners(replaced: string, restored: string): Promise<void> {
+  const [one, other] = await Promise.all([replaced, restored].map(nameOfDevice));
+  if (one !== undefined && one !== other) return;
+  const filesIn = (folder: string): JointFiles => jointFiles({ file: (...names) => join(folder, ...names) });
+  const [from, to] = [filesIn(replaced), filesIn(restored)];
+  for (const name of await namesIn(from)) await markLeft(to, name);
+  const [newer, older] = [await readCode(from.owner).catch(() => undefined), await readCode(to.owner)];
+  if (newer === undefined || (older !== undefined && !hasLeft(to, older))) return;
+  await makeFolder(to.folder);
+  if (existsSync(from.openPin)) await writeAtomically(to.openPin, "");
+  await writeAtomically(to.owner, `${newer}\n`);
+}
+
+/** A damaged folder is the usual reason for a restore, so an unreadable file must not stop it. */
+function nameOfDevice(folder: string): Promise<string | undefined> {
+  return readProvisioning(join(folder, "provisioning.json")).then(
+    ({ meshId, index }) => `${meshId.join()} ${index}`,
+    () => undefined,
+  );
+}
+
+async function namesIn({ former }: JointFiles): Promise<string[]> {
+  return existsSync(former) ? readdir(former) : [];
+}
+
+/** The message omits the offered code, so that nobody pins a thief's code from a log. */
+function refusal(fleetId: number, message: string, advice: string): SwarmkeepError {
+  return new SwarmkeepError(message, { kind: "refused", code: "master-not-approved", advice, details: { fleetId } });
+}
