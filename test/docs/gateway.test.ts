@@ -96,10 +96,11 @@ withTool("nginx", "nginx", () =>
       });
     }
 
-    it("admits a device by its name in any case, and by an address if the block has no name", async () => {
+    it("admits a device by its name in any case or by none, and by an address if the block has no name", async () => {
       await start();
       const servername = `${SERVER_NAME.toUpperCase()}.`;
       expect(await answer("lamp", get(`${HOST}:${port}`), { servername })).to.include(SERVED);
+      expect(await answer("lamp", get(), { servername: "" })).to.include(SERVED);
       await programs.stop();
       await start({ edit: nameless });
       expect(await answer("lamp", get("Host: 127.0.0.1"), { servername: "" })).to.include(SERVED);
