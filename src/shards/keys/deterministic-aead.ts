@@ -162,6 +162,8 @@ export async function syntheticIv(
   for await (const chunk of source.chunks()) {
     mac.update(chunk);
     read += chunk.length;
+    // A device such as /dev/zero reports no length, and never ends.
+    if (read > source.length) break;
   }
   expectLength(source, read);
   return mac.digest().subarray(0, length);

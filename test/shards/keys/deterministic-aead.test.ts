@@ -56,6 +56,15 @@ async function rejects(work: Promise<unknown>, code: string): Promise<void> {
 }
 
 describe("the synthetic IV", () => {
+  it("stops reading a source that exceeds its stated length", async () => {
+    let pieces = 0;
+    function* chunks() {
+      while (++pieces < 100) yield new Uint8Array(10);
+    }
+    await rejects(syntheticIv(keys, context, { length: 15, chunks }), "not-sealed");
+    expect(pieces).to.equal(2);
+  });
+
   it("is the beginning of HMAC-SHA-256 over tag, domain, epoch, associated data and plaintext, each with its length", async () => {
     const length = (n: number): Buffer => {
       const word = Buffer.alloc(8);
