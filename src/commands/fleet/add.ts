@@ -26,7 +26,8 @@ import {
 } from "./list-options.js";
 import { warn } from "./named-devices.js";
 import { classOption, lastingNameOption } from "./provision.js";
-import { readTokenTable, updateTokenTable } from "./token-table.js";
+import { readTokenTable } from "./token-file.js";
+import { updateTokenTable } from "./token-table.js";
 
 interface AddOptions extends ListFlags {
   readonly inventory?: string;

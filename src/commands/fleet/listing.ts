@@ -83,8 +83,6 @@ export function csvCell(cell: Cell): string {
   return `"${lines.join("\n").replace(FORMULA, "'").replaceAll('"', '""')}"`;
 }
 
-export const csvLine = (cells: readonly Cell[]): string => `${cells.map(csvCell).join(",")}\r\n`;
-
 function tableCell(cell: Cell): string {
   const letters = [...visibleText(String(cell ?? ""))];
   return letters.length > CELL_WIDTH ? `${letters.slice(0, CELL_WIDTH - 1).join("")}…` : letters.join("") || "-";
@@ -120,7 +118,7 @@ export async function* listingText<Row extends Printable>(
       if (isFirst) cells.unshift(shown.map(({ heading }) => heading));
       if (isFirst && format === "excel") yield BYTE_ORDER_MARK;
       yield isCsv(format)
-        ? cells.map(csvLine).join("")
+        ? cells.map((row) => `${row.map(csvCell).join(",")}\r\n`).join("")
         : `${alignColumns(cells.map((row) => row.map(tableCell))).join("\n")}\n`;
     }
     isFirst = false;

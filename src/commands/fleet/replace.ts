@@ -21,7 +21,8 @@ import { type CommandContext, action, readInput } from "../../terminal/command.j
 import { withSession } from "../shared/sessions.js";
 import { YES } from "../shared/terminal.js";
 import { DEVICE, confirmDevices, warn } from "./named-devices.js";
-import { readTokenTable, updateTokenTable } from "./token-table.js";
+import { readTokenTable } from "./token-file.js";
+import { updateTokenTable } from "./token-table.js";
 
 interface ReplaceOptions extends Pick<ReplaceRequest, "key" | "credential" | "reason"> {
   readonly spareSerial?: string;

@@ -1,15 +1,15 @@
 /** Turns a list into the new inventory of a batch that exists. */
 import { join } from "node:path";
 
-import { quotedText } from "../../base/statements/text.js";
+import { hasCode } from "../../base/runtime/errors.js";
 import { type BatchFolder, batchNames, openBatchFolder } from "../batch-folder.js";
 import { storedSerials } from "../serial-file.js";
+import { NONE } from "./columns.js";
 import { type Differences, compareList } from "./comparison.js";
 import { type ListOptions, readDeviceList } from "./device-list.js";
 import { ROLES } from "./headings.js";
 import { EXAMPLES, type ImportedList, badInventory } from "./import.js";
 import { type InventoryRow, InventoryWriter } from "./inventory-file.js";
-import { LABEL_NAMES } from "./labels.js";
 import type { ListSource } from "./list-source.js";
 import { ReturningList } from "./returning-list.js";
 import type { Match } from "./row-matching.js";
@@ -40,12 +40,12 @@ export async function matchInventory(
   const { rowOf, matchedBy, changes, changedCells, changedDevices, warnings } = await compareList(
     list,
     {
-      batches: await batchesOfFleet(folder, batch),
+      batches: await batchesOfFleet(folder, batch, (path) => void damaged.add(path)),
       serials: registered ? (await storedSerials(folder, registered.fleetId)).serials : new Map(),
-      replaced: batch,
+      target: batch,
       onDamage: ({ details }) => damaged.add(details["path"]),
     },
-    { isApplied: true, allowsSimilar: options.allowsSimilar },
+    { isApplied: true, allowsSimilar: options.allowsSimilar, trustsOrder: options.columns?.index === NONE },
   );
   const [writer, examples] = [new InventoryWriter(), [] as InventoryRow[]];
   for (let index = base; index < base + count; index++) {
@@ -57,25 +57,25 @@ export async function matchInventory(
   const unread = [...damaged].map(
     (path) => `${String(path)} is damaged, so the list was not compared with all its rows`,
   );
-  // A key or an index proves the device. Without one, the row may as well be that of other hardware.
-  const renamed = changes.find(({ column, from, to }) => column === LABEL_NAMES.serial && from !== "" && to !== "");
-  const doubts =
-    renamed === undefined || matchedBy === "key" || matchedBy === "index"
-      ? []
-      : [
-          `device ${renamed.index} is no longer ${quotedText(renamed.from)}, but ${quotedText(renamed.to)}; if that is other hardware, import the previous list again, and add it as a new device`,
-        ];
-  const differences = { changes, changedCells, changedDevices, warnings: [...unread, ...doubts, ...warnings] };
+  const differences = { changes, changedCells, changedDevices, warnings: [...unread, ...warnings] };
   return { reading, examples, matchedBy, inventory: writer.finish(reading.kept), ...differences };
 }
 
 /** Unlike `openInventory`, this reads no inventory file. */
-async function batchesOfFleet(folder: string, batch: BatchFolder): Promise<BatchFolder[]> {
+async function batchesOfFleet(
+  folder: string,
+  batch: BatchFolder,
+  onDamage: (path: string) => void,
+): Promise<BatchFolder[]> {
   const { base, registered } = batch.facts;
   const batches = [batch];
   for (const name of registered === undefined ? [] : await batchNames(join(folder, "batches"))) {
-    const other = await openBatchFolder(join(folder, "batches", name));
-    if (other.facts.registered?.fleetId === registered?.fleetId && other.facts.base !== base) batches.push(other);
+    const path = join(folder, "batches", name);
+    const other = await openBatchFolder(path).catch((error: unknown) =>
+      hasCode(error, "batch-damaged") ? onDamage(path) : Promise.reject(error),
+    );
+    if (other && other.facts.registered?.fleetId === registered?.fleetId && other.facts.base !== base)
+      batches.push(other);
   }
   return batches.sort((one, other) => one.facts.base - other.facts.base);
 }

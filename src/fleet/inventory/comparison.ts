@@ -3,24 +3,25 @@
  * (docs/protocol/device-lists.md, section 4). Labels decide which device a revocation hits, so none may change its
  * device by accident.
  */
-import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { quotedText } from "../../base/statements/text.js";
 import type { BatchFolder } from "../batch-folder.js";
-import { NOBODY, type Registered, findHolders, visitDevices } from "./label-holders.js";
-import { LABELS, LABEL_NAMES, type Label, isSameLabel } from "./labels.js";
+import { Discarded } from "./discarded.js";
+import { type Registered, findHolders, visitDevices } from "./label-holders.js";
+import { LabelMoves } from "./label-moves.js";
+import { LABELS, LABEL_NAMES, isSameLabel } from "./labels.js";
 import type { ReturningList } from "./returning-list.js";
 import { type Matching, matchInBatch, matchInFleet, namesIndex } from "./row-matching.js";
 import { type CellChange, type StoredRow, storedPositions } from "./stored-rows.js";
 
 /** Limits the changes in a result; `changedCells` counts all. */
-export const MAXIMUM_CHANGES = 1_000;
-const SHOWN_REPEATS = 3;
+const MAXIMUM_CHANGES = 1_000;
 
 export interface CompareOptions {
   /** Whether the list's cells are to replace those of the inventory. Otherwise only new rows count. */
   readonly isApplied: boolean;
   /** Accepts a new serial number that a spreadsheet may have made of a registered one. */
   readonly allowsSimilar?: boolean | undefined;
+  /** Lets positions decide although no row has a known label, and the target batch has serial numbers. */
+  readonly trustsOrder?: boolean | undefined;
 }
 
 export interface Differences {
@@ -43,30 +44,32 @@ export type ChangeVisitor = (batch: BatchFolder, index: number, cells: readonly 
 export async function compareList(
   list: ReturningList,
   registered: Registered,
-  { isApplied, allowsSimilar = false }: CompareOptions,
+  { isApplied, allowsSimilar = false, trustsOrder = false }: CompareOptions,
   onChange?: ChangeVisitor,
 ): Promise<Comparison> {
   const holders = await findHolders(list, registered);
-  const { replaced } = registered;
+  const { target } = registered;
   const matching =
-    replaced === undefined
+    target === undefined
       ? matchInFleet(list, holders, allowsSimilar)
-      : matchInBatch(list, holders, { ...registered, replaced }, allowsSimilar);
-  const labels = new LabelFates(list, matching);
+      : matchInBatch(list, holders, { ...registered, target }, allowsSimilar);
+  const [moves, discarded] = [new LabelMoves(list, matching, isApplied), new Discarded(list, matching, trustsOrder)];
   const changes: CellChange[] = [];
   let [changedCells, changedDevices] = [0, 0];
-  for (const batch of registered.batches.filter((one) => holders.concerned.has(one))) {
+  for (const batch of registered.batches.filter((one) => holders.affected.has(one))) {
     let positions: number[] | undefined;
     await visitDevices(registered, batch, (stored) => {
       positions ??= storedPositions(list.headings, stored.headings);
       const { index } = stored;
       const listed = cellsFor(list, matching, index);
-      // A replacement also erases the labels that the list lacks, except for a serial number that validators have.
-      if (batch === replaced)
+      if (batch === target) {
+        // The import erases the labels that the list lacks, except for a serial number that validators have.
         for (const cell of LABELS.keys()) listed[cell] ||= cell === 0 && registered.serials.has(index) ? null : "";
-      labels.follow(stored, isApplied ? listed : []);
+        discarded.note(stored, listed[0] ?? null);
+      }
+      moves.note(stored, listed);
       // The first row that a device gets changes nothing that a user knows.
-      if (batch === replaced && stored.cells.every((cell) => cell === "")) return;
+      if (batch === target && stored.cells.every((cell) => cell === "")) return;
       const changed = changedCellsOf(stored, listed, positions);
       if (changed.every((change) => change === null)) return;
       changedDevices++;
@@ -83,7 +86,7 @@ export async function compareList(
       }
     });
   }
-  return { ...matching, changes, changedCells, changedDevices, warnings: labels.check(isApplied) };
+  return { ...matching, changes, changedCells, changedDevices, warnings: [...moves.check(), ...discarded.warnings()] };
 }
 
 /** Returns what a list says about a device; nothing if it has no row. */
@@ -104,72 +107,5 @@ function changedCellsOf(
     const position = positions[cell - LABELS.length] ?? -1;
     const from = (cell < LABELS.length ? cells[cell] : position === -1 ? "" : cells[LABELS.length + position]) ?? "";
     return to === null || (cell === 0 ? isSameLabel("serial", from, to) : from === to) ? null : { from, to };
-  });
-}
-
-/** Follows the labels that both the list and a registered device have. Each is known by the first row that has it. */
-class LabelFates {
-  readonly #list: ReturningList;
-  readonly #matching: Matching;
-  /** For each label and row: a device that has the label, preferably one that keeps it. */
-  readonly #holders: Float64Array[];
-  readonly #isKept: Uint8Array[];
-  /** For each label and row: whether the row's own device has that label already. */
-  readonly #isOwn: Uint8Array[];
-
-  constructor(list: ReturningList, matching: Matching) {
-    [this.#list, this.#matching] = [list, matching];
-    this.#holders = LABELS.map(() => new Float64Array(list.length).fill(NOBODY));
-    this.#isKept = LABELS.map(() => new Uint8Array(list.length));
-    this.#isOwn = LABELS.map(() => new Uint8Array(list.length));
-  }
-
-  /** @param next the device's labels after the import; null or absent where they stay */
-  follow({ index, cells }: StoredRow, next: readonly (string | null)[]): void {
-    for (const [column, label] of LABELS.entries()) {
-      const first = this.#list.withLabel(label, cells[column]);
-      if (first === undefined) continue;
-      const [holders, isKept] = [this.#holders[column] as Float64Array, this.#isKept[column] as Uint8Array];
-      if (this.#matching.devices[first] === index) (this.#isOwn[column] as Uint8Array)[first] = 1;
-      if (isKept[first] === 1) continue;
-      holders[first] = index;
-      isKept[first] = Number(isSameLabel(label, cells[column], next[column] ?? cells[column]));
-    }
-  }
-
-  /** Returns warnings of labels that two devices will share. @throws SwarmkeepError `label-moved` */
-  check(isApplied: boolean): string[] {
-    const repeats: string[] = [];
-    let count = 0;
-    for (const [position, index] of this.#matching.devices.entries()) {
-      if (!isApplied && index !== NOBODY) continue;
-      const row = this.#list.row(position);
-      for (const [column, label] of LABELS.entries()) {
-        const text = row.cells[column] ?? "";
-        // Only names repeat within a list.
-        const first = label === "name" ? (this.#list.withLabel(label, text) ?? position) : position;
-        const holder = this.#holders[column]?.[first] ?? NOBODY;
-        if (holder === NOBODY || this.#isOwn[column]?.[first] === 1) continue;
-        const problem = `${this.#list.placeOf(row)} has the ${LABEL_NAMES[label]} ${quotedText(text)} of device ${holder}`;
-        if (this.#isKept[column]?.[first] !== 1) {
-          if (!namesIndex(row, index)) throw labelMoved(problem, label, holder, index);
-        } else if (label !== "name" && ++count <= SHOWN_REPEATS)
-          repeats.push(`${problem}, so that it names two devices`);
-      }
-    }
-    return count > SHOWN_REPEATS ? [...repeats, `${count - SHOWN_REPEATS} further rows repeat such a label`] : repeats;
-  }
-}
-
-function labelMoved(problem: string, label: Label, from: number, to: number): SwarmkeepError {
-  const isNew = to === NOBODY;
-  const remedy = isNew
-    ? `change device ${from} first, with a list that lacks this row`
-    : `add a column \`index\` with ${to} in this row`;
-  return new SwarmkeepError(`${problem}, and would move it to ${isNew ? "a new device" : `device ${to}`}`, {
-    kind: "usage",
-    code: "label-moved",
-    advice: `Check whether only some columns of the list were sorted. If the ${LABEL_NAMES[label]} has to move, ${remedy}.`,
-    details: { label, from, to: isNew ? null : to },
   });
 }

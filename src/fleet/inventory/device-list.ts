@@ -29,6 +29,8 @@ export interface ListOptions extends RowOptions {
   readonly isCaExport?: boolean | undefined;
   /** Leaves serial numbers with an exponent to the caller, which compares them with the registered ones. */
   readonly passesRounded?: boolean | undefined;
+  /** Leaves repeated MAC addresses to the caller, whose list may span several batches. */
+  readonly passesRepeatedMacs?: boolean | undefined;
 }
 
 /** How a list was read. */
@@ -92,6 +94,7 @@ export async function readDeviceList(
         admits: options.admits,
         isCaExport: options.isCaExport,
         passesRounded: options.passesRounded,
+        passesRepeatedMacs: options.passesRepeatedMacs,
       }));
       return (row) => begun.add(row);
     },
@@ -99,7 +102,7 @@ export async function readDeviceList(
   return (list as DeviceList).end();
 }
 
-interface ListRequest extends Pick<ListOptions, "admits" | "isCaExport" | "passesRounded"> {
+interface ListRequest extends Pick<ListOptions, "admits" | "isCaExport" | "passesRounded" | "passesRepeatedMacs"> {
   readonly path: string;
   readonly format: ListFormat;
   readonly wanted: readonly Role[];
@@ -186,7 +189,7 @@ class DeviceList {
   }
 
   #expectUnique({ found, row }: ListedDevice, number: number): void {
-    const { places, path, passesRounded } = this.#order;
+    const { places, path, passesRounded, passesRepeatedMacs } = this.#order;
     const earlier = found && places.numbers.claim("key", found.key.bytes, number);
     if (earlier !== undefined) {
       // Two devices with one key could take each other's identity.
@@ -202,7 +205,11 @@ class DeviceList {
       const value = comparable(label, row[column]);
       const other = value === undefined ? undefined : places.numbers.claim(label, value, number);
       // Rounding makes serial numbers equal, and the comparison names that cause.
-      if (other === undefined || (passesRounded && ROUNDED.test(value as string))) continue;
+      if (
+        other === undefined ||
+        (label === "mac" ? passesRepeatedMacs : passesRounded && ROUNDED.test(value as string))
+      )
+        continue;
       throw new ListProblem(
         `has the same ${LABEL_NAMES[label]} as ${places.of(other)}: ${quotedText(row[column] as string)}`,
         `Correct one of them. If these values do not identify devices, use --column ${label}=none.`,

@@ -26,7 +26,8 @@ export interface DeviceRow {
 
 /**
  * Returns the content of the inventory file, and the keys if the rows have any.
- * @param list gets the rows, in which an absent field leaves a registered device's cell as it is
+ * @param list gets the rows, in which an absent field leaves a registered device's cell as it is. They may then
+ *   span several batches, and so repeat a MAC address
  * @throws SwarmkeepError `bad-inventory`, with the position of the row in `details.row`
  */
 export function importRows(
@@ -51,7 +52,7 @@ export function importRows(
     try {
       const cells = cellsOf(row, headings);
       expectUnique("serial number", "serial", comparable("serial", cells[0] ?? ""));
-      expectUnique("MAC address", "mac", comparable("mac", cells[1] ?? ""));
+      if (list === undefined) expectUnique("MAC address", "mac", comparable("mac", cells[1] ?? ""));
       if ((row.key === undefined) !== (rows[0]?.key === undefined))
         throw new ListProblem("differs from the first in having a key", "Give a key for all devices, or for none.");
       const key = row.key === undefined ? undefined : manifestKeyIn(readKeyCell(textOf(row.key, "key")));

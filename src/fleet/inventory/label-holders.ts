@@ -14,41 +14,44 @@ export interface Registered {
   /** The serial numbers that were sent to validators, which take precedence over the inventory's. */
   readonly serials: SerialNumbers;
   /** One of `batches`, whose whole inventory the list replaces. Without it, the list adds to the fleet. */
-  readonly replaced?: BatchFolder | undefined;
+  readonly target?: BatchFolder | undefined;
   /** Makes the rows of a damaged inventory count as empty. */
   readonly onDamage?: ((error: SwarmkeepError) => void) | undefined;
 }
 
 export const NOBODY = -1;
-export const SEVERAL = -2;
+const SEVERAL = -2;
 
 /**
- * For each row, the index of the device that has its key or label. Beside a replaced batch, other batches count only for
- * serial numbers. Of several devices with a serial number, that of the replaced batch counts, or else the newest, which
+ * For each row, the index of the device that has its key or label. Beside a target batch, other batches count only for
+ * serial numbers. Of several devices with a serial number, that of the target batch counts, or else the newest, which
  * has succeeded the others.
  */
 export interface Holders extends Readonly<Record<"key" | Label, Float64Array>> {
   /** By `firstAlike` of a row: a device that the list lacks, and whose serial number resembles that row's. */
   readonly similar: Map<number, { readonly index: number; readonly serial: string }>;
-  /** The replaced batch, and those in which a device has a label of the list. */
-  readonly concerned: Set<BatchFolder>;
+  /** The target batch, and those in which a device has a label of the list. */
+  readonly affected: Set<BatchFolder>;
+  /** Whether any device that can get a row has a serial number. */
+  hasSerials: boolean;
 }
 
 /** @throws SwarmkeepError `inventory-damaged`, `batch-damaged` */
 export async function findHolders(list: ReturningList, registered: Registered): Promise<Holders> {
-  const { batches, replaced } = registered;
+  const { batches, target } = registered;
   const table = (): Float64Array => new Float64Array(list.length).fill(NOBODY);
-  const concerned = new Set(replaced === undefined ? [] : [replaced]);
+  const affected = new Set(target === undefined ? [] : [target]);
   const holders: Holders = {
     key: table(),
     serial: table(),
     mac: table(),
     name: table(),
     similar: new Map(),
-    concerned,
+    affected,
+    hasSerials: false,
   };
-  for (const batch of [...batches.filter((one) => one !== replaced), ...concerned]) {
-    const takesRows = replaced === undefined || batch === replaced;
+  for (const batch of [...batches.filter((one) => one !== target), ...affected]) {
+    const takesRows = target === undefined || batch === target;
     if (takesRows && list.hasKeys) {
       await visitKeys(batch, (key, at) => {
         const position = list.withKey(key);
@@ -56,11 +59,12 @@ export async function findHolders(list: ReturningList, registered: Registered): 
       });
     }
     await visitDevices(registered, batch, ({ index, cells }) => {
+      holders.hasSerials ||= takesRows && Boolean(cells[0]);
       for (const [column, label] of LABELS.entries()) {
         const text = cells[column] ?? "";
         const position = list.withLabel(label, text);
         if (position !== undefined) {
-          concerned.add(batch);
+          affected.add(batch);
           if (label === "serial") holders.serial[position] = index;
           else if (takesRows) holders[label][position] = holders[label][position] === NOBODY ? index : SEVERAL;
         } else if (label === "serial" && takesRows) {

@@ -8,8 +8,8 @@ import { isSameLabel } from "./labels.js";
 import type { ListedRow, ReturningList } from "./returning-list.js";
 
 /** The means by which a row finds its device, the strongest first. */
-const MATCHES = ["key", "index", "serial", "mac", "name", "order"] as const;
-export type Match = (typeof MATCHES)[number];
+const BY_STRENGTH = ["key", "index", "serial", "mac", "name", "order"] as const;
+export type Match = (typeof BY_STRENGTH)[number];
 
 export interface Matching {
   /** For each row, the index of its device; `NOBODY` for a new device. */
@@ -18,6 +18,8 @@ export interface Matching {
   readonly rowOf: (index: number) => number | undefined;
   /** The weakest means that a row has needed. */
   readonly matchedBy: Match;
+  /** Whether nothing but its position has identified any row. */
+  readonly isByOrderAlone: boolean;
 }
 
 const NAME_INDEXES =
@@ -31,7 +33,7 @@ export const namesIndex = ({ index: text }: ListedRow, index: number): boolean =
  * @throws SwarmkeepError `similar-serial`, `bad-inventory`
  */
 export function matchInFleet(list: ReturningList, holders: Holders, allowsSimilar: boolean): Matching {
-  const rows = new Map<number, number>();
+  const [rows, newMacs] = [new Map<number, number>(), new Map<number, ListedRow>()];
   for (const [position, index] of holders.serial.entries()) {
     const row = list.row(position);
     if (index === NOBODY) expectIntactSerial(list, holders, position, allowsSimilar);
@@ -42,8 +44,17 @@ export function matchInFleet(list: ReturningList, holders: Holders, allowsSimila
       throw badRow(list, row, `lists ${quotedText(row.cells[0] ?? "")} with ${problem}`, advice);
     }
     if (index !== NOBODY) rows.set(index, position);
+    // The new rows become one batch, in which MAC addresses are unique.
+    const mac = index === NOBODY ? list.withLabel("mac", row.cells[1]) : undefined;
+    if (mac === undefined) continue;
+    const other = newMacs.get(mac);
+    if (other !== undefined) {
+      const advice = "Correct one of them. If these values do not identify devices, use --column mac=none.";
+      throw badRow(list, row, `has the same MAC address as ${other.place}: ${quotedText(row.cells[1] ?? "")}`, advice);
+    }
+    newMacs.set(mac, row);
   }
-  return { devices: holders.serial, rowOf: (index) => rows.get(index), matchedBy: "serial" };
+  return { devices: holders.serial, rowOf: (index) => rows.get(index), matchedBy: "serial", isByOrderAlone: false };
 }
 
 /**
@@ -53,10 +64,10 @@ export function matchInFleet(list: ReturningList, holders: Holders, allowsSimila
 export function matchInBatch(
   list: ReturningList,
   holders: Holders,
-  { replaced, serials }: Registered & { readonly replaced: BatchFolder },
+  { target, serials }: Registered & { readonly target: BatchFolder },
   allowsSimilar: boolean,
 ): Matching {
-  const { base, count } = replaced.facts;
+  const { base, count } = target.facts;
   const [devices, rows] = [new Float64Array(list.length).fill(NOBODY), new Int32Array(count).fill(NOBODY)];
   const isOwn = (index: number): boolean => index >= base && index < base + count;
   let weakest = 0;
@@ -67,7 +78,7 @@ export function matchInBatch(
       const problem = `has the serial number ${quotedText(row.cells[0])}, but device ${index} is registered with ${quotedText(sent)}`;
       throw badRow(list, row, problem, "Correct the list, or the registered number with `swarmkeep fleet serials`.");
     }
-    [devices[position], rows[index - base], weakest] = [index, position, Math.max(weakest, MATCHES.indexOf(match))];
+    [devices[position], rows[index - base], weakest] = [index, position, Math.max(weakest, BY_STRENGTH.indexOf(match))];
   };
   for (const [position, holder] of holders.serial.entries()) {
     const row = list.row(position);
@@ -75,12 +86,12 @@ export function matchInBatch(
     // A row that names its device may correct the serial number.
     if (holder === NOBODY && (!isNamed || row.isRounded)) expectIntactSerial(list, holders, position, allowsSimilar);
     if (list.hasKeys) assign(position, holderOfKey(list, holders, position), "key");
-    else if (isNamed) assign(position, indexIn(list, row, replaced), "index");
+    else if (isNamed) assign(position, indexIn(list, row, target), "index");
     else if (isOwn(holder)) assign(position, holder, "serial");
-    else if (holder !== NOBODY) {
+    else if (holder !== NOBODY && holders.hasSerials) {
       const problem = `has the serial number ${quotedText(row.cells[0] ?? "")} of device ${holder}, which is in another batch`;
       const advice =
-        "Give only this batch's rows. `swarmkeep fleet add ... --update` corrects all batches of its fleet.";
+        "Give only this batch's rows, or name this row's device in a column `index`. `swarmkeep fleet add ... --update` corrects all batches of its fleet.";
       throw badRow(list, row, problem, advice);
     }
   }
@@ -90,13 +101,14 @@ export function matchInBatch(
       if (isOpen && !(label === "name" && list.repeatsName(position))) assign(position, holder, label);
     }
   }
+  const isByOrderAlone = devices.every((index) => index === NOBODY);
   if (devices.includes(NOBODY)) {
-    expectOrder(list, devices, replaced);
+    expectOrder(list, devices, target);
     for (const [position, index] of devices.entries()) if (index === NOBODY) assign(position, base + position, "order");
   }
   const rowOf = (index: number): number | undefined =>
     isOwn(index) && rows[index - base] !== NOBODY ? rows[index - base] : undefined;
-  return { devices, rowOf, matchedBy: MATCHES[weakest] as Match };
+  return { devices, rowOf, matchedBy: BY_STRENGTH[weakest] as Match, isByOrderAlone };
 }
 
 function holderOfKey(list: ReturningList, { key }: Holders, position: number): number {

@@ -6,7 +6,9 @@
 
 const NUMBER = /^\d+(?:(?:[.,]\d+)?e[+-]?\d{1,3})?$/;
 /** Excludes texts such as `01e0`, which are common among hexadecimal serial numbers, and which no spreadsheet writes. */
-const WRITTEN = /^(?:(\d+)[.,](\d+)e[+-]?|(\d+)e[+-]|[1-9]e)\d{1,3}$/;
+const WRITTEN = /^(?:(\d+)[.,](\d+)e[+-]?|(\d+)e[+-]|[1-9]\d*e)\d{1,3}$/;
+/** Such a number in full, with zeros for its lost digits. Fewer than four zeros would be common in intact ones. */
+const PADDED = /^[1-9]\d{14}0{4,100}$/;
 /** Spreadsheets keep 15 digits, of which some round the last, and others cut it. */
 const KEPT_DIGITS = 14;
 
@@ -14,10 +16,10 @@ const withoutZeros = (serial: string): string => serial.replace(/^0+(?=.)/, "");
 const valueOf = (serial: string): number => Number(serial.replace(",", "."));
 const rounded = (serial: string, digits: number): string => `~${valueOf(serial).toExponential(digits - 1)}`;
 
-/** Returns the number of significant digits of a listed number with an exponent; undefined for any other text. */
+/** Returns the number of significant digits of a listed number that may be rounded; undefined for any other text. */
 export function precisionOf(serial: string): number | undefined {
   const parts = WRITTEN.exec(serial);
-  if (parts === null) return undefined;
+  if (parts === null) return PADDED.test(serial) ? KEPT_DIGITS : undefined;
   const digits = withoutZeros(parts.slice(1).join("")).length;
   return Math.min(digits || KEPT_DIGITS, KEPT_DIGITS);
 }

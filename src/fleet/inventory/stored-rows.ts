@@ -2,7 +2,6 @@
 import { writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
 import type { BatchFolder } from "../batch-folder.js";
-import { isSameHeading } from "./headings.js";
 import {
   BLOCK_ROWS,
   INVENTORY_FILE,
@@ -66,11 +65,13 @@ export async function visitRows(
 
 /** Returns the position of each listed heading among the stored ones, or -1. Case counts only to tell two apart. */
 export function storedPositions(listed: readonly string[], stored: readonly string[]): number[] {
-  const free = new Set([...stored.keys()].filter((at) => !listed.includes(stored[at] as string)));
+  const [exact, names] = [new Map(stored.map((heading, at) => [heading, at])), new Set(listed)];
+  const others = new Map(
+    [...exact].flatMap(([heading, at]) => (names.has(heading) ? [] : [[heading.toLowerCase(), at]])),
+  );
   return listed.map((heading) => {
-    if (stored.includes(heading)) return stored.indexOf(heading);
-    const at = [...free].find((one) => isSameHeading(stored[one] as string, heading)) ?? -1;
-    free.delete(at);
+    const at = exact.get(heading) ?? others.get(heading.toLowerCase()) ?? -1;
+    if (!exact.has(heading)) others.delete(heading.toLowerCase());
     return at;
   });
 }

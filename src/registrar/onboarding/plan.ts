@@ -87,7 +87,14 @@ async function readDevices(request: OnboardRequest, rows: ReturningList): Promis
     rows.addDevice(device, place);
     return true;
   };
-  const list = await importInventory(inventory, { columns, sheet, encoding, admits, passesRounded: true });
+  const list = await importInventory(inventory, {
+    columns,
+    sheet,
+    encoding,
+    admits,
+    passesRounded: true,
+    passesRepeatedMacs: true,
+  });
   if (list.tlsOnlyKeys > 0)
     throw conflict(
       "the list has RSA or P-384 keys, which the agent cannot use",

@@ -1,5 +1,5 @@
 /** Lists that come back from a spreadsheet, compared with batches in a folder. */
-import { writeFile } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -103,9 +103,28 @@ describe("a list that comes back", () => {
       const batch = await batchOf(table(C, A, B));
       expect((await replace(batch, table(A, B, `X${C}`))).matchedBy).to.equal("mac");
       expect(await rowsOf(batch)).to.deep.equal([`X${C}`, A, B]);
-      const { matchedBy, changedCells } = await replace(batch, "name,site\nTill 3,Bonn\nTill 1,Rome");
-      expect([matchedBy, changedCells]).to.deep.equal(["name", 7]);
-      expect(await rowsOf(batch)).to.deep.equal([",,Till 1,Rome", ",,,", ",,Till 3,Bonn"]);
+      const { matchedBy, changedCells, warnings } = await replace(batch, "name\nTill 3\nTill 1\nTill 2");
+      expect([matchedBy, changedCells]).to.deep.equal(["name", 6]);
+      expect(await rowsOf(batch)).to.deep.equal([",,Till 1", ",,Till 2", ",,Till 3"]);
+      expect(warnings[0]).to.contain('is no longer "XC", and has no serial number; 2 further devices');
+      expect(warnings[1]).to.contain('erases, these columns: "site"');
+    });
+
+    it("refuses a filtered list, unless its rows have indexes", async () => {
+      const batch = await batchOf(table(C, A, B));
+      expect((await errorOf(replace(batch, table(A)))).message).to.contain(
+        `no row for device ${batch.facts.base}, "C"`,
+      );
+      await replace(batch, `index,${HEADING}\n${batch.facts.base + 1},${A}`);
+      expect(await rowsOf(batch)).to.deep.equal([",,,", A, ",,,"]);
+    });
+
+    it("refuses a list in which it recognises no serial number, unless the user vouches for the order", async () => {
+      const batch = await batchOf("serial,site\nC,Rome\nA,Oslo");
+      for (const text of [`Nummer,mac\nA,${mac(2)}\nC,${mac(1)}`, "serial\nX-A\nX-C"])
+        expect((await errorOf(replace(batch, text))).advice).to.contain("--column index=none");
+      const matched = await matchInventory(folder, batch, sourceOf("serial\nX-C\nX-A"), { columns: { index: "none" } });
+      expect(matched.changes.map(({ to }) => to)).to.deep.equal(["X-C", "X-A"]);
     });
 
     it("takes the position of an unknown row only if the list is complete and in order", async () => {
@@ -127,7 +146,7 @@ describe("a list that comes back", () => {
       const { base } = batch.facts;
       for (const [rows, label] of [
         [[`C,${mac(2)},Till 1,Rome`, `A,${mac(1)},Till 2,Oslo`, B], "mac"],
-        [[`C,${mac(1)},till 2,Rome`, B], "name"],
+        [[`C,${mac(1)},till 2,Rome`, `A,${mac(2)},,Oslo`, B], "name"],
       ] as const) {
         const { code, details } = await errorOf(replace(batch, table(...rows)));
         expect({ code, ...details }).to.deep.equal({ code: "label-moved", label, from: base + 1, to: base });
@@ -146,6 +165,8 @@ describe("a list that comes back", () => {
       const first = await batchOf(table(C, A));
       const second = await batchOf(table(B, "D,,,"), fleetOf(first));
       expect((await errorOf(replace(second, table(C, A)))).message).to.contain("which is in another batch");
+      const bare = await batchOf("name\nspare", fleetOf(first));
+      expect((await replace(bare, "serial\nB")).warnings.join()).to.contain('serial number "B" of device');
       const successor = await batchOf(table(A), fleetOf(first));
       expect(await replace(successor, table(A))).to.deep.include({ changedCells: 0, warnings: [] });
       expect(await replace(first, table(A, C))).to.deep.include({ changedCells: 0, warnings: [] });
@@ -163,7 +184,10 @@ describe("a list that comes back", () => {
     it("replaces a damaged inventory, and warns that it could not compare the rows", async () => {
       const batch = await batchOf(table(C, A));
       await writeFile(batch.file("inventory.bin"), "damaged");
-      expect((await replace(batch, table(C, A))).warnings.join()).to.contain("inventory.bin is damaged");
+      const other = await batchOf(table(B));
+      await writeFile(other.file("batch.json"), "damaged");
+      const { warnings } = await replace(batch, table(C, A)).finally(() => rm(other.path, { recursive: true }));
+      expect(warnings.join()).to.contain("inventory.bin is damaged").and.to.contain(`${other.path} is damaged`);
       expect(await rowsOf(batch)).to.deep.equal([C, A]);
     });
   });
@@ -175,7 +199,8 @@ describe("a list that comes back", () => {
       ["00a7", "A7"],
       ["12E3", "12000"],
       ["12E3", "1.20E+04"],
-      ["100000", "1E5"],
+      ["12000", "12E3"],
+      ["89490200001234567891", "89490200001234500000"],
       ["123456789012", "1.23457E+11"],
       ["0123456789012", '"1,23457E+11"'],
       ["89490200001234567890", "8.94902000012346E+019"],
@@ -217,6 +242,13 @@ describe("a list that comes back", () => {
       const { devices, warnings } = await add(batch, table(C, `D,${mac(2)},Till 2,`));
       expect([devices[1], warnings.length]).to.deep.equal([-1, 1]);
       expect(warnings[0]).to.contain(`line 3 has the MAC address "${mac(2)}" of device ${batch.facts.base + 1}`);
+      for (const update of [false, true]) {
+        expect((await add(batch, table(C, `D,${mac(2)},,`, A), { update })).warnings).to.deep.equal(warnings);
+        expect((await add(batch, table(A, `D,${mac(2)},,`), { update })).warnings).to.deep.equal(warnings);
+      }
+      expect((await errorOf(add(batch, table(`D,${mac(7)},,`, `E,${mac(7)},,`)))).message).to.contain(
+        "line 3 has the same MAC address as line 2",
+      );
     });
 
     it("updates no label that would move between batches, unless the rows name their indexes", async () => {

@@ -143,7 +143,10 @@ describe("the inventory of a registrar", () => {
   });
 
   it("keeps the previous inventory if `fleet inventory` is killed, and replaces it only on request", async () => {
-    await saveInventory(old, (await matchInventory(folder, old, sourceOf("name\nx\ny\nz"))).inventory);
+    await saveInventory(
+      old,
+      (await matchInventory(folder, old, sourceOf("name,index\nx,1024\ny,1025\nz,1026"))).inventory,
+    );
     await writeFile(join(folder, "list.csv"), "Nr;Ort\nA-1;gate\nB-2;hall\nC-3;roof");
     const command = [
       "--data",

@@ -323,8 +323,8 @@ describe("adding devices with join tokens", () => {
     const [one, two, three] = (await readFile(out, "utf8")).match(/skjoin1_[\w.]+/g)!;
     const rows = [
       "Tokens of May",
-      "Sent\tToken\tSerial number\t\t",
-      `yes\t${two}\t82`,
+      "Sent\tToken\tSerial number\tSerial no (SIM)\t",
+      `-5\t${two}\t82\t8949`,
       `Jörg\t${one}\t0082`,
       "erased\t\t0083",
     ];
@@ -335,8 +335,8 @@ describe("adding devices with join tokens", () => {
     const written = (await readFile(out, "utf8")).split("\r\n");
     expect(written.slice(0, 5)).to.deep.equal([
       '\ufeff"Tokens of May",,,,',
-      '"Sent","Token","Serial number",,',
-      `"yes","${two}","0082",,`,
+      '"Sent","Token","Serial number","Serial no (SIM)",',
+      `"-5","${two}","0082","8949",`,
       `"Jörg","${one}","0081",,`,
       `"erased","${three}","0083",,`,
     ]);
@@ -344,6 +344,21 @@ describe("adding devices with join tokens", () => {
     expect((await add("serial\n0081\n")).stdout).to.contain("nothing changed");
     await writeFile(out, `serial,token\n0081,${one}\n0082,${two!.slice(0, -1)}\n`);
     expect((await add("serial\n0081\n")).stderr).to.contain("no valid join token in line 3");
+    await writeFile(out, `S/N (SIM),S/N,token\n8949,0081,${one}\n`);
+    expect((await add("serial\n0082\n")).stdout).to.contain("2 in");
+    expect(await readFile(out, "utf8")).to.contain(`"8949","0081","${one}"\r\n,"0082","${two}"`);
+    const { index } = decodeJoinToken(one!).provisioning;
+    await writeFile(`${out}.swapped`, `serial,index\n0082,${index}\n0081,${index + 1}\n0083,\n`);
+    await swarmkeepInProcess([
+      "fleet",
+      "inventory",
+      "notes",
+      `${out}.swapped`,
+      "--replace",
+      `--data=${session.folder}`,
+    ]);
+    await add("serial\n0081\n");
+    expect(await readFile(out, "utf8")).to.contain(`"8949","0082","${one}"\r\n,"0081","${two}"`);
   });
 
   it("warns of fleets whose scope contains another's, when devices are added and in the checks of doctor", async () => {
