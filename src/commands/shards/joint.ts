@@ -83,7 +83,7 @@ export async function generateJointly(
     lines.push(
       "approval     a device with a shard root or another owner gets no key until this owner is approved",
       ...(await approvalSteps(generator.folder, code, [fleetId])),
-      "or run on such a device:",
+      "or run on such a device, which is the only way back to an owner that it has left:",
       `  swarmkeep device reconstruct --owner ${code}`,
     );
   }

@@ -227,7 +227,8 @@ async function goBack(context: CommandContext, generator: Generator, changes: Se
   const { fields, text } = describeRun(await leaveJoint(generator, changes, (ending) => warnOfEnding(context, ending)));
   const note = "approval     a device that has used joint shards gets no key until this master is approved";
   const steps = await approvalSteps(generator.folder, code, [changes.fleetId]);
-  context.print({ ...fields, code, needsApproval: true }, [text, note, ...steps].join("\n"));
+  const former = `a device that has had a root from this master needs \`swarmkeep shards replace-master\` first, or its own \`swarmkeep device reconstruct --owner ${code}\``;
+  context.print({ ...fields, code, needsApproval: true }, [text, note, ...steps, former].join("\n"));
 }
 
 async function serve(

@@ -183,6 +183,8 @@ describe("a registrar of joint shards", () => {
     expect(JSON.parse((await run("replace-master --yes --json")).stdout).fleets).to.deep.equal([]);
     expect(await shards("generate --no-joint")).to.include({ version: 3, shards: 4, needsApproval: true });
     expect(await alert()).to.equal("not-joint");
+    await shards(JOINT);
+    expect((await run("generate --no-joint --fleet 1")).stdout).to.contain("has had a root from this master needs");
   });
 
   it("warns from the measured pace that its own shards would come too late", async () => {
