@@ -75,7 +75,7 @@ const FOLDERS: Readonly<Record<string, { stored: readonly string[]; make(folder:
       for (const name of ["recovery/a.1.recovery", "added.recovery"]) await newRecoveryFile(join(folder, name));
     },
   },
-  device: { stored: ["devices/lamp", "devices/meter"], make: (folder) => make("device", folder) },
+  device: { stored: ["devices/lamp", "devices/meter", "devices/pump"], make: (folder) => make("device", folder) },
   "coap-gateway": {
     stored: [],
     make(folder) {

@@ -117,13 +117,16 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
     /^(committee-list|company-chain|company-history|head|issuer-chain|presence|revocations)\.cbor$/,
     /^(acme\/taken-over|inherited|records-term|(crl-serials|remembered-mesh)\.bin|chain\/node\.json)$/,
     /^(approvals\/(\w+\.json|shard-master-\d+)|crl-twins\/[\w-]+\.crl|(attested|issued|votes)\/\w+\.journal|issued\/issued\.sqlite)$/,
+    // Hashes of codes, used codes and signed rules, which any single validator may know (docs/security/records.md).
+    /^(codes\/[\w-]+\.code-(list|use)|host-names\/\d+\.(tightened|first-boot))\.cbor$/,
   ],
   holder: [/^holder\.json$/],
   registrar: [
     /^batches\/[^/]+\/(batch\.json|devices\.bin|inventory\.bin|devices\/\d+\/provisioning\.json)$/,
     /^shards\/[\d-]+\/(devices\.bin|envelopes\.bin|run\.json)$/,
-    /^shards\/replaced-\d+\.txt$/,
-    /^(audit\/audit\.sqlite|tokens\/[^/]+\.json)$/,
+    /^batches\/[^/]+\/first-boot(\.json|-proof\.cbor)$/,
+    /^shards\/(replaced-\d+\.txt|joint-\d+\.json)$/,
+    /^(audit\/audit\.sqlite|audit\/orders\/[\w-]+\.json|tokens\/[^/]+\.json)$/,
   ],
   keys: [
     /^(audits|keys|directories)\/.+\.(cbor|short)$/,
@@ -134,7 +137,8 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
     /^(bundle|certificate|commitments|company-chain|issuer-chain|shard-map)\.cbor$/,
     /^company-change\.txt$/,
     /^(ca|certificate|chain|root|twin|twin-crls)\.pem$/,
-    /^(certified|erasure-time|latencies|messages|provisioning)\.json$/,
+    /^(certified|erasure-time|join|latencies|messages|provisioning)\.json$/,
+    /^joint\/(entry\.cbor|owner\.txt|one-time\.keys|(erasure-time|messages|one-time)\.json)$/,
   ],
   "coap-gateway": [/^(gateway\.json|issuer-chain\.cbor)$/],
   explorer: [/^(index|requests)\.sqlite$/],
@@ -142,7 +146,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
 };
 const CUSTODIAN = /^custody\/(audit\/\w+\/\w+\.journal|(directories|standby)\/\w+\.cbor|early-orders\.json)$/;
 /** Files under keys that derive from a sealed secret, or that the folder does not have. */
-const ENCRYPTED = /^(shards\/[\d-]+\.pack|shards\.cbor|retained-keys\.sealed|custody\/labels\/\w+\.\w+)$/;
+const ENCRYPTED = /^(shards\/[\d-]+\.pack|shards\.cbor|(joint\/)?retained-keys\.sealed|custody\/labels\/\w+\.\w+)$/;
 
 /** Whether a file of a backup is known to be encrypted, a salt, or public. */
 export function isClassified(role: string, path: string, content: Uint8Array): boolean {
