@@ -89,6 +89,10 @@ describe("files for operators", () => {
       expect(read(root, "docs", page)).to.contain(address);
   });
 
+  it("reload a server only after its start, during which systemd drops a reload", () => {
+    expect(read(systemd, "swarmkeep-reload@.service")).to.contain("\nAfter=%i.service\n");
+  });
+
   it("reload a server again if the files change during its reload, and report the last result", async () => {
     const folder = await scratchFolder();
     const [, line = ""] =

@@ -1,4 +1,5 @@
 /** The example configurations in the real servers, with certificates of a throw-away authority instead of a mesh. */
+import { once } from "node:events";
 import { copyFileSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
@@ -87,6 +88,17 @@ describe("the example configurations of servers", () => {
       const { session } = await ca.ask(port, "lamp", get(HOST));
       const { text, isResumed: wasResumed } = await ca.ask(port, "lamp", get(HOST), { session });
       expect([wasResumed, text.slice(9, 12)]).to.deep.equal([true, "403"]);
+    });
+
+    it("end the open connections of HAProxy after a reload", async () => {
+      const port = await start((config) => config.replaceAll("30s", "1h").replace(/(hard-stop-after) 1h/, "$1 100ms"));
+      const socket = ca.connect(port, "lamp").on("error", () => undefined);
+      socket.resume().write(get(HOST).replace("/", "/open"));
+      await once(service.server, "request");
+      await Promise.all([
+        new Promise((ended) => socket.on("close", ended)),
+        programs.reload(/Former worker .* exited/),
+      ]);
     });
 
     it("admit one scope in HAProxy, and name the device to the service", async () => {
