@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 
 import { eraseFile, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { masterCode, masterNotApproved } from "../../shards/core/master-approval.js";
-import { expectApprovalCounts, hasLeft, markLeft, ownerChanged, readCode, unmarkLeft } from "./former-owners.js";
+import { expectSuccessor, hasLeft, markLeft, ownerChanged, readCode, unmarkLeft } from "./former-owners.js";
 import { type JointFiles, jointFiles } from "./joint/files.js";
 import { expectApproved } from "./root-approval.js";
 import { hasCountersAside, rootName } from "./shard-counters.js";
@@ -87,9 +87,11 @@ export class DeviceMaster {
     // These traces also cover the changes of earlier software, which kept no such record.
     const wasUsed = isKnown || hasCountersAside(this.#options.store.folder.file("one-time.json"), root);
     const isFormer = wasUsed || hasLeft(files, rootName(root)) || (code !== undefined && hasLeft(files, code));
-    await expectApprovalCounts(files, fleetId, isFormer);
-    if (master === undefined)
-      throw masterNotApproved(fleetId, "no holder has shown its signature on this device's root");
-    await expectApproved(master, fleetId, this.#options, masterNotApproved, signal);
+    const ask = async (): Promise<void> => {
+      if (master === undefined)
+        throw masterNotApproved(fleetId, "no holder has shown its signature on this device's root");
+      await expectApproved(master, fleetId, this.#options, masterNotApproved, signal);
+    };
+    await expectSuccessor(files, { fleetId, code, isFormer, expectApproved: ask });
   }
 }

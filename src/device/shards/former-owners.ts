@@ -39,12 +39,32 @@ export function unmarkLeft({ former }: JointFiles, name: string): Promise<void> 
   return eraseFile(join(former, name));
 }
 
+/** An owner or master to which the version in force would move the device. */
+export interface Successor {
+  readonly fleetId: number;
+  /** Undefined if no holder has shown the master. */
+  readonly code: string | undefined;
+  /** Whether the device has left it. */
+  readonly isFormer: boolean;
+  /** Asks the members. */
+  expectApproved(): Promise<void>;
+}
+
 /**
- * Checks that an approval by operators can move the device to another owner or master.
- * @param isFormer whether the device has left that one
- * @throws SwarmkeepError `master-not-approved`
+ * Checks that operators have approved a successor, and that their approval counts on this device.
+ * @throws SwarmkeepError `master-not-approved`, `too-few-validators`
  */
-export async function expectApprovalCounts(files: JointFiles, fleetId: number, isFormer: boolean): Promise<void> {
+export async function expectSuccessor(files: JointFiles, successor: Successor): Promise<void> {
+  const { fleetId, code, isFormer } = successor;
+  const hasRoom = (await namesIn(files)).length < MAXIMUM_FORMER;
+  if (existsSync(files.openPin) && !isFormer && hasRoom) {
+    // The user has chosen against this approval, so it must not count after the first key for the pin either.
+    const isApproved = await successor.expectApproved().then(
+      () => true,
+      () => false,
+    );
+    if (isApproved) await markLeft(files, code);
+  }
   await expectNoOpenPin(files, fleetId);
   if (isFormer) {
     throw refusal(
@@ -53,7 +73,7 @@ export async function expectApprovalCounts(files: JointFiles, fleetId: number, i
       "If no return was planned, the registrar's account may be stolen. Otherwise have the registrar post a new owner or master, or run `swarmkeep device reconstruct --owner CODE` with a code from the fleet's owner.",
     );
   }
-  if ((await namesIn(files)).length < MAXIMUM_FORMER) return;
+  if (hasRoom) return successor.expectApproved();
   throw refusal(
     fleetId,
     `this device remembers its limit of ${MAXIMUM_FORMER} former owners, masters and roots, and follows no further approval`,

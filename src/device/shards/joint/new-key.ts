@@ -13,7 +13,7 @@ import { ownerFingerprint } from "../../../shards/core/master-approval.js";
 import { withEnvelope } from "../../../shards/keys/joint-key.js";
 import { OneTimeTree } from "../../../shards/keys/one-time-keys.js";
 import { isX25519PublicKey } from "../../../base/crypto/x25519.js";
-import { expectApprovalCounts, hasLeft, ownerChanged } from "../former-owners.js";
+import { expectSuccessor, hasLeft, ownerChanged } from "../former-owners.js";
 import { expectApproved } from "../root-approval.js";
 import { takeNumbers } from "../shard-counters.js";
 import type { DeviceShardsOptions } from "../shards-interface.js";
@@ -89,9 +89,13 @@ async function expectOwner({ options, state, terms, signal }: KeyOrder): Promise
     wipe(root);
     if (state.owner === undefined && root === undefined && !existsSync(state.files.certified)) return false;
   }
-  await expectApprovalCounts(state.files, fleetId, isFormer);
   const refusal = state.owner === undefined ? ownerNotApproved : ownerNotPinned(state.owner);
-  await expectApproved(ownerFingerprint(settings.owner), fleetId, options, refusal, signal);
+  await expectSuccessor(state.files, {
+    fleetId,
+    code: ownerCodeOf(terms),
+    isFormer,
+    expectApproved: () => expectApproved(ownerFingerprint(settings.owner), fleetId, options, refusal, signal),
+  });
   return true;
 }
 

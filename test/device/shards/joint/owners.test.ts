@@ -229,10 +229,16 @@ describe("the owner of a device's joint shards", () => {
     world.post({ owner: second });
     await world.sign();
     world.post();
+    await expectRefusal(ownerInUse());
+
+    // An owner that was only posted meanwhile does not count as left.
+    const third = x25519.getPublicKey(new Uint8Array(32).fill(8));
+    world.post({ owner: third });
     await world.shards.pinOwner(codeOf(second));
     await expectRefusal(ownerInUse(), "has pinned");
     await world.sign(OFFLINE);
-    expect(await ownerInUse()).to.equal(codeOf(first));
+    approve(codeOf(third));
+    expect(await ownerInUse()).to.equal(codeOf(third));
   });
 
   it("returns to a master that it has left only by a pin, even if that master signs another root", async () => {
