@@ -7,7 +7,7 @@ import { scopeContains } from "../base/statements/scope.js";
 const SHOWN = 3;
 
 export const AUTHORISE_BY_NAME =
-  "Let servers authorise these devices by name, and give each new fleet a sibling scope with --scope (docs/devices/manage-a-fleet.md#scopes).";
+  "Let servers authorise these devices by name, and give each new fleet a sibling scope with --scope (docs/operate/gateway.md#admit-one-fleet).";
 
 type Fleets = ReadonlyMap<bigint, { readonly policy: { readonly scopes: readonly string[] } }>;
 
