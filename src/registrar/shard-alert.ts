@@ -8,7 +8,7 @@ import {
   readJointFleet,
   renewJoint,
 } from "../shards/client/registrar/joint/rotation.js";
-import { endShards, liftedLimits } from "../shards/client/registrar/map-changes.js";
+import { endShards, liftedLimits, usableVersionsBefore } from "../shards/client/registrar/map-changes.js";
 import { noteWithdrawal } from "../shards/client/registrar/withdrawals.js";
 import { authorOf, rotationNotes } from "./audit/orders.js";
 import type { PartRunner } from "./operations/changes.js";
@@ -46,8 +46,10 @@ export async function rotateOnAlert(
         };
         // The new version comes first, so that a failure never leaves the fleet without one.
         const { version, validUntil } = newest.version > endedVersion ? newest : await renew();
-        if (endedVersion < version) {
-          const ended = { fleetId, subject: 0, version: endedVersion };
+        // The keys of an earlier version in its grace period are as much at risk.
+        const earlier = await usableVersionsBefore(ledger, fleetId, endedVersion);
+        for (const one of [endedVersion, ...earlier].filter((number) => number < version)) {
+          const ended = { fleetId, subject: 0, version: one };
           await endShards(on, ended);
           await noteWithdrawal(ledger, folder, ended);
         }

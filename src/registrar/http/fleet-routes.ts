@@ -230,7 +230,7 @@ const REPLACE = route({
 const ROTATE_SHARDS = route({
   operation: "rotate-shards",
   summary:
-    "After an alert, post the fleet's joint shards as a new version and end the previous one, without invalidating it",
+    "After an alert, post the fleet's joint shards as a new version and end the earlier ones, without invalidating them",
   method: "POST",
   url: "/v1/fleets/:fleet/rotate-shards",
   params: IN_FLEET,

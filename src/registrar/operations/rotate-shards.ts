@@ -13,13 +13,13 @@ export type RotateShardsResult = {
   readonly version: number;
   /** Its end, in seconds since 1970. */
   readonly validUntil: number;
-  /** The version that has ended. It is not invalidated. */
+  /** The newest version that has ended. It is not invalidated. */
   readonly endedVersion: number;
   readonly warnings: readonly string[];
 };
 
 /**
- * Posts a fleet's joint shards as a new version with the same settings and limits, and ends the previous version.
+ * Posts a fleet's joint shards as a new version with the same settings and limits, and ends all earlier ones.
  * Devices take a new key at their next contact with the committee.
  * @throws SwarmkeepError `no-such-fleet`, `not-registrar`, `not-joint`, `owner-needed`, `shard-way-differs`
  * @example

@@ -67,6 +67,16 @@ export async function endShards(on: RegistrarOnLedger, name: MapName): Promise<v
   await shortenShards(on, name, Math.min(now, Number(terms.validUntil)), 0);
 }
 
+/** Returns the numbers of a fleet's versions before `version` that are active or in their grace period. */
+export async function usableVersionsBefore(ledger: MeshLedger, fleetId: number, version: number): Promise<number[]> {
+  const { projection } = await readMeshState(ledger, { contracts: ["shards"], parts: [ShardMapState] });
+  const [maps, now] = [projection.stateOf(ShardMapState), await blockTime(ledger.endpoint)];
+  return maps
+    .versions(BigInt(fleetId), 0n)
+    .filter((one) => one.map.version < version && !["ended", "invalidated"].includes(maps.statusAt(one, now)))
+    .map(({ map }) => Number(map.version));
+}
+
 /** Denies shards to a scope's devices after `until`. Applies only to versions that started before that time. */
 function limitScope(
   { ledger, sender }: RegistrarOnLedger,

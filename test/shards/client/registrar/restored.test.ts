@@ -108,6 +108,13 @@ describe("a registrar's shards over time", () => {
     expect(await shards("check")).to.include({ version: 3, owner: first });
   });
 
+  it("ends on an alert also the grace periods of earlier versions", async () => {
+    for (const _ of [1, 2, 3]) await shards(`generate --joint --owner ${first}`);
+    expect(await alert()).to.include({ version: 4, endedVersion: 3 });
+    const graces = await Promise.all([1, 2, 3, 4].map(async (version) => (await mapOf(version)).terms.graceSeconds));
+    expect(graces).to.deep.equal([0n, 0n, 0n, 3_600n]);
+  });
+
   it("gives no keys after a restore if the lost newest version was withdrawn", async () => {
     await shards(`generate --joint --owner ${first}`);
     await backUp();
