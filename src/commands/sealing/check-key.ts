@@ -69,6 +69,14 @@ async function check(context: CommandContext, options: CheckOptions, file = ""):
     .map((one) => `not compared  versions of fleet ${one.fleetId} before ${one.comparedFrom}, which the node lacks`);
   print(matching, [...matching.map(describeMatch), ...gaps, ...(matching.length > 0 ? [LOSS_OF_OWNER_KEY] : [])]);
   if (matching.some((one) => fleetId === undefined || (one.fleetId === fleetId && one.isNewest))) return;
+  if (fleetId !== undefined && !all.some((one) => one.fleetId === fleetId)) {
+    throw new SwarmkeepError(`fleet ${fleetId} has no shards, and so no owner's key`, {
+      kind: "refused",
+      code: "owner-key-differs",
+      advice: "Check the fleet's number, or leave out --fleet to compare the key with all fleets.",
+      details: { path: file, publicKey, fleetId },
+    });
+  }
   const wanted = fleetId === undefined ? "any fleet of this mesh" : `the newest version of fleet ${fleetId}`;
   throw new SwarmkeepError(`${file} is not the owner's key of ${wanted}`, {
     kind: "refused",

@@ -3,7 +3,10 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount } from "../../base/runtime/option-values.js";
 import { when } from "../../base/statements/time.js";
+import { nextBundle } from "../../ca/core/next-bundle.js";
+import { loadChecks } from "../../device/open.js";
 import {
+  type OriginTrust,
   type OwnerKey,
   type OwnerOpenOptions,
   type OwnerOpenedData,
@@ -11,7 +14,7 @@ import {
 } from "../../sealing/keys/owner-opening.js";
 import type { JointOrigin } from "../../shards/core/joint/verify-entry.js";
 import type { CommandContext } from "../../terminal/command.js";
-import { type TrustOptions, commandTrust } from "../shared/trust.js";
+import { type TrustOptions, commandTrust, parseFingerprint, readObject } from "../shared/trust.js";
 import { choose } from "../shared/options.js";
 import { type ContextOptions, dataContextOf, writeOpened } from "./sealed-files.js";
 
@@ -71,7 +74,26 @@ async function meshOf(context: CommandContext, options: TrustOptions): Promise<O
     return { trust, bls: checks.bls, isNewest: options.bundle === undefined && options.validator !== undefined };
   } catch (error) {
     if (!(error instanceof Refusal) || error.code === "malformed") throw error;
-    return { reason: `the trust bundle was refused: ${error.message}` };
+    const reason = `the trust bundle was refused: ${error.message}`;
+    return { ...(error.code === "expired" && (await expiredKeys(options))), reason };
+  }
+}
+
+/** An owner may open an archive years later with its bundle of that time, whose keys still reveal a forgery. */
+async function expiredKeys({ bundle, root }: TrustOptions): Promise<OriginTrust | undefined> {
+  if (bundle === undefined || root === undefined) return undefined;
+  const [content, checks] = [await readObject(bundle), await loadChecks()];
+  try {
+    const { trust } = nextBundle(
+      undefined,
+      content,
+      { rootFingerprint: parseFingerprint(root, "--root"), now: undefined },
+      checks,
+    );
+    return { trust, bls: checks.bls };
+  } catch (error) {
+    if (error instanceof Refusal) return undefined;
+    throw error;
   }
 }
 

@@ -91,7 +91,7 @@ export function matchInBatch(
     else if (holder !== NOBODY && holders.hasSerials) {
       const problem = `has the serial number ${quotedText(row.cells[0] ?? "")} of device ${holder}, which is in another batch`;
       const advice =
-        "Give only this batch's rows, or name this row's device in a column `index`. `swarmkeep fleet add ... --update` corrects all batches of its fleet.";
+        "Give only this batch's rows, or name this row's device in a column `index`. `swarmkeep fleet add ... --update` corrects all batches of its fleet, except for serial numbers.";
       throw badRow(list, row, problem, advice);
     }
   }

@@ -35,6 +35,8 @@ export interface OriginTrust {
   readonly now?: number;
   /** Whether the bundle was just fetched from a validator, so that data of a later generation counts as forged. */
   readonly isNewest?: boolean;
+  /** Why the bundle proves no origin, such as its expiry. Its keys still show a signature to be false. */
+  readonly reason?: string;
 }
 
 export interface OwnerOpenOptions extends OpenOptions {
@@ -124,11 +126,12 @@ function originOf(
   { generation }: JointEntry,
   mesh: OwnerOpenOptions["mesh"],
 ): Pick<OwnerOpenedData, "origin" | "reason"> & { readonly isForged?: boolean } {
-  if (mesh === undefined || "reason" in mesh) {
+  if (mesh === undefined || !("trust" in mesh)) {
     return { origin: "unproven", reason: mesh?.reason ?? "no trust bundle was given" };
   }
   try {
     const { origin } = verifyJointEntry(signed, mesh.trust, mesh.now ?? seconds(systemClock), mesh.bls);
+    if (mesh.reason !== undefined) return { origin: "unproven", reason: mesh.reason };
     if (origin === "proven") return { origin };
     return {
       origin,

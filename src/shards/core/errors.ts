@@ -42,7 +42,8 @@ const ADVICE: Readonly<Record<ShardErrorCode, string>> = {
   "map-mismatch": "Fetch the map and its entry again: one of them belongs to another device, version or mesh.",
   "map-ended": "Fetch the newest map; if there is none, ask the registrar to rotate the fleet's shards.",
   "map-pending": "Check this machine's clock, or wait until the map is valid.",
-  "map-invalid": "Fetch the newest map: its registrar withdrew this one.",
+  "map-invalid":
+    "The registrar has withdrawn this version of the shards, so its signatures are void. A device needs a newer version.",
   "not-sealed":
     "Use the key, epoch, domain and associated data with which it was sealed. If they are correct, the message was modified.",
   "not-retained":

@@ -136,6 +136,22 @@ describe("the commands of a fleet's owner", () => {
     expectSentence(await open(...checked, ...required), "refused", "origin-unproven");
   });
 
+  it("refuses forged data also with a bundle that has expired, which proves no origin", async () => {
+    const now = Math.floor(Date.now() / 1000);
+    const times = { notBefore: now - 2 * 86_400, notAfter: now - 86_400 };
+    const root = await makeRoot(rootHolder, times);
+    const crossCertificates = [await makeCrossCertificate(root, { generation: 1 }, times)];
+    const bundle = await put("bundle", encodeBundle({ root, crossCertificates, committeeList: undefined }));
+    const pinned = ["--root", createHash("sha256").update(root).digest("hex"), "--memory", file("memory")];
+    const checked = ["--key", file("key"), "--bundle", bundle, ...pinned];
+    expect(json(await open(...checked, "--json"))).to.include({ origin: "unproven" });
+    expectSentence(await open(...checked, "--require-origin", "retired-keys"), "refused", "origin-unproven");
+    const forged = await readFile(file("sealed"));
+    forged[46 + forged.readUInt16BE(49)]! ^= 1;
+    await put("sealed", forged);
+    expectSentence(await open(...checked), "refused", "origin-forged");
+  });
+
   it("opens with a key in custody in one operation, also for a stream", async () => {
     const keys = async (...words: string[]) =>
       json(await swarmkeepInProcess(["keys", ...words, "--data", file("client"), "--json"]));

@@ -237,7 +237,10 @@ describe("a registrar's shards over time", () => {
     for (const owner of [first, first, second, first, second]) await shards(`generate --joint --owner ${owner}`);
     expect((await check("first.key")).stdout).to.match(/fleet 1 +versions 1 to 2, 4; only earlier data/);
     expect(await check("first.key", "--fleet", "1")).to.include({ code: 4 });
-    expect(await check("second.key", "--fleet", "2")).to.include({ code: 4 });
+    expect(await check("second.key", "--fleet", "2"))
+      .to.include({ code: 4 })
+      .and.to.have.property("stderr")
+      .that.contains("fleet 2 has no shards");
     const { code, stdout } = await check("second.key", "--fleet", "1", "--json");
     const fleets = [{ fleetId: 1, versions: [3, 5], isNewest: true, newest: 5, comparedFrom: 1 }];
     expect({ ...JSON.parse(stdout), code }).to.deep.include({ code: 0, publicKey: second, fleets });
