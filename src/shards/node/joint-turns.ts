@@ -23,6 +23,8 @@ const SCHEMA = [
 ];
 /** Rows that one call of `deleteExpired` deletes, which keeps its transaction short. */
 const DELETED_AT_ONCE = 512;
+/** A restored device derives its numbers from the time. No device reaches this one by counting. */
+const FIRST_RESTORED_NUMBER = 2 ** 32;
 
 /**
  * The request's number is not above that of the device's previous request, or the turn has another root, or a later turn
@@ -101,6 +103,7 @@ export class JointTurns {
     if (number !== last) store.statement("INSERT OR REPLACE INTO joint_requests VALUES (?, ?)").run(device, number);
     // A restored device finds its turns taken, but continues with a higher number.
     if (last > 0) return number > last ? undefined : "number-repeated";
+    if (number >= FIRST_RESTORED_NUMBER) return undefined;
     if (isTaken) return "turn-taken";
     const later = store
       .statement("SELECT 1 FROM joint_turns WHERE device = ? AND version = ? AND turn > ? AND turn < ?")

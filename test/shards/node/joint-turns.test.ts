@@ -77,7 +77,7 @@ describe("a member's record of certified turns", () => {
       await turns.claim({ ...ofNextPeriod(turn), oneTimeRoot: new Uint8Array(32).fill(root) }, from, number);
       return signs.pop();
     };
-    const steps: [turn: number, number: number, sign?: string, root?: number][] = [
+    const steps: [turn: number, number: number, sign?: string | undefined, root?: number][] = [
       [1, 0],
       [30, 0],
       [30, 0],
@@ -90,6 +90,9 @@ describe("a member's record of certified turns", () => {
       [34, 8],
       [35, 8, "number-repeated"],
       [36, 0, "number-repeated"],
+      // The first numbered request comes from a restored folder, and the original goes on.
+      [36, 256 * from + 1, undefined, 99],
+      [37, 0, "number-repeated"],
     ];
     for (const [turn, number, sign, root] of steps)
       expect(await claim(turn, number, root), `turn ${turn}`).to.equal(sign);
