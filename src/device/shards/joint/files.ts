@@ -32,7 +32,7 @@ export function jointFiles({ file }: Pick<DataFolder, "file">) {
     /** Counters, by the key's serial number. */
     oneTime: file(JOINT_FOLDER, "one-time.json"),
     messages: file(JOINT_FOLDER, "messages.json"),
-    /** Counts the requests for a certification. */
+    /** The number of the last request for a certification. */
     requests: file(JOINT_FOLDER, "requests.json"),
     retained: file(JOINT_FOLDER, "retained-keys.sealed"),
     erasureTime: file(JOINT_FOLDER, "erasure-time.json"),

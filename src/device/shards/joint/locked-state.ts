@@ -157,12 +157,16 @@ export class LockedState {
 
   /**
    * Records a request for a certification on disk, and returns its number. Members report a number that does not rise, as
-   * from a copy of the folder. A restore skips all numbers that the original can have used since the backup.
+   * from a copy of the folder. A restore, or a damaged file, skips all numbers that can have been used until then.
    */
-  async numberRequest(): Promise<number> {
-    const count = ((await readCounts(this.files.requests)).get(0) ?? 0) + 1;
-    await writeCounts(this.files.requests, [[0, count]]);
-    return this.#secrets.restoredAt * REQUESTS_PER_SECOND + count;
+  async numberRequest(now: number): Promise<number> {
+    const last = await readCounts(this.files.requests).then(
+      (counts) => counts.get(0) ?? 0,
+      () => now * REQUESTS_PER_SECOND,
+    );
+    const number = Math.max(last, this.#secrets.restoredAt * REQUESTS_PER_SECOND) + 1;
+    await writeCounts(this.files.requests, [[0, number]]);
+    return number;
   }
 
   /** Erases the current and the pending key. */

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { RemoteError } from "../../../base/net/error-body.js";
+import { seconds } from "../../../base/runtime/clock.js";
 import { hmac, sha256, u64, wipe } from "../../../base/runtime/kdf.js";
 import { GatherError } from "../../../committee/core/gather.js";
 import type { Retaining } from "../../../shards/client/key-user.js";
@@ -107,7 +108,7 @@ async function takeTurn(order: KeyOrder, claims: JointClaims, turns: Turns): Pro
   try {
     const tree = await OneTimeTree.derive(seed, claims.oneTimeKeys, claims.oneTimeType);
     const entry = await withEnvelope({ ...claims, oneTimeRoot: tree.root }, seed, owner);
-    const signedEntry = await certify(options, entry, await state.numberRequest(), signal);
+    const signedEntry = await certify(options, entry, await state.numberRequest(seconds(options.clock)), signal);
     const certified = { signedEntry, claims: entry, terms };
     if (serial === 0 && !existsSync(state.files.retained)) await strengthenStorageKey(state, seed);
     const { storageKey } = state.secrets;

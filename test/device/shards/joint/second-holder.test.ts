@@ -1,4 +1,4 @@
-import { cp, rm } from "node:fs/promises";
+import { cp, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -79,6 +79,17 @@ describe("a second holder of a device's key", () => {
     world.pass(PERIOD);
     await signIn(original);
     expect(await confirmed()).to.include("second-holder");
+  });
+
+  it("is not reported for a device whose count of requests is damaged", async () => {
+    await world.bring();
+    await world.sign();
+    await writeFile(join(world.path, "joint", "requests.json"), "");
+    for (const period of [1, 2]) {
+      world.pass(PERIOD);
+      expect(await world.sign()).to.equal(`${period}/0/0`);
+    }
+    expect([await confirmed(), world.members.logged]).to.deep.equal([[], []]);
   });
 
   it("is not reported for a device that spends turns, loses answers or a counter, or meets a lying member", async () => {
