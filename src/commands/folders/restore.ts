@@ -82,7 +82,7 @@ export async function restore(
       if (HAS_SHARDS.includes(manifest.role) || isWholeMesh(manifest.role))
         laterShards = await (await import("./later-shards.js")).keepLaterShards(folder, draft, manifest);
       if (manifest.role === "device")
-        await (await import("../../device/shards/former-owners.js")).carryOwners(folder, draft);
+        await (await import("../../device/shards/carry-owners.js")).carryOwners(folder, draft);
       // Windows cannot rename a folder with an open file, so release the lock. If another process takes it, the rename
       // fails.
       if (isWindows()) await lock?.release();

@@ -3,7 +3,7 @@
  * so an old one would otherwise lead the device back to a stolen key.
  *
  * Each has an empty file, named by its code or by `rootName`. A file is written before the change that it records, and
- * only the device's user removes one, by a pin or by `restoreKeys`.
+ * only the device's user removes one afterwards, by a pin or by `restoreKeys`.
  */
 import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
@@ -11,8 +11,7 @@ import { join } from "node:path";
 
 import { eraseFile, makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { readProvisioning } from "../store.js";
-import { type JointFiles, jointFiles } from "./joint/files.js";
+import type { JointFiles } from "./joint/files.js";
 
 /** From this number of files on, approvals no longer count. Dropping the oldest instead would let an attacker flush them. */
 export const MAXIMUM_FORMER = 1_024;
@@ -24,19 +23,30 @@ export async function readCode(path: string): Promise<string | undefined> {
   return content && Buffer.from(content).toString().trim();
 }
 
-export function hasLeft({ former }: JointFiles, name: string): boolean {
-  return existsSync(join(former, name));
+/** A name is undefined if it is unknown, and invalid if it comes from a damaged file. The functions below ignore both. */
+function isName(name: string | undefined): name is string {
+  return name !== undefined && NAME.test(name);
 }
 
-/** Ignores a name that is undefined, or that comes from a damaged file. */
+export function hasLeft({ former }: JointFiles, name: string | undefined): boolean {
+  return isName(name) && existsSync(join(former, name));
+}
+
 export async function markLeft(files: JointFiles, name: string | undefined): Promise<void> {
-  if (name === undefined || !NAME.test(name) || hasLeft(files, name)) return;
+  if (!isName(name) || hasLeft(files, name)) return;
   await makeFolder(files.former);
   await writeAtomically(join(files.former, name), "");
 }
 
-export function unmarkLeft({ former }: JointFiles, name: string): Promise<void> {
-  return eraseFile(join(former, name));
+export async function unmarkLeft({ former }: JointFiles, name: string | undefined): Promise<void> {
+  if (isName(name)) await eraseFile(join(former, name));
+}
+
+/** Removes the pin, which counts as left unless it names `master`, whose shards the device takes. */
+export async function removePin(files: JointFiles, master: string | undefined): Promise<void> {
+  const pin = await readCode(files.owner);
+  if (pin !== master) await markLeft(files, pin);
+  for (const path of [files.openPin, files.owner]) await eraseFile(path);
 }
 
 /** An owner or master to which the version in force would move the device. */
@@ -56,7 +66,7 @@ export interface Successor {
  */
 export async function expectSuccessor(files: JointFiles, successor: Successor): Promise<void> {
   const { fleetId, code, isFormer } = successor;
-  const hasRoom = (await namesIn(files)).length < MAXIMUM_FORMER;
+  const hasRoom = (await formerNames(files)).length < MAXIMUM_FORMER;
   if (existsSync(files.openPin) && !isFormer && hasRoom) {
     // The user has chosen against this approval, so it must not count after the first key for the pin either.
     const isApproved = await successor.expectApproved().then(
@@ -104,29 +114,7 @@ export function ownerChanged(from: string | undefined, to: string | undefined, b
   });
 }
 
-/** Carries the changes of owner since a backup from a device's folder over to the restored one. */
-export async function carryOwners(replaced: string, restored: string): Promise<void> {
-  const [one, other] = await Promise.all([replaced, restored].map(nameOfDevice));
-  if (one !== undefined && one !== other) return;
-  const filesIn = (folder: string): JointFiles => jointFiles({ file: (...names) => join(folder, ...names) });
-  const [from, to] = [filesIn(replaced), filesIn(restored)];
-  for (const name of await namesIn(from)) await markLeft(to, name);
-  const [newer, older] = [await readCode(from.owner).catch(() => undefined), await readCode(to.owner)];
-  if (newer === undefined || (older !== undefined && !hasLeft(to, older))) return;
-  await makeFolder(to.folder);
-  if (existsSync(from.openPin)) await writeAtomically(to.openPin, "");
-  await writeAtomically(to.owner, `${newer}\n`);
-}
-
-/** A damaged folder is the usual reason for a restore, so an unreadable file must not stop it. */
-function nameOfDevice(folder: string): Promise<string | undefined> {
-  return readProvisioning(join(folder, "provisioning.json")).then(
-    ({ meshId, index }) => `${meshId.join()} ${index}`,
-    () => undefined,
-  );
-}
-
-async function namesIn({ former }: JointFiles): Promise<string[]> {
+export async function formerNames({ former }: JointFiles): Promise<string[]> {
   return existsSync(former) ? readdir(former) : [];
 }
 

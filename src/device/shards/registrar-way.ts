@@ -35,7 +35,7 @@ import { ShardError } from "../../shards/core/errors.js";
 import { type FetchedShards, checkMapTime, withSeed } from "../../shards/keys/reconstruct.js";
 import type { InForce, KeyAccess, RebuildOptions, Retaining } from "../../shards/client/key-user.js";
 import { durableBudget, setCountersAside, takeNumbers } from "./shard-counters.js";
-import { DeviceMaster } from "./device-master.js";
+import { DeviceMaster, type LeaveOwner } from "./device-master.js";
 import { expectNoOpenPin } from "./former-owners.js";
 import { jointFiles } from "./joint/files.js";
 import { signerOfRoot } from "./root-approval.js";
@@ -68,8 +68,7 @@ export interface RegistrarWay
 }
 
 export interface RegistrarHooks extends Pick<Retaining, "retain" | "retainStored" | "changeRoot"> {
-  /** Gives up a pin and joint shards, if the device has them, before it takes a registrar's shards. */
-  leaveOwner(): Promise<void>;
+  readonly leaveOwner: LeaveOwner;
 }
 
 /** All that a later signature needs, so that it reads only its counter. */
@@ -93,12 +92,14 @@ export function registrarWay(
     messages: store.folder.file("messages.json"),
   };
   const ofJoint = jointFiles(store.folder);
-  const master = new DeviceMaster(options);
+  const master = new DeviceMaster(options, hooks.leaveOwner);
   const holders = holderRequests(options);
   const signedMap = signedMaps(options, standing);
   let signer: Signer | undefined;
   /** A signature that began before the map changed can leave a signer of an earlier version. */
   let mapVersion = 0;
+  /** The version whose holders `learnMaster` has last asked. */
+  let askedVersion: number | undefined;
 
   const forget = (): void => {
     wipe(signer?.seed, signer?.root);
@@ -126,6 +127,23 @@ export function registrarWay(
     await replaceErasing(file.shards, encodeCbor([fetched.placed, [...fetched.sealed]]));
   };
 
+  /** Asks once in each version for the master of the device's root, if it is unknown. Sealing does not depend on it. */
+  const learnMaster = async (
+    root: Uint8Array,
+    context: ShardContext,
+    terms: ShardMapTerms,
+    signal: AbortSignal | undefined,
+  ): Promise<void> => {
+    if (master.isKnown || askedVersion === terms.version) return;
+    askedVersion = terms.version;
+    try {
+      await master.remember(await signerOfRoot(root, context, terms, await holders.connect(signal), signal));
+    } catch (error) {
+      signal?.throwIfAborted();
+      if (!(error instanceof SwarmkeepError)) throw error;
+    }
+  };
+
   /** Stores fetched shards if the device may seal for their master. */
   const adopt = async (
     known: Uint8Array | undefined,
@@ -135,19 +153,20 @@ export function registrarWay(
     { signal, isConfirmed }: RebuildOptions,
   ): Promise<void> => {
     const { root } = found;
-    const isTrusted = master.isTrusted(known);
-    const isChange = !isTrusted || (known !== undefined && root !== known);
-    if (!isChange && master.isKnown) return keep(known, found);
+    if ((known === undefined || root === known) && (await master.trusts(known))) {
+      await keep(known, found);
+      await learnMaster(root, context, terms, signal);
+      return master.fulfilPin();
+    }
     const signed = await signerOfRoot(root, context, terms, await holders.connect(signal), signal);
-    if (isChange) {
-      const offered = { root, isKnown: root === known, master: signed, fleetId: terms.fleetId };
-      const commit = async (): Promise<void> => {
-        if (!isTrusted) await hooks.leaveOwner();
-        await keep(known, found);
-      };
-      await master.change(known, { ...offered, isConfirmed: (await isConfirmed?.(root)) === true }, commit, signal);
-    } else await keep(known, found);
-    await master.remember(signed);
+    const offered = {
+      root,
+      isKnown: root === known,
+      master: signed,
+      fleetId: terms.fleetId,
+      isConfirmed: (await isConfirmed?.(root)) === true,
+    };
+    await master.change(known, offered, () => keep(known, found), signal);
   };
 
   /**
@@ -178,10 +197,13 @@ export function registrarWay(
     const known = await keystore.shardRoot?.();
     let found: RootedShards | undefined;
     try {
-      const isTrusted = master.isTrusted(known);
+      const isTrusted = await master.trusts(known);
       const stored = known && (await storedShards((placed) => checkEntry(placed, terms.root, context)));
-      if (known !== undefined && stored !== undefined && isTrusted)
+      if (known !== undefined && stored !== undefined && isTrusted) {
+        if (!offline) await learnMaster(known, context, terms, signal);
+        await master.fulfilPin();
         return { root: Uint8Array.from(known), fetched: stored };
+      }
       if (offline) {
         await expectNoOpenPin(ofJoint, terms.fleetId);
         throw new ShardError("too-few-shards", "no shards of this version are stored");

@@ -6,7 +6,7 @@
  * returns to that root. So the versions of a false root can neither block nor reset the real counters.
  */
 import { existsSync } from "node:fs";
-import { rename } from "node:fs/promises";
+import { readdir, rename } from "node:fs/promises";
 import { dirname } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -40,6 +40,11 @@ function pathOfRoot(path: string, root: Uint8Array): string {
 /** Whether the device has ever replaced this root. */
 export function hasCountersAside(path: string, root: Uint8Array): boolean {
   return existsSync(pathOfRoot(path, root));
+}
+
+/** Returns the names of all roots that the device with this folder has ever replaced. */
+export async function rootsAside(folder: string): Promise<string[]> {
+  return (await readdir(folder)).flatMap((name) => /^one-time-([0-9a-f]{16})\.json$/.exec(name)?.[1] ?? []);
 }
 
 /** Moves the counters at `path` to the file of their root, before that root is replaced. */

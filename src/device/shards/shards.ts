@@ -78,7 +78,7 @@ export function createDeviceShards<Methods>(
   });
   const registrar: RegistrarWay = registrarWay(options, standing, {
     ...retaining,
-    leaveOwner: () => joint.leave(),
+    leaveOwner: (master) => joint.leave(master),
   });
   const joint: JointWay = new JointWay(options, standing, { retainJoint, leaveRegistrar: registrar.leave });
 

@@ -22,7 +22,7 @@ import type { ShardMapTerms } from "../../../shards/core/shard-map.js";
 import type { MessageBudget } from "../../../shards/keys/deterministic-aead.js";
 import { isCrowded, isReadySoon } from "../../mesh/refusals.js";
 import { MASTER_FILE } from "../device-master.js";
-import { ownerChanged, readCode } from "../former-owners.js";
+import { ownerChanged, readCode, removePin } from "../former-owners.js";
 import { durableBudget, takeNumbers } from "../shard-counters.js";
 import { type ShardStanding, refusalOf } from "../shard-exclusion.js";
 import type { DeviceShards, DeviceShardsOptions, Rebuilt } from "../shards-interface.js";
@@ -145,14 +145,15 @@ export class JointWay {
     return existsSync(this.#files.retained) ? this.#locked(({ secrets }) => use(secrets.storageKey)) : undefined;
   }
 
-  /** Gives up key and owner for a registrar's shards. The keys of sealed data stay. */
-  async leave(): Promise<void> {
+  /** Gives up key and owner for the shards of a master. The keys of sealed data stay. */
+  async leave(master: string | undefined): Promise<void> {
     const { certified, owner, openPin } = this.#files;
     if (![certified, owner, openPin].some((path) => existsSync(path))) return;
+    // A restore also pins the master of a device whose keystore cannot hold joint keys.
+    if (this.#options.keystore.jointSecrets === undefined) return removePin(this.#files, master);
     await this.#locked(async (state) => {
       await state.dropKey();
-      await state.closePin();
-      await state.pin(undefined);
+      await state.unpin(master);
       for (const path of [this.#files.tree, this.#files.ended, this.#files.certified]) await eraseFile(path);
     });
   }
@@ -256,7 +257,7 @@ export class JointWay {
       this.#isClockChecked = true;
     }
     if (existsSync(this.#files.ended)) await eraseFile(this.#files.ended);
-    if (!this.isUsed) await this.#hooks.leaveRegistrar();
+    if ((await readCopy(this.#files)) === undefined) await this.#hooks.leaveRegistrar();
     await updateCopy(this.#files, (state.key as JointKey).certified);
     await state.closePin();
   }

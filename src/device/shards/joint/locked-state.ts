@@ -10,7 +10,7 @@ import { type Lock, waitForLock } from "../../../base/runtime/lock.js";
 import type { DeviceKeystore } from "../../../ca/client/provisioning/keystore.js";
 import { KEY_LENGTH } from "../../../shards/keys/derivation.js";
 import type { OneTimeTree } from "../../../shards/keys/one-time-keys.js";
-import { markLeft, readCode, unmarkLeft } from "../former-owners.js";
+import { markLeft, readCode, removePin, unmarkLeft } from "../former-owners.js";
 import { readCounts, writeCounts } from "../shard-counters.js";
 import type { DeviceShardsOptions } from "../shards-interface.js";
 import { type JointFiles, jointFiles, ownerCodeOf } from "./files.js";
@@ -107,10 +107,17 @@ export class LockedState {
   }
 
   /** Changes the pin, and records that the device has left the previous owner. */
-  async pin(owner: string | undefined): Promise<void> {
+  async pin(owner: string): Promise<void> {
     if (this.#owner !== owner) await markLeft(this.files, this.#owner);
-    await (owner === undefined ? eraseFile(this.files.owner) : writeAtomically(this.files.owner, `${owner}\n`));
+    await writeAtomically(this.files.owner, `${owner}\n`);
     this.#owner = owner;
+  }
+
+  /** @param master see `removePin` */
+  async unpin(master: string | undefined): Promise<void> {
+    if (this.#owner !== master) await markLeft(this.files, this.#owner);
+    await removePin(this.files, master);
+    [this.#owner, this.#isPinOpen] = [undefined, false];
   }
 
   /** Pins an owner for the device's user: also a former one, and against any approval until `closePin`. */

@@ -14,7 +14,7 @@ import { ownerFingerprint } from "../../../shards/core/master-approval.js";
 import { withEnvelope } from "../../../shards/keys/joint-key.js";
 import { OneTimeTree } from "../../../shards/keys/one-time-keys.js";
 import { isX25519PublicKey } from "../../../base/crypto/x25519.js";
-import { expectSuccessor, hasLeft, ownerChanged } from "../former-owners.js";
+import { expectSuccessor, formerNames, hasLeft, ownerChanged } from "../former-owners.js";
 import { expectApproved } from "../root-approval.js";
 import { takeNumbers } from "../shard-counters.js";
 import type { DeviceShardsOptions } from "../shards-interface.js";
@@ -78,7 +78,7 @@ function isTaken({ error }: { readonly error: unknown }): boolean {
 
 /**
  * Checks the terms' owner, and returns whether the device changes to it by an approval. The registrar's account alone can
- * post a map, so only a device without any keys trusts its owner at first use.
+ * post a map, so only a device without any present or former keys trusts its owner at first use.
  */
 async function expectOwner({ options, state, terms, signal }: KeyOrder): Promise<boolean> {
   const { fleetId, settings } = terms;
@@ -88,7 +88,8 @@ async function expectOwner({ options, state, terms, signal }: KeyOrder): Promise
     if (state.owner === ownerCodeOf(terms)) return false;
     const root = await options.keystore.shardRoot?.();
     wipe(root);
-    if (state.owner === undefined && root === undefined && !existsSync(state.files.certified)) return false;
+    const hasKeys = state.owner !== undefined || root !== undefined || existsSync(state.files.certified);
+    if (!hasKeys && (await formerNames(state.files)).length === 0) return false;
   }
   const refusal = state.owner === undefined ? ownerNotApproved : ownerNotPinned(state.owner);
   await expectSuccessor(state.files, {

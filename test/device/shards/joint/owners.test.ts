@@ -1,4 +1,4 @@
-import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
+import { cp, mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { mock } from "node:test";
 
@@ -106,6 +106,33 @@ describe("the owner of a device's joint shards", () => {
       terms: { version, ...sharing, ...times, replicas: 1, root: toHex0x(tree.root()) },
       holders,
     });
+  }
+
+  /** Backs up the device, and returns the function that puts the backup in place of its folder. */
+  async function backUp(): Promise<() => Promise<void>> {
+    const backup = join(await scratchFolder(), "device.backup");
+    const run = async (...words: string[]): Promise<void> => {
+      await world.stop();
+      const { code, stderr } = await swarmkeep([...words, "--data", world.path], { SWARMKEEP_PASSPHRASE: PASSPHRASE });
+      expect(code, stderr).to.equal(0);
+      await world.restart();
+    };
+    await run("backup", "--out", backup);
+    return () => run("restore", backup, "--replace");
+  }
+
+  /** Removes the records that version 0.6.0 did not write. */
+  async function asOfEarlierSoftware(): Promise<void> {
+    for (const path of [inJoint("former"), join(world.path, "shard-master.txt")])
+      await rm(path, { recursive: true, force: true });
+    await world.restart();
+  }
+
+  /** Posts a version for an owner or master, which operators approve. */
+  async function offer(version: number, key: Uint8Array | KeySource): Promise<void> {
+    if (key instanceof Uint8Array) world.post({ owner: key, version });
+    else await generate(version, key);
+    approve(key instanceof Uint8Array ? codeOf(key) : await codeOfMaster(key));
   }
 
   it("seals for another owner only if more than f members or its own user confirm it, and still opens earlier data", async () => {
@@ -315,24 +342,152 @@ describe("the owner of a device's joint shards", () => {
   it("keeps a change of owner when an earlier backup replaces its folder", async () => {
     await world.bring();
     await world.sign();
-    await world.stop();
-    const backup = join(await scratchFolder(), "device.backup");
-    const run = async (...words: string[]): Promise<void> => {
-      const { code, stderr } = await swarmkeep([...words, "--data", world.path], { SWARMKEEP_PASSPHRASE: PASSPHRASE });
-      expect(code, stderr).to.equal(0);
-    };
-    await run("backup", "--out", backup);
-    await world.restart();
+    const restore = await backUp();
     await world.shards.pinOwner(codeOf(second));
-    await world.stop();
-    await run("restore", backup, "--replace");
-    await world.restart();
+    await restore();
     approve(codeOf(first));
     await expectRefusal(world.sign(), "has pinned");
     world.post({ owner: second });
     expect(await ownerInUse()).to.equal(codeOf(second));
     world.post();
     await expectRefusal(world.sign());
+  });
+
+  for (const [change, earlier, later] of [
+    ["owner", first, second],
+    ["master", source, successor],
+    ["way to joint shards", source, second],
+    ["way to a registrar's shards", first, successor],
+  ] as const) {
+    it(`keeps a change of ${change} by version 0.6.0 when an earlier backup replaces its folder`, async () => {
+      await world.bring();
+      await offer(2, earlier);
+      await world.seal("earlier");
+      await asOfEarlierSoftware();
+      const restore = await backUp();
+      await offer(3, later);
+      await world.seal("later");
+      await asOfEarlierSoftware();
+      await restore();
+      await expectFailure(world.seal("a", OFFLINE), change === "master" ? "too-few-shards" : "no-shard-map");
+      await offer(4, earlier);
+      await expectRefusal(world.seal("a"));
+      await offer(5, later);
+      await world.seal("a");
+      expect((await readdir(world.path)).includes("shards.cbor")).to.equal(later === successor);
+    });
+  }
+
+  for (const isPinned of [false, true]) {
+    it(`keeps its master when a backup ${isPinned ? "with an earlier pin" : "without a root"} replaces its folder`, async () => {
+      await world.bring();
+      if (isPinned) await world.shards.pinOwner(await codeOfMaster(source));
+      const restore = await backUp();
+      for (const [i, master] of [source, successor].entries()) {
+        await offer(2 + i, master);
+        await world.seal("a");
+      }
+      await restore();
+      await offer(4, source);
+      await expectRefusal(world.seal("a"));
+      await generate(5, successor);
+      await world.seal("a");
+    });
+  }
+
+  it("trusts no first owner or root once it has left one", async () => {
+    await world.bring();
+    await mkdir(inJoint("former"), { recursive: true });
+    await writeFile(inJoint("former", codeOf(second)), "");
+    await expectRefusal(world.seal("a"), "fewer than 2 members");
+    await generate(2);
+    await expectRefusal(world.seal("a"), "fewer than 2 members");
+  });
+
+  it("keeps a return by a pin after a restore, and prefers a backup that is newer than its folder", async () => {
+    await world.bring();
+    await world.seal("a");
+    const older = await scratchFolder();
+    await world.stop();
+    await cp(world.path, older, { recursive: true });
+    await world.restart();
+    await offer(2, second);
+    await world.seal("a");
+    const restore = await backUp();
+    await offer(3, first);
+    await world.shards.pinOwner(codeOf(first));
+    await world.seal("a");
+    await restore();
+    expect(await ownerInUse()).to.equal(codeOf(first));
+
+    await world.stop();
+    await rm(world.path, { recursive: true });
+    await cp(older, world.path, { recursive: true });
+    await restore();
+    await expectRefusal(ownerInUse());
+  });
+
+  it("does not count a pinned master as left, and keeps sealing offline after a pin of its present one", async () => {
+    await world.bring();
+    await generate(2);
+    await world.seal("a");
+    const restore = await backUp();
+    await generate(3, successor);
+    const code = await codeOfMaster(successor);
+    await world.shards.pinOwner(code);
+    await world.seal("a");
+    expect(await readdir(inJoint("former"))).not.to.include(code);
+    await restore();
+    await world.seal("a");
+    await world.shards.pinOwner(code);
+    await world.seal("a", OFFLINE);
+    await offer(4, sourceOf(7));
+    await world.seal("a");
+    await offer(5, successor);
+    await expectRefusal(world.seal("a"));
+  });
+
+  it("follows no approval after a pin of its present master, until it has had a key for that pin", async () => {
+    await world.bring();
+    await generate(2);
+    await world.seal("a");
+    await offer(3, successor);
+    await world.shards.pinOwner(await codeOfMaster(source));
+    await expectRefusal(world.seal("a"), "has pinned");
+    await generate(4);
+    await world.seal("a");
+    await offer(5, sourceOf(7));
+    await world.seal("a");
+  });
+
+  it("keeps sealing after a restore if its keystore cannot hold joint keys", async () => {
+    await world.bring();
+    await generate(2);
+    await world.seal("a");
+    await (
+      await backUp()
+    )();
+    await world.restart(({ keystore }) => ({
+      keystore: Object.assign(keystore, { jointSecrets: undefined, keepJointSecrets: undefined }),
+    }));
+    await world.seal("a", OFFLINE);
+  });
+
+  it("learns the master of shards that version 0.6.0 has stored, and seals while holders withhold it", async () => {
+    await world.bring();
+    await generate(2);
+    await world.seal("a");
+    await asOfEarlierSoftware();
+    const withheld = mock.method(rows, "get", () => expect.fail("the holder is away"));
+    await world.seal("a");
+    withheld.mock.restore();
+    await world.restart();
+    await world.seal("a");
+    await offer(3, successor);
+    await world.seal("a");
+    await generate(4, sourceOf(7), source);
+    approve(await codeOfMaster(source));
+    await expectRefusal(world.seal("a"));
   });
 
   it("raises no alarm while a new committee that approves the owner has not published its list", async () => {
