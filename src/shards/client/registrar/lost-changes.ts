@@ -34,7 +34,7 @@ export async function repeatLostChanges(
     );
   }
   await repeatVersions(on, fleetId, recorded, say);
-  // Programs before 0.7.0 and other copies of the folder have left no record here.
+  // Other programs and other copies of the folder may have invalidated versions without a record here.
   const { projection } = await readMeshState(ledger, { contracts: ["shards"], parts: [ShardMapState] });
   for (const { map, invalidated } of projection.stateOf(ShardMapState).versions(BigInt(fleetId), 0n)) {
     if (invalidated) await noteWithdrawal(ledger, folder, { fleetId, subject: 0, version: Number(map.version) });

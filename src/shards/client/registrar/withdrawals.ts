@@ -35,7 +35,7 @@ async function stateOf({ contracts }: MeshLedger, { fleetId, subject, version }:
   return { fleetId, subject, version, validFrom, validUntil, graceSeconds: Number(terms.graceSeconds), isInvalidated };
 }
 
-/** Marks the record as complete from now on. Programs before 0.7.0 keep none. */
+/** Marks the record as complete from now on. A folder without it may have had withdrawals. */
 export async function beginWithdrawals(folder: string): Promise<void> {
   await makeFolder(placeOf(folder));
 }
