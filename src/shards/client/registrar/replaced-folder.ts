@@ -6,9 +6,13 @@ import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { makeFolder } from "../../../base/runtime/atomic-file.js";
+import { seconds, systemClock } from "../../../base/runtime/clock.js";
 import { type OwnOrder, readOwnOrder, removeOwnOrder, saveOwnOrder } from "./joint/order.js";
 import { type Run, keptRuns, readRun, saveRun } from "./shard-folder.js";
 import { beginWithdrawals, hasWithdrawals, keepWithdrawal, readWithdrawals } from "./withdrawals.js";
+
+/** A version that begins this far in the future stems from a jump of the clock. */
+const JUMP_SECONDS = 3_600;
 
 export interface CarriedShards {
   /** Joint orders from after the backup. */
@@ -43,9 +47,14 @@ export async function postedFleets(folder: string): Promise<number[]> {
   return [...new Set(numbers.map(Number))].sort((a, b) => a - b);
 }
 
-/** Returns the newest version that a folder has posted: an order, or a run in the registrar's way. */
-async function lastPosted(folder: string, fleetId: number): Promise<OwnOrder | Run | undefined> {
-  const runs = (await keptRuns(folder, fleetId)).filter(({ isOnLedger }) => isOnLedger);
+/**
+ * Returns the newest version that a folder has posted: an order, or a run in the registrar's way.
+ * @param until leaves out runs that begin later, in seconds since 1970
+ */
+async function lastPosted(folder: string, fleetId: number, until = Infinity): Promise<OwnOrder | Run | undefined> {
+  const runs = (await keptRuns(folder, fleetId)).filter(
+    ({ isOnLedger, validFrom }) => isOnLedger && validFrom <= until,
+  );
   const all = [...runs, (await readLostRun(folder, fleetId)) ?? [], (await readOwnOrder(folder, fleetId)) ?? []].flat();
   return all.sort((a, b) => a.version - b.version).at(-1);
 }
@@ -55,9 +64,11 @@ export async function carryShards(replaced: string, restored: string, withLedger
   if (hasWithdrawals(replaced)) await beginWithdrawals(restored);
   for (const one of await readWithdrawals(replaced)) await keepWithdrawal(restored, one);
   const [orders, generated, unread] = [[] as OwnOrder[], [] as CarriedShards["generated"][number][], [] as number[]];
+  // Devices recover by themselves from the versions of a jump of the clock, and need no higher number to follow them.
+  const until = withLedger ? seconds(systemClock) + JUMP_SECONDS : Infinity;
   for (const fleetId of await postedFleets(replaced)) {
     // A damaged folder is the usual reason for a restore, so it must not stop it.
-    const later = await lastPosted(replaced, fleetId).catch(() => void unread.push(fleetId));
+    const later = await lastPosted(replaced, fleetId, until).catch(() => void unread.push(fleetId));
     const earlier = await lastPosted(restored, fleetId).catch(() => undefined);
     if (later === undefined || later.version <= (earlier?.version ?? 0)) continue;
     await makeFolder(restored);
