@@ -9,8 +9,8 @@ const FOLDERS = ["begin", "devices", "internals", "operate", "options", "other-s
 
 const VERSIONS = readFileSync(UPGRADE, "utf8").match(/(?<=^\| )\d+\.\d+\.\d+(?= \|)/gm) ?? [];
 const CAVEATS = [
-  // A package file, such as swarmkeep-0.4.0.tgz, and an address, such as 10.1.0.0, are not caveats.
-  new RegExp(`(?<![\\w.-])(${VERSIONS.join("|").replaceAll(".", "\\.")})(?!\\.?\\w)`, "g"),
+  // A package file, such as swarmkeep-0.4.0.tgz, an address, such as 10.1.0.0, and the version of dehydrated are not caveats.
+  new RegExp(`(?<![\\w.-]|dehydrated )(${VERSIONS.join("|").replaceAll(".", "\\.")})(?!\\.?\\w)`, "g"),
   /\breleases? \d\b/gi,
   /\b(older|earlier) (releases?|versions? of Swarmkeep)\b/gi,
   /\b(older|updated) (agent|validator|member|custodian|mesh)/gi,
