@@ -1,6 +1,7 @@
 /** Compares the list of a request with the devices of its named fleet, and stores the list's changes. */
 import { join } from "node:path";
 
+import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { updateDeviceSettings } from "../../fleet/device-settings.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import type { BatchFolder } from "../../fleet/batch-folder.js";
@@ -23,13 +24,21 @@ export interface FleetComparison extends Comparison {
 /**
  * Needs no passphrase, and changes nothing.
  * @param fleetId undefined for a fleet that does not exist yet
- * @throws SwarmkeepError `similar-serial`, `label-moved`, `bad-inventory`
+ * @throws SwarmkeepError `similar-serial`, `label-moved`, `bad-inventory`, `unknown-fleet`
  */
 export async function compareWithFleet(
   folder: string,
   fleetId: number | undefined,
   { rows, request }: OnboardPlan,
 ): Promise<FleetComparison> {
+  // A mistyped name would register all devices again, as a second fleet.
+  if (fleetId === undefined && request.update === true) {
+    throw new SwarmkeepError(`this registrar has no fleet named ${request.name} to update`, {
+      kind: "usage",
+      code: "unknown-fleet",
+      advice: "Correct the name, or create the fleet without --update.",
+    });
+  }
   const all = fleetId === undefined || rows.length === 0 ? [] : await knownBatches(join(folder, "batches"));
   const batches = all.map((one) => one.folder).filter(({ facts }) => facts.registered?.fleetId === fleetId);
   batches.sort((one, other) => one.facts.base - other.facts.base);

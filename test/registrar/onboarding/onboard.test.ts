@@ -172,6 +172,7 @@ describe("adding devices with join tokens", () => {
       ["bad-number", { tokenLifetimeSeconds: 31 * 86_400 }],
       ["bad-inventory", { devices: [{ serialNumber: "" }] }],
       ["unknown-fleet", { devices: undefined, reissue: true }],
+      ["unknown-fleet", { update: true }],
     ];
     for (const [code, change] of wrong)
       expect(await codeOf(onboard(session, { ...requestOf("pumps", "P-0"), ...change }))).to.equal(code);
