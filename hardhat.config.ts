@@ -11,6 +11,7 @@ import { ArgumentType } from "hardhat/types/arguments";
 import { PROFILE } from "./scripts/tooling/compiler-settings.mjs";
 import { committedContracts } from "./scripts/tooling/hardhat/committed-contracts.js";
 import { compiler } from "./scripts/tooling/hardhat/compiler.js";
+import { meshModuleAdvice } from "./scripts/tooling/hardhat/mesh-module-advice.js";
 import { mochaTests } from "./scripts/tooling/hardhat/mocha-tests.js";
 import { quietNode } from "./scripts/tooling/hardhat/quiet-node.js";
 import { solidityTests } from "./scripts/tooling/hardhat/solidity-tests.js";
@@ -40,6 +41,7 @@ export default defineConfig({
     // Described in docs/internals/contracts.md.
     committedContracts,
     compiler,
+    meshModuleAdvice,
     mochaTests,
     quietNode,
     solidityTests,

@@ -4,7 +4,9 @@ import { once } from "node:events";
 import { appendFileSync, cpSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 
+import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
+import { toBeHex } from "ethers";
 
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 
@@ -72,6 +74,31 @@ describe("Hardhat's commands in a fresh checkout", () => {
     expect(outputs).to.contain("same ABI: true").and.contain("Own#Ed25519 - 0x");
     expect(outputs).not.to.match(/Compiling|has changed/);
     expect(has("cache/compile-cache.json")).to.equal(false);
+  });
+
+  it("name the script that deploys a mesh, only if the module Mesh lacks its parameters", async () => {
+    await copyCheckout("contracts");
+    write(
+      "deploy/modules/Own.ts",
+      MODULE.replace('library("Ed25519")', 'contract("GroupKeys", [m.getParameter("a")])'),
+    );
+    const { x, y } = p256.Point.BASE.toAffine();
+    const Mesh = { rootX: toBeHex(x, 32), rootY: toBeHex(y, 32), nonce: toBeHex(1, 32) };
+    write("parameters.json", JSON.stringify({ Mesh }));
+    const refused = async (module: string): Promise<string> => {
+      const { child, output } = start(HARDHAT, "ignition", "deploy", `deploy/modules/${module}.ts`);
+      expect(await once(child, "close"), output()).to.include(1);
+      return output();
+    };
+    const [mesh, own, complete] = await Promise.all([
+      refused("Mesh"),
+      refused("Own"),
+      hardhat("ignition deploy deploy/modules/Mesh.ts --parameters parameters.json"),
+    ]);
+    const [advised] = /^npx hardhat run .*ignition.*$/m.exec(readFileSync("docs/begin/hardhat.md", "utf8")) ?? [];
+    expect(mesh).to.contain(advised);
+    expect(own).to.contain("HHE10725").and.not.contain(advised);
+    expect(complete).to.contain("Mesh#TrustAnchor - 0x").and.not.contain(advised);
   });
 
   it("compile an added contract alone, and keep the types that the program imports", async () => {
