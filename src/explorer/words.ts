@@ -10,6 +10,7 @@ import type { Args, Json } from "./json.js";
 import { type Entry, bitsOf, entriesOf, runsOf } from "./entries.js";
 import { words } from "./purposes.js";
 import { type Part, type Sentence, link, say } from "./sentence.js";
+import { solidityName } from "./solidity-names.js";
 import { isNobody, span } from "./wording.js";
 
 type Tell = (args: Args) => Part[];
@@ -446,9 +447,8 @@ function capital(text: string): string {
 export function callInWords(contract: string | null, method: string | null, args: Args, value: string): Sentence {
   if (contract === null)
     return method === null ? [value === "0" ? "sent a transaction" : `sent ${ether(value)}`] : [words(method)];
-  if (method === "(deployment)") return ["deployed the contract ", link("contract", contract, words(contract))];
-  if (method === null) return ["called ", link("contract", contract, words(contract)), " with an unknown function"];
-  return (
-    CALLS[method]?.(args) ?? ["called ", ...generic(method, args), " of ", link("contract", contract, words(contract))]
-  );
+  const called = link("contract", contract, solidityName(contract));
+  if (method === "(deployment)") return ["deployed the contract ", called];
+  if (method === null) return ["called ", called, " with an unknown function"];
+  return CALLS[method]?.(args) ?? ["called ", ...generic(method, args), " of ", called];
 }

@@ -225,7 +225,7 @@ describe("the Hardhat workflow", function () {
         await expectLinks(browser, "deploy", deployed, [
           ["Committee in office"],
           [/\d+ devices in \d+ fleets/],
-          ["deployed the contract anchor"],
+          ["deployed the contract TrustAnchor"],
         ]);
         await expectLinks(browser, "agent", life, [
           [`Device ${device}`, serial],

@@ -105,7 +105,7 @@ for (const kind of ["hardhat", "anvil"] as const) {
     it("show a transaction of the mesh like its earlier path", async () => {
       const { hash } = mesh.fleets.deploymentTransaction()!;
       expect(await textAt(`/tx/${hash}`))
-        .to.contain("deployed the contract fleets")
+        .to.contain("deployed the contract FleetRegistry")
         .and.equal(await textAt(`/transactions/${hash}`));
     });
 

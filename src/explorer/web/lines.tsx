@@ -2,8 +2,9 @@
 import type { JSX } from "preact";
 
 import type { EventLine, TransactionLine, PlainTransaction, UnindexedLine } from "../lines.js";
+import { solidityName } from "../solidity-names.js";
 import { useTable } from "./data.js";
-import { count, ether, words } from "./format.js";
+import { count, ether } from "./format.js";
 import { Badge, Card, Link, Time, Words } from "./parts.js";
 import { type Column, LongTable } from "./table.js";
 
@@ -19,8 +20,9 @@ export function Event({ event }: { event: EventLine }): JSX.Element {
 function EventName({ contract, name }: Pick<EventLine, "contract" | "name">): JSX.Element {
   return (
     <span class="quiet">
-      {words(contract)}.<wbr />
-      {name.split(/(?=[A-Z])/).map((word, i) => (i === 0 ? word : [<wbr key={i} />, word]))}
+      {`${solidityName(contract)}.${name}`
+        .split(/(?=[A-Z])/)
+        .map((word, i) => (i === 0 ? word : [<wbr key={i} />, word]))}
     </span>
   );
 }

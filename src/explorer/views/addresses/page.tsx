@@ -39,10 +39,10 @@ function One({ address }: { address: string }): JSX.Element {
                   "In this mesh",
                   roles.length === 0
                     ? "no role"
-                    : roles.map(({ role, name, path }, i) => (
+                    : roles.map(({ role, solidityName, path }, i) => (
                         <span key={role}>
                           {i === 0 ? "" : ", "}
-                          <a href={path}>{role === "contract" ? `contract: ${name}` : capital(role)}</a>
+                          <a href={path}>{role === "contract" ? `Contract ${solidityName}` : capital(role)}</a>
                         </span>
                       )),
                 ],

@@ -5,7 +5,9 @@ import { ADDRESS } from "../../parameters.js";
 import type { Query } from "../../query.js";
 import { isMentioned, readPage } from "../../lists.js";
 import { type EventRow, type TransactionRow, eventLine, transactionLine } from "../../records.js";
+import { solidityName } from "../../solidity-names.js";
 import type { ViewContext, ViewServer } from "../../view.js";
+import { capital } from "../../wording.js";
 import { SEARCHED, recentOf } from "./recent.js";
 import { type AddressDetail, type AddressState, type HistoryLine, manifest } from "./view.js";
 
@@ -17,7 +19,13 @@ interface MentionRow {
 function rolesOf({ database, decoder, views }: ViewContext, address: string): AddressDetail["roles"] {
   const roles: AddressDetail["roles"][number][] = [];
   const contract = decoder.contractAt(address);
-  if (contract !== undefined) roles.push({ role: "contract", name: words(contract), path: `/contracts/${contract}` });
+  if (contract !== undefined)
+    roles.push({
+      role: "contract",
+      name: words(contract),
+      solidityName: solidityName(contract),
+      path: `/contracts/${contract}`,
+    });
   if (views.has("validators")) {
     const row = database.get("SELECT 1 FROM validators WHERE account = ? LIMIT 1", address);
     if (row !== undefined) roles.push({ role: "validator", name: "validator", path: `/validators/${address}` });
@@ -96,8 +104,8 @@ export const view: ViewServer = {
   search(context, text) {
     if (!/^0x[0-9a-f]{40}$/i.test(text)) return [];
     const address = text.toLowerCase();
-    const found = rolesOf(context, address).map(({ name, path }) => ({
-      kind: name.charAt(0).toUpperCase() + name.slice(1),
+    const found = rolesOf(context, address).map(({ name, path, ...role }) => ({
+      kind: role.solidityName ?? capital(name),
       title: address,
       path,
     }));

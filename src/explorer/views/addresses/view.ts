@@ -16,6 +16,8 @@ export interface AddressDetail {
   readonly roles: readonly {
     readonly role: "contract" | "validator" | "registrar";
     readonly name: string;
+    /** Only for a contract. */
+    readonly solidityName?: string;
     readonly path: string;
   }[];
 }

@@ -42,7 +42,11 @@ function columnsWith(compared: ComparedContracts | undefined): readonly Column<C
     );
   };
   return [
-    { title: "Contract", cell: ({ name, title }) => <Link kind="contract" value={name} label={capital(title)} /> },
+    {
+      title: "Contract",
+      width: 1.2,
+      cell: ({ name, solidityName }) => <Link kind="contract" value={name} label={solidityName} />,
+    },
     { title: "Contains", width: 3, cell: ({ about }) => about },
     { title: "Source", width: 0.8, cell: source },
     { title: "Address", width: 1.2, cell: ({ address }) => <Link kind="address" value={address} /> },
@@ -78,7 +82,7 @@ function One({ name }: { name: string }): JSX.Element {
   const tab = TABS.find((one) => one === given) ?? "read";
   return (
     <>
-      <Title kind="Contract">{capital(detail.value?.title ?? name)}</Title>
+      <Title kind="Contract">{detail.value?.solidityName ?? name}</Title>
       <Loaded of={detail} what="the contract">
         {(contract) => (
           <>

@@ -16,6 +16,7 @@ import { fieldsOf } from "../../decoding.js";
 import { words } from "../../purposes.js";
 import { type Parameter as Definition, oneOf } from "../../parameters.js";
 import { type Query, badParameter, notFound } from "../../query.js";
+import { solidityName } from "../../solidity-names.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { knownCode } from "../../../ledger/moves/known-code.js";
 import { NEWEST_RELEASE } from "../../../ledger/compat/release.js";
@@ -65,7 +66,14 @@ const presentIn = ({ addresses }: ViewContext): AnyContractName[] => NAMES.filte
 function lineOf({ database, addresses }: ViewContext, name: AnyContractName): ContractLine {
   const { events = 0 } =
     database.get<{ events: number }>("SELECT count(*) AS events FROM events WHERE contract = ?", name) ?? {};
-  return { name, title: words(name), address: addresses[name] ?? "", about: CONTENTS[name], events };
+  return {
+    name,
+    title: words(name),
+    solidityName: solidityName(name),
+    address: addresses[name] ?? "",
+    about: CONTENTS[name],
+    events,
+  };
 }
 
 const NAME: Definition = { ...oneOf("the contract", NAMES), example: () => "registry" };
@@ -236,11 +244,12 @@ export const view: ViewServer = {
   ],
   search(context, text) {
     const wanted = text.toLowerCase().replace(/\s/g, "");
+    const matches = (name: string): boolean => wanted.length > 2 && name.toLowerCase().includes(wanted);
     return presentIn(context)
-      .filter((name) => wanted.length > 2 && name.toLowerCase().includes(wanted))
+      .filter((name) => matches(solidityName(name)) || matches(name))
       .map((name) => ({
         kind: "Contract",
-        title: words(name),
+        title: solidityName(name),
         path: `/contracts/${name}`,
       }));
   },

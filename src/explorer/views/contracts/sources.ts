@@ -7,27 +7,9 @@ import { posix } from "node:path";
 
 import * as v from "../../../base/encoding/schema.js";
 import type { AnyContractName } from "../../../ledger/contracts.js";
+import { solidityName } from "../../solidity-names.js";
 import type { SourceFile } from "./view.js";
 import { PACKAGE_FOLDER } from "../../../base/runtime/package-folder.js";
-
-/** Names of the contracts in Solidity. */
-const TITLES: Readonly<Record<AnyContractName, string>> = {
-  anchor: "TrustAnchor",
-  registry: "ValidatorRegistry",
-  ceremony: "KeyCeremony",
-  groupKeys: "GroupKeys",
-  fleets: "FleetRegistry",
-  revocations: "RevocationList",
-  rotation: "Rotation",
-  shards: "ShardMap",
-  generations: "Generations",
-  recovery: "Recovery",
-  measurement: "Measurement",
-  reputation: "Reputation",
-  rewards: "RewardPool",
-  directory: "KeyDirectory",
-  attestations: "AttestationLog",
-};
 
 /** The package's root folder; undefined if it was installed without its contracts. */
 const ROOT = existsSync(new URL("deploy/compiled/sources.json", PACKAGE_FOLDER)) ? PACKAGE_FOLDER : undefined;
@@ -40,7 +22,10 @@ async function readJson<T>(schema: v.Schema<T>, path: string): Promise<T> {
 export async function sourcesOf(name: AnyContractName): Promise<readonly SourceFile[]> {
   if (ROOT === undefined) return [];
   const { files } = await readJson(v.object({ files: v.record(v.string()) }), "deploy/compiled/sources.json");
-  const { sourceName } = await readJson(v.object({ sourceName: v.string() }), `deploy/compiled/${TITLES[name]}.json`);
+  const { sourceName } = await readJson(
+    v.object({ sourceName: v.string() }),
+    `deploy/compiled/${solidityName(name)}.json`,
+  );
   const found = new Map<string, SourceFile>();
   const add = async (path: string): Promise<void> => {
     if (found.has(path) || files[path] === undefined) return;

@@ -11,8 +11,11 @@ export const manifest: Manifest = {
 };
 
 export interface ContractLine {
+  /** The key in paths and parameters, such as `groupKeys`. */
   readonly name: string;
+  /** The key in words. Pages show `solidityName` instead. */
   readonly title: string;
+  readonly solidityName: string;
   readonly address: string;
   /** A description of what the contract stores. */
   readonly about: string;

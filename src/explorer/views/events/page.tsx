@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 
+import { solidityName } from "../../solidity-names.js";
 import { useData, useTable } from "../../web/data.js";
-import { capital, words } from "../../web/format.js";
 import { EVENT_COLUMNS } from "../../web/lines.js";
 import { Title } from "../../web/parts.js";
 import { LongTable } from "../../web/table.js";
@@ -29,7 +29,7 @@ export function Page(): JSX.Element {
         >
           <option value="">All but routine heads</option>
           {contracts.map((contract) => (
-            <optgroup key={contract} label={capital(words(contract))}>
+            <optgroup key={contract} label={solidityName(contract)}>
               {names.value?.names
                 .filter((one) => one.contract === contract)
                 .map((one) => (

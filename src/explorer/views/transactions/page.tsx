@@ -1,12 +1,13 @@
 import type { JSX } from "preact";
 
 import { useData, useTable } from "../../web/data.js";
-import { capital, ether, words } from "../../web/format.js";
+import { capital, ether } from "../../web/format.js";
 import { Deed, Event, TRANSACTION_COLUMNS } from "../../web/lines.js";
 import { Arguments, Card, Empty, Facts, Hex, Link, Loaded, Raw, Time, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import { LongTable } from "../../web/table.js";
 import type { TransactionLine } from "../../lines.js";
+import { solidityName } from "../../solidity-names.js";
 import { FromNode } from "./from-node.js";
 import { Outcome, Reason, costFacts } from "./parts.js";
 import type { TransactionDetail } from "./view.js";
@@ -80,7 +81,7 @@ function One({ hash }: { hash: string }): JSX.Element {
                   ) : (
                     <>
                       <Link kind="address" value={one.recipient} label={one.recipient} />{" "}
-                      {one.contract === null ? null : <span class="quiet">({words(one.contract)})</span>}
+                      {one.contract === null ? null : <span class="quiet">({solidityName(one.contract)})</span>}
                     </>
                   ),
                 ],
@@ -104,7 +105,7 @@ function One({ hash }: { hash: string }): JSX.Element {
             {one.events.map((event) => (
               <details key={event.id} class="event">
                 <summary>
-                  {words(event.contract)}.<strong>{event.name}</strong>
+                  {solidityName(event.contract)}.<strong>{event.name}</strong>
                 </summary>
                 <Arguments args={event.args} />
               </details>

@@ -1,0 +1,25 @@
+/** Names of the mesh's contracts in Solidity, which pages show. The index, the API and paths use the short keys. */
+import type { AnyContractName } from "../ledger/contracts.js";
+
+export const SOLIDITY_NAMES: Readonly<Record<AnyContractName, string>> = {
+  anchor: "TrustAnchor",
+  registry: "ValidatorRegistry",
+  ceremony: "KeyCeremony",
+  groupKeys: "GroupKeys",
+  fleets: "FleetRegistry",
+  revocations: "RevocationList",
+  rotation: "Rotation",
+  shards: "ShardMap",
+  generations: "Generations",
+  recovery: "Recovery",
+  measurement: "Measurement",
+  reputation: "Reputation",
+  rewards: "RewardPool",
+  directory: "KeyDirectory",
+  attestations: "AttestationLog",
+};
+
+/** Converts "shards" to "ShardMap". Any other text stays as it is. */
+export function solidityName(key: string): string {
+  return Object.hasOwn(SOLIDITY_NAMES, key) ? SOLIDITY_NAMES[key as AnyContractName] : key;
+}
