@@ -1,6 +1,7 @@
 /** `swarmkeep explorer`: a web interface to a mesh, from any node that serves its chain. */
 import { Argument, type Command } from "commander";
 
+import { KEYS_ROLE } from "../custody/client/key-folder.js";
 import { readAlerts } from "../explorer/alerts/file.js";
 import { startExplorer } from "../explorer/explorer.js";
 import { operatorLabels, readLabels } from "../explorer/labels.js";
@@ -10,7 +11,7 @@ import { parseAddress } from "../ledger/address.js";
 import { type MoveEvidence, addressesOf } from "../ledger/places.js";
 import { Endpoint } from "../ledger/endpoint.js";
 import { parseEndpoint } from "../base/net/endpoint.js";
-import { type DataFolder, openDataFolder } from "../base/runtime/data-folder.js";
+import { type DataFolder, hasDataFolder, openDataFolder, roleOfFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { type CompanionAddresses, type MeshFile, companionsOf, readMeshFile } from "../base/runtime/mesh-file.js";
 import { withFleetAnswers } from "../registrar/answers.js";
@@ -39,6 +40,7 @@ interface ExplorerCommandOptions {
   readonly alerts?: string;
   readonly metrics?: readonly string[];
   readonly registrarData?: string;
+  readonly customerData?: string;
 }
 
 const ROLE = "explorer";
@@ -73,6 +75,10 @@ export function register(group: Command): void {
     .option("--metrics <url...>", "metrics of validators: shows which are down, certificate requests and attestations")
     .option("--alerts <file>", "JSON with rules of alerts, and the Alertmanager or webhook that receives them")
     .option("--registrar-data <folder>", "a registrar's data folder: adds its private inventory, only on loopback")
+    .option(
+      "--customer-data <folder>",
+      "a custody client's data folder: adds its private trust in custodians, only on loopback",
+    )
     .action(action(explore));
 }
 
@@ -136,12 +142,22 @@ async function expectMesh(rpc: string, anchor: string): Promise<bigint> {
 }
 
 async function explore(context: CommandContext, options: ExplorerCommandOptions): Promise<void> {
-  const { registrarData: data, listen } = options;
+  const { registrarData: data, customerData, listen } = options;
+  if (data !== undefined || customerData !== undefined) expectLoopback(parseEndpoint(listen).host);
+  if (customerData !== undefined) await expectCustodyClient(customerData);
   if (data === undefined) return serve(context, options, undefined);
-  expectLoopback(parseEndpoint(listen).host);
   // Open the folder without its lock, so that the registrar's commands can run beside the explorer.
   const inFolder = { ...context, dataFolder: () => data };
   await withSharedRegistrar(inFolder, (registrar) => serve(context, options, registrar));
+}
+
+async function expectCustodyClient(path: string): Promise<void> {
+  if ((await hasDataFolder(path)) && (await roleOfFolder(path)) === KEYS_ROLE) return;
+  throw usage(
+    `there is no custody client in ${path}`,
+    "no-keys",
+    "Give --customer-data the folder that `swarmkeep keys init` has created.",
+  );
 }
 
 /** Rejects a registrar from another mesh, whose device indexes would refer to different devices. */
@@ -189,14 +205,17 @@ async function serve(
       ...(alerts === undefined ? {} : { alerts }),
       metrics,
       registrar: registrar && ((work) => withFleetAnswers(registrar, work)),
+      customerFolder: options.customerData,
       onProblem: (message) => void process.stderr.write(`${message}\n`),
     }).catch(nameListenOption);
-    const { url, inventoryUrl } = explorer;
-    const own =
-      inventoryUrl === undefined ? "" : `\nThe registrar's inventory is at ${inventoryUrl} (keep this address private)`;
+    const { url, inventoryUrl, keysUrl } = explorer;
+    const privately = (what: string, at?: string) =>
+      at === undefined ? "" : `\n${what} at ${at} (keep this address private)`;
     context.print(
-      { ready: true, url, inventoryUrl },
-      `The explorer of the mesh at ${target.anchor} is at ${url}${own}`,
+      { ready: true, url, inventoryUrl, keysUrl },
+      `The explorer of the mesh at ${target.anchor} is at ${url}` +
+        privately("The registrar's inventory is", inventoryUrl) +
+        privately("The customer's keys are", keysUrl),
     );
     await new Promise<void>((resolve) => {
       for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => resolve());

@@ -68,6 +68,8 @@ export interface ExplorerOptions extends CompanionAddresses, Trust {
   readonly metrics?: readonly string[];
   /** Source of a registrar's private data; the explorer then listens only on loopback. */
   readonly registrar?: WithAnswers | undefined;
+  /** Data folder of a custody client, whose ratings of custodians are private too. */
+  readonly customerFolder?: string | undefined;
   /** Called for problems with the delivery of alerts, with metrics, and with one of several endpoints. */
   readonly onProblem?: (message: string) => void;
 }
@@ -76,6 +78,8 @@ export interface RunningExplorer {
   readonly url: string;
   /** Address of the registrar's inventory, with the access key in its fragment; undefined without a registrar. */
   readonly inventoryUrl: string | undefined;
+  /** Address of the keys in custody, with the access key in its fragment; undefined without a customer's folder. */
+  readonly keysUrl: string | undefined;
   status(): IndexStatus;
   close(): Promise<void>;
 }
@@ -115,7 +119,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
       onStatus?.(status);
     },
   });
-  const { host = "127.0.0.1", port, now } = options;
+  const { host = "127.0.0.1", port, now, customerFolder } = options;
   const labels = new Map(options.labels);
   const health = new HealthReader(
     options.metrics ?? [],
@@ -141,6 +145,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
       health,
       funds,
       registrar,
+      customerFolder,
       ...(requests === undefined ? {} : { requests }),
       ...(now === undefined ? {} : { now }),
     });
@@ -173,7 +178,8 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
     ]);
     return {
       url: server.url,
-      inventoryUrl: registrar && `${server.url}/inventory#key=${registrar.key}`,
+      inventoryUrl: registrar && `${server.url}/inventory#key=${server.key}`,
+      keysUrl: customerFolder && `${server.url}/keys#key=${server.key}`,
       status: () => follower.status,
       async close() {
         watch?.close();

@@ -1,10 +1,4 @@
-/**
- * Access to a registrar's private data. Every user of the machine can reach a port on loopback, so a request also needs
- * the key that the explorer printed. Pages send it as a header: a cookie would go to all other ports of the host too.
- */
-import { randomBytes } from "node:crypto";
-
-import { equalBytes } from "../base/crypto/bytes.js";
+/** Shares one recent view of a registrar's private data between requests. */
 import type { FleetAnswers } from "../fleet/answers/answers.js";
 
 /** Runs `work` with a fresh view of the registrar's data. */
@@ -30,8 +24,6 @@ interface Snapshot {
 }
 
 export class RegistrarAccess {
-  /** The access key, generated at each start. */
-  readonly key = randomBytes(24).toString("base64url");
   readonly #withAnswers: WithAnswers;
   readonly #now: () => number;
   #current: Snapshot | undefined;
@@ -40,14 +32,6 @@ export class RegistrarAccess {
   constructor(withAnswers: WithAnswers, now: () => number = () => performance.now() / 1000) {
     this.#withAnswers = withAnswers;
     this.#now = now;
-  }
-
-  /**
-   * Whether a request has the access key as its bearer token.
-   * @param authorization a request's header
-   */
-  admits(authorization = ""): boolean {
-    return equalBytes(Buffer.from(authorization), Buffer.from(`Bearer ${this.key}`));
   }
 
   /**

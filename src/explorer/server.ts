@@ -1,7 +1,7 @@
 /**
  * The explorer's server: pages, a JSON API below `/api`, and notifications at `/api/live`. It reads the index and its
  * node, connects to no address from the chain, and changes nothing. On loopback it only answers requests addressed to a
- * loopback name, so that pages of other sites cannot read it. With a registrar's data it listens only on loopback. The
+ * loopback name, so that pages of other sites cannot read it. With private data it listens only on loopback. The
  * index is the explorer's SQLite database of the mesh's blocks, transactions and events.
  */
 import type { AddressInfo } from "node:net";
@@ -15,6 +15,7 @@ import { formatEndpoint, isLoopback, namesLoopback } from "../base/net/endpoint.
 import { requestRate } from "../base/net/request-rate.js";
 import { listenError } from "../base/net/server-errors.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
+import { hasAccessKey, newAccessKey } from "./access-key.js";
 import type { Database } from "./database.js";
 import type { Follower } from "./follower.js";
 import { type Labels, labelled } from "./labels.js";
@@ -44,6 +45,8 @@ export interface ExplorerServerOptions {
   readonly health?: ViewContext["health"];
   readonly funds?: ViewContext["funds"];
   readonly registrar?: RegistrarAccess | undefined;
+  /** Data folder of a custody client. */
+  readonly customerFolder?: string | undefined;
   readonly now?: () => number;
   /** Monotonic clock of the rate limit, in milliseconds. */
   readonly monotonic?: () => number;
@@ -51,6 +54,8 @@ export interface ExplorerServerOptions {
 
 export interface RunningExplorerServer {
   readonly url: string;
+  /** The access key for private data, generated at each start. */
+  readonly key: string;
   close(): Promise<void>;
 }
 
@@ -108,7 +113,8 @@ export function routeGroups(views: readonly ViewServer[]): readonly RouteGroup[]
  */
 export async function startExplorerServer(options: ExplorerServerOptions): Promise<RunningExplorerServer> {
   const { host, port, live, follower } = options;
-  if (options.registrar !== undefined) expectLoopback(host);
+  if (options.registrar !== undefined || options.customerFolder !== undefined) expectLoopback(host);
+  const key = newAccessKey();
   const app = fastify({
     logger: false,
     bodyLimit: BODY_BYTES,
@@ -137,9 +143,9 @@ export async function startExplorerServer(options: ExplorerServerOptions): Promi
     live.add(reply.raw, follower.status);
   });
   app.get(`/api${SEARCH.path}`, async (request, reply) =>
-    reply.header("cache-control", "no-store").send({ items: await search(options, request) }),
+    reply.header("cache-control", "no-store").send({ items: await search(options, key, request) }),
   );
-  app.all("/api/*", (request, reply) => answer(options, request, reply));
+  app.all("/api/*", (request, reply) => answer(options, key, request, reply));
   app.get("/*", (request, reply) => sendFile(options, request, reply));
 
   try {
@@ -151,6 +157,7 @@ export async function startExplorerServer(options: ExplorerServerOptions): Promi
   const bound = app.server.address() as AddressInfo;
   return {
     url: `http://${formatEndpoint({ host: bound.address, port: bound.port })}`,
+    key,
     async close() {
       live.close();
       await app.close();
@@ -159,13 +166,13 @@ export async function startExplorerServer(options: ExplorerServerOptions): Promi
 }
 
 /**
- * Checks that an explorer with a registrar's data listens on loopback. The server has no TLS, so neither the access key
+ * Checks that an explorer with private data listens on loopback. The server has no TLS, so neither the access key
  * nor the data may cross a network.
  * @throws SwarmkeepError `private-on-network`
  */
 export function expectLoopback(host: string): void {
   if (isLoopback(host)) return;
-  throw new SwarmkeepError(`an explorer with a registrar's data listens only on loopback, not on ${host}`, {
+  throw new SwarmkeepError(`an explorer with private data listens only on loopback, not on ${host}`, {
     kind: "usage",
     code: "private-on-network",
     advice:
@@ -193,12 +200,14 @@ function viewNames(options: ViewOptions): string[] {
   return viewsOf(options).map(({ manifest }) => manifest.name);
 }
 
-/** Adds the registrar's data to the context if the request has the access key. */
-function contextFor(options: ExplorerServerOptions, { headers }: FastifyRequest): ViewContext {
-  const { registrar } = options;
+/** Adds the private data to the context if the request has the access key. */
+function contextFor(options: ExplorerServerOptions, key: string, { headers }: FastifyRequest): ViewContext {
+  const { registrar, customerFolder: folder } = options;
+  const isAdmitted = hasAccessKey(key, headers.authorization);
   return {
     ...contextOf(options),
-    registrar: registrar?.admits(headers.authorization) === true ? registrar : undefined,
+    ...(isAdmitted && { registrar }),
+    ...(folder !== undefined && { customer: isAdmitted ? { folder } : {} }),
   };
 }
 
@@ -241,11 +250,12 @@ export function contextOf(
 /** Routes of views are matched here, since the available views depend on the mesh. */
 async function answer(
   options: ExplorerServerOptions,
+  key: string,
   request: FastifyRequest,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
   const path = new URL(request.url, "http://explorer").pathname.slice("/api".length);
-  const context = contextFor(options, request);
+  const context = contextFor(options, key, request);
   const method = request.method === "HEAD" ? "GET" : request.method;
   for (const view of viewsOf(options)) {
     for (const route of view.routes) {
@@ -322,12 +332,12 @@ export function matched(
   return parameters;
 }
 
-async function search(options: ExplorerServerOptions, request: FastifyRequest): Promise<Found[]> {
+async function search(options: ExplorerServerOptions, key: string, request: FastifyRequest): Promise<Found[]> {
   const text = queryOf(SEARCH, request).text("q") ?? "";
   // Pages shorten addresses and hashes: search for the part before the ellipsis.
   const wanted = text.trim().replace(/….*$/u, "");
   if (wanted === "") return [];
-  const [context, views] = [contextFor(options, request), viewsOf(options)];
+  const [context, views] = [contextFor(options, key, request), viewsOf(options)];
   const find = (subject: string): readonly Found[] => views.flatMap((view) => view.search?.(context, subject) ?? []);
   const named = labelled(options.labels ?? new Map(), wanted, MAXIMUM_FOUND).flatMap(([subject, label]) => {
     const [first] = find(subject);

@@ -52,6 +52,8 @@ export interface ViewContext {
   readonly funds?: Pick<FundsReader, "balances"> | undefined;
   /** Set only for a request that has the access key for a registrar's data. */
   readonly registrar?: Pick<RegistrarAccess, "use"> | undefined;
+  /** Set if the explorer has a custody client's data; with its folder only for a request that has the access key. */
+  readonly customer?: { readonly folder?: string };
   /** All available routes by subject. */
   readonly routes: readonly RouteGroup[];
   status(): IndexStatus;

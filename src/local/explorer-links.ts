@@ -3,7 +3,7 @@
 export interface ExplorerAddress {
   /** Without a final slash. */
   readonly url: string;
-  /** The access key for the registrar's data, if the explorer shows any. */
+  /** The access key for private data, if the explorer shows any. */
   readonly key: string | undefined;
 }
 

@@ -2,10 +2,12 @@
 import * as v from "../base/encoding/schema.js";
 import { portsOrFree } from "../base/net/free-ports.js";
 import { httpRequest } from "../base/net/http-request.js";
+import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { Progress } from "../terminal/progress.js";
 import { type ExplorerProcess, startDaemon } from "./daemon-process.js";
 import type { ExplorerAddress } from "./explorer-links.js";
+import { customerFolder } from "./local-custody.js";
 import { type Running, until } from "./local-mesh.js";
 import type { Workspace } from "./workspace.js";
 
@@ -18,7 +20,7 @@ const PREFERRED_PORT = 8480;
 export const RETAINED = 2_000;
 
 /**
- * Starts the explorer for the operator's mesh, and waits until it shows the newest block.
+ * Starts the explorer for the operator's mesh and its customer, and waits until it shows the newest block.
  * @param registrarData folder of the registrar whose inventory it shows
  */
 export async function startExplorerProcess(
@@ -37,6 +39,8 @@ export async function startExplorerProcess(
     if (registrarData !== undefined) {
       words.push("--registrar-data", registrarData, "--passphrase-file", workspace.passphraseFile);
     }
+    const customer = customerFolder(workspace);
+    if (await hasDataFolder(customer)) words.push("--customer-data", customer);
     const daemon = await startDaemon({
       name: "the explorer",
       words: [...words, "--ask-validators", "--keep", String(RETAINED), "--data", folder.file("explorer")],
@@ -56,7 +60,8 @@ export async function startExplorerProcess(
 
 /** Returns the address that the running explorer has reported. */
 export function explorerAddress({ explorer }: Running): ExplorerAddress {
-  return { url: String(explorer?.url), key: String(explorer?.ready["inventoryUrl"]).split("#key=")[1] };
+  const link = explorer?.ready["inventoryUrl"] ?? explorer?.ready["keysUrl"];
+  return { url: String(explorer?.url), key: String(link).split("#key=")[1] };
 }
 
 async function isLive(url: string): Promise<boolean> {

@@ -145,21 +145,21 @@ describe("a registrar's data in the explorer", function () {
     stage?.close();
   });
 
-  const ask = (path: string, key: string = registrar.key, at = server): Promise<Response> =>
+  const ask = (path: string, key: string = server.key, at = server): Promise<Response> =>
     fetch(`${at.url}/api${path}`, { headers: { authorization: `Bearer ${key}` } });
   const read = async <T>(path: string, key?: string): Promise<T> => (await (await ask(path, key)).json()) as T;
   const PRIVATE = ["/inventory", "/inventory/devices", "/inventory/devices/0"];
 
   it("does not exist without a registrar's folder", async () => {
-    for (const path of PRIVATE) expect((await ask(path, registrar.key, open)).status, path).to.equal(404);
+    for (const path of PRIVATE) expect((await ask(path, server.key, open)).status, path).to.equal(404);
     for (const path of ["/status", "/routes", "/search?q=SN-0400"]) {
-      expect(await (await ask(path, registrar.key, open)).text(), path).not.to.match(/inventory|SN-/i);
+      expect(await (await ask(path, server.key, open)).text(), path).not.to.match(/inventory|SN-/i);
     }
   });
 
   it("needs the key and a loopback name, is not shared with other origins, and has no download", async () => {
     for (const path of PRIVATE) {
-      for (const key of ["", `${registrar.key}x`]) expect((await ask(path, key)).status, path).to.equal(403);
+      for (const key of ["", `${server.key}x`]) expect((await ask(path, key)).status, path).to.equal(403);
       const { status, headers } = await ask(path);
       expect([status, headers.get("cache-control"), headers.get("access-control-allow-origin")]).to.deep.equal([
         200,
@@ -170,7 +170,7 @@ describe("a registrar's data in the explorer", function () {
     }
     expect(await read("/search?q=SN-0400", "")).to.deep.equal({ items: [] });
     expect(await (await ask("/devices/0")).text()).not.to.contain("SN-");
-    const headers = { host: "other.example", authorization: `Bearer ${registrar.key}` };
+    const headers = { host: "other.example", authorization: `Bearer ${server.key}` };
     const status = await new Promise((resolve, reject) => {
       get(`${server.url}/api/inventory`, { headers }, (response) => resolve(response.resume().statusCode)).on(
         "error",
@@ -181,7 +181,7 @@ describe("a registrar's data in the explorer", function () {
   });
 
   it("lets a holder of the access key change nothing", async () => {
-    const headers = { authorization: `Bearer ${registrar.key}`, "content-type": "application/json" };
+    const headers = { authorization: `Bearer ${server.key}`, "content-type": "application/json" };
     for (const path of PRIVATE) {
       for (const method of ["POST", "PUT", "PATCH", "DELETE"]) {
         const { status } = await fetch(`${server.url}/api${path}`, { method, headers, body: "{}" });
@@ -287,7 +287,7 @@ describe("a registrar's data in the explorer", function () {
       await settled(page);
       expect(await page.locator("main").innerText(), "a public page").not.to.contain("needs the key");
       for (const [name, path, text] of [
-        ["inventory", `/inventory?order=#key=${registrar.key}`, MARKUP],
+        ["inventory", `/inventory?order=#key=${server.key}`, MARKUP],
         ["inventory-refused", "/inventory?state=refused", "Request a scope within grp:city."],
         ["inventory-device", "/devices/1", "<b>Owner</b>"],
         ["inventory-cloned", "/inventory?state=cloned", "SN-0405"],
@@ -297,7 +297,7 @@ describe("a registrar's data in the explorer", function () {
         await page.goto(`${server.url}${path}`);
         await shows(page, text);
         await settled(page);
-        expectNoSecret(page.url(), [registrar.key]);
+        expectNoSecret(page.url(), [server.key]);
         expect(await page.locator("main img, main b, main [download]").count(), name).to.equal(0);
         expect(await page.locator("main").innerText(), name).not.to.contain("\u202e");
         expect(await overflow(page), name).to.be.at.most(0);

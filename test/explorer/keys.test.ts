@@ -1,21 +1,29 @@
 /** Keys in custody in the explorer, from the directory of a chain in this process. */
+import { rm } from "node:fs/promises";
+
 import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
 import { network } from "hardhat";
 
+import type { TlsIdentity } from "../../src/base/net/tls-identity.js";
+import { openDataFolder } from "../../src/base/runtime/data-folder.js";
+import { KeyFolder } from "../../src/custody/client/key-folder.js";
+import { ReputationStore } from "../../src/custody/client/reputation-store.js";
 import { KeyTree } from "../../src/custody/core/key-tree.js";
 import { changeOf, policyDigest, recordChange } from "../../src/custody/core/directory.js";
 import { type KeyRecord, recordDigest } from "../../src/custody/core/record.js";
 import { x25519PublicKey } from "../../src/custody/core/age-format.js";
-import { type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
+import { type ExplorerOptions, type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
 import type { Page } from "../../src/explorer/lines.js";
 import type { ContractLine } from "../../src/explorer/views/contracts/view.js";
-import type { KeyLine, KeyTotals } from "../../src/explorer/views/keys/view.js";
+import type { KeyLine, KeyTotals, KnownStandings } from "../../src/explorer/views/keys/view.js";
+import { swarmkeepInProcess } from "../cli/in-process.js";
 import { post, updateOf, withDirectory } from "../contracts/key-directory-fixture.js";
 import { PARAMETERS, type Mesh, registrationOf, secretOf } from "../contracts/mesh.js";
 import { inventedRecord } from "../custody/core/directory-fixture.js";
 import { Proxy } from "../ledger/support/proxy.js";
 import { type Served, serve } from "../ledger/support/serve.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { getFrom, untilIndexed } from "./api.js";
 
 describe("the explorer's keys in custody", () => {
@@ -28,7 +36,7 @@ describe("the explorer's keys in custody", () => {
   let version = 0;
   let account: string;
 
-  const start = (keyDirectory?: string) =>
+  const start = (keyDirectory?: string, more: Partial<ExplorerOptions> = {}) =>
     mesh.anchor.getAddress().then((anchor) =>
       startExplorer({
         rpc: proxy.url,
@@ -38,6 +46,7 @@ describe("the explorer's keys in custody", () => {
         port: 0,
         pollMs: 30,
         ...(keyDirectory === undefined ? {} : { keyDirectory }),
+        ...more,
       }),
     );
   /** Lists a record as the next update of its customer. */
@@ -110,6 +119,90 @@ describe("the explorer's keys in custody", () => {
       const found = await get<{ items: { path: string }[] }>(`/search?q=${text}`);
       expect(JSON.stringify(found)).to.include(path);
     }
+  });
+
+  describe("with a customer's folder", () => {
+    const pathOf = ({ plan }: KeyRecord): string => `/key-standings/${hexlify(plan.customer)}/${hexlify(plan.keyId)}`;
+    let folder: KeyFolder;
+    let trust: ReputationStore;
+    let own: RunningExplorer;
+    let key: string;
+    let pins: Uint8Array[];
+
+    const ask = async (record: KeyRecord, bearer = key): Promise<KnownStandings> => {
+      const response = await fetch(`${own.url}/api${pathOf(record)}`, {
+        headers: { authorization: `Bearer ${bearer}` },
+      });
+      return (await response.json()) as KnownStandings;
+    };
+    /** Returns the positions of the chosen custodians, after saving the client's observations. */
+    const chosen = async (): Promise<number[]> => {
+      await trust.save();
+      const lines = (await ask(second)).custodians.filter(({ isChosen }) => isChosen);
+      return lines.map((line) => pins.findIndex((pin) => hexlify(pin) === line.pin));
+    };
+
+    before(async () => {
+      // The folder has no sealed file, and its record is older than the ledger's.
+      folder = new KeyFolder(await scratchFolder(), {} as TlsIdentity);
+      await folder.write("deploy", { record: first, pending: undefined, unfinished: undefined });
+      pins = second.plan.custodians.map(({ pin }) => pin);
+      own = await start(await directory.getAddress(), { customerFolder: folder.path });
+      key = String(own.keysUrl?.split("/keys#key=")[1]);
+      await untilIndexed(own, mesh.on.ethers.provider);
+    });
+    beforeEach(async () => {
+      await rm(folder.trust, { force: true });
+      trust = new ReputationStore(folder.trust, first.plan.customer);
+      for (const [i, pin] of pins.entries()) trust.note(pin, { kind: "correct", milliseconds: 10 * (i + 1) });
+      trust.noteBandwidth(pins[1]!, 2e6);
+      await trust.save();
+    });
+    after(async () => {
+      await own.close();
+      await removeScratchFolders();
+    });
+
+    it("shows the trust, latency and bandwidth that a client has measured of custodians", async () => {
+      const { custodians, ...rest } = await ask(second);
+      expect(rest).to.deep.equal({ name: "deploy", needed: 3, isDelegated: false });
+      expect(custodians.map(({ latency }) => latency)).to.deep.equal([10, 20, 30, 40]);
+      expect(custodians[1]).to.deep.equal({
+        pin: hexlify(pins[1]!),
+        endpoint: first.plan.custodians[1]?.endpoint,
+        trust: 0.503,
+        latency: 20,
+        bandwidth: 2e6,
+        isChosen: true,
+        isAboveFloor: true,
+      });
+    });
+
+    it("shows another minimal set once a custodian is slow, or has sent a wrong part", async () => {
+      expect(await chosen()).to.deep.equal([0, 1]);
+      trust.note(pins[1]!, { kind: "correct", milliseconds: 900 });
+      expect(await chosen()).to.deep.equal([0, 2]);
+      trust.note(member, { kind: "wrong" });
+      expect(await chosen()).to.deep.equal([2, 3, 1]);
+      expect((await ask(second)).custodians[3]).to.include({ pin: hexlify(member), isAboveFloor: false });
+    });
+
+    it("gives only the reason if a client's folder, the access key or the custody key is missing", async () => {
+      expect(await get(pathOf(second))).to.deep.equal({ unknown: "no-folder" });
+      for (const wrong of ["", `${key}x`]) expect(await ask(second, wrong)).to.deep.equal({ unknown: "no-access-key" });
+      expect(await ask(other)).to.deep.equal({ unknown: "not-in-folder" });
+    });
+
+    it("refuses a customer's folder beyond loopback, and a folder of another role", async () => {
+      const registrar = await openDataFolder(await scratchFolder(), "registrar");
+      await registrar.close();
+      const refusal = async (...words: string[]) =>
+        (await swarmkeepInProcess(["explorer", "--customer-data", ...words])).stderr;
+      expect(await refusal(folder.path, "--listen", "0.0.0.0:8480")).to.contain("private-on-network");
+      for (const path of [registrar.path, `${folder.path}/absent`]) {
+        expect(await refusal(path)).to.contain(`there is no custody client in ${path}`);
+      }
+    });
   });
 
   it("are hidden, like their contract, if the explorer knows no directory", async () => {

@@ -307,6 +307,11 @@ export async function storedPlans(path: string): Promise<Map<string, KeyRecord["
   return plans;
 }
 
+/** Returns the path of the reputation store's file in a client's folder. */
+export function trustFile(path: string): string {
+  return join(path, FILE.trust);
+}
+
 /** Runs work with the folder's lock. */
 export type Turn = <T>(work: () => Promise<T>) => Promise<T>;
 
@@ -341,7 +346,7 @@ export class KeyFolder {
 
   /** Path of the reputation store's file. */
   get trust(): string {
-    return join(this.path, FILE.trust);
+    return trustFile(this.path);
   }
 
   /** The stored addresses of custodians that have moved, and the peers to ask for others. */

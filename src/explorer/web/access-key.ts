@@ -1,5 +1,5 @@
 /**
- * The access key for a registrar's data. It arrives in the URL fragment, which browsers do not send to servers, and is
+ * The access key for private data. It arrives in the URL fragment, which browsers do not send to servers, and is
  * kept in this origin's storage, which other ports cannot read.
  */
 const NAME = "swarmkeep-key";

@@ -1,6 +1,6 @@
 /**
  * A registrar's devices by their names, with their certificates and refused requests. This data is private, so requests
- * need the explorer's access key (`registrar-access.ts`).
+ * need the explorer's access key (`access-key.ts`).
  */
 import type { DeviceReport, DeviceState, DeviceStatus, FleetSummary } from "../../../fleet/answers/answers.js";
 import type { Manifest } from "../../manifest.js";

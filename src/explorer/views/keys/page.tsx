@@ -3,10 +3,11 @@ import type { JSX } from "preact";
 import { useData, useTable } from "../../web/data.js";
 import { plural, short } from "../../web/format.js";
 import { ContractEvents } from "../../web/lines.js";
-import { Card, Digest, Facts, From, Hex, Link, Loaded, Title } from "../../web/parts.js";
+import { Card, Digest, Empty, Facts, From, Hex, Link, Loaded, Marked, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
-import { type Column, LongTable, Table } from "../../web/table.js";
-import type { CustodianLine, KeyLine, KeyTotals } from "./view.js";
+import { type Column, LongTable } from "../../web/table.js";
+import { Custodians } from "./custodians.js";
+import type { KeyLine, KeyStandings, KeyTotals } from "./view.js";
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
   const { customer = "", key = "" } = parameters;
@@ -41,6 +42,9 @@ const KEYS: readonly Column<KeyLine>[] = [
   { title: "Listed by", width: 1.1, cell: ({ source }) => <Link kind="transaction" value={source.hash} /> },
 ];
 
+const NO_KEYS =
+  "There are no keys yet. `swarmkeep up` prints the commands for a first key. In another mesh, run `swarmkeep keys init --mesh mesh.json`, and then `swarmkeep keys create deploy --threshold 3 --custodians 5`.";
+
 function All(): JSX.Element {
   const totals = useData<KeyTotals>("/key-totals");
   const keys = useTable<KeyLine>("/keys", { freshness: "blocks" });
@@ -55,27 +59,18 @@ function All(): JSX.Element {
           : `The directory lists ${plural(totals.value.keys, "key")} of ${plural(totals.value.customers, "customer")}.`}
       </p>
       <Card title="Keys">
-        <LongTable label="Keys" columns={KEYS} keyOf={({ id }) => id} list={keys} empty="There are no keys yet." />
+        {totals.value?.keys === 0 ? (
+          <Empty>
+            <Marked text={NO_KEYS} />
+          </Empty>
+        ) : (
+          <LongTable label="Keys" columns={KEYS} keyOf={({ id }) => id} list={keys} />
+        )}
       </Card>
       <ContractEvents contract="directory" label="Events of the directory" />
     </>
   );
 }
-
-const CUSTODIANS: readonly Column<CustodianLine>[] = [
-  {
-    title: "Custodian",
-    width: 1.6,
-    cell: ({ validator }) =>
-      validator === undefined ? (
-        <span class="quiet">no validator on the ledger has this key</span>
-      ) : (
-        <Link kind="validator" value={validator} />
-      ),
-  },
-  { title: "TLS key (SHA-256)", width: 1.6, cell: ({ pin }) => <Digest value={pin} /> },
-  { title: "Shares", isNumber: true, width: 0.6, cell: ({ shares }) => shares },
-];
 
 const VERSIONS: readonly Column<KeyLine>[] = [
   { title: "Version", width: 0.6, cell: ({ version }) => version },
@@ -89,16 +84,20 @@ const VERSIONS: readonly Column<KeyLine>[] = [
 function One({ customer, keyId }: { customer: string; keyId: string }): JSX.Element {
   const path = [customer, keyId].map(encodeURIComponent).join("/");
   const key = useData<KeyLine>(`/keys/${path}`, "blocks");
+  const standings = useData<KeyStandings>(`/key-standings/${path}`, "blocks");
+  const name = standings.value !== undefined && "name" in standings.value ? standings.value.name : short(keyId);
   const versions = useTable<KeyLine>(`/key-versions/${path}`, { freshness: "blocks", prefix: "versions" });
   return (
     <>
-      <Title kind="Key in custody">{short(keyId)}</Title>
+      <Title kind="Key in custody">{name}</Title>
       <Loaded of={key} what="the key">
         {(line) => (
           <>
+            <Custodians line={line} standings={standings} />
             <Card title={`Version ${line.version}`}>
               <Facts
                 list={[
+                  ["Id", <Hex value={line.keyId} />],
                   ["Kind", uses(line)],
                   ["Public key", <Hex value={line.publicKey} />],
                   ["Uses", sharing(line)],
@@ -108,9 +107,6 @@ function One({ customer, keyId }: { customer: string; keyId: string }): JSX.Elem
                   ["On the ledger", <From source={line.source} />],
                 ]}
               />
-            </Card>
-            <Card title="Custodians">
-              <Table label="Custodians" columns={CUSTODIANS} keyOf={({ pin }) => pin} items={line.custodians} />
             </Card>
           </>
         )}

@@ -4,13 +4,14 @@ import type { Database } from "../../database.js";
 import type { Page } from "../../lines.js";
 import { readPage } from "../../lists.js";
 import { matching } from "../../parameters.js";
-import { notFound } from "../../query.js";
+import { type Query, notFound } from "../../query.js";
 import { sourceOf } from "../../records.js";
 import { storedJson } from "../../stored-json.js";
 import type { ViewServer } from "../../view.js";
 import { validatorWithPin } from "../validators/table.js";
+import { standingsIn } from "./standings.js";
 import { type KeyRow, TABLES, applyToKeys, forgetKeysAbove } from "./table.js";
-import { type KeyLine, type KeyTotals, manifest } from "./view.js";
+import { type KeyLine, type KeyStandings, type KeyTotals, manifest } from "./view.js";
 
 /** Maximum number of keys in the result of a search: several customers can use one id. */
 const FOUND = 5;
@@ -41,6 +42,14 @@ function lineOf(database: Database, row: KeyRow): KeyLine {
   });
   const source = sourceOf(row);
   return { id, customer, keyId, version, kind, publicKey, threshold, custodians, policy, record, source };
+}
+
+function currentKey(database: Database, query: Query): KeyLine {
+  const [customer, key] = [query.hex("customer"), query.hex("key")];
+  const sql = "SELECT * FROM custodyKeys WHERE customer = ? AND keyId = ? AND until IS NULL";
+  const row = database.get<KeyRow>(sql, customer, key);
+  if (row === undefined) throw notFound(`key ${key} of this customer`);
+  return lineOf(database, row);
 }
 
 export const view: ViewServer = {
@@ -75,12 +84,17 @@ export const view: ViewServer = {
       about: "The current version of a key in custody",
       missing: "the directory has no such key",
       parameters: KEY,
-      answer({ database }, query): KeyLine {
-        const [customer, key] = [query.hex("customer"), query.hex("key")];
-        const sql = "SELECT * FROM custodyKeys WHERE customer = ? AND keyId = ? AND until IS NULL";
-        const row = database.get<KeyRow>(sql, customer, key);
-        if (row === undefined) throw notFound(`key ${key} of this customer`);
-        return lineOf(database, row);
+      answer: ({ database }, query): KeyLine => currentKey(database, query),
+    },
+    {
+      path: "/key-standings/:customer/:key",
+      about: "Trust, latency and bandwidth of a key's custodians, with `--customer-data` and the access key",
+      missing: "the directory has no such key",
+      parameters: KEY,
+      async answer({ database, customer }, query): Promise<KeyStandings> {
+        const key = currentKey(database, query);
+        if (customer === undefined) return { unknown: "no-folder" };
+        return customer.folder === undefined ? { unknown: "no-access-key" } : standingsIn(customer.folder, key);
       },
     },
     {

@@ -42,3 +42,38 @@ export interface KeyTotals {
   readonly keys: number;
   readonly customers: number;
 }
+
+/** A custodian as a customer's client rates it. */
+export interface StandingLine {
+  readonly pin: string;
+  /** `host:port` in the client's record of the key. */
+  readonly endpoint?: string;
+  /** Trust score, from 0 to 1. */
+  readonly trust: number;
+  /** Mean response time in milliseconds; undefined without a measurement in the last day. */
+  readonly latency: number | undefined;
+  /** Bytes a second; undefined if not measured. */
+  readonly bandwidth: number | undefined;
+  /** Whether it belongs to the minimal set that the client would ask now. */
+  readonly isChosen: boolean;
+  /** Whether its trust and bandwidth suffice. Other custodians are asked last. */
+  readonly isAboveFloor: boolean;
+}
+
+export interface KnownStandings {
+  /** The key's name in the client's folder. */
+  readonly name: string;
+  /** Number of shares that an operation needs. */
+  readonly needed: number;
+  /** Whether the client has a custodian coordinate its operations, which then selects by its own measurements. */
+  readonly isDelegated: boolean;
+  /** In the order in which the client would ask them. */
+  readonly custodians: readonly StandingLine[];
+}
+
+/** Why the explorer cannot tell how a key's custodians are rated. */
+export interface UnknownStandings {
+  readonly unknown: "no-folder" | "no-access-key" | "not-in-folder";
+}
+
+export type KeyStandings = KnownStandings | UnknownStandings;
