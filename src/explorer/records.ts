@@ -3,9 +3,9 @@ import * as v from "../base/encoding/schema.js";
 import { isJsonObject } from "../base/statements/json.js";
 import type { Args, Json } from "./json.js";
 import type { Database } from "./database.js";
-import type { EventLine, Seen, Source, TransactionLine } from "./lines.js";
+import type { Seen, Source, TransactionLine } from "./lines.js";
 import { storedJson } from "./stored-json.js";
-import { eventInWords, callInWords } from "./words.js";
+import { callInWords } from "./words.js";
 
 export interface EventRow {
   readonly id: number;
@@ -46,11 +46,6 @@ export function argsOf(row: { readonly args: string }): Args {
 /** The transaction of a row. */
 export function sourceOf({ hash, block, time }: Source): Source {
   return { hash, block, time };
-}
-
-export function eventLine(row: EventRow): EventLine {
-  const { id, block, time, place, hash, contract, name } = row;
-  return { id, block, time, place, hash, contract, name, words: eventInWords(name, argsOf(row)) };
 }
 
 export function transactionLine(row: TransactionRow): TransactionLine {

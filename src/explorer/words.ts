@@ -261,7 +261,7 @@ const EVENTS: Readonly<Record<string, Tell>> = {
   Revoked: (args) =>
     isCopy(args)
       ? say`After the move of the mesh, the new contracts list ${devices(args["entries"])} as revoked`
-      : say`The committee revoked ${devices(args["entries"])} permanently, reason: ${reasonName(args["reason"])}`,
+      : say`Permanent revocation of ${devices(args["entries"])}, reason: ${reasonName(args["reason"])}`,
   Held: (args) =>
     isCopy(args)
       ? say`After the move of the mesh, the new contracts list ${devices(args["entries"])} as held`
@@ -366,7 +366,7 @@ const CALLS: Readonly<Record<string, Tell>> = {
   giveGrant: () => say`submitted a grant of the committee`,
   registerFleet: (args) => say`registered a fleet of ${counted(args["count"], "device")} under ${grant(args)}`,
   appendBatch: (args) => say`added ${counted(args["count"], "device")} to ${fleet(args)}`,
-  revoke: (args) => say`submitted a revocation by the committee, reason: ${reasonName(args["reason"])}`,
+  revoke: (args) => say`submitted a revocation that the committee has signed, reason: ${reasonName(args["reason"])}`,
   hold: () => say`put devices on hold`,
   release: () => say`released devices from hold`,
   postHead: (args) => say`posted head ${number(args["head"])} of the revocation list`,

@@ -241,7 +241,10 @@ describe("the explorer over a live swarm", () => {
     expect(await page.locator(`a[href="/transactions/${hash}"]`).count()).to.be.at.least(1);
     await picture(page, "device-revoked");
     await page.locator(`a[href="/transactions/${hash}"]`).first().click();
-    await until(page, "/submitted a revocation by the committee/.test(document.querySelector('main').innerText)");
+    await until(
+      page,
+      "/ordered by the registrar .*, signed by the committee/.test(document.querySelector('main').innerText)",
+    );
     await picture(page, "transaction");
     await page.close();
   });

@@ -231,7 +231,7 @@ describe("the Hardhat workflow", function () {
           [`Device ${device}`, serial],
           [/passed:\s+Signature/, serial, key],
           ["joint: each device combines its key"],
-          [`revoked device ${device} permanently`],
+          [`revocation of device ${device}`, /ordered by the registrar .*, signed by the committee/],
         ]);
         await expectLinks(browser, "rotation", rotated, [
           validators.split(", "),

@@ -6,6 +6,7 @@ import { startSideServer } from "../../src/base/net/side-server.js";
 import { createMetrics } from "../../src/base/runtime/metrics.js";
 import { scopeOfNameSpace } from "../../src/ca/core/names/name-grants.js";
 import { conditionOf } from "../../src/committee/core/condition.js";
+import { cellsOf } from "../../src/explorer/cells.js";
 import { HealthReader, type Report } from "../../src/explorer/health-reader.js";
 import type { EventLine, Page } from "../../src/explorer/lines.js";
 import type { DeviceDetail, GrantLine } from "../../src/explorer/views/fleets/view.js";
@@ -82,6 +83,16 @@ describe("facts that several pages of the explorer show", () => {
     ]);
     expect(await origins(4)).to.deep.equal([["device", undefined]]);
     expect(await origins(5)).to.deep.equal([["either", undefined]]);
+  });
+
+  it("names who ordered and who signed a revocation in its event, except for a copy", async () => {
+    const { items } = await stage.answer<Page<EventLine>>("/events", { name: "Revoked", order: "asc" });
+    expect(items.map((item) => cellsOf(item).get("words")?.split("; ")[1])).to.deep.equal([
+      `ordered by the registrar ${REGISTRAR}, signed by the committee`,
+      "ordered by the device itself, signed by the committee",
+      "ordered by the device, its registrar or the validators' operators, signed by the committee",
+      undefined,
+    ]);
   });
 
   it("takes the next committee's size from the last decision to resize it", () => {

@@ -4,10 +4,11 @@ import type { Page } from "../../lines.js";
 import { ADDRESS } from "../../parameters.js";
 import type { Query } from "../../query.js";
 import { isMentioned, readPage } from "../../lists.js";
-import { type EventRow, type TransactionRow, eventLine, transactionLine } from "../../records.js";
+import { type EventRow, type TransactionRow, transactionLine } from "../../records.js";
 import { solidityName } from "../../solidity-names.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { capital } from "../../wording.js";
+import { eventLine } from "../events/line.js";
 import { SEARCHED, recentOf } from "./recent.js";
 import { type AddressDetail, type AddressState, type HistoryLine, manifest } from "./view.js";
 
@@ -50,7 +51,7 @@ function historyOf({ database }: ViewContext, query: Query): Page<HistoryLine> {
         return {
           order: id,
           source,
-          event: eventLine(database.get<EventRow>("SELECT * FROM events WHERE id = ?", id) as EventRow),
+          event: eventLine(database, database.get<EventRow>("SELECT * FROM events WHERE id = ?", id) as EventRow),
         };
       }
       const row = database.get<TransactionRow>("SELECT * FROM transactions WHERE id = ?", id) as TransactionRow;

@@ -6,10 +6,11 @@ import type { Page } from "../../lines.js";
 import { matching, oneOf } from "../../parameters.js";
 import { notFound } from "../../query.js";
 import { readPage } from "../../lists.js";
-import { type EventRow, type TransactionRow, eventLine, transactionLine } from "../../records.js";
+import { type EventRow, type TransactionRow, transactionLine } from "../../records.js";
 import { rowNumber } from "../../schema.js";
 import { notOnChain, unindexedIn } from "../../unindexed.js";
 import type { ViewContext, ViewServer } from "../../view.js";
+import { eventLine } from "../events/line.js";
 import { type BlockDetail, type BlockLine, type NodeBlock, manifest } from "./view.js";
 
 /** Maximum number of transactions and events on a block's page. */
@@ -74,7 +75,11 @@ export const view: ViewServer = {
           );
         const transactions = rows<TransactionRow>("transactions");
         const events = rows<EventRow>("events");
-        return { ...block, ourTransactions: transactions.map(transactionLine), ourEvents: events.map(eventLine) };
+        return {
+          ...block,
+          ourTransactions: transactions.map(transactionLine),
+          ourEvents: events.map((row) => eventLine(database, row)),
+        };
       },
     },
     {

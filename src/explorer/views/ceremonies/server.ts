@@ -5,8 +5,9 @@ import type { EventLine, Page } from "../../lines.js";
 import { isMentioned, readPage } from "../../lists.js";
 import { CEREMONY } from "../../parameters.js";
 import { notFound, numberIn } from "../../query.js";
-import { type EventRow, eventLine, eventsAbout, senderOf } from "../../records.js";
+import { type EventRow, eventsAbout, senderOf } from "../../records.js";
 import type { ViewServer } from "../../view.js";
+import { eventLine } from "../events/line.js";
 import { ceremonyOf, eventsOfCeremony } from "./story.js";
 import { type CeremonyRow, TABLES, applyToCeremonies, forgetCeremoniesAbove } from "./table.js";
 import { headlineOf } from "./timeline.js";
@@ -74,7 +75,10 @@ export const view: ViewServer = {
         const ceremony = String(query.number("ceremony"));
         const found = ceremonyOf(database, ceremony);
         if (found === undefined) throw notFound(`ceremony ${ceremony}`);
-        return { ...labelledStory(found, labels), events: eventsOfCeremony(database, ceremony).map(eventLine) };
+        return {
+          ...labelledStory(found, labels),
+          events: eventsOfCeremony(database, ceremony).map((row) => eventLine(database, row)),
+        };
       },
     },
     {
@@ -88,7 +92,7 @@ export const view: ViewServer = {
           values: [String(query.number("ceremony"))],
           key: "m.id",
           counts: "rows",
-          item: eventLine,
+          item: (row) => eventLine(database, row),
           isOfAccount: (row, _, account) =>
             senderOf(database, row).by === account ||
             isMentioned(database, { id: row.id, source: "event" }, "address", account),

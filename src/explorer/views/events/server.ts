@@ -3,8 +3,9 @@ import { INTERFACES } from "../../../ledger/contracts.js";
 import type { Page } from "../../lines.js";
 import { matching, oneOf } from "../../parameters.js";
 import { mentioning, readPage } from "../../lists.js";
-import { type EventRow, argsOf, eventLine } from "../../records.js";
+import { type EventRow, argsOf } from "../../records.js";
 import type { ViewServer } from "../../view.js";
+import { eventLine } from "./line.js";
 import { type EventItem, type EventNames, manifest } from "./view.js";
 
 const NAMES = Object.entries(INTERFACES).flatMap(([contract, abi]) => {
@@ -45,7 +46,7 @@ export const view: ViewServer = {
             : isAll
               ? { sql: `SELECT * FROM events WHERE ${column} = ?`, values: [value] }
               : { matches: (row: EventRow) => (column === "name" ? row.name : row.contract) === value }),
-          item: (row) => ({ ...eventLine(row), args: argsOf(row) }),
+          item: (row) => ({ ...eventLine(database, row), args: argsOf(row) }),
         });
       },
     },

@@ -3,12 +3,12 @@ import type { JSX } from "preact";
 
 import { useData } from "../../web/data.js";
 import { capital, count } from "../../web/format.js";
-import { Badge, Card, Empty, Facts, From, Hex, Link, Loaded, Time, Title } from "../../web/parts.js";
+import { Badge, Card, Empty, Facts, From, Hex, Link, Loaded, Time, Title, Words } from "../../web/parts.js";
 import { ProofBox } from "../../web/proof.js";
 import { Table } from "../../web/table.js";
 import { AttestationCard } from "../attestation/parts.js";
 import { ReportCards, Text, useReport } from "../inventory/parts.js";
-import { Orderer } from "../revocation/parts.js";
+import { ordererOf } from "../revocation/orderer.js";
 import { ShardsCard } from "../shards/parts.js";
 import { policyFacts, tenant } from "./parts.js";
 import type { DeviceDetail } from "./view.js";
@@ -21,8 +21,8 @@ function Ordered({ change }: { change: DeviceDetail["changes"][number] }): JSX.E
   const { id, count: many, source } = change;
   return (
     <>
-      Ordered by <Orderer change={change} />
-      {many === 1 ? "" : " "}
+      Ordered by <Words parts={ordererOf(change)} />
+      {many === 1 ? "" : ", "}
       {many === 1 ? null : <a href={`/revocation/changes/${id}`}>for {count(many)} devices</a>},{" "}
       <From source={source} />.
     </>
@@ -99,7 +99,7 @@ export function Device({ index }: { index: string }): JSX.Element {
                       {
                         title: "Ordered by",
                         width: 1.8,
-                        cell: (change) => <Orderer change={change} />,
+                        cell: (change) => <Words parts={ordererOf(change)} />,
                       },
                       {
                         title: "Submitted by",

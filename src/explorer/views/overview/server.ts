@@ -1,9 +1,10 @@
 /** Collects the data of the overview from the index. */
 import { costOf } from "../../fees.js";
 import { ONE_OFF } from "../../purposes.js";
-import { type EventRow, eventLine, field, newest, numberOf, sourceOf, textOf } from "../../records.js";
+import { type EventRow, field, newest, numberOf, sourceOf, textOf } from "../../records.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { ceremonyLine } from "../ceremonies/server.js";
+import { eventLine } from "../events/line.js";
 import { fleetTotals } from "../fleets/table.js";
 import { countsNow } from "../revocation/table.js";
 import { factsOf } from "./facts.js";
@@ -61,7 +62,7 @@ function overviewOf(context: ViewContext): Overview {
       oneOffFeesToday: costOf(database, today, ONE_OFF).wei.toString(),
     },
     parameters: (field(genesis?.args ?? {}, "parameters") ?? {}) as Record<string, string>,
-    recent: recent.map(eventLine),
+    recent: recent.map((row) => eventLine(database, row)),
     asOf: health.asOf,
   };
 }

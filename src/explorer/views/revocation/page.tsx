@@ -22,7 +22,7 @@ import { ProofBox } from "../../web/proof.js";
 import { now } from "../../web/settings.js";
 import type { PageProps } from "../../web/registry.js";
 import { type Column, LongTable } from "../../web/table.js";
-import { Orderer } from "./parts.js";
+import { ordererOf } from "./orderer.js";
 import type { ChangeLine, ChangedDevices, HeadLine, RevocationSummary } from "./view.js";
 
 const TONES = { revoked: "bad", held: "warning", released: "good" } as const;
@@ -48,7 +48,7 @@ const CHANGES: readonly Column<ChangeLine>[] = [
   {
     title: "Ordered by",
     width: 2,
-    cell: (change) => <Orderer change={change} />,
+    cell: (change) => <Words parts={ordererOf(change)} />,
   },
   { title: "Transaction", width: 1.2, cell: ({ source }) => <Link kind="transaction" value={source.hash} /> },
 ];
@@ -108,7 +108,7 @@ function Change({ id }: { id: string }): JSX.Element {
               <Facts
                 list={[
                   ["State", <Badge tone={TONES[change.kind]}>{change.kind}</Badge>],
-                  ["Ordered by", <Orderer change={change} />],
+                  ["Ordered by", <Words parts={ordererOf(change)} />],
                   ["Submitted by", change.by === undefined ? "unknown" : <Link kind="address" value={change.by} />],
                   ["Reason", <Reason change={change} />],
                   [

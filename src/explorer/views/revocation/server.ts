@@ -24,6 +24,7 @@ import {
   type ChangeRow,
   TABLES,
   applyToList,
+  changeAt,
   countsNow,
   entriesOfChange,
   forgetListAbove,
@@ -187,7 +188,7 @@ export const view: ViewServer = {
       parameters: { id: CHANGE },
       answer({ database }, query): ChangeLine {
         const id = query.number("id");
-        const row = database.get<ChangeRow>("SELECT * FROM drlChanges WHERE id = ?", id);
+        const row = changeAt(database, id);
         if (row === undefined) throw notFound(`change ${id} of the revocation list`);
         return changeLine(database, row);
       },

@@ -152,6 +152,11 @@ export function changesOfDevice(database: Database, index: number): DeviceDetail
   return rows.filter((row) => isIn(row, index)).map((row) => orderOf(database, row));
 }
 
+/** Returns the change that an event made. @param id of the event */
+export function changeAt(database: Database, id: number): ChangeRow | undefined {
+  return database.get<ChangeRow>("SELECT * FROM drlChanges WHERE id = ?", id);
+}
+
 /** Describes a change and who requested it, without listing its devices. */
 export function orderOf(database: Database, row: ChangeRow): Omit<ChangeLine, "devices"> {
   const { id, kind, reason, devices: count } = row;

@@ -14,8 +14,9 @@ import type { EventLine, Page } from "../../lines.js";
 import { readPage } from "../../lists.js";
 import { DEVICE, FLEET, fromEvent, matching, wholeNumber } from "../../parameters.js";
 import { type Query, notFound, numberIn } from "../../query.js";
-import { type EventRow, eventLine, sourceOf } from "../../records.js";
+import { type EventRow, sourceOf } from "../../records.js";
 import type { ViewContext, ViewServer } from "../../view.js";
+import { eventLine } from "../events/line.js";
 import { batchOfDevice } from "../fleets/table.js";
 import { validatorWithPin } from "../validators/table.js";
 import { limitOf, limitsOn, scheduleOf, scheduleOfDevice, versionLine } from "./schedule.js";
@@ -273,7 +274,8 @@ export const view: ViewServer = {
           values: [fleetId, subject],
           key: "id",
           counts: "rows",
-          item: ({ id }) => eventLine(database.get<EventRow>("SELECT * FROM events WHERE id = ?", id) as EventRow),
+          item: ({ id }) =>
+            eventLine(database, database.get<EventRow>("SELECT * FROM events WHERE id = ?", id) as EventRow),
         });
       },
     },

@@ -12,9 +12,10 @@ import type { Page, TransactionLine } from "../../lines.js";
 import { TRANSACTION } from "../../parameters.js";
 import { notFound } from "../../query.js";
 import { mentioning, readPage } from "../../lists.js";
-import { type EventRow, type TransactionRow, argsOf, eventLine, transactionLine } from "../../records.js";
+import { type EventRow, type TransactionRow, argsOf, transactionLine } from "../../records.js";
 import { notOnChain, plainTransaction } from "../../unindexed.js";
 import type { ViewContext, ViewServer } from "../../view.js";
+import { eventLine } from "../events/line.js";
 import { type NodeTransaction, type TransactionDetail, manifest } from "./view.js";
 
 const MOST = 500;
@@ -95,7 +96,7 @@ export const view: ViewServer = {
         return {
           ...transactionLine(row),
           args: argsOf(row),
-          events: events.map((event) => ({ ...eventLine(event), args: argsOf(event) })),
+          events: events.map((event) => ({ ...eventLine(context.database, event), args: argsOf(event) })),
         };
       },
     },
