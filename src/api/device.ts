@@ -5,11 +5,13 @@
  * const { agent } = await openDevice("/var/lib/swarmkeep", passphrase);
  * await agent.enrol({ validators: ["validator.example:7443"] });
  * const presentation = await agent.prove(challenge, { audience: "gate 7" });
- * await agent.keepCertified(signal);
  *
  * const tls = await DeviceTls.open({ agent, keystore });
  * const server = tls.protect(createServer(handler)); // node:tls or node:https
- * void tls.keepFresh(signal, server);
+ * server.listen(8443);
+ * await Promise.all([agent.keepCertified(signal), tls.keepFresh(signal, server)]); // until `signal` is aborted
+ * server.close();
+ * await agent.close();
  * ```
  *
  * `createAgent` takes a keystore (a TPM, a PKCS#11 token) and a transport of the caller's own.

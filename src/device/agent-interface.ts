@@ -133,7 +133,7 @@ export interface Agent {
    * `checkStanding` shortly before then takes the place of that request.
    */
   newsTime(): number;
-  /** Renews on schedule, and enrols again if a renewal is refused, until `signal` is aborted. */
+  /** Renews on schedule, and enrols again if a renewal is refused. Resolves when `signal` is aborted. */
   keepCertified(signal: AbortSignal, onEvent?: (event: AgentEvent) => void): Promise<void>;
   /**
    * Requests admission of `account` as this gateway's candidate for the committee; the account submits the result to

@@ -7,7 +7,7 @@ import { watchEndingFiles } from "./tls/ending-files.js";
 /** Longest wait for the renewal of an expired certificate. Without a quorum it takes minutes, and must not delay the CRL. */
 const RENEWAL_MILLISECONDS = 30_000;
 
-/** Runs until the signal is aborted. @throws the signal's reason */
+/** Runs until the signal is aborted. */
 export async function keepRunning(options: RunOptions, signal: AbortSignal): Promise<void> {
   const { agent, clock, onCertified, onEvent } = options;
   const isExpired = ((await agent.certificate())?.expires ?? 0) < agent.now();

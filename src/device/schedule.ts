@@ -7,7 +7,7 @@ import type { MemberNews } from "./mesh/member-news.js";
 import type { MeshClock } from "./mesh/mesh-clock.js";
 import type { MeshTrust } from "../ca/core/bundle.js";
 import type { Certificate } from "../ca/core/certificate.js";
-import type { Agent, CertificateOptions } from "./agent-interface.js";
+import type { Agent, AgentEvent, CertificateOptions } from "./agent-interface.js";
 
 /** Seconds between attempts of a long-running agent after an error. */
 const RETRY_SECONDS = 60;
@@ -91,6 +91,33 @@ export function renewalSchedule(
     return renewOrEnrol(agent(), current, { ...(signal && { signal }), ...(!(await usesX509()) && { x509: false }) });
   }
 
+  /** @throws the signal's reason */
+  async function renewOnSchedule(signal: AbortSignal, onEvent: (event: AgentEvent) => void): Promise<void> {
+    let refusals = 0;
+    while (!signal.aborted) {
+      let retry: number | undefined;
+      try {
+        const certificate = await renewIfDue(signal);
+        refusals = 0;
+        if (certificate !== undefined) onEvent({ event: "certified", certificate });
+        if (signal.aborted) return;
+      } catch (error) {
+        signal.throwIfAborted();
+        const isRevoked = error instanceof SwarmkeepError && error.code === "revoked";
+        const added = isRevoked ? REVOKED_RETRY.stepSeconds * refusals++ : 0;
+        retry = Math.min(RETRY_SECONDS + added, REVOKED_RETRY.longestSeconds);
+        onEvent({ event: "failed", error, nextTry: seconds(clock) + retry });
+      }
+      // After a failure, the stored proof stays in use.
+      await keepProof(signal).catch(() => signal.throwIfAborted());
+      const nextKey = await keepKey(signal);
+      const due = Math.min(await agent().renewalTime(), nextKey) - seconds(clock);
+      // In short steps, since a device's clock may be set, or stop while it sleeps.
+      const pause = retry ?? Math.min(due, RETRY_SECONDS);
+      if (pause > 0) await clock.sleep(1000 * pause, signal);
+    }
+  }
+
   return {
     async renewIfDue(signal) {
       const certificate = await renewIfDue(signal);
@@ -101,31 +128,10 @@ export function renewalSchedule(
       unchecked.isAnswered && !news.isDoubted
         ? Math.max(unchecked.until, news.since + CLOCK_SECONDS.answered)
         : Infinity,
-    async keepCertified(signal, onEvent = () => undefined) {
-      let refusals = 0;
-      while (!signal.aborted) {
-        let retry: number | undefined;
-        try {
-          const certificate = await renewIfDue(signal);
-          refusals = 0;
-          if (certificate !== undefined) onEvent({ event: "certified", certificate });
-          if (signal.aborted) return;
-        } catch (error) {
-          signal.throwIfAborted();
-          const isRevoked = error instanceof SwarmkeepError && error.code === "revoked";
-          const added = isRevoked ? REVOKED_RETRY.stepSeconds * refusals++ : 0;
-          retry = Math.min(RETRY_SECONDS + added, REVOKED_RETRY.longestSeconds);
-          onEvent({ event: "failed", error, nextTry: seconds(clock) + retry });
-        }
-        // After a failure, the stored proof stays in use.
-        await keepProof(signal).catch(() => signal.throwIfAborted());
-        const nextKey = await keepKey(signal);
-        const due = Math.min(await agent().renewalTime(), nextKey) - seconds(clock);
-        // In short steps, since a device's clock may be set, or stop while it sleeps.
-        const pause = retry ?? Math.min(due, RETRY_SECONDS);
-        if (pause > 0) await clock.sleep(1000 * pause, signal);
-      }
-    },
+    keepCertified: (signal, onEvent = () => undefined) =>
+      renewOnSchedule(signal, onEvent).catch((error: unknown) => {
+        if (!signal.aborted) throw error;
+      }),
   };
 }
 

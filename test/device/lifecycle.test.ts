@@ -114,11 +114,10 @@ describe("a device with a certificate", () => {
     // From here on only an enrolment gives it a certificate.
     later(LIFETIME_SECONDS + 8_000);
     await expectFailure(device.agent.renew(), "grace-over");
-    const running = device.agent.keepCertified(controller.signal, (event) => {
+    await device.agent.keepCertified(controller.signal, (event) => {
       events.push(event.event);
-      if (events.length === 3) controller.abort(new Error("stopped"));
+      if (events.length === 3) controller.abort();
     });
-    await running.catch((error: Error) => expect(error.message).to.equal("stopped"));
     expect(events).to.deep.equal(["certified", "certified", "certified"]);
     const certificate = await device.agent.certificate();
     expect(certificate?.expires).to.be.greaterThan(now());
@@ -129,14 +128,22 @@ describe("a device with a certificate", () => {
     const events: string[] = [];
     later(LIFETIME_SECONDS);
     for (const validator of mesh.validators) validator.misbehaviour = "dead";
-    await device.agent
-      .keepCertified(controller.signal, (event) => {
-        events.push(event.event);
-        for (const validator of mesh.validators) validator.misbehaviour = undefined;
-        if (event.event === "certified") controller.abort(new Error("stopped"));
-      })
-      .catch(() => undefined);
+    await device.agent.keepCertified(controller.signal, (event) => {
+      events.push(event.event);
+      for (const validator of mesh.validators) validator.misbehaviour = undefined;
+      if (event.event === "certified") controller.abort();
+    });
     expect(events).to.deep.equal(["failed", "certified"]);
+  });
+
+  it("ends its renewals without an error if it is stopped during a request or a pause", async () => {
+    later(LIFETIME_SECONDS);
+    for (const validator of mesh.validators) validator.misbehaviour = "dead";
+    const [asking, pausing] = [new AbortController(), new AbortController()];
+    const running = device.agent.keepCertified(asking.signal, () => expect.fail("an abort is not an event"));
+    asking.abort();
+    await running;
+    await device.agent.keepCertified(pausing.signal, () => pausing.abort());
   });
 
   it("proves its identity to a verifier, for one audience", async () => {

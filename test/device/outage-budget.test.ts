@@ -95,7 +95,7 @@ describe("a device under an outage budget", () => {
     agent.drlProof = (options) => (asked++, fetch(options));
     mesh.clock.milliseconds = 1_000 * ((await agent.renewalTime()) - 30);
     mesh.nextHead();
-    await agent.keepCertified(stop.signal, () => stop.abort()).catch(() => undefined);
+    await agent.keepCertified(stop.signal, () => stop.abort());
     return asked;
   }
 

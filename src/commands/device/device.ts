@@ -330,17 +330,12 @@ async function renew(
   const besideNeighbours = neighbourService(context, options, options.watch === true);
   await withDevice(context, discoveryOf(options), async ({ agent }, signal) => {
     if (options.watch !== true) return report(context, await agent.renew({ ...wanted, signal }));
-    try {
-      await besideNeighbours(agent, () =>
-        agent.keepCertified(signal, (event) => {
-          if (event.event === "certified") report(context, event.certificate);
-          else process.stderr.write(renderError(asSwarmkeepError(event.error), context.globals.json === true));
-        }),
-      );
-    } catch (error) {
-      // An interruption is the normal end of --watch.
-      if (!signal.aborted) throw error;
-    }
+    await besideNeighbours(agent, () =>
+      agent.keepCertified(signal, (event) => {
+        if (event.event === "certified") report(context, event.certificate);
+        else process.stderr.write(renderError(asSwarmkeepError(event.error), context.globals.json === true));
+      }),
+    );
   });
 }
 
