@@ -64,7 +64,8 @@ export function certificateArgument(certificate: Uint8Array): CertificateArgumen
     throw new SwarmkeepError(`the certificate of device ${index} has ${found}, which contracts cannot verify`, {
       kind: "usage",
       code: "not-for-contracts",
-      advice: "Run `swarmkeep device renew --new-key p256 --alg bls` on the device, and sign again.",
+      advice:
+        "Run `swarmkeep device renew --new-key p256 --alg bls` on the device, and sign again. A program passes `{ newKey: KEY_TYPE.p256, algorithm: COSE_ALG.bls }` to `enrol` or `renew`.",
       details: { index },
     });
   }
