@@ -21,6 +21,7 @@ await runLocalMesh({
     console.log(`trust anchor  ${link(`/address/${anchor}`)}`);
     console.log("Keep the links private: their key opens the inventory of your devices.");
     console.log("\nThe mesh runs until Ctrl-C. In another terminal:\n");
+    console.log("  npx hardhat run scripts/swarm.ts --network localhost");
     console.log("  npx hardhat run scripts/device-agent.ts --network localhost");
     console.log("  npx hardhat run scripts/rotation.ts --network localhost");
     console.log(`  ${statusCommand}`);

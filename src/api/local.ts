@@ -5,6 +5,8 @@
  * In the examples, `folder` is the data folder of the mesh.
  */
 export {
+  type FleetDevice,
+  type FleetOptions,
   type LocalMeshAddresses,
   type OpenMesh,
   type RegisteredDevice,

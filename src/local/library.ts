@@ -13,8 +13,10 @@ import type { RevocationReasonName } from "../base/statements/revocation-reason.
 import { shellWord } from "../base/statements/shell.js";
 import { register as deviceCommands } from "../commands/device/device.js";
 import { register as fleetCommands } from "../commands/fleet/fleet.js";
-import { register as revokeCommand } from "../commands/certificates/revoke.js";
 import { register as shardCommands } from "../commands/shards/index.js";
+import { withSession } from "../commands/shared/sessions.js";
+import { onboard } from "../registrar/operations/onboard.js";
+import { revoke } from "../registrar/operations/revoke.js";
 import { type CommandContext, contextOf, perform, renderError } from "../terminal/command.js";
 import { withLedger } from "../committee/client/ledger.js";
 import type { DeployModule } from "../committee/client/module-deployer.js";
@@ -28,7 +30,7 @@ import { awaitReady } from "./ready-file.js";
 import { up } from "./up.js";
 import { PASSPHRASE_FILE } from "./workspace.js";
 
-/** How long a script waits while another one registers a device. */
+/** How long a script waits while another one registers devices. */
 const LOCKED_MILLISECONDS = 120_000;
 
 export interface LocalMeshAddresses {
@@ -76,6 +78,22 @@ export interface RegisteredDevice {
   readonly passphrase: string;
 }
 
+/** The terms of a new fleet, as `swarmkeep fleet add` takes them. */
+export interface FleetOptions {
+  /** Scope of the devices' certificates, such as `grp:local/harbour`; by default the registrar's whole scope. */
+  readonly scope?: string;
+  /** Lifetime of the devices' certificates, at least 60 s; a day by default. */
+  readonly lifetimeSeconds?: number;
+  /** Certificates for each device in each hour; 4 by default. */
+  readonly quota?: number;
+}
+
+/** A device of a named fleet. Pass `folder`, `passphrase` and `token` to `joinDevice`. */
+export interface FleetDevice extends RegisteredDevice {
+  readonly name: string;
+  readonly token: string;
+}
+
 /**
  * A running local mesh. Methods that send a transaction act as its registrar, the owner of the devices, and resolve
  * when the validators have read it.
@@ -83,6 +101,13 @@ export interface RegisteredDevice {
 export interface OpenMesh extends LocalMeshAddresses {
   /** Creates a device with a new key, and registers it as a fleet of its own. */
   registerDevice(): Promise<RegisteredDevice>;
+  /**
+   * Registers the devices that a named fleet lacks, and creates the fleet if necessary: `swarmkeep fleet add --reissue`.
+   * @param devices up to 50,000 names, which are also the devices' serial numbers
+   * @returns those of the devices that are not revoked, whether they have joined or not
+   * @throws SwarmkeepError those of `onboard` in `swarmkeep/registrar`
+   */
+  addFleet(name: string, devices: readonly string[], options?: FleetOptions): Promise<FleetDevice[]>;
   /** Splits a new key for each device of a fleet into shards, and posts their map: `swarmkeep shards generate`. */
   generateShards(fleet: number): Promise<void>;
   /**
@@ -148,26 +173,44 @@ export async function openLocalMesh(folder: string): Promise<OpenMesh> {
   const commandsOn = (data: string): CommandContext =>
     contextOf({ data, passphraseFile: join(root, PASSPHRASE_FILE), json: true });
   const registrar = commandsOn(join(root, "registrar"));
+  const untilKnown = (): Promise<void> =>
+    withLedger(mesh, (ledger) => untilRead({ ledger, running: nothingRunning() }));
   const transact = async (group: (group: Command) => void, words: readonly string[]): ReturnType<typeof perform> => {
     const result = await perform(registrar, group, words);
-    await withLedger(mesh, (ledger) => untilRead({ ledger, running: nothingRunning() }));
+    await untilKnown();
     return result;
+  };
+  // Scripts take turns: a device's shard root depends on the index that was free when it was provisioned.
+  const inTurn = async <T>(register: () => Promise<T>): Promise<T> => {
+    const turns = join(root, "registering");
+    await makeFolder(turns);
+    const lock = await waitForLock(turns, LOCKED_MILLISECONDS);
+    return register().finally(() => lock.release());
   };
   return {
     ...addressesOf(mesh.anchor, explorer),
     async registerDevice() {
       const name = `script-${bytesToHex(randomBytes(6))}`;
-      // Scripts take turns: a device's shard root depends on the index that was free when it was provisioned.
-      const turns = join(root, "registering");
-      await makeFolder(turns);
-      const lock = await waitForLock(turns, LOCKED_MILLISECONDS);
-      const { base, fleet } = await provisionOne(registrar, name)
-        .then(() => transact(fleetCommands, ["register", name, "--rebase"]))
-        .finally(() => lock.release());
+      const { base, fleet } = await inTurn(async () => {
+        await provisionOne(registrar, name);
+        return transact(fleetCommands, ["register", name, "--rebase"]);
+      });
       const path = join(root, "devices", name);
       const device = commandsOn(path);
       await perform(device, deviceCommands, ["init", await deliveryOf(registrar, name)]);
       return { index: Number(base), fleet: Number(fleet), folder: path, passphrase: await device.passphrase(path) };
+    },
+    async addFleet(name, names, options) {
+      const devices = names.map((one) => ({ serialNumber: one, name: one }));
+      const { fleet, tokens } = await inTurn(() =>
+        withSession(registrar, (session) => onboard(session, { ...options, name, devices, reissue: true })),
+      );
+      const passphrase = await registrar.passphrase(root);
+      return tokens.map(({ serialNumber, index, token }) => {
+        // By index, since a device's name can be any text.
+        const path = join(root, "fleets", name, String(index));
+        return { name: serialNumber, index, fleet, token, folder: path, passphrase };
+      });
     },
     async generateShards(fleet) {
       await transact(shardCommands, ["generate", `--fleet=${fleet}`]);
@@ -177,8 +220,9 @@ export async function openLocalMesh(folder: string): Promise<OpenMesh> {
       return code as string;
     },
     async revoke(index, reason = "unspecified") {
-      const words = [`--device=index:${index}`, `--reason=${reason}`, "--yes"];
-      return (await transact(revokeCommand, words))["transaction"] as string | undefined;
+      const { transactions } = await withSession(registrar, (session) => revoke(session, { devices: [index], reason }));
+      await untilKnown();
+      return transactions.at(-1)?.hash;
     },
     awaitCommitteeAfter: (epoch) => withLedger(mesh, (ledger) => awaitCommitteeAfter(ledger, root, epoch)),
   };

@@ -13,7 +13,7 @@ import { quotedText } from "../../base/statements/text.js";
 import { storedProvisioning } from "../../ca/client/provisioning/early-delivery.js";
 import { generateDeviceKey } from "../../ca/client/provisioning/identity.js";
 import type { JoinToken } from "../../ca/client/provisioning/join-token.js";
-import { type DeviceSecret, manifestKeyOf, writeKeystore } from "../../ca/client/provisioning/keystore.js";
+import { DEVICE_KDF, type DeviceSecret, manifestKeyOf, writeKeystore } from "../../ca/client/provisioning/keystore.js";
 import { DEVICE_ROLE, type Provisioning, encodeProvisioning } from "../../ca/client/provisioning/provisioning.js";
 import type { KeyInToken } from "../../ca/client/provisioning/token-key.js";
 import { PEM_FILES, readDeviceFiles } from "../store.js";
@@ -36,7 +36,7 @@ const OF_FAILED_JOIN = [
   ...PEM_FILES.map((name) => `${name}.pem`),
 ];
 
-export interface KeyChoice extends Pick<JoinOptions, "key" | "keyType"> {
+export interface KeyChoice extends Pick<JoinOptions, "key" | "keyType" | "cost"> {
   /** Opens the device's key in a PKCS#11 token. */
   readonly hardwareKey?: (() => Promise<KeyInToken>) | undefined;
 }
@@ -74,7 +74,8 @@ export async function prepareFolder(
     const secret: DeviceSecret | undefined = hardware
       ? undefined
       : { kind: "key", privateKey: choice.key ?? generateDeviceKey(choice.keyType ?? KEY_TYPE.p256) };
-    await writeKeystore(folder, passphrase, { secret, token: hardware, code: token.code?.characters });
+    const { cost = DEVICE_KDF } = choice;
+    await writeKeystore(folder, passphrase, { cost, secret, token: hardware, code: token.code?.characters });
     await saveUsedTokens(path, { used: [] });
     await saveProvisioning(path, token.provisioning, given ?? manifestKeyOf(secret as DeviceSecret));
   } finally {

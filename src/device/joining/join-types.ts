@@ -1,6 +1,7 @@
 /** The options and the result of `joinDevice`. */
 import type { KeyObject } from "node:crypto";
 
+import type { KdfCost } from "../../base/runtime/sealed-file.js";
 import type { KeyType } from "../../base/statements/cose.js";
 import type { Certificate } from "../../ca/core/certificate.js";
 import type { OpenOptions } from "../open.js";
@@ -10,6 +11,8 @@ export interface JoinOptions extends OpenOptions {
   readonly key?: KeyObject | undefined;
   /** The type of a generated key; P-256 by default. */
   readonly keyType?: KeyType | undefined;
+  /** The cost of deriving a new keystore's key from the passphrase; `DEVICE_KDF` by default. */
+  readonly cost?: KdfCost | undefined;
   /** Validators to ask before those in the token, as `host:port`. */
   readonly validators?: readonly string[] | undefined;
   readonly signal?: AbortSignal | undefined;
