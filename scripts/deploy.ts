@@ -1,6 +1,6 @@
 // Deploys the contracts to a development node, and runs five validators and the explorer until Ctrl-C:
 //   npx hardhat run scripts/deploy.ts --network localhost
-import { network } from "hardhat";
+import { config, network } from "hardhat";
 import { exitWithError, runLocalMesh } from "swarmkeep/local";
 
 const { networkConfig } = await network.create();
@@ -15,6 +15,7 @@ await runLocalMesh({
   context: "hardhat",
   spares: 1, // four seats, drawn from five validators
   epochSeconds: 60,
+  artifacts: [config.paths.artifacts, "ignition/deployments"], // the explorer decodes your own contracts
   onReady({ anchor, link, statusCommand }) {
     console.log(`\nexplorer      ${link("/")}`);
     console.log(`inventory     ${link("/inventory")}`);

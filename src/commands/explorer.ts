@@ -35,6 +35,7 @@ interface ExplorerCommandOptions {
   readonly listen: string;
   readonly inMemory?: boolean;
   readonly labels?: string;
+  readonly artifacts?: readonly string[];
   readonly member?: readonly string[];
   readonly askValidators?: boolean;
   readonly alerts?: string;
@@ -72,6 +73,7 @@ export function register(group: Command): void {
       "member files, for the names of operators besides those in genesis.json beside the mesh file",
     )
     .option("--labels <file>", "JSON with your names for validators, registrars and fleets")
+    .option("--artifacts <folder...>", "artifacts of a Hardhat project: names and decodes your own contracts")
     .option("--metrics <url...>", "metrics of validators: shows which are down, certificate requests and attestations")
     .option("--alerts <file>", "JSON with rules of alerts, and the Alertmanager or webhook that receives them")
     .option("--registrar-data <folder>", "a registrar's data folder: adds its private inventory, only on loopback")
@@ -201,6 +203,7 @@ async function serve(
       ...(options.ws === undefined ? {} : { webSocket: options.ws }),
       ...(folder === undefined ? {} : { folder }),
       labels,
+      artifacts: options.artifacts,
       asksValidators: options.askValidators === true,
       ...(alerts === undefined ? {} : { alerts }),
       metrics,

@@ -2,7 +2,7 @@
  * Reads ABI-encoded arguments directly as JSON, about 30 times as fast as ethers. It reads only the regular encoding,
  * which contracts and wallets produce: for anything else, callers use ethers, whose results are the same.
  */
-import type { EventFragment, FunctionFragment, ParamType } from "ethers";
+import type { EventFragment, Fragment, ParamType } from "ethers";
 
 import { BoundedMap } from "../base/collections/bounded-map.js";
 import { treeKeccak } from "../base/crypto/keccak.js";
@@ -147,6 +147,14 @@ function readerOf(type: ParamType, baseType: string): Read | undefined {
       return value;
     };
   }
+  if (/^int\d+$/.test(baseType)) {
+    return (data, at, _, { mention }) => {
+      const value = BigInt.asIntN(4 * WORD, BigInt(`0x${data.word(at)}`));
+      if (BigInt.asIntN(Number(baseType.slice(3)), value) !== value) throw new Irregular();
+      mention(type, value.toString());
+      return value.toString();
+    };
+  }
   if (/^bytes\d+$/.test(baseType)) {
     const digits = 2 * Number(baseType.slice(5));
     return (data, at, _, shown) => shown.bytes(`0x${data.word(at).slice(0, digits)}`);
@@ -231,7 +239,7 @@ function readerFor(inputs: readonly ParamType[]): Reader | undefined {
 /** Decodes a call's arguments. Returns undefined if the caller has to use ethers instead. */
 export type CallReader = (input: string, shown: Shown) => Args | undefined;
 
-export function callReader({ inputs }: FunctionFragment): CallReader {
+export function callReader({ inputs }: Fragment): CallReader {
   const read = readerFor(inputs);
   return (input, shown) => read?.(input.slice(10), shown);
 }

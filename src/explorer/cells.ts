@@ -1,6 +1,7 @@
 /** Items of lists as rows of named cells, for downloads and for the search in lists. */
 import type { Labels } from "./labels.js";
 import type { Part } from "./sentence.js";
+import { solidityName } from "./solidity-names.js";
 
 export type Cells = ReadonlyMap<string, string>;
 
@@ -57,9 +58,13 @@ function isoTime(seconds: number): string {
  * occur in most hashes. Times are not searched, because they have their own filters.
  */
 export function contains(cells: Cells, text: string, labels: Labels = new Map()): boolean {
+  // Pages show an event as "GroupKeys.OfficeTaken".
+  const contract = cells.get("contract");
+  const shown = contract === undefined ? [] : `${solidityName(contract)}.${cells.get("name") ?? ""}`;
   const all = [...cells]
     .filter(([path]) => !TIMES.has(path.slice(path.lastIndexOf(".") + 1)))
     .map(([path, value]) => (path.endsWith("fleetId") ? `fleet ${value}` : value))
+    .concat(shown)
     .join("\n")
     .replace(THOUSANDS, "")
     .toLowerCase();

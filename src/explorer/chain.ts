@@ -44,11 +44,15 @@ export interface Receipt {
 
 export type ChainLog = Pick<LedgerLog, "address" | "topics" | "data">;
 
-/** The receipt of a transaction, with its block and all of its logs. */
-export interface Inclusion extends Receipt {
+/** The receipt of a transaction, with all of its logs. */
+export interface Outcome extends Receipt {
+  readonly logs: readonly ChainLog[];
+}
+
+/** The outcome of a transaction, with its block. */
+export interface Inclusion extends Outcome {
   readonly block: number;
   readonly time: number;
-  readonly logs: readonly ChainLog[];
 }
 
 export class Chain {
@@ -123,11 +127,18 @@ export class Chain {
     const header = await this.endpoint.send("eth_getBlockByHash", [receipt["blockHash"], false]);
     if (header === null) return undefined;
     return {
-      ...receiptOf(receipt, id, label),
+      ...outcomeOf(receipt, id, label),
       block: count(receipt["blockNumber"], label, "blockNumber"),
       time: count(v.fieldsOf(header)["timestamp"], label, "timestamp"),
-      logs: list(receipt["logs"], label, "logs").map((entry) => logOf(entry, label)),
     };
+  }
+
+  /** Outcomes of transactions, in order; undefined for each whose receipt the node lacks. */
+  async outcomes(hashes: readonly string[]): Promise<readonly (Outcome | undefined)[]> {
+    const lists = hashes.map((hash) => [hash]);
+    const answers = await sendAll(this.endpoint, "eth_getTransactionReceipt", lists);
+    const { label } = this.endpoint;
+    return answers.map((answer, i) => (answer === null ? undefined : outcomeOf(answer, String(hashes[i]), label)));
   }
 
   /** Returns the hash of the block with this number; undefined if there is none. */
@@ -153,6 +164,11 @@ export class Chain {
     if (absent !== undefined) await expectNotPruned(this.endpoint, block, `it returns no receipt for ${absent}`);
     return answers.map((answer, i) => receiptOf(answer, String(hashes[i]), this.endpoint.label));
   }
+}
+
+function outcomeOf(answer: unknown, hash: string, label: string): Outcome {
+  const logs = list(v.fieldsOf(answer)["logs"], label, "logs").map((entry) => logOf(entry, label));
+  return { ...receiptOf(answer, hash, label), logs };
 }
 
 function receiptOf(answer: unknown, hash: string, label: string): Receipt {

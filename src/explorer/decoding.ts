@@ -68,6 +68,9 @@ export function shownBytes(hex: string): string {
   return length > MAXIMUM_BYTES ? `${hex.slice(0, 2 + 2 * MAXIMUM_BYTES)}… (${length} bytes)` : hex;
 }
 
+/** Limits of decoded values on pages. */
+export const SHOWN: Omit<Shown, "mention"> = { bytes: shownBytes, text: shownText, maximumItems: MAXIMUM_ITEMS };
+
 export class Decoder {
   /** Current addresses of the mesh. */
   readonly addresses: MeshContracts;
@@ -189,7 +192,7 @@ function decoded(
 ): Decoded {
   const mentions: Mention[] = [];
   const mention: Shown["mention"] = (type, value) => addMention(mentions, type, value);
-  const args = read({ bytes: shownBytes, text: shownText, maximumItems: MAXIMUM_ITEMS, mention });
+  const args = read({ ...SHOWN, mention });
   if (args !== undefined) return { contract, name, args, mentions };
   try {
     const found: Mention[] = [];

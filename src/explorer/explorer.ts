@@ -20,6 +20,7 @@ import { HealthReader } from "./health-reader.js";
 import type { Labels } from "./labels.js";
 import { askMembers, nameMembers } from "./member-reader.js";
 import { Live } from "./live.js";
+import { ArtifactFolders } from "./project/artifact-folders.js";
 import { RegistrarAccess, type WithAnswers } from "./registrar-access.js";
 import { RequestRecord } from "./requests/record.js";
 import { contextOf, startExplorerServer } from "./server.js";
@@ -61,6 +62,8 @@ export interface ExplorerOptions extends CompanionAddresses, Trust {
   /** Folder of the built pages. */
   readonly pages?: string;
   readonly labels?: Labels;
+  /** Folders of a Hardhat project's artifacts, with which pages decode that project's contracts. */
+  readonly artifacts?: readonly string[] | undefined;
   /** Whether it asks validators for their state at the addresses in the registry. */
   readonly asksValidators?: boolean;
   readonly alerts?: AlertSettings;
@@ -70,7 +73,7 @@ export interface ExplorerOptions extends CompanionAddresses, Trust {
   readonly registrar?: WithAnswers | undefined;
   /** Data folder of a custody client, whose ratings of custodians are private too. */
   readonly customerFolder?: string | undefined;
-  /** Called for problems with the delivery of alerts, with metrics, and with one of several endpoints. */
+  /** Called for problems with the delivery of alerts, with metrics, with artifacts, and with one of several endpoints. */
   readonly onProblem?: (message: string) => void;
 }
 
@@ -133,7 +136,9 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
   try {
     requests = await requestsOf(options);
     const files = readStaticFiles(options.pages ?? pagesFolder());
+    const artifacts = await artifactsOf(options);
     const server = await startExplorerServer({
+      artifacts,
       host,
       port,
       database,
@@ -203,6 +208,17 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
     database.close();
     throw error;
   }
+}
+
+/** Reads the artifacts once, so that a wrong path or a broken file is reported at the start. */
+async function artifactsOf({
+  artifacts,
+  onProblem = () => undefined,
+}: ExplorerOptions): Promise<ArtifactFolders | undefined> {
+  if (artifacts === undefined) return undefined;
+  const folders = new ArtifactFolders(artifacts, onProblem);
+  await folders.read();
+  return folders;
 }
 
 async function requestsOf(options: ExplorerOptions): Promise<RequestRecord | undefined> {

@@ -1,4 +1,5 @@
 /** Events and transactions in lists. */
+import type { ProjectActivity } from "./project/activity.js";
 import type { Sentence } from "./sentence.js";
 
 /** Transaction from which a fact was read. */
@@ -31,12 +32,14 @@ export interface TransactionLine extends Source {
   readonly words: Sentence;
 }
 
-/** The facts of a transaction that need no ABI. */
+/** The facts of a transaction that need no ABI of the mesh. */
 export interface PlainTransaction extends Pick<TransactionLine, "hash" | "sender" | "value"> {
   /** Null if the transaction creates a contract. */
   readonly recipient: string | null;
   /** The four bytes that select the called function; null without a call. */
   readonly selector: string | null;
+  /** Present if the artifacts of `--artifacts` explain a part of the transaction. */
+  readonly project?: ProjectActivity | undefined;
 }
 
 /** A transaction that does not concern the mesh, so that the explorer reads it from the node instead of storing it. */

@@ -41,6 +41,7 @@ export interface ExplorerServerOptions {
   readonly files: ReadonlyMap<string, StaticFile>;
   readonly endpoint: ViewContext["endpoint"];
   readonly labels?: Labels;
+  readonly artifacts?: ViewContext["artifacts"];
   readonly requests?: ViewContext["requests"];
   readonly health?: ViewContext["health"];
   readonly funds?: ViewContext["funds"];
@@ -132,7 +133,11 @@ export async function startExplorerServer(options: ExplorerServerOptions): Promi
   });
   app.setErrorHandler((raised, _request, reply) => sendError(reply, raised));
 
-  app.get(`/api${STATUS.path}`, () => ({ status: follower.status, views: viewNames(options) }));
+  app.get(`/api${STATUS.path}`, () => ({
+    status: follower.status,
+    views: viewNames(options),
+    hasArtifacts: options.artifacts !== undefined,
+  }));
   app.get(`/api${LABELS.path}`, () => ({ labels: Object.fromEntries(options.labels ?? []) }));
   app.get(`/api${LIVE.path}`, (request, reply) => {
     // A HEAD response to the endless stream has to end at once.
@@ -217,7 +222,10 @@ function contextFor(options: ExplorerServerOptions, key: string, { headers }: Fa
  */
 export function contextOf(
   options: ViewOptions &
-    Pick<ExplorerServerOptions, "database" | "endpoint" | "labels" | "requests" | "health" | "funds" | "now">,
+    Pick<
+      ExplorerServerOptions,
+      "database" | "endpoint" | "labels" | "artifacts" | "requests" | "health" | "funds" | "now"
+    >,
 ): ViewContext {
   const { database, follower, endpoint, requests, now = () => Date.now() / 1000 } = options;
   const { mesh } = follower;
@@ -237,6 +245,7 @@ export function contextOf(
     first: mesh.first,
     decoder: mesh.decoder,
     labels: options.labels ?? new Map(),
+    artifacts: options.artifacts,
     views: new Set(viewNames(options)),
     routes: routeGroups(viewsOf(options)),
     status: () => follower.status,

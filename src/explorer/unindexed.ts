@@ -4,13 +4,14 @@
  * SQLite database of the mesh's blocks, transactions and events.
  */
 import { HttpError } from "../base/net/error-body.js";
-import type { ChainBlock, SentTransaction } from "./chain.js";
+import { Chain, type ChainBlock, type SentTransaction } from "./chain.js";
 import type { Database } from "./database.js";
-import type { PlainTransaction, UnindexedLine } from "./lines.js";
+import type { PlainTransaction, Source, UnindexedLine } from "./lines.js";
+import { ProjectDecoder, SELECTOR_LENGTH, addressesIn } from "./project/project-decoder.js";
 import type { ViewContext } from "./view.js";
 
-/** Length of `0x` and the four bytes that select a function. */
-const SELECTOR_LENGTH = 10;
+/** Transactions that one list decodes, and logs of each. */
+const DECODED = { transactions: 100, logs: 8 } as const;
 
 export function plainTransaction({ hash, from, to, value, input }: SentTransaction): PlainTransaction {
   const isCall = to !== undefined && input.length >= SELECTOR_LENGTH;
@@ -18,11 +19,31 @@ export function plainTransaction({ hash, from, to, value, input }: SentTransacti
   return { hash, sender: from, recipient: to ?? null, value: value.toString(), selector };
 }
 
+export type Unindexed = SentTransaction & Source;
+
 /** Returns the transactions of a block that the index lacks, in the order of the block. */
-export function unindexedIn(database: Database, { number, time, transactions }: ChainBlock): UnindexedLine[] {
+export function unindexedIn(database: Database, { number, time, transactions }: ChainBlock): Unindexed[] {
   return transactions
     .filter(({ hash }) => database.get("SELECT 1 FROM transactions WHERE hash = ?", hash) === undefined)
-    .map((transaction) => ({ ...plainTransaction(transaction), block: number, time }));
+    .map((transaction) => ({ ...transaction, block: number, time }));
+}
+
+/** Converts transactions to the lines of a list, and decodes the first ones with the project's artifacts. */
+export async function unindexedLines(context: ViewContext, all: readonly Unindexed[]): Promise<UnindexedLine[]> {
+  const first = context.artifacts === undefined ? [] : all.slice(0, DECODED.transactions);
+  const outcomes = (await new Chain(context.endpoint).outcomes(first.map(({ hash }) => hash))).map(
+    (outcome) => outcome && { ...outcome, logs: outcome.logs.slice(0, DECODED.logs) },
+  );
+  const project = await ProjectDecoder.open(
+    context,
+    first.flatMap((one, i) => addressesIn(one, outcomes[i])),
+  );
+  return all.map((one, i) => ({
+    ...plainTransaction(one),
+    block: one.block,
+    time: one.time,
+    project: outcomes[i] && project.activity(one, outcomes[i]),
+  }));
 }
 
 export function notOnChain({ endpoint }: ViewContext, what: string): HttpError {

@@ -11,6 +11,7 @@ import type { FundsReader } from "./funds-reader.js";
 import type { HealthReader } from "./health-reader.js";
 import type { Args } from "./json.js";
 import type { Labels } from "./labels.js";
+import type { ArtifactFolders } from "./project/artifact-folders.js";
 import type { IndexStatus } from "./status.js";
 import type { RegistrarAccess } from "./registrar-access.js";
 import type { RequestRecord } from "./requests/record.js";
@@ -43,6 +44,8 @@ export interface ViewContext {
   readonly decoder: Decoder;
   /** Display names that the operator has given to accounts and fleets. */
   readonly labels: Labels;
+  /** Artifacts of a user's own contracts, if the operator gave their folders. */
+  readonly artifacts?: Pick<ArtifactFolders, "read"> | undefined;
   /** Names of the available views. */
   readonly views: ReadonlySet<string>;
   /** Answered certificate requests, if the operator gave the addresses of validators' metrics. */

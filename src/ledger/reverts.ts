@@ -24,6 +24,11 @@ const LIBRARY_ERRORS = [
   "error MessageNotSigned(uint64 device, string audience)",
 ];
 
+/** Whether revert data is an error of the library DeviceMessages. */
+export function isLibraryError(data: string): boolean {
+  return new Interface(LIBRARY_ERRORS).getError(data.slice(0, 10)) !== null;
+}
+
 const WITHOUT_REGISTRAR = "the grant does not exist, or was cancelled by the operators (NotRegistrar)";
 
 const UNSIGNED_ADVICE =

@@ -22,12 +22,14 @@ export const RETAINED = 2_000;
 /**
  * Starts the explorer for the operator's mesh and its customer, and waits until it shows the newest block.
  * @param registrarData folder of the registrar whose inventory it shows
+ * @param artifacts folders of a Hardhat project's artifacts
  */
 export async function startExplorerProcess(
   workspace: Workspace,
   running: Running,
   progress: Progress,
   registrarData?: string,
+  artifacts: readonly string[] = [],
 ): Promise<ExplorerProcess> {
   const { folder } = workspace;
   return progress.step("explorer", async () => {
@@ -41,6 +43,7 @@ export async function startExplorerProcess(
     }
     const customer = customerFolder(workspace);
     if (await hasDataFolder(customer)) words.push("--customer-data", customer);
+    words.push(...artifacts.map((path) => `--artifacts=${path}`));
     const daemon = await startDaemon({
       name: "the explorer",
       words: [...words, "--ask-validators", "--keep", String(RETAINED), "--data", folder.file("explorer")],

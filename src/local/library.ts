@@ -32,6 +32,8 @@ import { PASSPHRASE_FILE } from "./workspace.js";
 
 /** How long a script waits while another one registers devices. */
 const LOCKED_MILLISECONDS = 120_000;
+/** Hardhat's usual folders. Ignition's copies outlast the next compilation, which may use another build profile. */
+const ARTIFACTS = ["artifacts", "ignition/deployments"];
 
 export interface LocalMeshAddresses {
   /** Address of the contract TrustAnchor, from which `addressesOf` finds the others. */
@@ -63,6 +65,8 @@ export interface RunLocalMeshOptions {
   readonly spares?: number;
   /** Seconds until a committee is replaced, at least 60; never by default. A mesh that exists keeps its setting. */
   readonly epochSeconds?: number;
+  /** Folders with which the explorer decodes your own contracts; `artifacts` and `ignition/deployments` by default. */
+  readonly artifacts?: readonly string[];
   /** Deploys the Ignition module in place of the built-in deployment. Not called for a mesh that exists. */
   readonly deployModule?: DeployModule;
   /** Called when devices can enrol. */
@@ -134,10 +138,24 @@ export interface OpenMesh extends LocalMeshAddresses {
  * ```
  */
 export async function runLocalMesh(options: RunLocalMeshOptions): Promise<void> {
-  const { folder, rpc, context, validators, spares, epochSeconds, deployModule, onReady } = options;
+  const {
+    folder,
+    rpc,
+    context,
+    validators,
+    spares,
+    epochSeconds,
+    artifacts = ARTIFACTS,
+    deployModule,
+    onReady,
+  } = options;
   await up(
     contextOf({ data: folder, ...(context !== undefined && { context }) }),
-    { ...(rpc !== undefined && { rpc }), ...(validators !== undefined && { validators: String(validators) }) },
+    {
+      artifacts,
+      ...(rpc !== undefined && { rpc }),
+      ...(validators !== undefined && { validators: String(validators) }),
+    },
     {
       ifNew: {
         ...(spares !== undefined && { spares: String(spares) }),

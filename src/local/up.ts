@@ -69,6 +69,7 @@ interface UpOptions {
   readonly acmeResolver?: readonly string[];
   readonly node?: ChainProgram;
   readonly rpc?: string;
+  readonly artifacts?: readonly string[];
   readonly rotate?: string;
   readonly rootLifetime?: string;
   readonly acceptLostBlocks?: boolean;
@@ -132,6 +133,10 @@ export function register(group: Command): void {
         "use a development node that already runs, such as that of `npx hardhat node`, instead of starting a chain",
       ).conflicts("node"),
     )
+    .option(
+      "--artifacts <folder...>",
+      "artifacts of a Hardhat project, with which the explorer decodes your own contracts",
+    )
     .option("--rotate <time>", "time between two resharings of the group keys, such as 1d (default: never)")
     .option("--root-lifetime <time>", `for a new mesh: ${ROOT_LIFETIME}`)
     .option("--accept-lost-blocks", "continue on a chain that has lost final blocks, and repeat the lost revocations")
@@ -188,7 +193,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       holdEpoch(running, true);
       const registrarData = folder.file("registrar");
       const hasRegistrar = await hasDataFolder(registrarData);
-      const explore = () => startExplorerProcess(workspace, running, progress, registrarData);
+      const explore = () => startExplorerProcess(workspace, running, progress, registrarData, options.artifacts);
       const local = await bringUp(workspace, running, progress, {
         parameters: { ...LIFETIMES, epochSeconds: workspace.epochSeconds ?? 0 },
         rootLifetime,
@@ -204,7 +209,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       const repeatShards = () => repeatShardChanges(local, (text) => progress.say(`  ${text}`));
       if (local.elsewhere.length > 0) {
         await repeatShards();
-        if (!hasRegistrar) await startExplorerProcess(workspace, running, progress);
+        if (!hasRegistrar) await startExplorerProcess(workspace, running, progress, undefined, options.artifacts);
         await closeAll(running);
         return local;
       }

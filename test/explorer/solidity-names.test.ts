@@ -51,6 +51,12 @@ describe("the names of the mesh's contracts", () => {
     expect((await search(ADDRESSES.shards))[0]).to.include({ kind: "ShardMap" });
   });
 
+  it("filter the list of events", async () => {
+    const found = async (q: string) => (await stage.answer<Page<EventLine>>("/events", { q })).items;
+    expect((await found("GroupKeys.OfficeTaken")).map(({ name }) => name)).to.deep.equal(["OfficeTaken"]);
+    expect((await found("TrustAnchor")).map(({ contract }) => contract)).to.deep.equal(["anchor"]);
+  });
+
   it("leave the short keys in the fields and parameters of the API", async () => {
     const contract = await stage.answer<ContractLine>("/contracts/:name", { name: "groupKeys" });
     expect(contract).to.include({ name: "groupKeys", title: "group keys", solidityName: "GroupKeys" });

@@ -57,6 +57,8 @@ export const status = signal<IndexStatus | undefined>(undefined);
 export const serverAway = signal<number | undefined>(undefined);
 /** Names of the available views. */
 export const presentViews = signal<ReadonlySet<string> | undefined>(undefined);
+/** Whether the explorer reads the artifacts of a Hardhat project. */
+export const hasArtifacts = signal(false);
 /** Counters of notifications with new blocks, and with new events. */
 export const blocks = signal(0);
 export const events = signal(0);
@@ -97,8 +99,11 @@ function askViews(): void {
     (answer) => (labels.value = answer.labels),
     () => undefined,
   );
-  ask<{ views: string[] }>("/status").then(
-    ({ views }) => (presentViews.value = new Set(views)),
+  ask<{ views: string[]; hasArtifacts: boolean }>("/status").then(
+    (answer) => {
+      presentViews.value = new Set(answer.views);
+      hasArtifacts.value = answer.hasArtifacts;
+    },
     () => undefined,
   );
 }

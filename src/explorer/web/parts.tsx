@@ -266,8 +266,19 @@ export function Title({ children, kind }: { children: ComponentChildren; kind?: 
   );
 }
 
-/** A decoded value: lists and structs are indented; times and amounts have units if their name indicates them. */
-export function Value({ value, name = "" }: { value: Json; name?: string }): JSX.Element {
+/**
+ * A decoded value: lists and structs are indented; times and amounts have units if their name indicates them.
+ * @param isVerbatim whether the value is of a user's contract, whose `amount` need not be in wei
+ */
+export function Value({
+  value,
+  name = "",
+  isVerbatim = false,
+}: {
+  value: Json;
+  name?: string;
+  isVerbatim?: boolean;
+}): JSX.Element {
   if (value === null || value === undefined) return <span class="quiet">none</span>;
   if (Array.isArray(value)) {
     const list = value as readonly Json[];
@@ -276,16 +287,18 @@ export function Value({ value, name = "" }: { value: Json; name?: string }): JSX
       <ol class="values" start={0}>
         {list.map((item, i) => (
           <li key={i}>
-            <Value value={item} name={name} />
+            <Value value={item} name={name} isVerbatim={isVerbatim} />
           </li>
         ))}
       </ol>
     );
   }
-  if (typeof value === "object") return <Arguments args={value as Readonly<Record<string, Json>>} />;
+  if (typeof value === "object")
+    return <Arguments args={value as Readonly<Record<string, Json>>} isVerbatim={isVerbatim} />;
   const text = String(value);
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return <Link kind="address" value={text} label={text} />;
   if (text.startsWith("0x")) return <code class="break">{text}</code>;
+  if (isVerbatim) return <span class="break">{text}</span>;
   if (TIMES.has(name) && /^\d{9,11}$/.test(text)) return <Time at={Number(text)} />;
   if (name.endsWith("Seconds")) return <span title={`${text} s`}>{span(Number(text))}</span>;
   if (WEI.has(name) && /^\d+$/.test(text)) return <span title={`${text} wei`}>{amount(text)}</span>;
@@ -317,16 +330,22 @@ function amount(wei: string): string {
   return `${value / 10n ** 18n}${fraction === "" ? "" : `.${fraction}`} ETH`;
 }
 
-export function Arguments({ args }: { args: Readonly<Record<string, Json>> }): JSX.Element {
+export function Arguments({
+  args,
+  isVerbatim = false,
+}: {
+  args: Readonly<Record<string, Json>>;
+  isVerbatim?: boolean;
+}): JSX.Element {
   const entries = Object.entries(args);
   if (entries.length === 0) return <span class="quiet">none</span>;
   return (
     <dl class="args">
       {entries.map(([name, value]) => (
         <div key={name}>
-          <dt>{words(name)}</dt>
+          <dt class="break">{isVerbatim ? name : words(name)}</dt>
           <dd>
-            <Value value={value} name={name} />
+            <Value value={value} name={name} isVerbatim={isVerbatim} />
           </dd>
         </div>
       ))}

@@ -1,30 +1,33 @@
 import type { JSX } from "preact";
 
-import { useData, useTable } from "../../web/data.js";
+import { type Loaded as Data, useData, useTable } from "../../web/data.js";
 import { capital, count, ether } from "../../web/format.js";
 import { HISTORY_COLUMNS, historyKey } from "../../web/history.js";
 import { UNINDEXED_COLUMNS } from "../../web/lines.js";
 import { Card, Facts, Failed, Loaded, Name, Title } from "../../web/parts.js";
+import { ProjectSource } from "../../web/project.js";
 import type { PageProps } from "../../web/registry.js";
 import { LongTable, Table } from "../../web/table.js";
 import type { AddressDetail, AddressState, HistoryLine, RecentTransactions } from "./view.js";
 
 export function Page({ parameters }: PageProps): JSX.Element {
   const address = parameters["address"] ?? "";
+  const state = useData<AddressState>(`/addresses/${address}/state`);
+  const project = state.value?.project;
   return (
     <>
       <Title kind="Address">
         <span class="mono">{address.toLowerCase()}</span>
         <Name of={address} />
+        {project && <span class="name break"> {project.name}</span>}
       </Title>
-      <One address={address} />
+      <One address={address} state={state} />
     </>
   );
 }
 
-function One({ address }: { address: string }): JSX.Element {
+function One({ address, state }: { address: string; state: Data<AddressState> }): JSX.Element {
   const detail = useData<AddressDetail>(`/addresses/${address}`);
-  const state = useData<AddressState>(`/addresses/${address}/state`);
   const history = useTable<HistoryLine>(`/addresses/${address}/history`);
   const recent = useData<RecentTransactions>(`/addresses/${address}/recent`);
   if (detail.error?.code === "bad-parameter") return <Failed error={detail.error} />;
@@ -51,9 +54,10 @@ function One({ address }: { address: string }): JSX.Element {
           )}
         </Loaded>
         <Loaded of={state} what="its balance">
-          {({ balance, nonce, codeLength }) => (
+          {({ balance, nonce, codeLength, project }) => (
             <Facts
               list={[
+                project && ["Contract", <ProjectSource contract={project} />],
                 ["Balance", ether(balance)],
                 [codeLength === 0 ? "Transactions sent" : "Nonce", count(nonce)],
                 ["Code", codeLength === 0 ? "none (an account)" : `${count(codeLength)} bytes`],

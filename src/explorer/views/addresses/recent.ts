@@ -1,24 +1,23 @@
 /** Finds an address's newest transactions outside the mesh. Nodes have no index by address, so blocks are searched. */
 import { Chain } from "../../chain.js";
 import type { Database } from "../../database.js";
-import { unindexedIn } from "../../unindexed.js";
+import { unindexedIn, unindexedLines } from "../../unindexed.js";
 import type { ViewContext } from "../../view.js";
 import type { RecentTransactions } from "./view.js";
 
 /** Limits of the node's work for one request. The search ends with the block that reaches one of them. */
 export const SEARCHED = { blocks: 100, transactions: 1_000 } as const;
 
-export async function recentOf({ database, endpoint }: ViewContext, address: string): Promise<RecentTransactions> {
+export async function recentOf(context: ViewContext, address: string): Promise<RecentTransactions> {
+  const { database, endpoint } = context;
   const chain = new Chain(endpoint);
   const { numbers, fromBlock } = blocksToSearch(database);
   const lines = (await chain.blocksAt(numbers)).flatMap((block) => unindexedIn(database, block).toReversed());
-  const creations = lines.filter(({ recipient }) => recipient === null).map(({ hash }) => hash);
+  const creations = lines.filter(({ to }) => to === undefined).map(({ hash }) => hash);
   const receipts = await chain.receipts(creations, fromBlock);
   const creation = creations[receipts.findIndex(({ created }) => created === address)];
-  const transactions = lines.filter(
-    ({ hash, sender, recipient }) => sender === address || recipient === address || hash === creation,
-  );
-  return { fromBlock, transactions };
+  const transactions = lines.filter(({ hash, from, to }) => from === address || to === address || hash === creation);
+  return { fromBlock, transactions: await unindexedLines(context, transactions) };
 }
 
 /** Returns the newest blocks that have other transactions than those of the mesh, newest first. */

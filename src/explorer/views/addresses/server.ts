@@ -2,6 +2,7 @@
 import { words } from "../../purposes.js";
 import type { Page } from "../../lines.js";
 import { ADDRESS } from "../../parameters.js";
+import { ProjectDecoder } from "../../project/project-decoder.js";
 import type { Query } from "../../query.js";
 import { isMentioned, readPage } from "../../lists.js";
 import { type EventRow, type TransactionRow, transactionLine } from "../../records.js";
@@ -88,17 +89,25 @@ export const view: ViewServer = {
     },
     {
       path: "/addresses/:address/state",
-      about: "Balance in wei, number of sent transactions, and length of the code",
+      about:
+        "Balance in wei, number of sent transactions, length of the code, and the project's contract with that code",
       parameters: { address: ADDRESS },
       asksNode: true,
-      async answer({ endpoint }, query): Promise<AddressState> {
+      async answer(context, query): Promise<AddressState> {
+        const { endpoint } = context;
         const address = query.hex("address");
         const [balance, nonce, code] = (await Promise.all([
           endpoint.send("eth_getBalance", [address, "latest"]),
           endpoint.send("eth_getTransactionCount", [address, "latest"]),
           endpoint.send("eth_getCode", [address, "latest"]),
         ])) as [string, string, string];
-        return { balance: BigInt(balance).toString(), nonce: Number(nonce), codeLength: (code.length - 2) / 2 };
+        const project = (await ProjectDecoder.open(context, [address])).contractAt(address);
+        return {
+          balance: BigInt(balance).toString(),
+          nonce: Number(nonce),
+          codeLength: (code.length - 2) / 2,
+          project,
+        };
       },
     },
   ],

@@ -1,6 +1,7 @@
 /** An account or contract: its roles, and everything that it did or was mentioned in. */
 import type { EventLine, TransactionLine, UnindexedLine } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
+import type { ProjectContract } from "../../project/activity.js";
 
 export const manifest: Manifest = {
   name: "addresses",
@@ -29,6 +30,8 @@ export interface AddressState {
   readonly nonce: number;
   /** Length of its code in bytes; 0 for an account. */
   readonly codeLength: number;
+  /** The contract of `--artifacts` that has this code. */
+  readonly project?: ProjectContract | undefined;
 }
 
 /** Transactions outside the mesh that an address sent or received, or that created it. */

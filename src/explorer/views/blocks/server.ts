@@ -8,7 +8,7 @@ import { notFound } from "../../query.js";
 import { readPage } from "../../lists.js";
 import { type EventRow, type TransactionRow, transactionLine } from "../../records.js";
 import { rowNumber } from "../../schema.js";
-import { notOnChain, unindexedIn } from "../../unindexed.js";
+import { notOnChain, unindexedIn, unindexedLines } from "../../unindexed.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { eventLine } from "../events/line.js";
 import { type BlockDetail, type BlockLine, type NodeBlock, manifest } from "./view.js";
@@ -96,7 +96,7 @@ export const view: ViewServer = {
         return {
           ...block,
           transactions: block.transactions.length,
-          unindexed: lines.slice(0, MOST),
+          unindexed: await unindexedLines(context, lines.slice(0, MOST)),
           unindexedCount: lines.length,
         };
       },

@@ -1,14 +1,17 @@
 /**
- * The page of a transaction that the explorer does not store, and reads from the node. Without the contract's ABI,
- * input and logs are shown as bytes.
+ * The page of a transaction that the explorer does not store, and reads from the node. Without an artifact of the
+ * contract, input and logs are shown as bytes.
  */
 import type { JSX } from "preact";
 
+import type { ChainLog } from "../../chain.js";
+import type { ProjectEvent } from "../../project/activity.js";
 import { useData } from "../../web/data.js";
 import { ether } from "../../web/format.js";
 import { PlainDeed } from "../../web/lines.js";
 import { Badge, Card, Empty, Facts, Hex, Link, Loaded, Raw, Time, Value } from "../../web/parts.js";
-import { Outcome, Reason, costFacts } from "./parts.js";
+import { BriefEvents, ItemName, ProjectSource, WholeItem } from "../../web/project.js";
+import { Outcome, ProjectCall, Reason, costFacts } from "./parts.js";
 import type { Execution, NodeTransaction } from "./view.js";
 
 export function FromNode({ hash }: { hash: string }): JSX.Element {
@@ -22,6 +25,7 @@ export function FromNode({ hash }: { hash: string }): JSX.Element {
               <PlainDeed transaction={one} />.
             </p>
             {mined?.ok === false ? <Reason hash={hash} /> : null}
+            <BriefEvents events={one.project?.events ?? []} />
             <p class="quiet">The mesh's index does not have this transaction. It is shown as the node reports it.</p>
           </Card>
           <Card title="Facts">
@@ -33,13 +37,15 @@ export function FromNode({ hash }: { hash: string }): JSX.Element {
                 one.recipient === null
                   ? ["New contract", <Value value={mined?.created ?? null} />]
                   : ["To", <Value value={one.recipient} />],
+                one.project?.contract ? ["Contract", <ProjectSource contract={one.project.contract} />] : false,
                 ["Value", ether(one.value)],
                 ...(mined === null ? [] : costFacts(mined)),
                 ["Hash", <Hex value={one.hash} />],
               ]}
             />
           </Card>
-          {mined === null ? null : <Logs {...mined} />}
+          {one.project?.call && <ProjectCall call={one.project.call} />}
+          {mined === null ? null : <Logs {...mined} decoded={one.project?.events ?? []} />}
           <Card title="Input">
             {one.input === "0x" ? <Empty>The transaction has no input.</Empty> : <code class="break">{one.input}</code>}
             <Raw path={`/transactions/${hash}/raw`} />
@@ -50,22 +56,42 @@ export function FromNode({ hash }: { hash: string }): JSX.Element {
   );
 }
 
-function Logs({ logs, logCount }: Execution): JSX.Element {
+function Logs({ logs, logCount, decoded }: Execution & { decoded: readonly ProjectEvent[] }): JSX.Element {
   return (
     <Card title="Events" aside={logCount > logs.length ? `the first ${logs.length} of ${logCount}` : undefined}>
       {logCount === 0 ? <Empty>The transaction has no events.</Empty> : null}
-      {logs.map(({ address, topics, data }, i) => (
-        <div key={i}>
-          <h3>Event {i + 1}</h3>
-          <Facts
-            list={[
-              ["Contract", <Value value={address} />],
-              ...topics.map((topic, place) => [`Topic ${place}`, <Value value={topic} />] as const),
-              ["Data", <code class="break">{data}</code>],
-            ]}
-          />
-        </div>
+      {logs.map((log, i) => (
+        <Log key={i} number={i + 1} log={log} event={decoded.find(({ place }) => place === i)} />
       ))}
     </Card>
+  );
+}
+
+function Log({
+  number,
+  log: { address, topics, data },
+  event,
+}: {
+  number: number;
+  log: ChainLog;
+  event: ProjectEvent | undefined;
+}): JSX.Element {
+  const bytes = [
+    ...topics.map((topic, place) => [`Topic ${place}`, <Value value={topic} />] as const),
+    ["Data", <code class="break">{data}</code>] as const,
+  ];
+  return (
+    <div>
+      <h3 class="break">
+        Event {number}
+        {event && (
+          <>
+            : <ItemName item={event} />
+          </>
+        )}
+      </h3>
+      <Facts list={[["Contract", <Value value={address} />], ...(event?.args ? [] : bytes)]} />
+      {event && <WholeItem item={event} />}
+    </div>
   );
 }

@@ -4,12 +4,13 @@ import { useData, useTable } from "../../web/data.js";
 import { capital, ether } from "../../web/format.js";
 import { Deed, Event, TRANSACTION_COLUMNS } from "../../web/lines.js";
 import { Arguments, Card, Empty, Facts, Hex, Link, Loaded, Raw, Time, Title } from "../../web/parts.js";
+import { ItemName, ProjectSource, WholeItem, useProjectActivity } from "../../web/project.js";
 import type { PageProps } from "../../web/registry.js";
 import { LongTable } from "../../web/table.js";
 import type { TransactionLine } from "../../lines.js";
 import { solidityName } from "../../solidity-names.js";
 import { FromNode } from "./from-node.js";
-import { Outcome, Reason, costFacts } from "./parts.js";
+import { Outcome, ProjectCall, Reason, costFacts } from "./parts.js";
 import type { TransactionDetail } from "./view.js";
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
@@ -45,6 +46,7 @@ function All(): JSX.Element {
 
 function One({ hash }: { hash: string }): JSX.Element {
   const detail = useData<TransactionDetail>(`/transactions/${hash}`, "blocks");
+  const project = useProjectActivity(detail.value?.hash);
   if (detail.error?.code === "not-found") return <FromNode hash={hash} />;
   return (
     <Loaded of={detail} what="the transaction">
@@ -85,7 +87,8 @@ function One({ hash }: { hash: string }): JSX.Element {
                     </>
                   ),
                 ],
-                ["Call", one.method === null ? "none" : one.method],
+                project?.contract ? ["Contract", <ProjectSource contract={project.contract} />] : false,
+                ["Call", one.method ?? (project?.call ? <ItemName item={project.call} /> : "none")],
                 ["Purpose", capital(one.purpose)],
                 ["Value", ether(one.value)],
                 ...costFacts(one),
@@ -93,21 +96,33 @@ function One({ hash }: { hash: string }): JSX.Element {
               ]}
             />
           </Card>
-          <Card title="Call, decoded">
-            {Object.keys(one.args).length === 0 ? (
-              <Empty>The call has no arguments.</Empty>
-            ) : (
-              <Arguments args={one.args} />
-            )}
-          </Card>
+          {project?.call ? (
+            <ProjectCall call={project.call} />
+          ) : (
+            <Card title="Call, decoded">
+              {Object.keys(one.args).length === 0 ? (
+                <Empty>The call has no arguments.</Empty>
+              ) : (
+                <Arguments args={one.args} />
+              )}
+            </Card>
+          )}
           <Card title="Events, decoded">
-            {one.events.length === 0 ? <Empty>The transaction has no events.</Empty> : null}
+            {one.events.length === 0 && !project?.events.length ? <Empty>The transaction has no events.</Empty> : null}
             {one.events.map((event) => (
               <details key={event.id} class="event">
                 <summary>
                   {solidityName(event.contract)}.<strong>{event.name}</strong>
                 </summary>
                 <Arguments args={event.args} />
+              </details>
+            ))}
+            {project?.events.map((event) => (
+              <details key={event.place} class="event">
+                <summary class="break">
+                  <ItemName item={event} /> <span class="quiet">of the project</span>
+                </summary>
+                <WholeItem item={event} />
               </details>
             ))}
             <Raw path={`/transactions/${hash}/raw`} />

@@ -5,18 +5,19 @@
 import * as v from "../../../base/encoding/schema.js";
 import { readAnswer } from "../../../ledger/answers.js";
 import { LedgerError } from "../../../ledger/errors.js";
-import { revertError } from "../../../ledger/reverts.js";
-import { Chain } from "../../chain.js";
+import { isLibraryError, revertError } from "../../../ledger/reverts.js";
+import { Chain, type SentTransaction } from "../../chain.js";
 import { shownBytes, shownText } from "../../decoding.js";
 import type { Page, TransactionLine } from "../../lines.js";
 import { TRANSACTION } from "../../parameters.js";
+import { ProjectDecoder, addressesIn } from "../../project/project-decoder.js";
 import { notFound } from "../../query.js";
 import { mentioning, readPage } from "../../lists.js";
 import { type EventRow, type TransactionRow, argsOf, transactionLine } from "../../records.js";
 import { notOnChain, plainTransaction } from "../../unindexed.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { eventLine } from "../events/line.js";
-import { type NodeTransaction, type TransactionDetail, manifest } from "./view.js";
+import { type Failure, type NodeTransaction, type TransactionDetail, manifest } from "./view.js";
 
 const MOST = 500;
 
@@ -28,7 +29,9 @@ async function fromNode(context: ViewContext, hash: string): Promise<NodeTransac
   const chain = new Chain(context.endpoint);
   const [transaction, inclusion] = await Promise.all([chain.transaction(hash), chain.inclusion(hash)]);
   if (transaction === undefined) throw notOnChain(context, `transaction ${hash}`);
-  const sent = { ...plainTransaction(transaction), input: shownBytes(transaction.input) };
+  const shown = inclusion && { ...inclusion, logs: inclusion.logs.slice(0, MOST) };
+  const project = (await ProjectDecoder.open(context, addressesIn(transaction, shown))).activity(transaction, shown);
+  const sent = { ...plainTransaction(transaction), input: shownBytes(transaction.input), project };
   if (inclusion === undefined) return { ...sent, mined: null };
   const { ok, gasPrice, created = null, logs } = inclusion;
   const mined = {
@@ -45,7 +48,8 @@ async function fromNode(context: ViewContext, hash: string): Promise<NodeTransac
 const SENT = v.object(v.each(["from", "to", "input", "value", "gas", "blockNumber"], v.nullish(v.string())));
 
 /** Determines why a transaction failed: the node repeats its call on the previous block. */
-async function reasonOf({ endpoint }: ViewContext, hash: string): Promise<string> {
+async function reasonOf(context: ViewContext, hash: string): Promise<Failure> {
+  const { endpoint } = context;
   const transaction = readAnswer(
     v.nullable(SENT),
     await endpoint.send("eth_getTransactionByHash", [hash]),
@@ -56,14 +60,38 @@ async function reasonOf({ endpoint }: ViewContext, hash: string): Promise<string
   const before = `0x${(BigInt(blockNumber ?? "0x1") - 1n).toString(16)}`;
   try {
     await endpoint.send("eth_call", [{ from, to, data: input, value, gas }, before]);
-    return "it succeeds when repeated on the previous block, so an earlier transaction in the same block made it fail";
+    return {
+      reason:
+        "it succeeds when repeated on the previous block, so an earlier transaction in the same block made it fail",
+    };
   } catch (error) {
     if (!(error instanceof LedgerError) || error.code !== "rpc") throw error;
     const { data, message } = error.details as { readonly data?: string; readonly message?: string };
     // The replay itself failed, for example because the node has pruned the state. geth does so after 128 blocks.
-    if (data === undefined && !/revert/i.test(String(message))) return `the node cannot repeat it: ${message}`;
-    return shownText(revertError(data, "carry out the call").message);
+    if (data === undefined && !/revert/i.test(String(message)))
+      return { reason: `the node cannot repeat it: ${message}` };
+    return explained(context, { to: to?.toLowerCase(), input: input ?? "0x" }, data);
   }
+}
+
+/**
+ * Explains revert data. An error that the called contract declares comes first, since an error of the mesh may have the
+ * same selector and another meaning. Then come the mesh's sentences, also for DeviceMessages, and last a guess.
+ */
+async function explained(
+  context: ViewContext,
+  call: Pick<SentTransaction, "to" | "input">,
+  data: string | undefined,
+): Promise<Failure> {
+  const known = revertError(data, "carry out the call");
+  const project = await ProjectDecoder.open(context, call.to === undefined ? [] : [call.to]);
+  const error = data === undefined ? undefined : project.error(call, data);
+  const isOwn = error?.match === "code" && !isLibraryError(String(data));
+  if (error === undefined || (!isOwn && "error" in known.details)) return { reason: shownText(known.message) };
+  const reason = isOwn
+    ? `the project's ${error.contract.name} reverted with ${error.name}`
+    : `the call reverted with an error that has the selector of ${error.name}`;
+  return { reason, project: error };
 }
 
 export const view: ViewServer = {
@@ -102,7 +130,8 @@ export const view: ViewServer = {
     },
     {
       path: "/transactions/:hash/node",
-      about: "Any transaction of the chain, also a pending one, with its outcome and up to 500 undecoded events",
+      about:
+        "Any transaction of the chain, also a pending one, with its outcome and up to 500 events, which only the project's artifacts decode",
       missing: "the node does not know the transaction",
       parameters: { hash: TRANSACTION },
       asksNode: true,
@@ -130,7 +159,7 @@ export const view: ViewServer = {
       missing: "the node does not know the transaction",
       parameters: { hash: TRANSACTION },
       asksNode: true,
-      answer: async (context, query) => ({ reason: await reasonOf(context, query.hex("hash")) }),
+      answer: (context, query) => reasonOf(context, query.hex("hash")),
     },
   ],
   search(context, text) {

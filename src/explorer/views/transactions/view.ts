@@ -3,6 +3,7 @@ import type { ChainLog } from "../../chain.js";
 import type { EventLine, TransactionLine, PlainTransaction } from "../../lines.js";
 import type { Args } from "../../json.js";
 import type { Manifest } from "../../manifest.js";
+import type { ProjectItem } from "../../project/activity.js";
 
 export const manifest: Manifest = {
   name: "transactions",
@@ -26,6 +27,12 @@ export interface Execution extends Pick<TransactionLine, "block" | "time" | "ok"
   /** The first logs; `logCount` is their total number. */
   readonly logs: readonly ChainLog[];
   readonly logCount: number;
+}
+
+export interface Failure {
+  readonly reason: string;
+  /** The custom error, if an artifact of `--artifacts` decodes it. */
+  readonly project?: ProjectItem;
 }
 
 export interface EventWithArgs extends EventLine {
