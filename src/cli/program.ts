@@ -289,8 +289,12 @@ export async function run(argv: readonly string[]): Promise<number> {
       (error.isError ? process.stderr : process.stdout).write(helpOf(error.command, error.isError));
       return error.isError ? USAGE_ERROR : 0;
     }
-    const failure = error instanceof CommanderError ? usageError(error) : asSwarmkeepError(error);
-    process.stderr.write(renderError(failure, program.opts<GlobalOptions>().json === true));
+    const globals = program.opts<GlobalOptions>();
+    let failure = error instanceof CommanderError ? usageError(error) : asSwarmkeepError(error);
+    if (failure.kind === "usage") {
+      failure = await (await import("../terminal/forgotten-context.js")).withContextAdvice(failure, globals);
+    }
+    process.stderr.write(renderError(failure, globals.json === true));
     if (process.env["SWARMKEEP_DEBUG"] !== undefined) process.stderr.write(`${stackOf(error)}\n`);
     return exitCode(failure);
   }

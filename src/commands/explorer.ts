@@ -124,7 +124,12 @@ async function targetOf(options: ExplorerCommandOptions, own: MeshFile | undefin
   }
   const { rpc } = options;
   if (rpc === undefined || options.anchor === undefined) {
-    throw usage("no mesh was given", "option-missing", "Give --rpc and --anchor, or --mesh.");
+    throw new SwarmkeepError("no mesh was given", {
+      kind: "usage",
+      code: "option-missing",
+      advice: "Give --rpc and --anchor, or --mesh.",
+      details: { option: "--mesh" },
+    });
   }
   const anchor = parseAddress(options.anchor, "--anchor");
   checkedRpc(rpc, ["http", "https", "ws", "wss"]);

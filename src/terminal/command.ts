@@ -1,6 +1,4 @@
 /** Shared parts of all commands: global options, input files, output for people and programs, and errors. */
-import { homedir } from "node:os";
-import { join } from "node:path";
 import { isatty } from "node:tty";
 
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
@@ -23,6 +21,7 @@ import {
 import { parseEther } from "../base/statements/ether.js";
 import { shellWord } from "../base/statements/shell.js";
 import type { ChosenContext } from "./contexts.js";
+import { defaultFolder } from "./default-folder.js";
 import { watchedOptions } from "./unread-options.js";
 
 /** Options that every command accepts, before or after its name. */
@@ -176,7 +175,7 @@ export function contextOf(
       globals.named?.folder ??
       process.env["SWARMKEEP_DATA"] ??
       globals.named?.folderOf(role) ??
-      join(homedir(), ".swarmkeep", role),
+      defaultFolder(role),
     passphrase: async (folder) => (await (given ??= passphraseOf(globals, folder, creates))).for(folder),
     next(words) {
       const { data, passphraseFile, context } = globals;
@@ -198,12 +197,16 @@ export function contextOf(
  * script fails instead of waiting.
  */
 async function passphraseOf(
-  { passphraseFile, named }: GlobalOptions,
+  globals: GlobalOptions,
   folder: string | undefined,
   creates: boolean,
 ): Promise<GivenPassphrase> {
+  const { passphraseFile, named } = globals;
   const file = passphraseFile ?? (hasPassphrase() ? undefined : named?.passphraseFile);
-  if (file !== undefined || hasPassphrase() || !isatty(0) || !isatty(2)) return givenPassphrase({ file });
+  if (file !== undefined || hasPassphrase()) return givenPassphrase({ file });
+  if (!creates && folder !== undefined)
+    await (await import("./forgotten-context.js")).refuseIfContextForgotten(folder, globals);
+  if (!isatty(0) || !isatty(2)) return givenPassphrase({ file });
   const { typedPassphrase } = await import("./typed-passphrase.js");
   const typed = await typedPassphrase(folder, creates && (folder === undefined || !isSealed(folder)));
   return givenPassphrase({ environment: { [PASSPHRASE_VARIABLE]: typed } });

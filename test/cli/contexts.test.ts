@@ -4,6 +4,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { contextOf } from "../../src/terminal/command.js";
 import { findContext, readContext, writeContext } from "../../src/terminal/contexts.js";
 import { provideContext } from "../../src/local/local-context.js";
@@ -123,6 +124,60 @@ describe("named contexts", () => {
       expectSentence(await swarmkeep("device show --context plant"), "environment", "context-damaged");
     }
     expect(await swarmkeep("context delete plant")).to.include({ code: 0 });
+  });
+
+  describe("that are forgotten", () => {
+    const adviceOf = async (line: string, code: string, more = {}): Promise<string> => {
+      const outcome = await swarmkeep(line, more);
+      expectSentence(outcome, "usage", code);
+      return outcome.stderr.split("\n")[1]?.trim() ?? "";
+    };
+    const { HOME } = env;
+
+    beforeEach(async () => {
+      // The default folders follow the real environment, which a replaced `process.env` does not change.
+      env["HOME"] = home;
+      for (const role of ["own-mesh", "operator", "registrar", "device"]) {
+        await (await openDataFolder(file(role), role)).close();
+      }
+      await writeFile(file("mesh.json"), "{}");
+      const folders = Object.fromEntries(["own-mesh", "operator", "registrar"].map((role) => [role, file(role)]));
+      await writeContext({ name: "local-2", folders, mesh: file("mesh.json") });
+      await writeContext({ name: "lamp", folder: file("device"), mesh: file("mesh.json") });
+      await writeFile(file("contexts", "plant.json"), "{");
+    });
+    afterEach(() => void (env["HOME"] = HOME));
+
+    it("advises the contexts that have a command's missing folder or mesh file, and creates nothing", async () => {
+      const passphrase = { SWARMKEEP_PASSPHRASE: "sesame" };
+      for (const [line, code, flags, more] of [
+        ["fleet list", "passphrase-missing", "--context local-2"],
+        ["fleet provision lamps --identity-keys 1 --scope grp:a", "passphrase-missing", "--context local-2"],
+        ["fleet list", "no-registrar", "--context local-2", passphrase],
+        ["mesh status", "no-mesh-file", "--context local-2"],
+        ["mesh certify", "no-operator", "--context local-2"],
+        ["explorer", "option-missing", "--context local-2"],
+        ["doctor", "option-missing", "--context lamp or --context local-2"],
+        ["device show", "no-device", "--context lamp"],
+      ] as const) {
+        expect(await adviceOf(line, code, more), line).to.match(new RegExp(`^Add ${flags}, or set SWARMKEEP_CONTEXT`));
+      }
+      expect(existsSync(file(".swarmkeep"))).to.equal(false);
+    });
+
+    it("advises no context if none fits, a folder was chosen, or the command creates one", async () => {
+      const usual = file(".swarmkeep", "registrar");
+      for (const [line, code, more] of [
+        ["keys list", "passphrase-missing"],
+        [`fleet list --data ${usual}`, "passphrase-missing"],
+        ["mesh status", "no-mesh-file", { SWARMKEEP_DATA: file("other") }],
+        ["fleet init --scope grp:a --indexes 1", "passphrase-missing"],
+      ] as const) {
+        expect(await adviceOf(line, code, more), line).not.to.contain("--context");
+      }
+      await (await openDataFolder(usual, "registrar")).close();
+      expect(await adviceOf("fleet list", "passphrase-missing")).not.to.contain("--context");
+    });
   });
 
   it("is written by `up` under a name that no user and no other mesh has", async () => {

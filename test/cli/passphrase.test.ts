@@ -6,6 +6,7 @@ import { PassThrough } from "node:stream";
 
 import { expect } from "chai";
 
+import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { shellWord } from "../../src/base/statements/shell.js";
 import { typedPassphrase } from "../../src/terminal/typed-passphrase.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
@@ -67,6 +68,15 @@ describe("a passphrase at a terminal", () => {
       expectNoSecret(made.shown, ["sesam"]);
       expect(await atTerminal(init, ["sesame\r"])).to.include({ code: 0, asked: 1 });
       expect(await atTerminal(init, [], { SWARMKEEP_PASSPHRASE: "sesame" })).to.include({ code: 0, asked: 0 });
+    });
+
+    it("asks for no passphrase of a missing default folder if a context has such a folder", async () => {
+      const [HOME, folder] = [await scratchFolder(), await openDataFolder(await scratchFolder(), "registrar")];
+      await folder.close();
+      await atTerminal(["context", "set", "plant", "--data", folder.path], [], { HOME });
+      const listed = await atTerminal(["fleet", "list"], [], { HOME });
+      expect(listed).to.include({ code: 2, asked: 0 });
+      expect(listed.shown).to.contain("Add --context plant,");
     });
   });
 });

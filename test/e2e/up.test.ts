@@ -8,9 +8,12 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
+import type { Page } from "../../src/explorer/lines.js";
+import type { KeyLine, KnownStandings } from "../../src/explorer/views/keys/view.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { swarmkeep } from "../cli/command-line.js";
 import { processesOf } from "./process-list.js";
-import { type Command, command, pasted, succeed } from "./processes.js";
+import { type Command, OWN_CONTEXTS, command, pasted, succeed } from "./processes.js";
 import { stopEveryUp, up } from "./up-process.js";
 import { eventually } from "./waiting.js";
 
@@ -91,6 +94,31 @@ async function dissolve(folder: string): Promise<void> {
     .and.not.to.contain("FAULTY");
 }
 
+/** Checks that the explorer has the customer's measurements of the first key's custodians. */
+async function showKey(explorer: string, accessKey: string): Promise<void> {
+  const get = async <T>(path: string): Promise<T> =>
+    (await (await fetch(`${explorer}/api${path}`, { headers: { authorization: `Bearer ${accessKey}` } })).json()) as T;
+  const key = await eventually("the explorer lists the key", async () => (await get<Page<KeyLine>>("/keys")).items[0]);
+  const { name, custodians } = await get<KnownStandings>(`/key-standings/${key.customer}/${key.keyId}`);
+  expect(name).to.equal("deploy");
+  expect(custodians.map(({ isChosen }) => isChosen)).to.deep.equal([true, true, true, false, false]);
+  for (const { bandwidth } of custodians) expect(bandwidth).to.be.above(0);
+}
+
+/** Runs commands without a context, and again with the one that their errors advise. */
+async function followAdvice(): Promise<void> {
+  const HOME = await scratchFolder();
+  const list = join(HOME, "devices.csv");
+  await writeFile(list, "Serial number\nSN-1\n");
+  const add = ["fleet", "add", "meters", "--scope", "grp:local/meters", "--inventory", list, "--out", `${list}.tokens`];
+  for (const words of [add, ["mesh", "status"], ["keys", "list"]]) {
+    const { stderr } = await swarmkeep(words, { HOME, ...OWN_CONTEXTS });
+    const [, name = ""] = /Add --context ([\w-]+)/.exec(stderr) ?? [];
+    const advised = await swarmkeep([...words, "--context", name], { HOME, ...OWN_CONTEXTS });
+    expect(advised.code, stderr + advised.stderr).to.equal(0);
+  }
+}
+
 describe("swarmkeep up", () => {
   after(async () => {
     await stopEveryUp();
@@ -144,6 +172,8 @@ describe("swarmkeep up", () => {
     expect(JSON.parse(await pasted(`${firstKey} --json`))).to.include({ name: "deploy", threshold: 3, shares: 5 });
     const [, key] = /^inventory +http:\S+#key=(\S+)/m.exec(first.printed) ?? [];
     expect(key, "the explorer has the registrar's inventory").to.be.a("string");
+    await showKey(String(explorer), String(key));
+    await followAdvice();
     first.child.kill("SIGINT");
     expect(await first.ended).to.include({ code: 0, stderr: "" });
     const mesh = await readFile(join(folder, "operator", "mesh.json"), "utf8");

@@ -122,12 +122,10 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
   }
   // Free the list parser's tables before passphrase hashing allocates its 134 MB.
   if (total > LARGE_BATCH) collectGarbage();
-  const devicePassphrase =
-    options.devicePassphraseFile === undefined
-      ? await context.passphrase()
-      : await readPassphrase({ file: options.devicePassphraseFile });
-  const { warnings: _shown, ...result } = await withSession(context, (session) =>
-    provisionPlanned(session, plan, devicePassphrase),
+  const file = options.devicePassphraseFile;
+  const own = file === undefined ? undefined : await readPassphrase({ file });
+  const { warnings: _shown, ...result } = await withSession(context, async (session) =>
+    provisionPlanned(session, plan, own ?? (await context.passphrase())),
   );
   const { base, count, manifestRoot, folder, shardRoots, isGranted } = result;
   const deliveries =

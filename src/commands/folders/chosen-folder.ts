@@ -50,5 +50,6 @@ export function chosenFolder(context: CommandContext, { role }: RoleOption, fall
     kind: "usage",
     code: "option-missing",
     advice: "Give --data FOLDER, or --role ROLE for the usual folder of a role.",
+    details: { option: "--data" },
   });
 }

@@ -186,7 +186,7 @@ function noOperator(path: string): SwarmkeepError {
     kind: "usage",
     code: "no-operator",
     advice:
-      "Only the holder of the root key can run this command. Select the founder's folder with --data, or the mesh of `swarmkeep up` with --context local. If no mesh exists yet, `swarmkeep mesh next` shows how to begin.",
+      "Select the founder's folder with --data: only the holder of the root key can run this command. If no mesh exists yet, `swarmkeep mesh next` shows how to begin.",
     details: { path },
   });
 }

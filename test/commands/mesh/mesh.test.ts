@@ -268,9 +268,7 @@ describe("mesh deploy, certify and grant", () => {
   it("advises selecting an existing mesh, without asking for a passphrase", async () => {
     const outcome = await swarmkeepInProcess(["mesh", "migrate", "--data", folder], {});
     expectSentence(outcome, "usage", "no-operator");
-    expect(outcome.stderr).to.match(
-      /holder of the root key.*--data.*`swarmkeep up` with --context local.*no mesh exists yet/s,
-    );
+    expect(outcome.stderr).to.match(/--data.*holder of the root key.*no mesh exists yet/s);
   });
 
   it("refuses a malformed proposal", async () => {
