@@ -250,7 +250,7 @@ export const handoverOverSteady: readonly OffchainFigure[] = [
   {
     ...COMMON,
     operation: "handoverOverSteady",
-    unit: `devices served during a handover, for each one served in the same time before it: ${PER_SECOND} a second ask by EST, and count if they have a certificate within ${SERVED_MILLISECONDS / 1000} s; 4 validators with a day's records of a million devices, 1 % revoked`,
+    unit: `devices served during a handover, for each one served in the same time before it: ${PER_SECOND} a second ask by EST, and count if they have a certificate within ${SERVED_MILLISECONDS / 1000} s; 4 validators with a day's records of a million devices, 1 % revoked. A slower processor has served under half: see the method`,
     goal: GOAL,
     atLeast: true,
   },

@@ -1,5 +1,5 @@
 # promtool test rules deploy/monitoring/gateway-alerts.test.yml
-# The defaults of a consortium: a list of 25 hours every ten minutes, and certificates of 74 hours.
+# Close to the defaults of `mesh create`: a list of 25 hours every ten minutes, and certificates of 74 hours.
 rule_files: [alerts.yml]
 evaluation_interval: 10m
 tests:

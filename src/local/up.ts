@@ -52,7 +52,7 @@ const EPOCH = { minimum: 60, maximum: 365 * 86_400 } as const;
  * command. This does not delay revocations, since the committee signs a new head at once. The contracts require
  * unbonding to last longer than a head.
  */
-const LIFETIMES = { headLifetimeSeconds: 3_600, unbondingSeconds: 7_200 } as const;
+export const UP_LIFETIMES = { headLifetimeSeconds: 3_600, unbondingSeconds: 7_200 } as const;
 
 const CHAIN_PROGRAMS = ["anvil", "geth"] as const;
 type ChainProgram = (typeof CHAIN_PROGRAMS)[number];
@@ -195,7 +195,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       const hasRegistrar = await hasDataFolder(registrarData);
       const explore = () => startExplorerProcess(workspace, running, progress, registrarData, options.artifacts);
       const local = await bringUp(workspace, running, progress, {
-        parameters: { ...LIFETIMES, epochSeconds: workspace.epochSeconds ?? 0 },
+        parameters: { ...UP_LIFETIMES, epochSeconds: workspace.epochSeconds ?? 0 },
         rootLifetime,
         deployModule: script.deployModule,
         acceptsLostBlocks: options.acceptLostBlocks === true,

@@ -284,7 +284,7 @@ export const FILES: readonly SettingsFile[] = [
   {
     title: "mesh-parameters.json",
     about:
-      "In the founder's folder; the genesis fixes them. All are required. The defaults are those that `mesh init` writes for Ethereum, and in parentheses for `--chain local`. [Times](../protocol/times.md) has their lower bounds.",
+      "In the founder's folder; the genesis fixes them. All are required. The defaults are those that `mesh init` writes for Ethereum, and in parentheses for `--chain local`. [Times](../protocol/times.md) has their lower bounds, and the lifetimes in other meshes.",
     rows: Object.fromEntries(Object.entries(PARAMETERS).map(parameterRow)),
   },
   {

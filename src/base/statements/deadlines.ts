@@ -131,7 +131,7 @@ export const DEADLINES = {
   },
   "device-certificate": {
     name: "the device's certificate",
-    lasts: "24 hours, at most 366 days",
+    lasts: "[by mesh and command](../protocol/times.md#default-lifetimes), at most 366 days",
     stops: "the device cannot authenticate",
     command: "device renew",
     renewedBy: "`device run`",
@@ -167,7 +167,7 @@ export const DEADLINES = {
   },
   "revocation-head": {
     name: "a revocation head and its CRL",
-    lasts: "`headLifetimeSeconds`; 1 hour in `up`",
+    lasts: "`headLifetimeSeconds`, [by mesh](../protocol/times.md#default-lifetimes)",
     stops: "nobody can authenticate",
     command: "validator run",
     renewedBy: "validators",
@@ -188,7 +188,7 @@ export const DEADLINES = {
   },
   "renewal-grace": {
     name: "the grace for a renewal",
-    lasts: "24 hours after the certificate",
+    lasts: "24 hours after the certificate; 366 days in a fleet of `fleet add` or `--first-boot agent`",
     stops: "the device has to enrol again; an EST client may need a new code",
     command: "device enroll",
     renewedBy: "`device run`",

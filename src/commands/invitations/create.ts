@@ -80,7 +80,7 @@ export function registerCreate(group: Command, mesh: (group: Command) => void): 
 }
 
 /** @throws SwarmkeepError `bad-site`, `bad-duration`, and those of the outage budget */
-function parametersFor(sites: readonly Site[], options: OutageOption): MeshParameters {
+export function parametersFor(sites: readonly Site[], options: OutageOption): MeshParameters {
   if (sites.length < MINIMUM_COMMITTEE || sites.length > MAXIMUM_COMMITTEE) {
     throw new SwarmkeepError(
       `a consortium needs ${MINIMUM_COMMITTEE} to ${MAXIMUM_COMMITTEE} sites, not ${sites.length}`,

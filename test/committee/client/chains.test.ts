@@ -36,11 +36,9 @@ describe("parameters by chain", () => {
     const manual = readFileSync(new URL("../../../docs/protocol/times.md", import.meta.url), "utf8");
     const rows = manual.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
     for (const [name, { pace }] of Object.entries(CHAINS)) {
-      const { phaseSeconds, headLifetimeSeconds } = CHAIN_PARAMETERS[name as keyof typeof CHAINS];
+      const { phaseSeconds } = CHAIN_PARAMETERS[name as keyof typeof CHAINS];
       const row = rows.find((cells) => cells[1]?.split(", ").includes(name));
-      expect(row?.slice(2, 5), name).to.deep.equal(
-        [pace.finalitySeconds, phaseSeconds, headLifetimeSeconds].map(String),
-      );
+      expect(row?.slice(2, 4), name).to.deep.equal([pace.finalitySeconds, phaseSeconds].map(String));
     }
   });
 
