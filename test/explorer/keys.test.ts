@@ -25,6 +25,7 @@ import { Proxy } from "../ledger/support/proxy.js";
 import { type Served, serve } from "../ledger/support/serve.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { getFrom, untilIndexed } from "./api.js";
+import { PHONE, accessProblems, openPage, overflow, skipWithoutBrowser, startBrowser, until } from "./browser.js";
 
 describe("the explorer's keys in custody", () => {
   let mesh: Mesh;
@@ -186,6 +187,28 @@ describe("the explorer's keys in custody", () => {
       expect(await chosen()).to.deep.equal([2, 3, 1]);
       expect((await ask(second)).custodians[3]).to.include({ pin: hexlify(member), isAboveFloor: false });
     });
+
+    it("moves a slow custodian out of the chosen set on a key's open page", async function () {
+      skipWithoutBrowser(this);
+      const browser = await startBrowser();
+      try {
+        const { page, complaints } = await openPage(await browser.newContext({ viewport: PHONE }), own.url);
+        const url = own.url + pathOf(second).replace("key-standings", "keys");
+        const shows = (pattern: RegExp) => until(page, `${pattern}.test(document.querySelector("main")?.innerText)`);
+        await page.goto(url);
+        await shows(/They are private/);
+        await page.goto(`${own.url}/keys#key=${key}`);
+        await page.goto(url);
+        await shows(/deploy.*2 of 4 custodians.*✓ chosen.*10 ms.*✓ chosen.*20 ms.*2\.0 MB.s.*fallback.*30 ms/s);
+        trust.note(pins[1]!, { kind: "correct", milliseconds: 900 });
+        await trust.save();
+        await mesh.on.provider.request({ method: "evm_mine" });
+        await shows(/✓ chosen.*10 ms.*✓ chosen.*30 ms.*fallback.*40 ms.*fallback.*130 ms/s);
+        expect([await overflow(page), await accessProblems(page), complaints]).to.deep.equal([0, [], []]);
+      } finally {
+        await browser.close();
+      }
+    }).timeout(600_000);
 
     it("gives only the reason if a client's folder, the access key or the custody key is missing", async () => {
       expect(await get(pathOf(second))).to.deep.equal({ unknown: "no-folder" });

@@ -87,7 +87,7 @@ const RATED: readonly Column<Row>[] = [
     width: 1.1,
     cell: ({ isChosen, isAboveFloor }) => (
       <>
-        {isChosen ? <Badge tone="good">✓ chosen</Badge> : <span class="quiet">in reserve</span>}{" "}
+        {isChosen ? <Badge tone="good">✓ chosen</Badge> : <span class="quiet">fallback</span>}{" "}
         {isAboveFloor ? null : <Badge tone="warning">below the floor</Badge>}
       </>
     ),
