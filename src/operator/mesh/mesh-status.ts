@@ -274,14 +274,21 @@ export function expectSigning(status: MeshStatus): void {
   });
 }
 
-function describeMember(member: MeshStatus["members"][number]): string {
-  const { account, seat, state, answers, problem, quality, reputation, endpoint, operatorName } = member;
+/** Formats qualities to one width. The ledger has 0 for a candidate until it has answered a probe. */
+export function describeQualities(members: readonly { readonly quality: number }[]): string[] {
+  const texts = members.map(({ quality }) => (quality === 0 ? "not measured" : String(quality)));
+  const width = texts.reduce((most, { length }) => Math.max(most, length), 2);
+  return texts.map((text) => text.padEnd(width));
+}
+
+function describeMember(member: MeshStatus["members"][number], quality = ""): string {
+  const { account, seat, state, answers, problem, reputation, endpoint, operatorName } = member;
   const place = seat === undefined ? "no seat" : `seat ${seat}`;
   const fault = member.condition?.state === "waits" ? "WAITING" : "FAULTY";
   // No validator of a dissolved mesh signs. Its state shows whether it has exited.
   const isFine = problem === undefined || member.condition?.cause === "dissolved";
   const condition = isFine ? state : answers === true ? fault : "DOWN";
-  const rating = `quality ${String(quality).padEnd(2)} reputation ${String(reputation).padEnd(2)}`;
+  const rating = `quality ${quality} reputation ${String(reputation).padEnd(2)}`;
   const version = `version ${(member.version ?? "unknown").padEnd(7)}`;
   const why = member.condition === undefined ? "" : ` ${describeCondition(member.condition)}`;
   const operator = operatorName === undefined ? "" : ` operator ${quotedText(operatorName)}`;
@@ -326,6 +333,7 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
       : `generation ${office.generation}, epoch ${office.epoch}, ${office.committee.length} validators in office, ${
           office.certified ? "certified by the root" : "NOT certified by the root yet (swarmkeep mesh certify)"
         }`;
+  const qualities = describeQualities(members);
   const lines = [
     `mesh         ${status.meshId}`,
     `root         SHA-256 ${bytesToHex(status.rootFingerprint)}`,
@@ -355,7 +363,7 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
         ? "not enabled for this mesh"
         : `${formatEther(status.rewards.unallotted)} in the pool, ${formatEther(status.rewards.owed)} to claim`
     }`,
-    ...members.map(describeMember),
+    ...members.map((member, i) => describeMember(member, qualities[i])),
     ...describeFunds(members),
     ...Object.entries(status.parameters).map(([name, value]) => `parameter    ${name} ${value}`),
   ];

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 
-import { describeCeremony } from "../../../src/operator/mesh/mesh-status.js";
+import { describeCeremony, describeQualities } from "../../../src/operator/mesh/mesh-status.js";
 
 describe("the ceremony in a mesh's status", () => {
   const line = (number: number, moves: number): string =>
@@ -10,5 +10,11 @@ describe("the ceremony in a mesh's status", () => {
     expect(line(10_003, 1)).to.equal("number 10003 (a move skips 10000 numbers), attempt 1, active");
     expect(line(10_003, 0)).to.equal("number 10003, attempt 1, active");
     expect(line(3, 1)).to.equal("number 3, attempt 1, active");
+  });
+});
+
+describe("the qualities in a mesh's status", () => {
+  it("shows a validator without a measurement as not measured, and aligns the others", () => {
+    expect(describeQualities([{ quality: 0 }, { quality: 15 }])).to.deep.equal(["not measured", "15          "]);
   });
 });
