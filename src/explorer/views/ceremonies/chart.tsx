@@ -1,20 +1,12 @@
 /** The timeline of an attempt: a row for each validator, with a bar for each of its duties. */
-import type { JSX } from "preact";
+import { Fragment, type JSX } from "preact";
 
 import { plural, span } from "../../web/format.js";
 import { Badge, Link } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
-import type { Bar, Duty, Phase, Timeline, TimelineRow } from "./view.js";
+import { type Bar, type Duty, PHASE_TITLES, type Timeline, type TimelineRow } from "./view.js";
 
 const DID: Readonly<Record<Duty, string>> = { accept: "accepted", deal: "dealt", acknowledge: "acknowledged" };
-const NAMES: Readonly<Record<Phase, string>> = {
-  accept: "Accept",
-  deal: "Deal",
-  complain: "Complain",
-  acknowledge: "Acknowledge",
-  active: "",
-  failed: "",
-};
 
 export function TimelineChart({
   timeline,
@@ -39,8 +31,12 @@ export function TimelineChart({
         <span role="columnheader">Validator</span>
         <span role="columnheader" class="track phases">
           {phases.map(({ phase, start: from, end: to = end, deadline }) => (
-            <span key={phase} style={place(from, to)} title={`${NAMES[phase]}: ${span(deadline - from)} allowed`}>
-              {NAMES[phase]}
+            <span
+              key={phase}
+              style={place(from, to)}
+              title={`${PHASE_TITLES[phase]} (phase ${phase}): ${span(deadline - from)} allowed`}
+            >
+              {PHASE_TITLES[phase]}
               <span class="quiet">
                 {span(to - from)} of {span(deadline - from)}
               </span>
@@ -59,8 +55,13 @@ export function TimelineChart({
             {phases.map(({ phase, deadline, end: to = end }) =>
               deadline < to ? <i key={phase} class="limit" style={{ left: place(deadline, to).left }} /> : null,
             )}
-            {row.bars.map(({ duty, state, start: from, end: to = end }) => (
-              <i key={`${duty} ${from}`} class={`bar ${duty} ${state}`} style={place(from, to)} />
+            {row.bars.map(({ duty, state, start: from, end: to = end }, i) => (
+              <Fragment key={`${duty} ${from}`}>
+                <span class="bar-label" style={place(from, row.bars[i + 1]?.start ?? end)}>
+                  {state === "done" ? DID[duty] : `not ${DID[duty]}`}
+                </span>
+                <i class={`bar ${duty} ${state}`} style={place(from, to)} />
+              </Fragment>
             ))}
           </span>
           <span role="cell">

@@ -10,7 +10,14 @@ import { now } from "../../web/settings.js";
 import { type Column, LongTable, Table } from "../../web/table.js";
 import { LATE_SECONDS } from "../../wording.js";
 import { Headline, TimelineChart } from "./chart.js";
-import type { Attempt, CeremonyDetail, CeremonyLine, Failure, Phase } from "./view.js";
+import {
+  type Attempt,
+  type CeremonyDetail,
+  type CeremonyLine,
+  type Failure,
+  type Phase,
+  PHASE_TITLES,
+} from "./view.js";
 
 const TONES = {
   accept: "note",
@@ -21,14 +28,6 @@ const TONES = {
   failed: "bad",
 } as const;
 const STEPS: readonly Phase[] = ["accept", "deal", "complain", "acknowledge", "active"];
-const NAMES: Readonly<Record<Phase, string>> = {
-  accept: "Accept",
-  deal: "Deal",
-  complain: "Complain",
-  acknowledge: "Acknowledge",
-  active: "In office",
-  failed: "Failed",
-};
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
   return path === "/ceremonies" ? <All /> : <One ceremony={parameters["ceremony"] ?? ""} />;
@@ -45,7 +44,7 @@ const COLUMNS: readonly Column<CeremonyLine>[] = [
     width: 1.5,
     cell: ({ phase, ended, deadline }) => (
       <>
-        <Badge tone={TONES[phase]}>{phase === "active" ? "succeeded" : NAMES[phase]}</Badge>{" "}
+        <Badge tone={TONES[phase]}>{phase === "active" ? "succeeded" : PHASE_TITLES[phase]}</Badge>{" "}
         {ended === undefined && deadline > 0 ? (
           <>
             deadline <Countdown to={deadline} />
@@ -187,7 +186,7 @@ function Overdue({ deadline }: { deadline: number }): JSX.Element | null {
 const SHOWN_ATTEMPTS = 2;
 
 function outcome({ phase, failures }: Attempt): string {
-  return `${phase === "failed" ? "failed" : NAMES[phase].toLowerCase()}, ${plural(failures.length, "failure")}`;
+  return `${phase === "failed" ? "failed" : PHASE_TITLES[phase].toLowerCase()}, ${plural(failures.length, "failure")}`;
 }
 
 /** Stake that each validator lost in all attempts. */
@@ -218,7 +217,7 @@ function Progress({ phase }: { phase: Phase }): JSX.Element {
           class={i < at || phase === "active" ? "done" : i === at ? "now" : ""}
           aria-current={i === at ? "step" : undefined}
         >
-          {NAMES[step]}
+          {PHASE_TITLES[step]}
         </li>
       ))}
     </ol>
@@ -248,7 +247,7 @@ function AttemptCard({ attempt }: { attempt: Attempt }): JSX.Element {
       title={`Attempt ${number}`}
       aside={
         <>
-          <Badge tone={TONES[phase]}>{phase === "active" ? "succeeded" : NAMES[phase]}</Badge>{" "}
+          <Badge tone={TONES[phase]}>{phase === "active" ? "succeeded" : PHASE_TITLES[phase]}</Badge>{" "}
           <span class="quiet">{count(gas)} gas</span>
         </>
       }

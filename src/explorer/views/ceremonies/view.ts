@@ -28,6 +28,16 @@ export interface CeremonyLine {
 
 export type Phase = "accept" | "deal" | "complain" | "acknowledge" | "active" | "failed";
 
+/** Members seldom complain in the phase `complain`: they check their shares, and most acknowledge them at once. */
+export const PHASE_TITLES: Readonly<Record<Phase, string>> = {
+  accept: "Accept",
+  deal: "Deal",
+  complain: "Check shares",
+  acknowledge: "Finish",
+  active: "In office",
+  failed: "Failed",
+};
+
 /** A validator in one attempt. */
 export interface Participant {
   readonly account: string;
