@@ -157,6 +157,7 @@ describe("the explorer's attested devices", () => {
         await page.goto(`${explorer.url}${path}`);
         await settled(page);
         await until(page, "/pcr0/.test(document.querySelector('main').innerText)");
+        expect(await page.locator("main").innerText()).not.to.contain("No device has attested yet");
         for (const size of [PHONE, DESK]) {
           await page.setViewportSize(size);
           await drawn(page);

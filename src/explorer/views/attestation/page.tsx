@@ -101,6 +101,31 @@ function Totals({ totals }: { totals: AttestationTotals }): JSX.Element {
   );
 }
 
+const SET_POLICY = `swarmkeep attest evidence --out good.evidence
+swarmkeep attest policy init --from good.evidence --out policy.json
+swarmkeep attest policy set policy.json --fleet NUMBER`;
+
+/** Explains how to get the first record. */
+function FirstRecord({ hasPolicy }: { hasPolicy: boolean }): JSX.Element {
+  return (
+    <Card title="No device has attested yet">
+      {hasPolicy ? null : (
+        <>
+          <p>
+            Devices attest only if their fleet has a policy. Collect evidence on a good machine with a TPM, and as the
+            registrar make it the policy of one of your <a href="/fleets">fleets</a>:
+          </p>
+          <pre tabIndex={0}>{SET_POLICY}</pre>
+        </>
+      )}
+      <p>
+        A device's record appears here after its next <code>swarmkeep device enroll</code> or{" "}
+        <code>swarmkeep device renew</code>. The guide is <code>docs/options/attestation.md</code>.
+      </p>
+    </Card>
+  );
+}
+
 function All(): JSX.Element {
   const totals = useData<AttestationTotals>("/attestation", "blocks");
   const failed = useTable<RecordLine>("/attestation/failed", { freshness: "blocks", prefix: "failed" });
@@ -108,6 +133,7 @@ function All(): JSX.Element {
   const policies = useTable<FleetPolicyLine>("/attestation/policies", { freshness: "blocks", prefix: "policies" });
   const batches = useTable<BatchLine>("/attestation/batches", { prefix: "batches" });
   const isComplete = totals.value?.unread === 0;
+  const hasPolicy = (policies.items?.length ?? 0) > 0 || policies.place.query !== "";
   return (
     <>
       <Title>Attestation</Title>
@@ -115,6 +141,7 @@ function All(): JSX.Element {
         Devices show evidence of the software that they run. The committee judges it by the policy of their fleet, and
         signs a record.
       </p>
+      {totals.value?.batches === 0 && policies.items !== undefined ? <FirstRecord hasPolicy={hasPolicy} /> : null}
       <Card title="Devices by their newest record">
         <Loaded of={totals} what="the numbers">
           {(value) => <Totals totals={value} />}
