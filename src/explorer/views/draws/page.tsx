@@ -8,16 +8,38 @@ import { type Column, LongTable, Table } from "../../web/table.js";
 import { Rotation } from "../overview/parts.js";
 import type { Overview } from "../overview/view.js";
 import { Measured } from "../service/parts.js";
+import { EpochGrid, Member } from "./parts.js";
 import type { DrawnMember, EpochDetail, EpochLine, Turn } from "./view.js";
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
   return path === "/epochs" ? <All /> : <One epoch={parameters["epoch"] ?? ""} />;
 }
 
+const NOBODY = <span class="quiet">nobody</span>;
+/** Number of members that a cell of the list names. */
+const NAMED = 3;
+
+function Members({ accounts }: { accounts: readonly string[] | undefined }): JSX.Element {
+  if (accounts === undefined) return <span class="quiet">no earlier epoch</span>;
+  if (accounts.length === 0) return NOBODY;
+  return (
+    <>
+      {accounts.slice(0, NAMED).map((account) => (
+        <span key={account} class="block">
+          <Member account={account} />
+        </span>
+      ))}
+      {accounts.length > NAMED ? <span class="block quiet">and {accounts.length - NAMED} more</span> : null}
+    </>
+  );
+}
+
 const COLUMNS: readonly Column<EpochLine>[] = [
   { title: "Epoch", width: 0.6, cell: ({ epoch }) => <Link kind="epoch" value={String(epoch)} /> },
-  { title: "In office since", sort: "", width: 1.6, cell: ({ source }) => <Time at={source.time} /> },
+  { title: "In office since", sort: "", width: 1.9, cell: ({ source }) => <Time at={source.time} /> },
   { title: "How", width: 1.4, cell: ({ how }) => <Badge tone={how === "went back" ? "warning" : "good"}>{how}</Badge> },
+  { title: "Joined", width: 1.5, cell: ({ joined }) => <Members accounts={joined} /> },
+  { title: "Left", width: 1.5, cell: ({ left }) => <Members accounts={left} /> },
   {
     title: "Rotation took",
     isNumber: true,
@@ -26,7 +48,8 @@ const COLUMNS: readonly Column<EpochLine>[] = [
   { title: "Seats", isNumber: true, width: 0.6, cell: ({ seats }) => seats },
   {
     title: "Ceremony",
-    cell: ({ ceremony }) => <Link kind="ceremony" value={ceremony} label={`Ceremony ${ceremony}`} />,
+    width: 0.8,
+    cell: ({ ceremony }) => <Link kind="ceremony" value={ceremony} />,
   },
   { title: "Transaction", width: 1.3, cell: ({ source }) => <Link kind="transaction" value={source.hash} /> },
 ];
@@ -46,6 +69,7 @@ function All(): JSX.Element {
           <Rotation office={office} />
         </p>
       )}
+      <EpochGrid />
       <LongTable
         label="Epochs"
         columns={COLUMNS}
@@ -91,8 +115,8 @@ function One({ epoch }: { epoch: string }): JSX.Element {
                         </span>
                       )),
                     ],
-                    previous !== undefined && ["Joined", <Others of={office.committee} than={previous.committee} />],
-                    previous !== undefined && ["Left", <Others of={previous.committee} than={office.committee} />],
+                    office.joined !== undefined && ["Joined", <Accounts accounts={office.joined} />],
+                    office.left !== undefined && ["Left", <Accounts accounts={office.left} />],
                     [
                       "In office since",
                       <>
@@ -128,13 +152,11 @@ function One({ epoch }: { epoch: string }): JSX.Element {
   );
 }
 
-/** Lists the members of one committee that another one lacks. An empty seat has the address zero. */
-function Others({ of, than }: { of: readonly string[]; than: readonly string[] }): JSX.Element {
-  const others = of.filter((account) => BigInt(account) !== 0n && !than.includes(account));
-  if (others.length === 0) return <span class="quiet">nobody</span>;
+function Accounts({ accounts }: { accounts: readonly string[] }): JSX.Element {
+  if (accounts.length === 0) return NOBODY;
   return (
     <>
-      {others.map((account) => (
+      {accounts.map((account) => (
         <span key={account} class="block">
           <Link kind="validator" value={account} label={account} />
         </span>

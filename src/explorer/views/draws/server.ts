@@ -2,18 +2,23 @@
 import type { Database } from "../../database.js";
 import type { Page } from "../../lines.js";
 import { eventsNamed } from "../../lists.js";
-import { EPOCH, VALIDATOR } from "../../parameters.js";
+import { EPOCH, VALIDATOR, wholeNumber } from "../../parameters.js";
 import { notFound, numberIn } from "../../query.js";
-import { type EventRow, argsOf, listOf, newest, newestAbout, numberOf, textOf, sourceOf } from "../../records.js";
+import { type EventRow, argsOf, listOf, numberOf, textOf, sourceOf } from "../../records.js";
 import type { ViewServer } from "../../view.js";
 import { obstacleAt } from "../validators/table.js";
+import { gridOf } from "./grid.js";
 import { PLACES, TABLES, applyToDraws, drawOf, forgetDrawsAbove, totalNow, weightAt } from "./table.js";
+import { epochLine, eventOf, seatsIn, termsAfter } from "./terms.js";
 import {
   type DrawnMember,
   type DrawsOf,
   type EpochDetail,
   type EpochLine,
   type Explanation,
+  GRID_EPOCHS,
+  GRID_VALIDATORS,
+  type Grid,
   type Turn,
   manifest,
 } from "./view.js";
@@ -22,44 +27,6 @@ import {
 const RESERVES = 8;
 /** Number of rotations that a validator's page explains. */
 const TURNS = 10;
-
-/** Returns the newest event with this name that refers to the epoch. */
-function eventOf(database: Database, name: string, epoch: number): EventRow | undefined {
-  return newestAbout(database, name, "epoch", String(epoch))[0];
-}
-
-/**
- * Seconds from the end of the previous term until a committee took office; undefined if that term did not end regularly.
- * @param office the event with which it took office
- */
-function handoverSeconds(database: Database, office: EventRow): number | undefined {
-  const before = database.get<{ time: number }>(
-    "SELECT time FROM events WHERE name = 'OfficeTaken' AND id < ? ORDER BY id DESC LIMIT 1",
-    office.id,
-  );
-  const term = numberOf(newest(database, "GenesisAccepted")?.args ?? {}, "parameters", "epochSeconds");
-  const ended = (before?.time ?? Infinity) + term;
-  return term === 0 || office.time < ended ? undefined : office.time - ended;
-}
-
-export function epochLine(database: Database, row: EventRow): EpochLine {
-  const args = argsOf(row);
-  const epoch = numberOf(args, "epoch");
-  const wentBack = database.get("SELECT 1 FROM events WHERE hash = ? AND name = 'OfficeReverted' LIMIT 1", row.hash);
-  const frozen = eventOf(database, "Frozen", epoch);
-  const how = wentBack !== undefined ? "went back" : frozen === undefined ? "key generation" : "drawn";
-  const seats = listOf(args, "committee").length;
-  const took = how === "drawn" ? handoverSeconds(database, row) : undefined;
-  return {
-    epoch,
-    generation: numberOf(args, "generation"),
-    seats,
-    how,
-    ceremony: textOf(args, "ceremony"),
-    ...(took === undefined ? {} : { handoverSeconds: took }),
-    source: sourceOf(row),
-  };
-}
 
 function turnOf(database: Database, epoch: number, committee: readonly string[]): Turn | undefined {
   const frozen = eventOf(database, "Frozen", epoch);
@@ -132,14 +99,29 @@ export const view: ViewServer = {
   routes: [
     {
       path: "/epochs",
-      about: "Committees that took office; `account` selects those with a member",
+      about:
+        "Committees that took office, with the members that joined and left; `account` selects those with a member",
       list: { filters: ["account"] },
       answer: ({ database }, query): Page<EpochLine> =>
         eventsNamed(database, "OfficeTaken", query, {
           item: (row) => epochLine(database, row),
-          isOfAccount: (row, _, account) =>
-            listOf(argsOf(row), "committee").some((one) => one.toLowerCase() === account),
+          isOfAccount: (row, _, account) => seatsIn(row).has(account),
         }),
+    },
+    {
+      path: "/epoch-grid",
+      about: `Who had a seat, joined, left or was a candidate: up to ${GRID_VALIDATORS} validators in ${GRID_EPOCHS} epochs`,
+      missing: "no committee took office in the epoch `until`",
+      parameters: {
+        until: wholeNumber("last epoch; by default the current one"),
+        skip: wholeNumber("number of validators to leave out; those with a seat come first", { otherwise: "0" }),
+      },
+      answer({ database }, query): Grid {
+        const until = query.optionalNumber("until");
+        const last = until === undefined ? undefined : eventOf(database, "OfficeTaken", until);
+        if (until !== undefined && last === undefined) throw notFound(`committee of epoch ${until}`);
+        return gridOf(database, last, query.number("skip"));
+      },
     },
     {
       path: "/epochs/:epoch",
@@ -152,13 +134,7 @@ export const view: ViewServer = {
         const committee = row === undefined ? [] : listOf(argsOf(row), "committee");
         const turn = turnOf(database, epoch, committee);
         if (row === undefined && turn === undefined) throw notFound(`epoch ${epoch}`);
-        const next =
-          row === undefined
-            ? undefined
-            : database.get<EventRow>(
-                "SELECT * FROM events WHERE name = 'OfficeTaken' AND id > ? ORDER BY id LIMIT 1",
-                row.id,
-              );
+        const [next] = row === undefined ? [] : termsAfter(database, row.id, 1);
         const ended = next === undefined ? {} : { ended: sourceOf(next) };
         return {
           epoch,

@@ -20,6 +20,35 @@ export interface EpochLine {
   /** Time from the end of the previous term until the committee took office; undefined if it was not drawn. */
   readonly handoverSeconds?: number;
   readonly source: Source;
+  /** The members that the previous committee lacked; undefined for the first committee that the explorer knows. */
+  readonly joined?: readonly string[];
+  /** The members of the previous committee that this one lacks. */
+  readonly left?: readonly string[];
+}
+
+/** Maximum numbers of columns and rows in one part of the grid. */
+export const GRID_EPOCHS = 20;
+export const GRID_VALIDATORS = 25;
+
+/**
+ * A validator in an epoch. It has a seat if it is `seated` or has `joined`. It has `left` if it had a seat in the epoch
+ * before, and `missed` its seat if it was drawn but did not take office. Otherwise it was a `candidate`, or `absent`.
+ */
+export interface GridCell {
+  readonly state: "joined" | "seated" | "left" | "missed" | "candidate" | "absent";
+  readonly seat?: number;
+}
+
+/** A part of the grid of validators by epoch. */
+export interface Grid {
+  /** The columns, oldest first. */
+  readonly epochs: readonly number[];
+  readonly validators: readonly { readonly account: string; readonly cells: readonly GridCell[] }[];
+  /** Number of rows in all pages. */
+  readonly total: number;
+  /** The last epochs of the adjacent parts, if there are any. The newest part has no fixed end. */
+  readonly older?: number;
+  readonly newer?: number | "now";
 }
 
 /** A candidate, with its position in the drawn order. */

@@ -37,7 +37,7 @@ import { certificateEnd } from "../certificates/ending.js";
 import { certificationOf } from "../certificates/server.js";
 import { ceremonyOf, newestCeremony } from "../ceremonies/story.js";
 import type { CeremonyStory, Failure } from "../ceremonies/view.js";
-import { epochLine } from "../draws/server.js";
+import { epochLine } from "../draws/terms.js";
 import { newestHead } from "../revocation/server.js";
 import type { HeadLine } from "../revocation/view.js";
 import { schedulesOfFleets } from "../shards/schedule.js";

@@ -100,7 +100,10 @@ function All(): JSX.Element {
   return (
     <>
       <Title>Validators</Title>
-      <p class="lead">Candidates for the committee, with their stake, performance and endpoints.</p>
+      <p class="lead">
+        Candidates for the committee, with their stake, performance and endpoints. The grid of{" "}
+        <a href="/epochs">validators by epoch</a> shows who had a seat when.
+      </p>
       <HealthLine />
       <LongTable
         label="Validators"

@@ -6,24 +6,15 @@ import type { Page } from "../../lines.js";
 import { readPage } from "../../lists.js";
 import { VALIDATOR, oneOf } from "../../parameters.js";
 import { notFound } from "../../query.js";
-import {
-  type EventRow,
-  argsOf,
-  listOf,
-  newest,
-  newestAbout,
-  newestBy,
-  seenIn,
-  sourceOf,
-  textOf,
-} from "../../records.js";
+import { type EventRow, argsOf, newest, newestAbout, newestBy, seenIn, sourceOf, textOf } from "../../records.js";
 import type { ViewContext, ViewServer } from "../../view.js";
-import { isNobody, short } from "../../wording.js";
+import { short } from "../../wording.js";
 import { ether, offenceName } from "../../words.js";
 import { isRated } from "../service/table.js";
 import { deviceOfOperator } from "../../../base/statements/device-operator.js";
 import { ceremonyOf } from "../ceremonies/story.js";
 import type { CeremonyStory } from "../ceremonies/view.js";
+import { seatsIn } from "../draws/terms.js";
 import { type BatchRow, batchOfDevice } from "../fleets/table.js";
 import {
   TABLES,
@@ -56,9 +47,7 @@ const SLASHES = 200;
 /** Seats of the committee in office by account; empty seats are omitted. */
 export function seatsNow(database: Database): ReadonlyMap<string, number> {
   const office = newest(database, "OfficeTaken");
-  const committee = office === undefined ? [] : listOf(office.args, "committee");
-  const seats = committee.map((account, i) => [account.toLowerCase(), i + 1] as const);
-  return new Map(seats.filter(([account]) => !isNobody(account)));
+  return office === undefined ? new Map() : seatsIn(office.row);
 }
 
 function lineOf(database: Database, row: ValidatorRow, seats: ReadonlyMap<string, number>): ValidatorLine {
