@@ -22,7 +22,7 @@ import { Decoder, type KnownMove, type MeshContracts } from "./decoding.js";
 import { Indexer } from "./indexer.js";
 import { keepCopy } from "./kept-index.js";
 import { ROOT_KEY, readRootKey } from "./root-key.js";
-import { CORE_TABLES, INDEX_FORMAT, NAMED_SUCCESSOR, readMeta, writeMeta, eventsFrom } from "./schema.js";
+import { CORE_TABLES, INDEX_FORMAT, META_TABLE, NAMED_SUCCESSOR, readMeta, writeMeta, eventsFrom } from "./schema.js";
 import type { IndexStatus, Phase } from "./status.js";
 import { storedJson } from "./stored-json.js";
 import { storeRecovery } from "./stored-recovery.js";
@@ -320,13 +320,13 @@ function meshOf(
 /** Creates the tables; an index of another format, mesh or set of views is copied and emptied first. */
 function prepare(database: Database, subject: string, views: readonly ViewServer[]): void {
   const identity = `${INDEX_FORMAT}/${subject}/${views.map(({ manifest }) => manifest.name).join(",")}`;
-  database.exec(CORE_TABLES);
+  database.exec(META_TABLE);
   const found = readMeta(database, "identity");
   if (found !== undefined && found !== identity) {
     keepCopy(database);
     database.clear();
-    database.exec(CORE_TABLES);
   }
+  database.exec(CORE_TABLES);
   for (const { tables } of views) if (tables !== undefined) database.exec(tables);
   writeMeta(database, "identity", identity);
 }

@@ -7,16 +7,18 @@
  */
 import { BlockRanges, type Part } from "../ledger/block-ranges.js";
 import type { LedgerLog } from "../ledger/source.js";
+import { groupedBy } from "../base/collections/maps.js";
 import { loadWasmKeccak } from "../base/runtime/wasm-keccak.js";
 import type { Chain, ChainBlock, ChainTransaction, Receipt } from "./chain.js";
 import type { Database } from "./database.js";
 import type { Decoder, Mention } from "./decoding.js";
 import { keepCopy } from "./kept-index.js";
 import { DEPLOYMENT, purposeOf } from "./purposes.js";
+import { isRoutineEvent, isRoutineTransaction } from "./routine.js";
 import { forgetAbove, rowNumber, EVENTS_FROM, eventsFrom, writeMeta } from "./schema.js";
 import type { Value } from "../base/runtime/sqlite.js";
 import type { IndexedEvent, ViewServer } from "./view.js";
-import { USUAL_RETAINED, removeRoutine } from "./retention.js";
+import { USUAL_RETAINED, trimIndex } from "./retention.js";
 
 export interface IndexerOptions {
   readonly chain: Pick<Chain, "head" | "hashOf" | "blocks" | "logs" | "receipts">;
@@ -136,7 +138,7 @@ export class Indexer {
     const { database, views, retained = USUAL_RETAINED } = this.#options;
     if (Math.abs(tip - this.#trimmedAt) < retained / TRIMS) return;
     this.#trimmedAt = tip;
-    removeRoutine(database, tip, retained);
+    trimIndex(database, tip, retained);
     for (const view of views) view.trim?.(database, this.tip()?.time ?? 0);
   }
 
@@ -216,12 +218,7 @@ export class Indexer {
   /** Writes the core tables first, and then the views' tables event by event. */
   #write(blocks: readonly ChainBlock[], { logs, receipts }: Fetched): IndexedEvent[] {
     const { database, views } = this.#options;
-    const byBlock = new Map<string, LedgerLog[]>();
-    for (const log of logs) {
-      const list = byBlock.get(log.blockHash);
-      if (list === undefined) byBlock.set(log.blockHash, [log]);
-      else list.push(log);
-    }
+    const byBlock = groupedBy(logs, ({ blockHash }) => blockHash);
     const rows: CoreRows = { blocks: [], transactions: [], events: [], mentions: [], senders: new Map() };
     const events = blocks.flatMap((block) => this.#addBlock(rows, block, byBlock.get(block.hash) ?? [], receipts));
     database.transaction(() => {
@@ -242,18 +239,18 @@ export class Indexer {
     receipts: Fetched["receipts"],
   ): IndexedEvent[] {
     const { decoder } = this.#options;
-    const withLogs = new Set(logs.map(({ transactionHash }) => transactionHash));
+    const events = logs.flatMap((log) => this.#addEvent(rows, block, log));
+    const emitted = groupedBy(events, ({ hash }) => hash);
     let ours = 0;
     for (const transaction of block.transactions) {
       const receipt = receipts.get(transaction.hash);
       if (receipt === undefined) continue;
       const created = decoder.contractAt(receipt.created);
-      const isOurs = created ?? decoder.contractAt(transaction.to) ?? (withLogs.has(transaction.hash) || undefined);
+      const isOurs = created ?? decoder.contractAt(transaction.to) ?? emitted.get(transaction.hash);
       if (isOurs === undefined) continue;
       ours++;
-      this.#addTransaction(rows, block, transaction, receipt, created !== undefined);
+      this.#addTransaction(rows, block, transaction, receipt, emitted.get(transaction.hash) ?? []);
     }
-    const events = logs.flatMap((log) => this.#addEvent(rows, block, log));
     const { number, hash, parent, time, gasUsed, gasLimit, transactions } = block;
     rows.blocks.push([number, hash, parent, time, gasUsed, gasLimit, transactions.length, ours, events.length]);
     return events;
@@ -264,14 +261,16 @@ export class Indexer {
     block: ChainBlock,
     transaction: ChainTransaction,
     receipt: Receipt,
-    creates: boolean,
+    events: readonly IndexedEvent[],
   ): void {
     const { decoder } = this.#options;
     const { hash, from, to, input, value, position } = transaction;
     const id = rowNumber(block.number, position, "transaction");
     rows.senders.set(from, id);
     const call = decoder.call(to, input);
-    const contract = creates ? decoder.contractAt(receipt.created) : call.contract;
+    const created = decoder.contractAt(receipt.created);
+    const creates = created !== undefined;
+    const contract = created ?? call.contract;
     rows.transactions.push([
       id,
       hash,
@@ -288,6 +287,7 @@ export class Indexer {
       receipt.gasPrice.toString(),
       creates ? DEPLOYMENT : purposeOf(contract, call.name),
       Math.floor(block.time / SECONDS_PER_DAY),
+      Number(isRoutineTransaction({ ok: receipt.ok, creates, events })),
     ]);
     const parties = [from, to ?? receipt.created].flatMap((key) => (key === undefined ? [] : { kind: "address", key }));
     addMentions(rows, [...parties, ...call.mentions], id, "transaction", block.number);
@@ -304,7 +304,8 @@ export class Indexer {
     const { topics, data, transactionHash: hash, logIndex } = log;
     const id = rowNumber(block, logIndex, "event");
     const name = known ?? `(unknown ${topics[0]?.slice(0, 10) ?? "event"})`;
-    rows.events.push([id, block, time, logIndex, hash, contract, name, JSON.stringify(args)]);
+    const isRoutine = Number(isRoutineEvent({ name, args }));
+    rows.events.push([id, block, time, logIndex, hash, contract, name, JSON.stringify(args), isRoutine]);
     addMentions(rows, mentions, id, "event", block);
     const release = decoder.releaseAt(log.address);
     return [{ id, block, time, hash, contract, release, name, args, raw: { topics, data } }];

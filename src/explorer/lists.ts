@@ -124,21 +124,30 @@ export function isMentioned(
   return database.get(sql, kind, key, id, source) !== undefined;
 }
 
+/** The rows that a list of events or transactions reads. */
+type Selection<R> = Pick<ListRequest<R, unknown>, "sql" | "key" | "counts" | "isOfAccount" | "isOfFleet"> & {
+  /** The values of `sql`; none unless an account or fleet selects the rows. */
+  readonly values: readonly Value[];
+  matches?(row: R): boolean;
+};
+
 /**
- * Returns the query for a list of events or transactions. If the request filters by account or fleet, the table
- * `mentions` selects the rows that refer to it.
+ * Returns the query for a list of events or transactions, whose route defines `show`. If the request filters by account
+ * or fleet, the table `mentions` selects the rows that refer to it.
  */
-export function mentioning<R extends { readonly id: number }>(
+export function mentioning<R extends { readonly id: number; readonly isRoutine: number }>(
   database: Database,
   table: Mentioning,
   query: Query,
-): Required<Pick<ListRequest<R, unknown>, "sql" | "values" | "key" | "counts" | "isOfAccount" | "isOfFleet">> {
+): Selection<R> {
   const source = table === "events" ? "event" : "transaction";
   const mentions = ({ id }: R, kind: string, key: string): boolean => isMentioned(database, { id, source }, kind, key);
+  const isNotable = query.text("show") === "notable";
   const filters = {
     counts: "rows",
     isOfAccount: (row: R, _: unknown, account: string) => mentions(row, "address", account),
     isOfFleet: (row: R, _: unknown, fleetId: number) => mentions(row, "fleet", String(fleetId)),
+    ...(isNotable ? { matches: (row: R) => row.isRoutine === 0 } : {}),
   } as const;
   const fleetId = query.optionalNumber("fleet");
   const subject =
@@ -148,10 +157,16 @@ export function mentioning<R extends { readonly id: number }>(
         ? ["fleet", String(fleetId)]
         : undefined;
   // With a custom sort order, filter rows while reading them: sorting all rows that mention the subject could be slow.
-  if (subject === undefined || query.text("sort") !== undefined)
-    return { ...filters, sql: `SELECT * FROM ${table}`, values: [], key: "id" };
+  if (query.text("sort") !== undefined) return { ...filters, sql: `SELECT * FROM ${table}`, values: [], key: "id" };
+  if (subject === undefined)
+    return { ...filters, sql: isNotable ? notableIn(table) : `SELECT * FROM ${table}`, values: [], key: "id" };
   const sql = `SELECT t.* FROM mentions m JOIN ${table} t ON t.id = m.id WHERE m.kind = ? AND m.key = ? AND m.source = ?`;
   return { ...filters, sql, values: [...subject, source], key: "m.id" };
+}
+
+/** Returns the query for the events or transactions that are not routine. */
+export function notableIn(table: Mentioning): string {
+  return `SELECT * FROM ${table} INDEXED BY ${table}Notable WHERE isRoutine = 0`;
 }
 
 interface Range {

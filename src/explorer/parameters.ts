@@ -99,6 +99,12 @@ export const TRANSACTION = matching("hash of the transaction", {
     database.get<Pick<Source, "hash">>("SELECT hash FROM transactions ORDER BY id DESC LIMIT 1")?.hash,
 });
 
+export const SHOW = oneOf(
+  "`notable` leaves out routine: the heads, rotations and measurements of a healthy mesh",
+  ["all", "notable"],
+  "all",
+);
+
 /** The sort orders and filters that a list supports. */
 export interface ListOptions {
   /** Additional sort orders: maps each name to a column that has a database index. */

@@ -16,6 +16,7 @@ export interface EventRow {
   readonly contract: string;
   readonly name: string;
   readonly args: string;
+  readonly isRoutine: number;
 }
 
 export interface TransactionRow {
@@ -33,6 +34,7 @@ export interface TransactionRow {
   readonly gasUsed: number;
   readonly gasPrice: string;
   readonly purpose: string;
+  readonly isRoutine: number;
 }
 
 /** The fields of an event may have any JSON values. */

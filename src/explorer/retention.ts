@@ -10,7 +10,7 @@ import { readMeta, rowNumber, writeMeta } from "./schema.js";
 export const USUAL_RETAINED = 100_000;
 /** Metadata key for the block below which heads and checkpoints were removed. */
 const REMOVED_BELOW = "removedBelow";
-const ROUTINE = [
+const POSTINGS = [
   ["HeadPosted", "postHead"],
   ["CheckpointPosted", "postCheckpoint"],
 ] as const;
@@ -20,9 +20,9 @@ const ROUTINE = [
  * mesh.
  * @param tip number of the newest block
  */
-export function removeRoutine(database: Database, tip: number, retained: number): void {
+export function trimIndex(database: Database, tip: number, retained: number): void {
   database.transaction(() => {
-    for (const [name, method] of ROUTINE) {
+    for (const [name, method] of POSTINGS) {
       const sql = "SELECT block FROM events WHERE name = ? ORDER BY id DESC LIMIT 1 OFFSET ?";
       const block = database.get<{ block: number }>(sql, name, retained - 1)?.block;
       if (block !== undefined) removePostings(database, name, method, block);

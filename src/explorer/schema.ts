@@ -6,7 +6,7 @@
 import type { Database } from "./database.js";
 
 /** Increased when tables change: an index in another format is copied, and rebuilt from the chain. */
-export const INDEX_FORMAT = 15;
+export const INDEX_FORMAT = 16;
 
 /**
  * Rows are numbered in the order of the chain: block * 2^20 + twice the position in the block, plus one for events, so
@@ -28,8 +28,11 @@ const SIGNED =
 /** The newest transaction with a signature of the swarm. */
 export const NEWEST_SIGNED = `SELECT * FROM transactions INDEXED BY transactionsSigned WHERE ${SIGNED} ORDER BY id DESC LIMIT 1`;
 
+/** The only table that is the same in all formats. */
+export const META_TABLE = "CREATE TABLE IF NOT EXISTS meta (name TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID;";
+
 export const CORE_TABLES = `
-CREATE TABLE IF NOT EXISTS meta (name TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID;
+${META_TABLE}
 
 CREATE TABLE IF NOT EXISTS blocks (
   number INTEGER PRIMARY KEY, hash TEXT NOT NULL, parent TEXT NOT NULL, time INTEGER NOT NULL,
@@ -37,25 +40,28 @@ CREATE TABLE IF NOT EXISTS blocks (
 );
 CREATE INDEX IF NOT EXISTS blocksByHash ON blocks (hash);
 CREATE INDEX IF NOT EXISTS blocksWithOurs ON blocks (number) WHERE ours > 0;
+CREATE INDEX IF NOT EXISTS blocksUsed ON blocks (number) WHERE transactions > 0;
 
 CREATE TABLE IF NOT EXISTS transactions (
   id INTEGER PRIMARY KEY, hash TEXT NOT NULL, block INTEGER NOT NULL, time INTEGER NOT NULL, sender TEXT NOT NULL,
   recipient TEXT, contract TEXT, method TEXT, args TEXT NOT NULL, value TEXT NOT NULL, ok INTEGER NOT NULL,
-  gasUsed INTEGER NOT NULL, gasPrice TEXT NOT NULL, purpose TEXT NOT NULL, day INTEGER NOT NULL
+  gasUsed INTEGER NOT NULL, gasPrice TEXT NOT NULL, purpose TEXT NOT NULL, day INTEGER NOT NULL, isRoutine INTEGER NOT NULL
 );
 CREATE UNIQUE INDEX IF NOT EXISTS transactionsByHash ON transactions (hash);
 CREATE INDEX IF NOT EXISTS transactionsByDay ON transactions (day, purpose, gasUsed, gasPrice, time);
 CREATE INDEX IF NOT EXISTS transactionsByGas ON transactions (gasUsed, id);
 CREATE INDEX IF NOT EXISTS transactionsBySender ON transactions (sender, id);
 CREATE INDEX IF NOT EXISTS transactionsSigned ON transactions (id) WHERE ${SIGNED};
+CREATE INDEX IF NOT EXISTS transactionsNotable ON transactions (id) WHERE isRoutine = 0;
 
 CREATE TABLE IF NOT EXISTS events (
   id INTEGER PRIMARY KEY, block INTEGER NOT NULL, time INTEGER NOT NULL, place INTEGER NOT NULL, hash TEXT NOT NULL,
-  contract TEXT NOT NULL, name TEXT NOT NULL, args TEXT NOT NULL
+  contract TEXT NOT NULL, name TEXT NOT NULL, args TEXT NOT NULL, isRoutine INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS eventsByName ON events (name, id, time);
 CREATE INDEX IF NOT EXISTS eventsByContract ON events (contract, id);
 CREATE INDEX IF NOT EXISTS eventsTold ON events (id) WHERE name NOT IN ('HeadPosted', 'CheckpointPosted');
+CREATE INDEX IF NOT EXISTS eventsNotable ON events (id) WHERE isRoutine = 0;
 CREATE INDEX IF NOT EXISTS eventsByHash ON events (hash);
 
 CREATE TABLE IF NOT EXISTS mentions (

@@ -34,9 +34,19 @@ describe("a ceremony reconstructed from its events", () => {
     return events.map(([name, args], place) => {
       const contract = name === "Slashed" ? "registry" : "ceremony";
       const id = rowNumber(block, place, "event");
-      const row = { id, block, time: block, place, hash: `0x${block}`, contract, name, args: JSON.stringify(args) };
+      const row = {
+        id,
+        block,
+        time: block,
+        place,
+        hash: `0x${block}`,
+        contract,
+        name,
+        args: JSON.stringify(args),
+        isRoutine: 0,
+      };
       database.run(
-        "INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
+        "INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?, 0)",
         row.id,
         row.block,
         row.time,

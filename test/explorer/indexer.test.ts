@@ -128,6 +128,8 @@ describe("an index", () => {
         return indexer.advance();
       },
       "a newer format"() {
+        // An index of an earlier format lacks columns on which the present tables have indexes.
+        database.exec("DROP TABLE transactions; CREATE TABLE transactions (id INTEGER PRIMARY KEY)");
         writeMeta(database, "identity", `13/31337/${ADDRESSES.anchor}/`);
         const endpoint = endpointOf("http://127.0.0.1:1");
         const { anchor } = ADDRESSES;

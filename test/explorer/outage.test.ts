@@ -103,7 +103,7 @@ describe("the explorer in an outage", () => {
     }
   });
 
-  it("lists events without routine heads, unless they are selected", async () => {
+  it("lists events without heads, unless they are selected", async () => {
     const newest = async (more = {}) =>
       (await stage.answer<Page<EventLine>>("/events", { without: "routine", ...more })).items[0]?.name;
     expect(await newest())

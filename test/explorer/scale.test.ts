@@ -79,7 +79,10 @@ describe("explorer at scale", () => {
       ["blocks", "/blocks", {}],
       ["blocks", "/blocks", { cursor: "6000" }],
       ["blocks", "/blocks", { show: "mesh", cursor: "6000" }],
+      ["blocks", "/blocks", { show: "used", cursor: "6000" }],
       ["transactions", "/transactions", {}],
+      ["transactions", "/transactions", { show: "notable" }],
+      ["events", "/events", { show: "notable" }],
       ["events", "/events", {}],
       ["events", "/events", { name: "Revoked" }],
       ["events", "/events", { contract: "fleets", cursor: "900000000" }],
@@ -117,8 +120,10 @@ describe("explorer at scale", () => {
       expect(items.length, path).to.be.within(1, 50);
       const isShort = /^\/(grants|fleets)/.test(path) || "state" in values;
       if (!isShort) expect(next, path).to.be.a("number");
+      // A list with a filter reads 200 rows at once.
+      const most = "show" in values && values.show === "notable" ? 200 : 51;
       // Rounds are reconstructed from the events of their epoch.
-      if (path !== "/rounds") expect(Math.max(...asked.map(({ rows }) => rows)), path).to.be.at.most(51);
+      if (path !== "/rounds") expect(Math.max(...asked.map(({ rows }) => rows)), path).to.be.at.most(most);
       expectIndexed(path);
     }
   });
@@ -171,6 +176,8 @@ describe("explorer at scale", () => {
       ["validators", "/validators/:account", { account: accountOf(5_000) }],
       ["fleets", "/fleets/:fleet", { fleet: "3" }],
       ["draws", "/epochs/:epoch", { epoch: "200" }],
+      ["draws", "/epoch-grid", {}],
+      ["draws", "/epoch-grid", { until: "200", skip: "9000" }],
       ["draws", "/draws-of/:account", { account: accountOf(5_000) }],
       ["ceremonies", "/ceremonies/:ceremony", { ceremony: "200" }],
       ["service", "/service-of/:account", { account: accountOf(5_000) }],

@@ -75,7 +75,7 @@ describe("the names of the mesh's contracts", () => {
         ["contract", "/contracts/shards", "Contract ShardMap"],
         ["address", `/addresses/${ADDRESSES.revocations}`, "Contract RevocationList"],
         ["transaction", `/tx/${items[0]?.hash}`, "(KeyCeremony)", "GroupKeys.OfficeTaken"],
-        ["events", "/events", "GroupKeys.OfficeTaken"],
+        ["events", "/events?show=all", "GroupKeys.OfficeTaken"],
       ] as const) {
         await page.goto(server.url + path);
         await settled(page);

@@ -116,6 +116,7 @@ describe("the explorer's pages of a staged mesh", () => {
     "/ceremonies",
     "/ceremonies/2",
     "/trends?period=day",
+    "/epochs",
     "/epochs/2",
     `/validators/${accountOf(3)}`,
     "/gas",
@@ -235,6 +236,62 @@ describe("the explorer's pages of a staged mesh", () => {
       await page.evaluate("scrollBy(0, -80)");
       await picture(page, "validator-draws");
     });
+  });
+
+  it("lead from the validators to their grid by epoch, and keep its older epochs in the address", async () => {
+    const mesh = new StagedMesh().found(T - 600).handOver(T - 590, [1, 2, 3, 4].map(accountOf));
+    for (let time = T - 540; mesh.epoch < 22; time += 60) {
+      const seats = [0, 1, 2, 4].map((step) => accountOf(1 + ((mesh.epoch + step) % 7)));
+      const weights = mesh.members.map((account) => (seats.includes(account) ? 100_000 : 1));
+      mesh.draw(time - 5, { seats: 4, weights }).handOver(time, seats);
+    }
+    await withMesh(mesh, "/validators", async (page) => {
+      await page.getByRole("link", { name: "validators by epoch" }).click();
+      const row = page.getByRole("table", { name: "Validators by epoch" }).getByRole("row", { name: "Old town" });
+      await row.getByRole("link", { name: "Epoch 22: left" }).waitFor();
+      await shows(page, /\n22\s[^]*?Harbour gateway\s+0x000000…0005\s+0x000000…0007\s+Old town\s/);
+      await picture(page, "epochs");
+      await page.getByRole("button", { name: "Older epochs" }).click();
+      await page.waitForURL("**/epochs?grid.until=2");
+      await page.reload();
+      await row.getByRole("link", { name: "Epoch 1: seated, seat 4" }).click();
+      await page.waitForURL("**/epochs/1");
+    });
+  });
+
+  it("fold routine and empty blocks until the reader asks for them, and keep that in the address", async () => {
+    const mesh = new StagedMesh().found(T).heads(T + 10, T + 10);
+    for (const time of [20, 21, 22]) mesh.at(T + time);
+    await withMesh(mesh, "/", async (page, url) => {
+      for (const path of ["/events", "/transactions"]) {
+        await page.goto(`${url}${path}`);
+        await shows(page, /registered as a validator/);
+        expect(await page.locator("main").innerText()).not.to.contain("of the revocation list");
+        await page.getByRole("button", { name: "Show routine" }).click();
+        await page.waitForURL(`**${path}?show=all`);
+        await page.reload();
+        await shows(page, /of the revocation list/);
+      }
+      await page.goto(`${url}/blocks`);
+      await shows(page, /3 empty blocks: 4 to 6\s+3\s[^]+3 in total/);
+      await page.getByLabel("Blocks to show").selectOption("All blocks");
+      await page.waitForURL("**/blocks?show=all");
+      await shows(page, /6 in total/);
+    });
+  });
+
+  it("label the bars of a ceremony, whose members acknowledge while they check their shares", async () => {
+    const { page } = await open("/ceremonies/1");
+    await shows(page, /Deal\s+3 s of 8 s\s+Check shares\s+3 s of 8 s/);
+    const labelled = await page.locator(".lane").nth(1).locator(".bar-label").allInnerTexts();
+    expect(labelled).to.deep.equal(["accepted", "dealt", "acknowledged"]);
+    await page.close();
+  });
+
+  it("say how to get the first attestation record", async () => {
+    const { page } = await open("/attestation");
+    await shows(page, /No device has attested yet[^]+swarmkeep attest policy set/);
+    await page.close();
   });
 
   it("keep filters and order of a list in the address, and return to the same place with Back", async () => {

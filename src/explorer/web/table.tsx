@@ -14,6 +14,7 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/ho
 
 import type { ListFilter } from "../lines.js";
 import type { List, TableList } from "./data.js";
+import { count } from "./format.js";
 import type { ListParameters } from "./list-parameters.js";
 import { memory } from "./navigation.js";
 import { Empty, Failed, Loading } from "./parts.js";
@@ -38,6 +39,11 @@ interface Shape<T> {
 
 function template<T>(columns: readonly Column<T>[]): string {
   return columns.map(({ width = 1 }) => `minmax(0, ${width}fr)`).join(" ");
+}
+
+interface LongShape<T> extends Shape<T> {
+  /** Returns the content of a row that stands for several others, and spans all columns; undefined for other rows. */
+  readonly across?: ((item: T) => JSX.Element | undefined) | undefined;
 }
 
 type Order = "asc" | "desc";
@@ -123,7 +129,14 @@ function SortChoice<T>({ columns, sorting }: { columns: readonly Column<T>[]; so
   );
 }
 
-function Cells<T>({ columns, item }: { columns: readonly Column<T>[]; item: T }): JSX.Element {
+function Cells<T>({ columns, across, item }: Pick<LongShape<T>, "columns" | "across"> & { item: T }): JSX.Element {
+  const summary = across?.(item);
+  if (summary !== undefined)
+    return (
+      <span role="cell" aria-colspan={columns.length} class="across">
+        {summary}
+      </span>
+    );
   return (
     <>
       {columns.map(({ title, cell, isNumber }) => (
@@ -166,6 +179,7 @@ export function LongTable<T>({
   label,
   columns,
   keyOf,
+  across,
   list,
   empty,
   filters,
@@ -173,7 +187,7 @@ export function LongTable<T>({
   isOldestFirst = false,
   isPrivate = false,
   children,
-}: Shape<T> & {
+}: LongShape<T> & {
   list: TableList<T>;
   empty?: string;
   /** Filters of the list besides text and time. */
@@ -201,6 +215,7 @@ export function LongTable<T>({
         label={label}
         columns={columns}
         keyOf={keyOf}
+        across={across}
         list={list}
         empty={place.query === "" ? (empty ?? "No entries.") : "No entry matches the filters."}
         sorting={sorting}
@@ -213,10 +228,11 @@ function Content<T>({
   label,
   columns,
   keyOf,
+  across,
   list,
   empty,
   sorting,
-}: Shape<T> & { list: List<T>; empty: string; sorting: Sorting }): JSX.Element {
+}: LongShape<T> & { list: List<T>; empty: string; sorting: Sorting }): JSX.Element {
   const { items, error, hasMore, isLoading, more } = list;
   if (items === undefined) return error === undefined ? <Loading what={label} /> : <Failed error={error} />;
   if (items.length === 0) {
@@ -231,6 +247,7 @@ function Content<T>({
           items={items}
           columns={columns}
           keyOf={keyOf}
+          across={across}
           onEnd={more}
           label={label}
           isWhole={!hasMore && items.length <= WHOLE_ROWS}
@@ -243,9 +260,7 @@ function Content<T>({
             {isLoading ? "Loading …" : "Load more"}
           </button>
         ) : (
-          <span class="quiet">
-            {items.length === 1 ? "1 in total" : `${items.length.toLocaleString("en-GB")} in total`}
-          </span>
+          <span class="quiet">{count(items.filter((item) => across?.(item) === undefined).length)} in total</span>
         )}
       </p>
     </>
@@ -277,10 +292,11 @@ function Rows<T>({
   items,
   columns,
   keyOf,
+  across,
   onEnd,
   label,
   isWhole,
-}: Omit<Shape<T>, "label"> & {
+}: Omit<LongShape<T>, "label"> & {
   items: readonly T[];
   onEnd: () => void;
   label: string;
@@ -339,7 +355,7 @@ function Rows<T>({
             class="tr"
             style={{ gridTemplateColumns: template(columns), transform: `translateY(${start}px)` }}
           >
-            <Cells columns={columns} item={items[index] as T} />
+            <Cells columns={columns} across={across} item={items[index] as T} />
           </div>
         ))}
       </div>

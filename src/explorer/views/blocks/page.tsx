@@ -1,18 +1,19 @@
 import type { JSX } from "preact";
 
 import { useData, useTable } from "../../web/data.js";
-import { count, short } from "../../web/format.js";
+import { count, plural, short } from "../../web/format.js";
 import { EVENT_COLUMNS, TRANSACTION_COLUMNS, UNINDEXED_COLUMNS } from "../../web/lines.js";
+import { useListParameters } from "../../web/list-parameters.js";
 import { Card, Digest, Facts, Hex, Link, Loaded, Raw, Time, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import { type Column, LongTable, Table } from "../../web/table.js";
-import type { BlockDetail, BlockLine, NodeBlock } from "./view.js";
+import type { BlockDetail, BlockItem, BlockLine, NodeBlock } from "./view.js";
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
   return path === "/blocks" ? <All /> : <One id={parameters["id"] ?? ""} />;
 }
 
-const COLUMNS: readonly Column<BlockLine>[] = [
+const COLUMNS: readonly Column<Row>[] = [
   {
     title: "Block",
     sort: "",
@@ -27,26 +28,53 @@ const COLUMNS: readonly Column<BlockLine>[] = [
   { title: "Hash", width: 1.4, cell: ({ hash }) => <Digest value={hash} /> },
 ];
 
+/** A row of the list: a block, or the run of empty blocks after it. */
+type Row = BlockItem & { readonly isRun?: true };
+
+/** Adds a row for each run of empty blocks. */
+function withRuns(blocks: readonly BlockItem[], isOldestFirst: boolean): Row[] {
+  return blocks.flatMap((block): Row[] => {
+    if (!block.emptyAfter) return [block];
+    const run = { ...block, isRun: true } as const;
+    return isOldestFirst ? [block, run] : [run, block];
+  });
+}
+
+function Run({ row: { number, emptyAfter = 0 } }: { row: Row }): JSX.Element {
+  const link = (block: number): JSX.Element => <Link kind="block" value={String(block)} label={count(block)} />;
+  return (
+    <>
+      {plural(emptyAfter, "empty block")}: {link(number + 1)}
+      {emptyAfter === 1 ? null : <> to {link(number + emptyAfter)}</>}
+    </>
+  );
+}
+
 function All(): JSX.Element {
-  const list = useTable<BlockLine>("/blocks", { freshness: "blocks", names: ["show"] });
-  const show = list.place.get("show") === "mesh" ? "mesh" : "all";
+  const place = useListParameters();
+  // A search has to find empty blocks too.
+  const isFolded = place.get("show") === "" && place.get("q") === "";
+  const list = useTable<Row>(isFolded ? "/blocks?show=used" : "/blocks", { freshness: "blocks", names: ["show"] });
   return (
     <>
       <Title>Blocks</Title>
       <LongTable
         label="Blocks"
         columns={COLUMNS}
-        keyOf={({ number }) => number}
-        list={list}
-        empty="No blocks have been indexed yet."
+        keyOf={({ number, isRun }) => (isRun ? `after ${number}` : number)}
+        across={(row) => (row.isRun ? <Run row={row} /> : undefined)}
+        list={{ ...list, items: list.items && withRuns(list.items, place.get("order") === "asc") }}
+        empty="No block with a transaction has been indexed yet."
       >
-        <button
-          type="button"
-          aria-pressed={show === "mesh"}
-          onClick={() => list.place.set({ show: show === "mesh" ? "" : "mesh" })}
+        <select
+          aria-label="Blocks to show"
+          value={place.get("show")}
+          onChange={({ currentTarget: { value } }) => place.set({ show: value })}
         >
-          With activity of the mesh
-        </button>
+          <option value="">Fold empty blocks</option>
+          <option value="all">All blocks</option>
+          <option value="mesh">With activity of the mesh</option>
+        </select>
       </LongTable>
     </>
   );

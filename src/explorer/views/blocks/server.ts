@@ -1,6 +1,7 @@
 /** Lists blocks, newest first, and shows a single one with its activity of the mesh. */
 import { hexNumber } from "../../../ledger/source.js";
 import { Chain } from "../../chain.js";
+import type { Database } from "../../database.js";
 import type { Found } from "../../found.js";
 import type { Page } from "../../lines.js";
 import { matching, oneOf } from "../../parameters.js";
@@ -11,7 +12,7 @@ import { rowNumber } from "../../schema.js";
 import { notOnChain, unindexedIn, unindexedLines } from "../../unindexed.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { eventLine } from "../events/line.js";
-import { type BlockDetail, type BlockLine, type NodeBlock, manifest } from "./view.js";
+import { type BlockDetail, type BlockItem, type BlockLine, type NodeBlock, manifest } from "./view.js";
 
 /** Maximum number of transactions and events on a block's page. */
 const MOST = 500;
@@ -20,6 +21,21 @@ function find({ database }: ViewContext, id: string): BlockLine | undefined {
   return /^0x[0-9a-f]{64}$/i.test(id)
     ? database.get<BlockLine>("SELECT * FROM blocks WHERE hash = ?", id.toLowerCase())
     : database.get<BlockLine>("SELECT * FROM blocks WHERE number = ?", Number(id));
+}
+
+const SELECTIONS: Readonly<Record<string, string>> = {
+  all: "",
+  used: "WHERE transactions > 0",
+  mesh: "WHERE ours > 0",
+};
+
+/** Counts the empty blocks that directly follow a block. Blocks that the index has deleted may not have been empty. */
+function emptyAfter(database: Database, block: number): number {
+  const first = (rest: string, number: number): number | undefined =>
+    database.get<{ number: number }>(`SELECT number FROM blocks WHERE ${rest} LIMIT 1`, number)?.number;
+  if (first("number = ? AND transactions = 0", block + 1) === undefined) return 0;
+  const used = first("number > ? AND transactions > 0 ORDER BY number", block);
+  return (used === undefined ? Number(first("number > ? ORDER BY number DESC", block)) : used - 1) - block;
 }
 
 function resultsFor(block: Pick<BlockLine, "number"> | undefined): Found[] {
@@ -43,16 +59,22 @@ export const view: ViewServer = {
   routes: [
     {
       path: "/blocks",
-      about: "Blocks of the chain: all, or those with activity of the mesh",
-      parameters: { show: oneOf("which blocks", ["all", "mesh"], "all") },
+      about: "Blocks of the chain: all, those with transactions, or those with activity of the mesh",
+      parameters: {
+        show: oneOf(
+          "which blocks; `used` leaves out empty ones, and counts them in `emptyAfter`",
+          Object.keys(SELECTIONS),
+          "all",
+        ),
+      },
       list: {},
-      answer({ database }, query): Page<BlockLine> {
-        const which = query.text("show") === "mesh" ? "WHERE ours > 0" : "";
-        return readPage<BlockLine, BlockLine>(database, query, {
-          sql: `SELECT * FROM blocks ${which}`,
+      answer({ database }, query): Page<BlockItem> {
+        const show = query.required("show");
+        return readPage<BlockLine, BlockItem>(database, query, {
+          sql: `SELECT * FROM blocks ${SELECTIONS[show]}`,
           key: "number",
           counts: "blocks",
-          item: (row) => row,
+          item: (row) => (show === "used" ? { ...row, emptyAfter: emptyAfter(database, row.number) } : row),
         });
       },
     },

@@ -19,6 +19,11 @@ export interface BlockLine extends Omit<ChainBlock, "transactions"> {
   readonly events: number;
 }
 
+export interface BlockItem extends BlockLine {
+  /** Number of empty blocks that directly follow this one. Set only with `show=used`. */
+  readonly emptyAfter?: number;
+}
+
 /** Any block of the chain. */
 export interface NodeBlock extends Omit<BlockLine, "ours" | "events"> {
   /** The block's first transactions that do not concern the mesh; `unindexedCount` is their total number. */

@@ -1,25 +1,27 @@
 import type { JSX } from "preact";
 
 import { solidityName } from "../../solidity-names.js";
-import { useData, useTable } from "../../web/data.js";
+import { useData } from "../../web/data.js";
 import { EVENT_COLUMNS } from "../../web/lines.js";
 import { Title } from "../../web/parts.js";
+import { RoutineNote, useFoldedTable } from "../../web/routine.js";
 import { LongTable } from "../../web/table.js";
 import type { EventItem, EventNames } from "./view.js";
 
 export function Page(): JSX.Element {
   const names = useData<EventNames>("/event-names", "never");
-  const list = useTable<EventItem>("/events?without=routine", { names: ["name"] });
+  const list = useFoldedTable<EventItem>("/events", ["name"]);
   const contracts = [...new Set(names.value?.names.map(({ contract }) => contract) ?? [])];
   return (
     <>
       <Title>Events</Title>
+      <RoutineNote list={list} what="events" />
       <LongTable
         label="Events"
         columns={EVENT_COLUMNS}
         keyOf={({ id }) => id}
         list={list}
-        empty="There are no events yet."
+        empty={list.isFolded ? "There are no other events." : "There are no events yet."}
         filters={["account", "fleet"]}
       >
         <select
@@ -27,7 +29,7 @@ export function Page(): JSX.Element {
           value={list.place.get("name")}
           onChange={({ currentTarget: { value } }) => list.place.set({ name: value })}
         >
-          <option value="">All but routine heads</option>
+          <option value="">Any kind</option>
           {contracts.map((contract) => (
             <optgroup key={contract} label={solidityName(contract)}>
               {names.value?.names

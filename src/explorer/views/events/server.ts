@@ -1,7 +1,7 @@
 /** Lists events, newest first: all, or those with a name or of a contract. */
 import { INTERFACES } from "../../../ledger/contracts.js";
 import type { Page } from "../../lines.js";
-import { matching, oneOf } from "../../parameters.js";
+import { SHOW, matching, oneOf } from "../../parameters.js";
 import { mentioning, readPage } from "../../lists.js";
 import { type EventRow, argsOf } from "../../records.js";
 import type { ViewServer } from "../../view.js";
@@ -14,7 +14,7 @@ const NAMES = Object.entries(INTERFACES).flatMap(([contract, abi]) => {
   return names.toSorted().map((name) => ({ contract, name }));
 });
 
-const WITHOUT_ROUTINE =
+const WITHOUT_POSTINGS =
   "SELECT * FROM events INDEXED BY eventsTold WHERE name NOT IN ('HeadPosted', 'CheckpointPosted')";
 
 export const view: ViewServer = {
@@ -29,7 +29,8 @@ export const view: ViewServer = {
           pattern: new RegExp(`^(${NAMES.map(({ name }) => name).join("|")})$`),
         }),
         contract: oneOf("contract of the events", Object.keys(INTERFACES)),
-        without: oneOf("leaves out heads and checkpoints, unless another filter selects events", ["routine"]),
+        show: SHOW,
+        without: oneOf("leaves out only heads and checkpoints, unless another filter selects events", ["routine"]),
       },
       list: { filters: ["account", "fleet"] },
       answer({ database }, query): Page<EventItem> {
@@ -38,14 +39,15 @@ export const view: ViewServer = {
         const about = mentioning<EventRow>(database, "events", query);
         const [column, value] = name !== undefined ? ["name", name] : ["contract", contract];
         const isAll = about.values.length === 0;
-        const unnamed = isAll && query.text("without") !== undefined ? { sql: WITHOUT_ROUTINE } : {};
+        const isWithout = isAll && about.matches === undefined && query.text("without") !== undefined;
+        const isSelected = (row: EventRow): boolean => (column === "name" ? row.name : row.contract) === value;
         return readPage<EventRow, EventItem>(database, query, {
           ...about,
           ...(value === undefined
-            ? unnamed
+            ? isWithout && { sql: WITHOUT_POSTINGS }
             : isAll
               ? { sql: `SELECT * FROM events WHERE ${column} = ?`, values: [value] }
-              : { matches: (row: EventRow) => (column === "name" ? row.name : row.contract) === value }),
+              : { matches: (row: EventRow) => isSelected(row) && about.matches?.(row) !== false }),
           item: (row) => ({ ...eventLine(database, row), args: argsOf(row) }),
         });
       },

@@ -23,7 +23,7 @@ function Ordered({ change }: { change: DeviceDetail["changes"][number] }): JSX.E
     <>
       Ordered by <Words parts={ordererOf(change)} />
       {many === 1 ? "" : ", "}
-      {many === 1 ? null : <a href={`/revocation/changes/${id}`}>for {count(many)} devices</a>},{" "}
+      {many === 1 ? null : <a href={`/revocation/changes/${id}`}>for {count(many)} devices</a>}, in transaction{" "}
       <From source={source} />.
     </>
   );

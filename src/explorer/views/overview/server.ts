@@ -1,5 +1,6 @@
 /** Collects the data of the overview from the index. */
 import { costOf } from "../../fees.js";
+import { notableIn } from "../../lists.js";
 import { ONE_OFF } from "../../purposes.js";
 import { type EventRow, field, newest, numberOf, sourceOf, textOf } from "../../records.js";
 import type { ViewContext, ViewServer } from "../../view.js";
@@ -26,13 +27,7 @@ function overviewOf(context: ViewContext): Overview {
   const { fleets, devices } = fleetTotals(database);
   const today = Math.floor(now / DAY);
   const cost = costOf(database, today);
-  // Omit routine postings, and individual members' ceremony steps, which would push the ceremony's result out of this
-  // short list.
-  const recent = database.all<EventRow>(
-    `SELECT * FROM events INDEXED BY eventsTold WHERE name NOT IN ('HeadPosted', 'CheckpointPosted')
-     AND name NOT IN ('Accepted', 'Dealt', 'Acknowledged') ORDER BY id DESC LIMIT ?`,
-    RECENT,
-  );
+  const recent = database.all<EventRow>(`${notableIn("events")} ORDER BY id DESC LIMIT ?`, RECENT);
   return {
     meshId: textOf(genesis?.args ?? {}, "meshId"),
     ...(genesis === undefined ? {} : { genesis: sourceOf(genesis.row) }),
@@ -72,7 +67,8 @@ export const view: ViewServer = {
   routes: [
     {
       path: "/overview",
-      about: "State of the mesh, committee in office, deadlines, totals, parameters and newest events",
+      about:
+        "State of the mesh, committee in office, deadlines, totals, parameters and the newest events that are not routine",
       answer: overviewOf,
     },
     {

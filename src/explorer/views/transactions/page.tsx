@@ -1,11 +1,12 @@
 import type { JSX } from "preact";
 
-import { useData, useTable } from "../../web/data.js";
+import { useData } from "../../web/data.js";
 import { capital, ether } from "../../web/format.js";
 import { Deed, Event, TRANSACTION_COLUMNS } from "../../web/lines.js";
 import { Arguments, Card, Empty, Facts, Hex, Link, Loaded, Raw, Time, Title } from "../../web/parts.js";
 import { ItemName, ProjectSource, WholeItem, useProjectActivity } from "../../web/project.js";
 import type { PageProps } from "../../web/registry.js";
+import { RoutineNote, useFoldedTable } from "../../web/routine.js";
 import { LongTable } from "../../web/table.js";
 import type { TransactionLine } from "../../lines.js";
 import { solidityName } from "../../solidity-names.js";
@@ -27,17 +28,18 @@ export function Page({ path, parameters }: PageProps): JSX.Element {
 }
 
 function All(): JSX.Element {
-  const list = useTable<TransactionLine>("/transactions");
+  const list = useFoldedTable<TransactionLine>("/transactions");
   return (
     <>
       <Title>Transactions</Title>
       <p class="lead">Transactions that called one of the mesh's contracts or emitted one of its events.</p>
+      <RoutineNote list={list} what="transactions" />
       <LongTable
         label="Transactions"
         columns={TRANSACTION_COLUMNS}
         keyOf={({ id }) => id}
         list={list}
-        empty="There are no transactions of the mesh yet."
+        empty={list.isFolded ? "There are no other transactions." : "There are no transactions of the mesh yet."}
         filters={["account", "fleet"]}
       />
     </>

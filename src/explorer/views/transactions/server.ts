@@ -9,7 +9,7 @@ import { isLibraryError, revertError } from "../../../ledger/reverts.js";
 import { Chain, type SentTransaction } from "../../chain.js";
 import { shownBytes, shownText } from "../../decoding.js";
 import type { Page, TransactionLine } from "../../lines.js";
-import { TRANSACTION } from "../../parameters.js";
+import { SHOW, TRANSACTION } from "../../parameters.js";
 import { ProjectDecoder, addressesIn } from "../../project/project-decoder.js";
 import { notFound } from "../../query.js";
 import { mentioning, readPage } from "../../lists.js";
@@ -100,6 +100,7 @@ export const view: ViewServer = {
     {
       path: "/transactions",
       about: "Transactions that called a contract of the mesh or emitted one of its events",
+      parameters: { show: SHOW },
       list: { sorts: { gas: "gasUsed" }, filters: ["account", "fleet"] },
       answer: ({ database }, query): Page<TransactionLine> =>
         readPage<TransactionRow, TransactionLine>(database, query, {
