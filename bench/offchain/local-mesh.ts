@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import type { Progress } from "../../src/terminal/progress.js";
-import { type Fleet, bringFleet } from "../../src/demo/fleet-story.js";
+import { type Fleet, bringFleet, grantScope } from "../../src/demo/fleet-story.js";
 import {
   type LocalMesh,
   type LocalMeshOptions,
@@ -30,7 +30,11 @@ export function withLocalMesh<T>(
   work: (local: LocalMesh, fleet: Fleet) => Promise<T>,
   validators = VALIDATORS,
 ): Promise<T> {
-  return withMesh(ROTATING, async (local) => work(local, await bringFleet(local, silent)), validators);
+  return withMesh(
+    ROTATING,
+    async (local) => work(local, await bringFleet(local, await grantScope(local, silent), silent)),
+    validators,
+  );
 }
 
 /** Runs `work` on a new mesh without devices. @param parameters differences from those of local chains */

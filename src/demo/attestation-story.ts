@@ -21,6 +21,8 @@ import { SwarmkeepError } from "../base/runtime/errors.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../base/statements/cose.js";
 import type { Progress } from "../terminal/progress.js";
+import { type Page, sayParagraph } from "./chapters.js";
+import { BATCH, nameDevices } from "./names.js";
 import { type DemoMachine, createDemoMachine } from "./demo-machine.js";
 import { DEVICE_SCOPE, FLEET_POLICY, type Fleet } from "./fleet-story.js";
 import { type LocalMesh, type Running, patiently, until } from "../local/local-mesh.js";
@@ -43,9 +45,13 @@ export async function tellAttestationStory(
   { registrar }: Fleet,
   creating: Promise<DemoMachine>,
   progress: Progress,
-): Promise<void> {
-  const { running } = local;
+): Promise<Page | undefined> {
+  const { running, mesh } = local;
+  if (mesh.attestationLog === undefined) {
+    return void progress.say("  Attestation is left out: this mesh was founded without an attestation log.");
+  }
   const machine = await creating;
+  if (machine.caveat !== undefined) sayParagraph(progress, machine.caveat);
   await machine.boot("good");
   const agent = await progress.step("policy", async () => {
     const value = await registerKiosk(local, registrar, machine);
@@ -58,7 +64,7 @@ export async function tellAttestationStory(
     await untilDone(running, "the kiosk is certified", () => agent.enrol());
     await untilDone(running, "the kiosk gets its shards", rebuild);
     return {
-      detail: `the kiosk gets certificate and shards because of evidence by ${machine.shownBy}`,
+      detail: `the kiosk gets certificate and shards for ${machine.evidence}`,
       value: undefined,
     };
   });
@@ -80,6 +86,7 @@ export async function tellAttestationStory(
     await untilDone(running, "the repaired kiosk gets its shards", rebuild);
     return { detail: "it boots the approved one again, and has both back", value: undefined };
   });
+  return { shows: "The kiosk's attestation records", path: `/attestation/${agent.provisioning.index}` };
 }
 
 /** Returns the code of the refusal; empty if there is none. */
@@ -121,7 +128,7 @@ async function registerKiosk(local: LocalMesh, registrar: Fleet["registrar"], ma
   const base = await nextBase(ledger);
   const master = await openMaster(registrar);
   try {
-    const made = await provisionBatch(join(batchesFolder(registrar), `${NAME}-${base}`), {
+    const made = await provisionBatch(join(batchesFolder(registrar), `${BATCH.kiosk}${base}`), {
       ...context,
       lots: [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 1 }],
       base,
@@ -135,6 +142,7 @@ async function registerKiosk(local: LocalMesh, registrar: Fleet["registrar"], ma
       deliveries: 1,
       shardRoot: (meshId, device) => deviceRoot(master, meshId, device),
     });
+    await nameDevices(made, [NAME]);
     await withSender(ledger.endpoint, wallet, async (sender) => {
       const { batch, fleetId } = await registerFleet(ledger, sender, made, { policy: FLEET_POLICY });
       await writeProvisioning(batch.file, await batch.records(), batch.facts, context, range(1));

@@ -1,10 +1,11 @@
 /**
- * Demonstrates custody: validators hold a customer's keys in shares, sign and decrypt with them although none of them has a key, and replace
- * a custodian that signs a wrong part. The ledger lists the key that signs.
+ * Demonstrates custody: validators hold a customer's keys in shares, sign and decrypt with them although
+ * none of them has a key, and replace a custodian that signs a wrong part. The ledger lists the key that signs.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../base/crypto/bytes.js";
+import { toHex0x } from "../base/encoding/hex.js";
 import { SILENCE } from "../custody/core/mandate.js";
 import type { Custodian } from "../custody/core/plan.js";
 import type { KeyRecord } from "../custody/core/record.js";
@@ -15,6 +16,8 @@ import { contactsOf } from "../ca/client/swarm-signature.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { type OpenAccess, openAccess } from "../custody/client/access.js";
 import type { Progress } from "../terminal/progress.js";
+import type { Page } from "./chapters.js";
+import { tellSelectionStory } from "./selection-story.js";
 import { decryptByAge, signBySsh } from "./custody-tools.js";
 import { type DamagedCustodian, PreferringReputationStore, startDamagedCustodian } from "./damaged-custodian.js";
 import { createCustomer, customerFolder } from "../local/local-custody.js";
@@ -36,8 +39,11 @@ async function custodiansOf({ workspace, ledger }: LocalMesh): Promise<Custodian
   return contacts.slice(0, CUSTODIANS).map(({ tlsPin, endpoint }) => ({ pin: tlsPin, endpoint, shares: 1 }));
 }
 
-/** Creates the keys, uses them with stock programs, and has the custodians replace one of them that signs wrong parts. */
-export async function tellCustodyStory(local: LocalMesh, progress: Progress): Promise<void> {
+/**
+ * Creates the keys, uses them with stock programs, slows one custodian down, and has the custodians replace one of them
+ * that signs wrong parts.
+ */
+export async function tellCustodyStory(local: LocalMesh, progress: Progress): Promise<Page | undefined> {
   const { workspace, mesh } = local;
   // A mesh founded by an older version has no key directory.
   if (mesh.keyDirectory !== undefined) await createCustomer(workspace, mesh);
@@ -54,12 +60,20 @@ export async function tellCustodyStory(local: LocalMesh, progress: Progress): Pr
       const isSigned = await signBySsh(custodians, SIGNING, signing);
       if (!isSigned) await expectSigns(access, signing);
       const isDecrypted = await decryptByAge(folder.path, workspace.passphrase, decrypting);
-      const uses = [isSigned ? "sign for ssh-keygen" : "sign", ...(isDecrypted ? ["decrypt a file of age"] : [])];
-      const detail = `${THRESHOLD} of ${CUSTODIANS} custodians ${uses.join(" and ")}, with keys that none of them has`;
+      const uses = [isSigned ? "sign for ssh-keygen" : "sign", ...(isDecrypted ? ["decrypt for age"] : [])];
+      const detail = `${THRESHOLD} of ${CUSTODIANS} custodians ${uses.join(" and ")}, with keys that none has`;
       return { detail, value: started };
     });
+    const record = await usableRecord(access.folder, SIGNING);
+    const { plan } = record;
+    const perform = (): Promise<void> => expectSigns(access, record);
+    await tellSelectionStory(local, access, { plan, bytes: RELEASE.length, perform }, progress);
     if (damaged !== undefined) await tellRepair(local, access, damaged, progress);
+    if (mesh.keyDirectory === undefined) return undefined;
+    const path = `/keys/${toHex0x(access.folder.identity.pin)}/${toHex0x(plan.keyId)}`;
+    return { shows: "The key, and the customer's trust in its custodians", path };
   } finally {
+    // Closing the customer's folder saves its measurements, which the explorer reads.
     for (const stop of stops.reverse()) await stop();
   }
 }
@@ -130,7 +144,7 @@ function tellRepair(
     if (!equalBytes(after.keys.ed25519, before.keys.ed25519)) throw new Error("the public key has changed");
     await expectSigns(access, after);
     return {
-      detail: "a custodian signed a wrong part: the others have dealt its share to another one; same public key",
+      detail: "the standalone custodian signs a wrong part: the others reshare to a standby; same key",
       value: undefined,
     };
   });

@@ -23,7 +23,9 @@ const sha256 = (...parts: readonly (Uint8Array | string)[]): Uint8Array => {
 
 export interface DemoMachine {
   /** A description of the machine's evidence, for the demo's output. */
-  readonly shownBy: string;
+  readonly evidence: string;
+  /** Lines that explain what is missing without a TPM. */
+  readonly caveat?: readonly string[];
   readonly settings: EvidenceSettings;
   /** The encoded appraisal policy that a good boot satisfies. */
   readonly policy: Uint8Array;
@@ -49,7 +51,7 @@ async function withTpm(folder: string): Promise<DemoMachine> {
   const tools = Tpm.at(tpm.tcti);
   await Promise.all([tools.attestationKey(), tools.identity()]);
   return {
-    shownBy: "a TPM (swtpm)",
+    evidence: "a quote of its TPM (swtpm) that the policy approves",
     settings: {
       kind: "tpm2",
       tcti: tpm.tcti,
@@ -68,7 +70,11 @@ async function withTpm(folder: string): Promise<DemoMachine> {
 function withFile(folder: string, missing: string): DemoMachine {
   const file = join(folder, "boot-loader");
   return {
-    shownBy: `a program that measures files, which proves nothing about its owner (no TPM: ${missing} is not installed)`,
+    evidence: "a hash of its boot loader that the policy approves",
+    caveat: [
+      `The kiosk has no TPM here, because ${missing} is not installed. It reports the hash of a file itself, so it`,
+      "could lie. With swtpm, swtpm-tools and tpm2-tools installed, a software TPM signs what was booted.",
+    ],
     settings: { kind: "software", files: [file] },
     policy: policyOf(SOFTWARE.number, { [file]: sha256(STAGES[4]) }),
     boot: (state) => writeFile(file, (state === "good" ? STAGES : CHANGED)[4]),

@@ -16,6 +16,7 @@ import type { Progress } from "../terminal/progress.js";
 import { type Certified, DEVICE_SCOPE, type Fleet } from "./fleet-story.js";
 import { type LocalMesh, patiently, together, until } from "../local/local-mesh.js";
 import { verifyByMbedTls } from "./mbedtls-story.js";
+import { whileSuspended } from "./suspension.js";
 import { type LampServer, authenticateInTls, enrolByEst, refuseInTls } from "./tls-story.js";
 import { type Verdict, askVerifier } from "./verifier.js";
 
@@ -42,15 +43,11 @@ async function authenticateOffline(local: LocalMesh, { meter, lamp }: Fleet, pro
     });
     const { node, gateway, validators } = running;
     const pids = [node, gateway, ...validators].flatMap((process) => process?.pid ?? []);
-    for (const pid of pids) process.kill(pid, "SIGSTOP");
-    let verdict: Verdict;
-    try {
+    const verdict = await whileSuspended(pids, async () => {
       const challenge = randomBytes(32);
       const presentation = await meter.agent.prove(challenge, { audience: lamp.name, fresh: false });
-      verdict = await askLamp(local, lamp, { presentation, challenge, seen: undefined });
-    } finally {
-      for (const pid of pids) process.kill(pid, "SIGCONT");
-    }
+      return askLamp(local, lamp, { presentation, challenge, seen: undefined });
+    });
     if (!verdict.accepted) throw unexpected(`the lamp refused the meter: ${verdict.message}`);
     const took = `${verdict.milliseconds.toFixed(0)} ms`;
     const detail = `chain and validators stopped, the lamp verifies the meter's certificate in ${took}: accepted`;

@@ -27,6 +27,7 @@ import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../base/statements/cose.js";
 import type { Progress } from "../terminal/progress.js";
 import { type CertificateRequest, makeKeyAndRequest } from "./certificate-request.js";
+import { BATCH, nameDevices } from "./names.js";
 import { type LocalMesh, patiently, together } from "../local/local-mesh.js";
 import { grantRegistrar } from "../local/registrar.js";
 import { deviceRoot } from "../shards/keys/derivation.js";
@@ -50,7 +51,6 @@ export const FLEET_POLICY: FleetPolicy = {
 };
 /** The remaining validity that a certificate needs to last through a demo run. */
 const SHOWN_SECONDS = 1_800;
-const BATCH = "first";
 /** Devices of the fleet without a role in the demonstration. */
 const OTHERS = 253;
 /** Names of the three devices, by position in the batch. */
@@ -71,8 +71,12 @@ export interface Fleet {
   readonly gate: Certified;
 }
 
-export async function bringFleet(local: LocalMesh, progress: Progress): Promise<Fleet> {
-  const registrar = await grantRegistrar(local, GRANTED, progress);
+/** Creates the registrar, with a grant for the devices' scope. */
+export function grantScope(local: LocalMesh, progress: Progress): Promise<RegistrarFolder> {
+  return grantRegistrar(local, GRANTED, progress);
+}
+
+export async function bringFleet(local: LocalMesh, registrar: RegistrarFolder, progress: Progress): Promise<Fleet> {
   const request = await requestOfGate(local);
   const batch = await registerBatch(local, registrar, request, progress);
   const enrol = (position: number, how: string, options: EnrolOptions, key?: KeyObject): Promise<Certified> =>
@@ -117,7 +121,7 @@ async function registerBatch(
 ): Promise<BatchFolder> {
   const { workspace, ledger, mesh } = local;
   return progress.step("fleet", async () => {
-    const path = join(batchesFolder(registrar), BATCH);
+    const path = join(batchesFolder(registrar), BATCH.street);
     const { certificatePeriodSeconds } = await ledger.contracts.anchor.parameters();
     const validators = await local.validators();
     const context = {
@@ -154,6 +158,7 @@ async function registerBatch(
           shardRoot: (meshId, device) => deviceRoot(master, meshId, device),
         });
     await master.close();
+    await nameDevices(made, DEVICES);
     if (made.facts.registered !== undefined) {
       return {
         detail: `as before, devices ${made.facts.base} to ${made.facts.base + made.facts.count - 1}`,

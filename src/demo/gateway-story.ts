@@ -12,6 +12,7 @@ import { applyAsCandidate } from "../device/candidate.js";
 import { fundFromNode } from "../committee/client/dev-account.js";
 import { readDeliveredTrust } from "../ca/client/provisioning/delivered-keys.js";
 import { provisionBatch, range, writeProvisioning } from "../fleet/factory.js";
+import { balanceOf } from "../committee/client/running-costs.js";
 import { withSender } from "../committee/client/ledger.js";
 import { nextBase, registerFleet } from "../fleet/registrar.js";
 import { batchesFolder } from "../fleet/registrar-folder.js";
@@ -22,14 +23,16 @@ import { DEVICE_CLASS, KEY_TYPE } from "../base/statements/cose.js";
 import { initialiseValidator, readAccount } from "../daemon/settings.js";
 import type { Progress } from "../terminal/progress.js";
 import { DEVICE_SCOPE, FLEET_POLICY, type Fleet, certify } from "./fleet-story.js";
+import { BATCH, nameDevices } from "./names.js";
 import { type LocalMesh, gatewayFolder, startGateway, patiently, until } from "../local/local-mesh.js";
 import { SCOPE } from "../local/validator-folders.js";
 
 const ETHER = 10n ** 18n;
 const NAME = "gateway";
-const BATCH = "gateways";
 /** Ten times the stake of others, so that the draw passes it over only once in a thousand times. */
 const STAKE = 10n * ETHER;
+/** Ether for gas, as the founding validators get. Short epochs cost about 3 a day, and the explorer warns at 14 days. */
+const FUNDS = 100n * ETHER;
 
 export function gatewayDeviceFolder({ workspace }: LocalMesh): string {
   return workspace.folder.file("devices", NAME);
@@ -39,8 +42,8 @@ export async function enrolGateway(local: LocalMesh, { registrar }: Fleet, progr
   const { workspace, ledger, mesh } = local;
   await progress.step("enrol", async () => {
     const path = gatewayDeviceFolder(local);
+    const folder = join(batchesFolder(registrar), BATCH.gateway);
     if (!(await hasDataFolder(path))) {
-      const folder = join(batchesFolder(registrar), BATCH);
       const { certificatePeriodSeconds } = await ledger.contracts.anchor.parameters();
       const validators = await local.validators();
       const told = {
@@ -73,6 +76,7 @@ export async function enrolGateway(local: LocalMesh, { registrar }: Fleet, progr
       const provisioning = await readProvisioning(delivered("provisioning.json"));
       await initDevice(path, workspace.passphrase, provisioning, secret, { cost: LIGHT_KDF });
     }
+    await nameDevices(await openBatchFolder(folder), [NAME]);
     const { agent } = await openDevice(path, workspace.passphrase);
     try {
       const { since } = await certify(local, agent);
@@ -84,25 +88,32 @@ export async function enrolGateway(local: LocalMesh, { registrar }: Fleet, progr
   });
 }
 
-/** Starts the gateway's validator: admitted by its certificate, staked, and running as a separate process. Returns its account. */
-export async function startCandidate(local: LocalMesh, progress: Progress): Promise<string> {
+/** Creates the folder of the gateway's validator, and returns its account. */
+export async function prepareCandidate({ workspace, running }: LocalMesh): Promise<string> {
+  const path = gatewayFolder(workspace);
+  // Data of an earlier start, which may have been killed, is kept.
+  if (running.gateway === undefined) {
+    const listen = `127.0.0.1:${workspace.gatewayPort}`;
+    const folder = await openDataFolder(path, "validator");
+    const settings = { listen, endpoint: listen, scope: SCOPE, stakeWei: STAKE.toString() };
+    await initialiseValidator(folder, workspace.passphrase, { settings, cost: LIGHT_KDF }).finally(() =>
+      folder.close(),
+    );
+  }
+  return (await readAccount(path, workspace.passphrase)).address;
+}
+
+/** Starts the gateway's validator: admitted by its certificate, staked, and running as a separate process. */
+export async function startCandidate(local: LocalMesh, progress: Progress): Promise<void> {
   const { workspace, ledger, running } = local;
   const { registry } = ledger.contracts;
   return progress.step("candidate", async () => {
-    const path = gatewayFolder(workspace);
-    const listen = `127.0.0.1:${workspace.gatewayPort}`;
-    // Data of an earlier start, which may have been killed, is kept.
-    if (running.gateway === undefined) {
-      const folder = await openDataFolder(path, "validator");
-      const settings = { listen, endpoint: listen, scope: SCOPE, stakeWei: STAKE.toString() };
-      await initialiseValidator(folder, workspace.passphrase, { settings, cost: LIGHT_KDF }).finally(() =>
-        folder.close(),
-      );
-    }
-    const { address, privateKey } = await readAccount(path, workspace.passphrase);
+    const { address, privateKey } = await readAccount(gatewayFolder(workspace), workspace.passphrase);
     const isNew = (await registry.validator(address)).state === 0n;
+    if ((await balanceOf(ledger.endpoint, address)) < FUNDS / 2n) {
+      await fundFromNode(ledger.endpoint, [address], FUNDS + (isNew ? STAKE : 0n));
+    }
     if (isNew) {
-      await fundFromNode(ledger.endpoint, [address], STAKE + 10n * ETHER);
       const { agent } = await openDevice(gatewayDeviceFolder(local), workspace.passphrase);
       try {
         await withSender(ledger.endpoint, privateKey, (sender) =>
@@ -119,7 +130,7 @@ export async function startCandidate(local: LocalMesh, progress: Progress): Prom
       120,
       async () => (await registry.eligibleAmong([address])) === 1n,
     );
-    const how = isNew ? "admitted by its certificate within the registrar's grant, and staked" : "as before";
-    return { detail: `the gateway runs a validator: ${how}`, value: address };
+    const how = isNew ? "admitted by its certificate within the grant, and staked" : "as before";
+    return { detail: `the gateway runs a validator: ${how}`, value: undefined };
   });
 }

@@ -1,9 +1,8 @@
 /**
- * Demonstrates joint shards: the gateway derives a key that no server knows, signs and seals with it, and the fleet's
- * owner opens the data. The lamp's fleet shows the registrar's way.
+ * Demonstrates joint shards: the gateway derives a key that no server knows, and signs with it. The lamp's fleet
+ * shows the registrar's way.
  */
 import { type KeyObject, createPrivateKey, createPublicKey, generateKeyPairSync } from "node:crypto";
-import { buffer } from "node:stream/consumers";
 
 import { equalBytes } from "../base/crypto/bytes.js";
 import { readLimited, writeIfAbsent } from "../base/runtime/atomic-file.js";
@@ -12,33 +11,43 @@ import { HeadMemory } from "../ca/core/head-memory.js";
 import { withSender } from "../committee/client/ledger.js";
 import type { Agent } from "../device/agent.js";
 import { loadChecks, openDevice } from "../device/open.js";
+import type { SealingShards } from "../device/sealing.js";
 import { readDeviceFiles } from "../device/store.js";
 import { type LocalMesh, patiently } from "../local/local-mesh.js";
-import { openWithOwnerKey } from "../sealing/keys/owner-opening.js";
 import { generateJoint, nextJointOrder, readJointFleet } from "../shards/client/registrar/joint/rotation.js";
 import { newestVersion } from "../shards/client/registrar/newest-version.js";
-import { inMemory } from "../shards/keys/deterministic-aead.js";
 import { verifyJointSignature } from "../shards/keys/joint-signature.js";
 import { messageDigest } from "../shards/keys/one-time-keys.js";
 import { parseOwnerPublicKey } from "../shards/keys/owner-public-key.js";
 import type { Progress } from "../terminal/progress.js";
 import { type Fleet, hasValidGrant } from "./fleet-story.js";
 import { gatewayDeviceFolder } from "./gateway-story.js";
-import { ORDER, awaitVersion } from "./shard-story.js";
+import { ORDER, type RebuiltKey, awaitVersion } from "./shard-story.js";
 
 const READINGS = Buffer.from("23.5 degrees");
 
-export interface JointShards {
-  readonly version: number;
+export interface JointShards extends RebuiltKey {
+  readonly shards: SealingShards;
+  readonly trust: NonNullable<Agent["trust"]>;
   readonly ownerKey: KeyObject;
 }
 
-/** Posts a joint version for the gateway's fleet, unless its grant has expired or a user has given it other shards. */
-export async function postJointShards(
+type Posted = Pick<JointShards, "fleetId" | "version" | "ownerKey">;
+
+/** Returns undefined if the fleet's grant has expired, or a user has given the fleet other shards. */
+export async function tellJointStory(
   local: LocalMesh,
-  { registrar }: Fleet,
+  fleet: Fleet,
   progress: Progress,
 ): Promise<JointShards | undefined> {
+  const posted = await postVersion(local, fleet, progress);
+  if (posted === undefined) return undefined;
+  const { agent } = await openDevice(gatewayDeviceFolder(local), local.workspace.passphrase);
+  local.running.closers.push(() => agent.close());
+  return useKey(local, agent, posted, progress);
+}
+
+async function postVersion(local: LocalMesh, { registrar }: Fleet, progress: Progress): Promise<Posted | undefined> {
   const { ledger } = local;
   const { fleetId } = (await readDeviceFiles(gatewayDeviceFolder(local))).provisioning.enrolment;
   if (!(await hasValidGrant(local, fleetId, "Joint shards", progress))) return undefined;
@@ -57,7 +66,7 @@ export async function postJointShards(
       generateJoint({ ledger, sender, folder }, fleet, order),
     );
     const detail = "the registrar posts a schedule of keys for the gateway's fleet, and generates none";
-    return { detail, value: { version, ownerKey } };
+    return { detail, value: { fleetId, version, ownerKey } };
   });
 }
 
@@ -68,12 +77,7 @@ async function provideOwnerKey({ workspace }: LocalMesh): Promise<KeyObject> {
   return createPrivateKey(Buffer.from(await readLimited(path)));
 }
 
-export async function tellJointStory(local: LocalMesh, joint: JointShards, progress: Progress): Promise<void> {
-  const { agent } = await openDevice(gatewayDeviceFolder(local), local.workspace.passphrase);
-  await useKey(local, agent, joint, progress).finally(() => agent.close());
-}
-
-async function useKey(local: LocalMesh, agent: Agent, joint: JointShards, progress: Progress): Promise<void> {
+async function useKey(local: LocalMesh, agent: Agent, joint: Posted, progress: Progress): Promise<JointShards> {
   const shards = await agent.shards();
   await progress.step("joint key", async () => {
     await awaitVersion(local, shards, joint.version);
@@ -92,15 +96,5 @@ async function useKey(local: LocalMesh, agent: Agent, joint: JointShards, progre
     const detail = `a one-time signature of device ${device} verifies offline, with a bundle and a revocation proof`;
     return { detail, value: undefined };
   });
-  await progress.step("owner opens", async () => {
-    const sealed: Uint8Array[] = [];
-    const keep = async (pieces: AsyncIterable<Uint8Array>): Promise<void> => {
-      sealed.push(await buffer(pieces));
-    };
-    await shards.seal(inMemory(READINGS), keep, { offline: true });
-    const mesh = { trust, bls: checks.bls };
-    const { pieces, origin } = await openWithOwnerKey(joint.ownerKey, sealed, { mesh, requireOrigin: "proven" });
-    const text = (await buffer(pieces)).toString();
-    return { detail: `the gateway seals "${text}", which the owner's key opens; origin ${origin}`, value: undefined };
-  });
+  return { ...joint, shards, trust };
 }

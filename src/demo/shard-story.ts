@@ -1,11 +1,9 @@
 /**
  * Demonstrates the registrar's way: its generator splits a key for each device of its fleet into shards, the
- * validators store them, and the lamp reconstructs its own to sign and to seal. Then the next version replaces the old
+ * validators store them, and the lamp reconstructs its own to sign. Then the next version replaces the old
  * one, and a lost holder is replaced.
  */
 import { createHash } from "node:crypto";
-
-import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { fromHex0x } from "../base/encoding/hex.js";
 import { decodeHolders } from "../shards/core/shard-map.js";
@@ -18,12 +16,12 @@ import { openMaster } from "../shards/client/registrar/shard-master.js";
 import { type Generator, countOf, generateShards } from "../shards/client/registrar/shard-runs.js";
 import { invalidateShards } from "../shards/client/registrar/map-changes.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { open, seal } from "../shards/keys/deterministic-aead.js";
 import { messageDigest, verifyOnce } from "../shards/keys/one-time-keys.js";
 import { SCHEME } from "../shards/keys/splitting.js";
 import { KEY_TYPE } from "../base/statements/cose.js";
 import type { Progress } from "../terminal/progress.js";
-import type { Fleet } from "./fleet-story.js";
+import { type Fleet, hasValidGrant } from "./fleet-story.js";
+import { whileSuspended } from "./suspension.js";
 import { type LocalMesh, patiently, until } from "../local/local-mesh.js";
 
 export const ORDER: Omit<ShardSettings, "fleetId"> = {
@@ -40,23 +38,37 @@ export const ORDER: Omit<ShardSettings, "fleetId"> = {
 };
 const FIRMWARE = new TextEncoder().encode("firmware of the lamp, release 7");
 
-export async function tellShardStory(local: LocalMesh, fleet: Fleet, progress: Progress): Promise<void> {
+/** A device that has the key of one version of its fleet's shards. */
+export interface RebuiltKey {
+  readonly shards: DeviceShards;
+  readonly fleetId: number;
+  readonly version: number;
+}
+
+/** Returns undefined if the fleet's grant has expired. */
+export async function tellShardStory(
+  local: LocalMesh,
+  fleet: Fleet,
+  progress: Progress,
+): Promise<RebuiltKey | undefined> {
   const { registrar, lamp } = fleet;
   const { ledger } = local;
   const fleetId = lamp.agent.provisioning.enrolment.fleetId;
+  if (!(await hasValidGrant(local, fleetId, "Shards", progress))) return undefined;
   const source = await openMaster(registrar);
   const folder = await registrar.folder.folder("shards");
   const batches = batchesFolder(registrar);
   const { wallet, sealer } = registrar;
   const shards = await lamp.agent.shards();
   try {
-    await withSender(ledger.endpoint, wallet, async (sender) => {
+    return await withSender(ledger.endpoint, wallet, async (sender) => {
       const nowSeconds = (): number => Math.floor(Date.now() / 1000);
       const generator: Generator = { ledger, sender, wallet, sealer, folder, batches, source, nowSeconds };
       const order = { ...ORDER, fleetId };
       const first = await generate(generator, order, progress);
       await useKey(local, shards, first, progress);
-      await rotate(local, { generator, order, first, shards }, progress);
+      const { version } = await rotate(local, { generator, order, first, shards }, progress);
+      return { shards, fleetId, version };
     });
   } finally {
     await source.close();
@@ -98,22 +110,6 @@ async function useKey(local: LocalMesh, shards: DeviceShards, run: Run, progress
     const detail = `the lamp signs with one-time key ${signature.index} of ${signature.count}, offline; verified with its key and path`;
     return { detail, value: undefined };
   });
-  await progress.step("IV, seal", async () => {
-    const [sealed, opened] = await shards.withMessageKeys(
-      async (keys, epoch, budget) => {
-        const context = { domain: "start", epoch, associatedData: new Uint8Array() };
-        const made = await seal(keys, context, FIRMWARE, budget);
-        return [made, await open(keys, context, made)] as const;
-      },
-      { offline: true },
-    );
-    if (Buffer.compare(opened, FIRMWARE) !== 0) throw new Error("a sealed message was opened with different content");
-    const iv = bytesToHex(sealed.subarray(1, 17)).slice(0, 8);
-    return {
-      detail: `${FIRMWARE.length} bytes sealed with an IV derived from them (${iv}...), and opened`,
-      value: undefined,
-    };
-  });
 }
 
 interface Rotating {
@@ -127,7 +123,7 @@ async function rotate(
   local: LocalMesh,
   { generator, order, first, shards }: Rotating,
   progress: Progress,
-): Promise<void> {
+): Promise<Run> {
   const next = await progress.step("rotate keys", async () => {
     const run = await patiently(() => generateShards(generator, order));
     await awaitVersion(local, shards, run.version);
@@ -153,15 +149,13 @@ async function rotate(
     const [victim] = local.running.validators;
     if (victim === undefined) throw new Error("there is no validator");
     const known = decodeHolders(fromHex0x(next.holders));
-    process.kill(victim.pid, "SIGSTOP");
-    try {
+    return whileSuspended([victim.pid], async () => {
       const failed = (await checkHolders(generator, next)).filter(({ isGood }) => !isGood).map(({ holder }) => holder);
       const after = await replaceHolders(generator, next, failed);
       const copies = decodeHolders(fromHex0x(after.holders)).length;
       const detail = `${failed.length} of ${known.length} holders is stopped and fails its challenge; the other ${copies} copy its shards`;
       return { detail, value: undefined };
-    } finally {
-      process.kill(victim.pid, "SIGCONT");
-    }
+    });
   });
+  return next;
 }

@@ -1,5 +1,5 @@
 /**
- * `swarmkeep start` (and `npm start`): runs a complete mesh on this machine, from the first key to a revoked device.
+ * `swarmkeep start` (and `npm start`): runs a complete mesh on this machine, and shows its five parts in turn.
  */
 import type { Command } from "commander";
 
@@ -9,14 +9,19 @@ import { type CommandContext, action } from "../terminal/command.js";
 import { type Progress, progressOf } from "../terminal/progress.js";
 import { keepRenewing } from "../local/renewals.js";
 import { createKiosk, tellAttestationStory } from "./attestation-story.js";
+import { openChapter, sayHeading, sayPage } from "./chapters.js";
 import { tellCustodyStory } from "./custody-story.js";
 import { createCustomer } from "../local/local-custody.js";
 import { tellDeviceStory } from "./device-story.js";
-import { startExplorerProcess } from "../local/explorer-process.js";
-import { bringFleet, hasValidGrant } from "./fleet-story.js";
-import { enrolGateway, startCandidate } from "./gateway-story.js";
-import { postJointShards, tellJointStory } from "./joint-story.js";
+import { linkTo } from "../local/explorer-links.js";
+import { explorerAddress, startExplorerProcess } from "../local/explorer-process.js";
+import { type Fleet, bringFleet, grantScope } from "./fleet-story.js";
+import { enrolGateway, prepareCandidate, startCandidate } from "./gateway-story.js";
+import { tellHealth } from "./health-story.js";
+import { tellJointStory } from "./joint-story.js";
+import { writeLabels } from "./names.js";
 import { tellRotationStory } from "./rotation-story.js";
+import { tellSealingStory } from "./sealing-story.js";
 import { tellShardStory } from "./shard-story.js";
 import { provideIssuer } from "../local/local-issuer.js";
 import { type LocalMesh, ROTATING, type Running, bringUp, holdEpoch, together } from "../local/local-mesh.js";
@@ -37,7 +42,7 @@ interface StartOptions {
 export function register(group: Command): void {
   group
     .description(
-      "watch a demonstration: seven validators in ./.swarmkeep enrol and revoke sample devices and rotate; each start makes a new mesh. For a mesh of your own, use `swarmkeep up`",
+      "watch a demonstration: seven validators in ./.swarmkeep show certificates, key shards, sealing, custody and attestation; each start makes a new mesh. For a mesh of your own, use `swarmkeep up`",
     )
     .option("--once", "exit with code 0 after the demonstration")
     .option("--persist", "keep the chain, so that the next start continues this mesh")
@@ -77,35 +82,62 @@ function stoppedEarly({ persist }: Workspace): SwarmkeepError {
 }
 
 async function tell(workspace: Workspace, running: Running, progress: Progress): Promise<LocalMesh> {
-  // Postpone committee rotation for now. A handover every 20 s takes most of two cores, and would make the other steps
-  // several times as long.
+  // The committee rotates only where that is shown. A handover every 20 s takes most of two cores, and would make the
+  // other steps several times as long.
   holdEpoch(running, true);
   const local = await bringUp(workspace, running, progress, {
     parameters: ROTATING,
     customers: [await createCustomer(workspace)],
-    afterStart: () => startExplorerProcess(workspace, running, progress),
+    afterStart: async () => openChapter(progress, "A swarm that is its own CA"),
   });
   const kiosk = createKiosk(workspace, running);
-  const [fleet] = await together(bringFleet(local, progress), provideIssuer(local, progress));
-  await enrolGateway(local, fleet, progress);
-  // The version becomes final during the next steps.
-  const joint = await postJointShards(local, fleet, progress);
-  const [, gateway] = await together(tellDeviceStory(local, fleet, progress), startCandidate(local, progress));
-  if (joint !== undefined) await tellJointStory(local, joint, progress);
-  const { fleetId } = fleet.lamp.agent.provisioning.enrolment;
-  if (await hasValidGrant(local, fleetId, "Shards", progress)) await tellShardStory(local, fleet, progress);
-  // A mesh founded by an older version has no attestation log, which stores the fleets' appraisal policies. Skip the
-  // attestation demo there.
-  const isLogged = local.mesh.attestationLog !== undefined;
-  await together(
-    isLogged ? tellAttestationStory(local, fleet, kiosk, progress) : undefined,
-    tellCustodyStory(local, progress),
+  const [{ fleet, gateway }] = await together(enrolDevices(local, progress), provideIssuer(local, progress));
+  await together(tellDeviceStory(local, fleet, progress), startCandidate(local, progress));
+  sayPage(progress, running, await tellRotationStory(local, fleet, gateway, progress));
+
+  openChapter(progress, "Key shards");
+  const joint = await tellJointStory(local, fleet, progress);
+  const rebuilt = await tellShardStory(local, fleet, progress);
+  const sharded = rebuilt ?? joint;
+  sayPage(
+    progress,
+    running,
+    sharded && { shows: "The shard map and its versions", path: `/shards/${sharded.fleetId}/0` },
   );
-  holdEpoch(running, false);
-  await tellRotationStory(local, fleet, gateway, progress);
+
+  openChapter(progress, "Sealing");
+  sayPage(progress, running, await tellSealingStory(rebuilt, joint, progress));
+
+  openChapter(progress, "Custody");
+  sayPage(progress, running, await tellCustodyStory(local, progress));
+
+  openChapter(progress, "Attestation");
+  sayPage(progress, running, await tellAttestationStory(local, fleet, kiosk, progress));
+
+  sayHeading(progress, `From here on, a new committee is drawn whenever one has served ${ROTATING.epochSeconds} s\n`);
+  await tellHealth(local, progress);
   // Releases the folders for the commands that are printed next.
   await closeAll(running);
   return local;
+}
+
+/** Enrols the devices, and meanwhile starts the explorer with their names. Also returns the gateway's account. */
+async function enrolDevices(local: LocalMesh, progress: Progress): Promise<{ fleet: Fleet; gateway: string }> {
+  const { workspace, running } = local;
+  const [registrar, gateway] = await together(grantScope(local, progress), prepareCandidate(local));
+  const labelsFile = await writeLabels(local, registrar, gateway);
+  const explore = async (): Promise<void> => {
+    await startExplorerProcess(workspace, running, progress, { registrarData: registrar.folder.path, labelsFile });
+    progress.say(`  → ${"watch it".padEnd(12)} ${overviewLink(running)}`);
+  };
+  const [fleet] = await together(bringFleet(local, registrar, progress), explore());
+  await enrolGateway(local, fleet, progress);
+  return { fleet, gateway };
+}
+
+/** The access key in the link makes the explorer show the devices' names and states. */
+function overviewLink(running: Running): string {
+  return linkTo(explorerAddress(running), "/");
 }
 
 function sayWhatBecameOfTheLast({ setAside, continues }: Workspace, progress: Progress, fresh: boolean): void {
@@ -123,7 +155,9 @@ function commandsToTry({ workspace, running }: LocalMesh): string {
   const command = (role: string, ...words: string[]): string =>
     `  ${program} ${words.join(" ")} --data ${shellWord(folder.file(role))} --passphrase-file ${shellWord(passphraseFile)}`;
   return [
-    `The mesh runs until Ctrl-C. Explorer for a browser: ${running.explorer?.url}`,
+    "The mesh runs until Ctrl-C. See the swarm in a browser:",
+    "",
+    `  ${overviewLink(running)}`,
     "",
     "In another terminal:",
     "",
@@ -136,7 +170,7 @@ function commandsToTry({ workspace, running }: LocalMesh): string {
     command("devices/gateway", "device", "reconstruct"),
     command("devices/lamp", "device", "reconstruct"),
     command("registrar", "shards", "check", "--fleet", "1"),
-    command("registrar", "revoke", "--device", "9"),
+    command("registrar", "revoke", "--device", "sensor-9"),
     command("customer", "keys", "show", "deploy"),
     `  curl --cacert ${shellWord(folder.file("operator", "root.pem"))} https://${String(running.validators[0]?.ready["est"])}/.well-known/est/cacerts`,
     command("registrar", "fleet", "provision", "second", "--identity-keys", "10", "--scope", "geo:u33"),

@@ -102,7 +102,7 @@ export async function refuseInTls(
     const other = await server.greet(meter);
     if (other === undefined) throw failed("the lamp refused the meter in TLS");
     return {
-      detail: `the gate is refused with the next revocation list${since}; the meter is accepted`,
+      detail: `the gate is refused with the next revocation list${since}; the meter is not`,
       value: undefined,
     };
   });

@@ -19,17 +19,22 @@ const PREFERRED_PORT = 8480;
  */
 export const RETAINED = 2_000;
 
-/**
- * Starts the explorer for the operator's mesh and its customer, and waits until it shows the newest block.
- * @param registrarData folder of the registrar whose inventory it shows
- * @param artifacts folders of a Hardhat project's artifacts
- */
+/** What the explorer shows besides the mesh. */
+interface ExplorerExtras {
+  /** Folder of the registrar whose inventory it shows. */
+  readonly registrarData?: string;
+  /** Folders of a Hardhat project's artifacts. */
+  readonly artifacts?: readonly string[] | undefined;
+  /** Names of validators and fleets. */
+  readonly labelsFile?: string;
+}
+
+/** Starts the explorer for the operator's mesh and its customer, and waits until it shows the newest block. */
 export async function startExplorerProcess(
   workspace: Workspace,
   running: Running,
   progress: Progress,
-  registrarData?: string,
-  artifacts: readonly string[] = [],
+  { registrarData, artifacts = [], labelsFile }: ExplorerExtras = {},
 ): Promise<ExplorerProcess> {
   const { folder } = workspace;
   return progress.step("explorer", async () => {
@@ -38,6 +43,7 @@ export async function startExplorerProcess(
     // Validators of a mesh that an earlier version created have no side port.
     const sides = running.validators.flatMap(({ ready }) => ready["side"] ?? []);
     if (sides.length > 0) words.push("--metrics", ...sides.map((side) => `http://${String(side)}/metrics`));
+    if (labelsFile !== undefined) words.push("--labels", labelsFile);
     if (registrarData !== undefined) {
       words.push("--registrar-data", registrarData, "--passphrase-file", workspace.passphraseFile);
     }
@@ -55,9 +61,7 @@ export async function startExplorerProcess(
     const explorer = { ...daemon, url };
     running.explorer = explorer;
     await until(running, "the explorer shows the mesh", 60, () => isLive(url));
-    // The inventory needs a link with the access key, which belongs in the final report and not in a line of progress.
-    const shown = registrarData === undefined ? `in a browser: ${url}` : "and the registrar's devices in a browser";
-    return { detail: `shows the mesh ${shown}`, value: explorer };
+    return { detail: `shows the mesh in a browser: ${url}`, value: explorer };
   });
 }
 

@@ -193,7 +193,8 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       holdEpoch(running, true);
       const registrarData = folder.file("registrar");
       const hasRegistrar = await hasDataFolder(registrarData);
-      const explore = () => startExplorerProcess(workspace, running, progress, registrarData, options.artifacts);
+      const { artifacts } = options;
+      const explore = () => startExplorerProcess(workspace, running, progress, { registrarData, artifacts });
       const local = await bringUp(workspace, running, progress, {
         parameters: { ...UP_LIFETIMES, epochSeconds: workspace.epochSeconds ?? 0 },
         rootLifetime,
@@ -209,7 +210,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       const repeatShards = () => repeatShardChanges(local, (text) => progress.say(`  ${text}`));
       if (local.elsewhere.length > 0) {
         await repeatShards();
-        if (!hasRegistrar) await startExplorerProcess(workspace, running, progress, undefined, options.artifacts);
+        if (!hasRegistrar) await startExplorerProcess(workspace, running, progress, { artifacts });
         await closeAll(running);
         return local;
       }
