@@ -2,8 +2,8 @@
  * The device's side of Swarmkeep: the package export `swarmkeep/device`. Runs on Node 20; needs no chain library.
  *
  * ```ts
- * const { agent } = await openDevice("/var/lib/swarmkeep", passphrase);
- * await agent.enrol({ validators: ["validator.example:7443"] });
+ * await joinDevice("/var/lib/swarmkeep", passphrase, token);
+ * const { agent, keystore } = await openDevice("/var/lib/swarmkeep", passphrase);
  * const presentation = await agent.prove(challenge, { audience: "gate 7" });
  *
  * const tls = await DeviceTls.open({ agent, keystore });
@@ -17,7 +17,7 @@
  * `createAgent` takes a keystore (a TPM, a PKCS#11 token) and a transport of the caller's own.
  *
  * In the examples, `agent`, `keystore` and `store` belong to an open device, and `provisioning` and `secret` to a delivery.
- * `bundle` is the trust bundle of their mesh at the time `now`.
+ * `bundle` is the trust bundle of their mesh at the time `now`, and `token` is the join token of the device `SN-1`.
  */
 export {
   type Agent,
@@ -66,12 +66,14 @@ export type { Nearby, NeighbourOptions } from "../device/nearby/nearby.js";
 export type { DeviceSealing, SealOptions, SealedVersion } from "../sealing/client/sealing.js";
 export { type Transport } from "../device/mesh/transport.js";
 export {
+  type DeviceNames,
   DeviceTls,
   type DeviceTlsEvent,
   type DeviceTlsOptions,
   type IssuerName,
   type IssuerOptions,
   type PeerLapse,
+  type ReconnectOptions,
   type TlsMaterial,
   peerDevice,
   tlsMaterial,

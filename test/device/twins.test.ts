@@ -405,6 +405,7 @@ describe("a device with the P-256 issuer", () => {
     cleanUp.push(() => other.agent.close());
     const own = await DeviceTls.open({ ...device, issuer: "p256", minVersion: "TLSv1.2" });
     const theirs = await DeviceTls.open({ ...other, issuer: "p256" });
+    expect(theirs.names.commonName).to.match(/^513\.\w+\.swarm\.internal$/);
     const server = own
       .watch(createServer(own.serverOptions(), (socket) => socket.on("error", () => undefined)))
       .listen(0, "127.0.0.1");

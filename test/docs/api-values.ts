@@ -13,10 +13,13 @@ import {
 import * as verify from "../../src/api/verify.js";
 import { openCustodyKeys } from "../../src/api/keys.js";
 import { LIGHT_KDF, openSealer } from "../../src/base/runtime/sealed-file.js";
+import { encodeJoinToken } from "../../src/ca/client/provisioning/join-token.js";
 import * as shards from "../../src/api/shards.js";
 import * as fixtures from "../ca/core/fixtures.js";
 import { Dealer, POLICY, random } from "../attestation/anonymous/dealer.js";
 import { PASSPHRASE, keySecret, makeDevice } from "../device/device-fixture.js";
+import { tokenWithCode } from "../device/joining/tokens.js";
+import { startTlsMesh } from "../device/tls-mesh.js";
 import { TestMesh } from "../device/mesh-fixture.js";
 import { PASSPHRASE as CLIENT_PASSPHRASE, keysClient, startCustodians } from "../custody/client/custodian-servers.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
@@ -172,7 +175,10 @@ export async function deviceValues(): Promise<Record<string, unknown>> {
   const other = await makeDevice(mesh, { secret });
   await other.agent.close();
   const x509 = (await agent.tlsFiles())?.certificate ?? "";
+  const listening = await startTlsMesh();
   return {
+    token: encodeJoinToken(tokenWithCode(listening.mesh)),
+    stop: listening.close,
     agent,
     keystore,
     store,

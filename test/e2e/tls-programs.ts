@@ -39,6 +39,8 @@ export interface Running {
   readonly pid: number;
   /** Resolves when the program has printed a match. */
   until(printed: RegExp): Promise<string>;
+  /** Sends a signal, and returns the exit code. */
+  stop(signal: NodeJS.Signals): Promise<number | null>;
 }
 
 interface Started extends Running {
@@ -52,10 +54,7 @@ export class Programs {
 
   /** Ends all programs, and removes their folders. */
   async stop(): Promise<void> {
-    for (const { child, ended } of this.#running.splice(0)) {
-      child.kill("SIGINT");
-      await ended;
-    }
+    for (const program of this.#running.splice(0)) await program.stop("SIGINT");
     for (const folder of this.#folders.splice(0)) rmSync(folder, { recursive: true, force: true });
   }
 
@@ -80,9 +79,19 @@ export class Programs {
       ended: once(child, "exit"),
       pid: child.pid as number,
       until: (pattern) => eventually(`${program} prints ${pattern}`, () => printed(pattern)),
+      async stop(signal) {
+        child.kill(signal);
+        await started.ended;
+        return child.exitCode;
+      },
     };
     this.#running.push(started);
     return started;
+  }
+
+  /** Starts a script in this version of Node. */
+  node(words: readonly string[], cwd: string): Running {
+    return this.#start(process.execPath, words, cwd);
   }
 
   /** Has the last program read its files again, and waits until it prints a match. */
@@ -133,13 +142,14 @@ export class Programs {
     return port;
   }
 
-  /** Starts mosquitto with examples/mosquitto.conf. The parameters are those of `prepareBroker`. */
+  /** Starts mosquitto with examples/mosquitto.conf. The first parameters are those of `prepareBroker`. */
   async mosquitto(
     files: string,
     isOfMesh = true,
     scopes: readonly string[] = [],
+    earlierPort?: number,
   ): Promise<Running & { readonly port: number }> {
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = earlierPort === undefined ? await freePorts(1) : [earlierPort];
     const config = join(this.#folder(), "mosquitto.conf");
     const example = readFileSync(new URL("../../examples/mosquitto.conf", import.meta.url), "utf8");
     // As its comment says for mbed TLS 2.

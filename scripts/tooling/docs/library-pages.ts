@@ -12,6 +12,7 @@ export const TASKS: Readonly<Record<string, Readonly<Record<string, string>>>> =
     "verify a device's signed message": "verifyMessage",
   },
   device: {
+    "join a mesh with a token": "joinDevice",
     "create a device's folder from its delivery": "initDevice",
     "open a device": "openDevice",
     "enrol, renew, prove and sign": "Agent",

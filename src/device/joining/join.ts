@@ -10,7 +10,9 @@ import type { JoinOptions, JoinResult } from "./join-types.js";
  *   `join-token-cancelled`, `join-token-foreign`, `join-token-outdated`, `wrong-device-key`, and those of an enrolment
  * @example
  * ```ts
- * await joinDevice(folder, passphrase, "skjoin1_k2ZTTi0wMDE"); // throws "join-token-cut"
+ * (await joinDevice(folder, passphrase, token)).serialNumber; // => "SN-1"
+ * // At the next start:
+ * (await joinDevice(folder, passphrase, token)).isChanged; // => false
  * ```
  */
 export async function joinDevice(

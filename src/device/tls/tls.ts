@@ -4,6 +4,7 @@
  * software with certificates of the mesh.
  */
 import { constants } from "node:crypto";
+import { isIP } from "node:net";
 import {
   type ConnectionOptions,
   type SecureContext,
@@ -78,8 +79,8 @@ export interface DeviceTlsOptions extends IssuerOptions {
   /** `TLSv1.3` if not given. mbed TLS 2 and BearSSL need `TLSv1.2`. */
   readonly minVersion?: "TLSv1.2" | "TLSv1.3";
   /**
-   * Refuses new connections while the revocation list is older, even if it has not expired. It needs `protect` and
-   * `connect`, since OpenSSL has no such limit.
+   * Refuses new connections while the revocation list is older, even if it has not expired. It needs `protect`,
+   * `connect` or `reconnectOptions`, since OpenSSL has no such limit.
    */
   readonly maximumListAgeSeconds?: number;
   /** Called with errors of updates; the current data remains in use while it is valid, and its keys are accepted. */
@@ -92,6 +93,22 @@ export interface DeviceTlsOptions extends IssuerOptions {
   /** Called when the peer of a watched connection is revoked or its certificate expires, whether or not that closes it. */
   readonly onEvent?: (event: DeviceTlsEvent) => void;
 }
+
+/** The names in a device's X.509 certificate. */
+export interface DeviceNames {
+  /** The name by which servers know the device: the registrar's choice, or else the first DNS name. */
+  readonly commonName: string;
+  readonly dnsNames: readonly string[];
+  readonly ipAddresses: readonly string[];
+  /** The serial number of the inventory, if the registrar has put it into the certificate. */
+  readonly serialNumber: string | undefined;
+}
+
+/** The result of `DeviceTls.reconnectOptions`: a part of `ConnectionOptions` that other libraries' types accept too. */
+export type ReconnectOptions = Pick<
+  ConnectionOptions,
+  "secureContext" | "sessionIdContext" | "session" | "checkServerIdentity"
+> & { readonly rejectUnauthorized: true };
 
 /**
  * Provides mutual TLS for Node.js with the device's certificate, and checks peers for revocation.
@@ -149,6 +166,13 @@ export class DeviceTls {
     return (this.#context ??= clientContext(contextOptions(this.#material, this.#options)));
   }
 
+  /** The names in the current certificate. */
+  get names(): DeviceNames {
+    const own = decodedOnce(derOfPem(Buffer.from(this.#material.chain)) as Uint8Array);
+    const { names, commonName = names[0] as string, ownNames = [], serialNumber } = own;
+    return { commonName, dnsNames: [...names], ipAddresses: ownNames.filter((name) => isIP(name) !== 0), serialNumber };
+  }
+
   /**
    * Makes a server of `node:tls`, `node:https` or `node:http2` accept only clients with a valid certificate of the mesh that is
    * not revoked, by the list of the last `refresh`. Replaces its certificate, trust anchors and other options of its secure
@@ -204,6 +228,28 @@ export class DeviceTls {
       session: undefined,
       rejectUnauthorized: true,
       checkServerIdentity: (_host, { raw }) => scopeRefusal(raw, scope),
+    };
+  }
+
+  /**
+   * Options for a library that keeps them and reconnects by itself, such as `mqtt.connect`. Unlike with `clientOptions`,
+   * each connection uses the certificate and the list of the last `refresh`. Give each connection to `watch`.
+   * @param scope required scope of the server's certificate. Its host name is not checked, since devices move
+   */
+  reconnectOptions(scope?: string): ReconnectOptions {
+    const current = (): SecureContext => this.#lookupContext;
+    return {
+      // Libraries copy their options, so the getter has to be inside the context, where Node reads it for each socket.
+      secureContext: {
+        get context(): unknown {
+          return current().context;
+        },
+      },
+      // For the reasons in `clientOptions`.
+      sessionIdContext: `current ${scope ?? ""}`,
+      session: undefined,
+      rejectUnauthorized: true,
+      checkServerIdentity: (_host, { raw }) => this.#refusalOf(raw) ?? scopeRefusal(raw, scope),
     };
   }
 

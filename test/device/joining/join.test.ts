@@ -8,7 +8,7 @@ import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js"
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { generateDeviceKey } from "../../../src/ca/client/provisioning/identity.js";
 import { type JoinToken, decodeJoinToken, encodeJoinToken } from "../../../src/ca/client/provisioning/join-token.js";
-import { openSealedKeystore } from "../../../src/ca/client/provisioning/keystore.js";
+import { DEVICE_KDF, openSealedKeystore } from "../../../src/ca/client/provisioning/keystore.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
 import { createAgent } from "../../../src/device/agent.js";
@@ -53,6 +53,14 @@ describe("a device with a join token", () => {
   const ofOtherMesh = (token: JoinToken): JoinToken => ({
     ...token,
     provisioning: { ...token.provisioning, rootFingerprint: new Uint8Array(32) },
+  });
+
+  it("seals a new keystore at the given cost, and otherwise at that for devices", async () => {
+    for (const cost of [LIGHT_KDF, undefined]) {
+      path = await scratchFolder();
+      await joined(tokenWithCode(mesh), { cost });
+      expect(JSON.parse(await readFile(join(path, "seal.json"), "utf8"))).to.include(cost ?? DEVICE_KDF);
+    }
   });
 
   it("reads a token from a cell or a row of a spreadsheet", () => {

@@ -1,4 +1,5 @@
 /** Mutual TLS between devices, with certificates and revocation lists of the test mesh. */
+import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { Agent, createServer as createHttpsServer, request } from "node:https";
@@ -7,8 +8,12 @@ import { type ConnectionOptions, type Server, type TLSSocket, connect, createSer
 
 import { expect } from "chai";
 
+import { pem } from "../../../src/base/encoding/pem.js";
 import { readHandshakeMessages, suitesOf } from "../../../src/base/encoding/tls-handshake.js";
 import { generateDeviceKey } from "../../../src/ca/client/provisioning/identity.js";
+import { decodeDeviceCertificate, deviceCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
+import { signedBySwarm } from "../../../src/ca/core/x509/x509-authority.js";
+import type { TlsFiles } from "../../../src/device/agent.js";
 import { DeviceTls, type DeviceTlsEvent, type DeviceTlsOptions, peerDevice } from "../../../src/device/tls/tls.js";
 import { HANDOVER_SECONDS, KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
@@ -122,6 +127,37 @@ describe("mutual TLS of devices", () => {
       const offered = readHandshakeMessages(record.subarray(5)).flatMap(suitesOf);
       expect(offered.filter((suite) => suite !== 0xff)).to.deep.equal([0x1301, 0x1303]);
     }
+  });
+
+  it("returns the names in its certificate, also those that the registrar has chosen", async () => {
+    const device = await certified();
+    const files = (await device.agent.tlsFiles()) as TlsFiles;
+    const own = decodeDeviceCertificate(new X509Certificate(files.certificate).raw);
+    const commonName = `257.${own.authority.label}.swarm.internal`;
+    const usual = { commonName, dnsNames: own.names, ipAddresses: [], serialNumber: undefined };
+    expect((await open(device)).names).to.deep.equal(usual);
+
+    const chosen = { commonName: "Lamp_7", serialNumber: "SN-7" };
+    const tbs = deviceCertificateToSign({ ...own, ...chosen, ownNames: ["10.0.0.7", "lamp.test"] }, [], own.authority);
+    const certificate = pem("CERTIFICATE", signedBySwarm(tbs, mesh.signByEd25519(tbs)));
+    device.agent.tlsFiles = async () => ({ ...files, certificate, chain: certificate });
+    const further = { dnsNames: [...own.names, "lamp.test"], ipAddresses: ["10.0.0.7"] };
+    expect((await open(device)).names).to.deep.equal({ ...chosen, ...further });
+  });
+
+  it("shows its newest certificate and checks the newest list with a copy of its options for reconnecting", async () => {
+    const [server, device] = [await serve(await open(await certified())), await certified({ base: 512 })];
+    const client = await open(device);
+    const options = { ...client.reconnectOptions("geo:u33") };
+    const { serial } = await device.agent.renew();
+    await client.refresh();
+    const [[accepted]] = await Promise.all([once(server, "secureConnection"), dial(server, options)]);
+    expect(peerDevice(accepted as TLSSocket).serial).to.deep.equal(serial);
+    expect(await refusedWith(dial(server, client.reconnectOptions("geo:u9")))).to.equal("out-of-scope");
+    mesh.revoked.add(257);
+    mesh.headNumber += 1;
+    await client.refresh();
+    expect(await refusedWith(dial(server, options))).to.equal("CERT_REVOKED");
   });
 
   it("refuses a device that is certified for another scope", async () => {
