@@ -98,6 +98,7 @@ function answersOf(devices: readonly DeviceReport[]): FleetAnswers {
     now: NOW,
     warnings: () => ["seat 4 did not answer"],
     fleets: async () => [{ fleet: 1, scopes: ["grp:city"], batches: [], devices: devices.length, states, cloned: 1 }],
+    countStates: async () => states,
     async *devices({ states: wanted, refused = false, cloned = false, search = "", from = 0 } = {}) {
       for (const one of devices.slice(from)) {
         const fits = (wanted?.includes(one.state) ?? true) && (!refused || one.lastRefusal !== null);

@@ -126,12 +126,12 @@ export interface OpenStage {
   set(change: { readonly now?: number; readonly status?: Partial<IndexStatus> }): void;
   /** Returns the answer of a route. @param values parameters, with those in the path */
   answer<A>(path: string, values?: Readonly<Record<string, string>>): Promise<A>;
-  /** Indexes new blocks. */
+  /** Indexes new blocks, and announces them to open pages. */
   index(): Promise<void>;
   /** Serves the pages in `folder`. */
   serve(
     folder: string,
-    options?: Partial<Pick<ExplorerServerOptions, "port" | "labels" | "registrar">>,
+    options?: Partial<Pick<ExplorerServerOptions, "port" | "labels" | "registrar" | "health">>,
   ): Promise<RunningExplorerServer>;
   close(): void;
 }
@@ -162,7 +162,8 @@ export async function openStage(stage: Pick<Stage, "chain" | "height" | "time">)
   const endpoint = { chainId: 31337n } as unknown as ViewContext["endpoint"];
   const mesh = { addresses: ADDRESSES, first: ADDRESSES, decoder, views };
   const index = async (): Promise<void> => {
-    while ((await indexer.advance()).blocks > 0);
+    for (let step = await indexer.advance(); step.blocks > 0; step = await indexer.advance())
+      live.tell(status(), step.events);
   };
   await index();
   const context: ViewContext = {
@@ -190,7 +191,7 @@ export async function openStage(stage: Pick<Stage, "chain" | "height" | "time">)
       live.tell(status(), []);
     },
     index,
-    async serve(folder, { port = 0, labels = new Map(), registrar } = {}) {
+    async serve(folder, { port = 0, labels = new Map(), registrar, health } = {}) {
       const follower = {
         mesh,
         get status() {
@@ -208,6 +209,7 @@ export async function openStage(stage: Pick<Stage, "chain" | "height" | "time">)
         endpoint,
         labels,
         registrar,
+        health,
         now,
       });
     },

@@ -17,6 +17,7 @@ import { view as overview } from "./overview/server.js";
 import { view as revocation } from "./revocation/server.js";
 import { view as service } from "./service/server.js";
 import { view as shards } from "./shards/server.js";
+import { view as swarm } from "./swarm/server.js";
 import { view as transactions } from "./transactions/server.js";
 import { view as trends } from "./trends/server.js";
 import { view as validators } from "./validators/server.js";
@@ -40,6 +41,7 @@ export const VIEWS: readonly ViewServer[] = [
   revocation,
   service,
   shards,
+  swarm,
   transactions,
   trends,
   validators,

@@ -59,17 +59,13 @@ export function followLinks(event: MouseEvent): void {
   if (event.defaultPrevented || event.button !== 0 || event.metaKey || event.ctrlKey || event.shiftKey || event.altKey)
     return;
   const anchor = (event.target as Element | null)?.closest("a");
-  if (
-    anchor === null ||
-    anchor === undefined ||
-    anchor.target !== "" ||
-    anchor.origin !== location.origin ||
-    anchor.hash !== ""
-  )
-    return;
-  if (anchor.pathname.startsWith("/api/") || anchor.hasAttribute("download")) return;
+  // Links within SVG have only attributes, and none of the properties of HTML's links.
+  const href = anchor?.getAttribute("href");
+  if (typeof href !== "string" || anchor?.matches("[target], [download]") === true) return;
+  const { origin, pathname, search, hash } = new URL(href, location.href);
+  if (origin !== location.origin || hash !== "" || pathname.startsWith("/api/")) return;
   event.preventDefault();
-  go(`${anchor.pathname}${anchor.search}`);
+  go(`${pathname}${search}`);
 }
 
 const SCROLL = "scroll";

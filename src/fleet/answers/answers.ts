@@ -187,6 +187,12 @@ export interface DeviceFilter {
   readonly where?: readonly (readonly [heading: string, value: string])[] | undefined;
 }
 
+/** From the index `from` up to, but without, `to`. */
+export interface IndexRange {
+  readonly from: number;
+  readonly to: number;
+}
+
 /** States of devices that have stopped renewing. */
 export const STOPPED: readonly DeviceState[] = ["overdue", "expired"];
 
@@ -196,6 +202,8 @@ export interface FleetAnswers {
   /** Returns why the answers so far may be incomplete, such as unreachable members or missing batch folders. */
   warnings(): readonly string[];
   fleets(): Promise<readonly FleetSummary[]>;
+  /** Counts the devices in a range within one batch of the fleet, without reading their names. */
+  countStates(fleet: number, range: IndexRange): Promise<FleetSummary["states"]>;
   /**
    * Yields the matching devices in index order.
    * @throws SwarmkeepError `unknown-fleet`, `no-batch`, `no-such-column`; errors from reading the record of

@@ -16,6 +16,7 @@ import {
   type DeviceStatus,
   type FleetAnswers,
   type FleetSummary,
+  type IndexRange,
   type KnownDevice,
   type RelatedDevice,
   type Revocation,
@@ -35,12 +36,6 @@ import {
   withSecondHolder,
 } from "./device-state.js";
 import type { FleetLedger } from "./fleet-ledger.js";
-
-/** From the index `from` up to, but without, `to`. */
-export interface IndexRange {
-  readonly from: number;
-  readonly to: number;
-}
 
 /** The record of certificates and refused requests, merged from several validators. */
 export interface RecordSource {
@@ -82,6 +77,9 @@ const SECOND_KEY_WARNINGS = {
     `another key was enrolled for ${devices}: \`swarmkeep fleet devices --reenrolled\` lists them`,
 };
 
+const noStates = (): Record<DeviceState, number> =>
+  Object.fromEntries(DEVICE_STATES.map((state) => [state, 0])) as Record<DeviceState, number>;
+
 const folded = (text: string | null): string => comparable("name", text ?? "") ?? "";
 
 export class RegistrarAnswers implements FleetAnswers {
@@ -115,6 +113,13 @@ export class RegistrarAnswers implements FleetAnswers {
     const summaries: FleetSummary[] = [];
     for (const fleet of this.#sources.ledger.fleets) summaries.push(await this.#summary(fleet));
     return summaries;
+  }
+
+  async countStates(fleet: number, { from, to }: IndexRange): Promise<FleetSummary["states"]> {
+    const records = await this.#ifAvailable(fleet, this.#recordOf(fleet));
+    const states = noStates();
+    for (let index = from; index < to; index++) states[this.#standing(records, index).state] += 1;
+    return states;
   }
 
   async *devices(filter: DeviceFilter = {}): AsyncGenerator<DeviceStatus> {
@@ -226,7 +231,7 @@ export class RegistrarAnswers implements FleetAnswers {
     const fleet = Number(fleetId);
     const batches = this.#selected({ fleet });
     const records = await this.#ifAvailable(fleet, this.#recordOf(fleet));
-    const states = Object.fromEntries(DEVICE_STATES.map((state) => [state, 0])) as Record<DeviceState, number>;
+    const states = noStates();
     let cloned = 0;
     for (const { base, count } of batches) {
       for (let index = base; index < base + count; index++) {

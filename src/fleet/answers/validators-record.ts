@@ -17,10 +17,10 @@ import {
   clonesIn,
 } from "../fleet-record.js";
 import type { RegistrarFolder } from "../registrar-folder.js";
-import type { CertificateEntry, RefusalEntry } from "./answers.js";
+import type { CertificateEntry, IndexRange, RefusalEntry } from "./answers.js";
 import { type DeviceRecord, NO_RECORD } from "./device-state.js";
 import { type FleetLedger, readFleetLedger } from "./fleet-ledger.js";
-import type { IndexRange, RecordSource } from "./registrar-answers.js";
+import type { RecordSource } from "./registrar-answers.js";
 import { type ChainEnds, endByIssuer } from "./chain-ends.js";
 import { rootServedUntil } from "./root-ends.js";
 

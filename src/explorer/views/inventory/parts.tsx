@@ -235,13 +235,18 @@ export function ReportCards({
   );
 }
 
+const hasInventory = (): boolean => presentViews.value?.has("inventory") === true;
+
+/** Whether the explorer has a registrar's data, and this browser an access key. */
+export function mayReadInventory(): boolean {
+  return hasInventory() && "authorization" in keyHeaders();
+}
+
 /** Returns the number of the registrar's overdue devices, if it is known, with a note for a tile. */
 export function useOverdue(): { readonly devices?: number; readonly note: string } {
-  const isPresent = presentViews.value?.has("inventory") === true;
-  const hasKey = "authorization" in keyHeaders();
-  const { value, error } = useData<Inventory>(isPresent && hasKey ? "/inventory" : undefined, "blocks");
-  if (!isPresent) return { note: "private: needs a registrar's inventory" };
-  if (!hasKey) return { note: "private: needs the inventory's access key" };
+  const { value, error } = useData<Inventory>(mayReadInventory() ? "/inventory" : undefined, "blocks");
+  if (!hasInventory()) return { note: "private: needs a registrar's inventory" };
+  if (!mayReadInventory()) return { note: "private: needs the inventory's access key" };
   const devices = error === undefined ? value?.counts.overdue : undefined;
   return typeof devices === "number" ? { devices, note: "stopped renewing" } : { note: "see the inventory" };
 }

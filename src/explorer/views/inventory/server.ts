@@ -2,6 +2,7 @@
  * Serves the same device data as the registrar's commands print. It is private, so nothing is stored in the explorer's
  * database, and the list cannot be downloaded.
  */
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type DeviceFilter, type FleetAnswers, type KnownDevice, STOPPED } from "../../../fleet/answers/answers.js";
@@ -11,6 +12,9 @@ import type { Page } from "../../lines.js";
 import { DEVICE, MAXIMUM_LIMIT, anyText, oneOf, wholeNumber } from "../../parameters.js";
 import { type Query, notFound } from "../../query.js";
 import type { ViewContext, ViewServer } from "../../view.js";
+import { type FoldedCluster, PART_PARAMETERS, foldedClusters } from "../swarm/folding.js";
+import { knownSwarm } from "../swarm/known.js";
+import type { KnownSwarm } from "../swarm/view.js";
 import {
   type Basis,
   type Inventory,
@@ -61,6 +65,23 @@ const basisOf = (answers: FleetAnswers): Basis => ({ asOf: answers.now, warnings
 
 /** Caches the device counts for each view of the registrar's data, because counting reads every device. */
 const inventories = new WeakMap<FleetAnswers, Promise<Inventory>>();
+
+/** Caches the last requested parts of the picture, for the same reason. */
+const swarms = new WeakMap<FleetAnswers, BoundedMap<string, Promise<KnownSwarm>>>();
+const KEPT_PARTS = 8;
+
+function keptInventory(answers: FleetAnswers): Promise<Inventory> {
+  const inventory = inventories.get(answers) ?? inventoryOf(answers);
+  inventories.set(answers, inventory);
+  return inventory;
+}
+
+function keptSwarm(answers: FleetAnswers, clusters: readonly FoldedCluster[]): Promise<KnownSwarm> {
+  const parts = swarms.get(answers) ?? new BoundedMap(KEPT_PARTS);
+  swarms.set(answers, parts);
+  const key = clusters.map(({ fleetId, from, count, unit }) => [fleetId, from, count, unit]).join(" ");
+  return parts.remember(key, async () => knownSwarm(answers, (await keptInventory(answers)).fleets, clusters));
+}
 
 async function inventoryOf(answers: FleetAnswers): Promise<Inventory> {
   const fleets = await answers.fleets();
@@ -113,12 +134,15 @@ export const view: ViewServer = {
       path: "/inventory",
       about:
         "Numbers of the registrar's devices by state and fleet. Private: needs the explorer's key as a bearer token",
-      answer: (context) =>
-        answered(context, (answers) => {
-          const inventory = inventories.get(answers) ?? inventoryOf(answers);
-          inventories.set(answers, inventory);
-          return inventory;
-        }),
+      answer: (context) => answered(context, keptInventory),
+    },
+    {
+      path: "/inventory/swarm",
+      about: "The registrar's names and states for the cells of `/swarm`. Private",
+      missing: "`fleet` has no device at the position `from`",
+      parameters: PART_PARAMETERS,
+      answer: (context, query) =>
+        answered(context, (answers) => keptSwarm(answers, foldedClusters(context.database, query))),
     },
     {
       path: "/inventory/devices",

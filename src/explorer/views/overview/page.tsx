@@ -26,6 +26,7 @@ import { PresenceBadge, Sign, Unbroken, signOf } from "./parts.js";
 import { isNobody } from "../../wording.js";
 import type { Health, Level, Overview } from "./view.js";
 import { useOverdue } from "../inventory/parts.js";
+import { SwarmPicture } from "../swarm/picture.js";
 import { timeLeftText } from "../../../base/statements/time.js";
 
 export function Page(): JSX.Element {
@@ -34,6 +35,7 @@ export function Page(): JSX.Element {
   return (
     <>
       <Title>Overview</Title>
+      <SwarmPicture overview={overview.value} />
       <State overdue={overdue.devices ?? 0} />
       <Loaded of={overview} what="the overview">
         {(value) => <Shown overview={value} overdue={overdue} />}

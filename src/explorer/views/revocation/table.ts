@@ -1,5 +1,5 @@
 /** Tables for the revocation list and its history: each version of a word, and each change with its transaction. */
-import { WORD_BITS, drlPosition } from "../../../ca/core/drl.js";
+import { WORD_BITS, drlPosition, isListed as hasBit } from "../../../ca/core/drl.js";
 import type { Database } from "../../database.js";
 import { type Entry, bitsOf, entriesOf, isIn } from "../../entries.js";
 import type { Source } from "../../lines.js";
@@ -232,4 +232,43 @@ export function countsNow(database: Database, fleetId?: number): { readonly revo
           fleetId,
         );
   return { revoked: found?.revoked ?? 0, held: found?.held ?? 0 };
+}
+
+/**
+ * Reads the current words of the devices from `from` up to, but without, `to`. Returns a function that counts the revoked
+ * and the held ones among some of these devices.
+ */
+export function listedCounter(
+  database: Database,
+  from: number,
+  to: number,
+): (index: number, count: number) => ReturnType<typeof countsNow> {
+  const rows = database.all<WordRow & { word: number; revokedBits: number; heldBits: number }>(
+    `SELECT word, revoked, held, unattested, revokedBits, heldBits FROM drlWords
+     WHERE until IS NULL AND word BETWEEN ? AND ?`,
+    Math.floor(from / WORD_BITS),
+    Math.floor((to - 1) / WORD_BITS),
+  );
+  const words = new Map(rows.map((row) => [row.word, row]));
+  return (index, count) => {
+    const counts = { revoked: 0, held: 0 };
+    for (let word = Math.floor(index / WORD_BITS); word * WORD_BITS < index + count; word++) {
+      const row = words.get(word);
+      if (row === undefined) continue;
+      const [first, end] = [
+        Math.max(0, index - word * WORD_BITS),
+        Math.min(WORD_BITS, index + count - word * WORD_BITS),
+      ];
+      if (end - first === WORD_BITS) {
+        counts.revoked += row.revokedBits;
+        counts.held += row.heldBits;
+        continue;
+      }
+      for (let bit = first; bit < end; bit++) {
+        if (hasBit(row.revoked, bit)) counts.revoked++;
+        else if (hasBit(row.held, bit) || hasBit(row.unattested, bit)) counts.held++;
+      }
+    }
+    return counts;
+  };
 }

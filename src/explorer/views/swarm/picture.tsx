@@ -1,0 +1,90 @@
+/** The live picture of the swarm: requests its data, and frames the drawing with the mesh's verdict. */
+import type { JSX } from "preact";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+
+import { useData, withQuery } from "../../web/data.js";
+import { count, plural } from "../../web/format.js";
+import { useHealth } from "../../web/health.js";
+import { usePageLocation } from "../../web/navigation.js";
+import { Failed, Loading } from "../../web/parts.js";
+import { mayReadInventory } from "../inventory/parts.js";
+import { Sign, signOf } from "../overview/parts.js";
+import type { Overview } from "../overview/view.js";
+import { Drawing } from "./drawing.js";
+import { Tooltips } from "./tooltip.js";
+import type { KnownSwarm, Swarm } from "./view.js";
+
+/** Returns the query for the block that the page's URL opens; empty for the whole swarm. */
+function useOpenedBlock(): string {
+  const { search } = usePageLocation();
+  return new URLSearchParams([...search].filter(([name]) => ["fleet", "from", "count"].includes(name))).toString();
+}
+
+export function SwarmPicture({ overview }: { overview: Overview | undefined }): JSX.Element {
+  const block = useOpenedBlock();
+  // The registrar's data comes separately, so that slow validators cannot delay a revocation in the picture.
+  const loaded = useData<Swarm>(withQuery("/swarm", block));
+  const own = useData<KnownSwarm>(mayReadInventory() ? withQuery("/inventory/swarm", block) : undefined, "blocks");
+  const known = own.error === undefined ? own.value : undefined;
+  // The previous drawing stays while a block opens, so that the page does not jump.
+  const last = useRef<Swarm>(undefined);
+  const swarm = (last.current = loaded.value ?? (loaded.error === undefined ? last.current : undefined));
+  const state = useHealth();
+  const health = state?.health;
+  const [frame, width] = useWidth();
+  const isOpened = block !== "" && loaded.value !== undefined;
+  useLayoutEffect(() => {
+    // The clicked cell is gone, and on a phone the opened block may be far above it.
+    if (isOpened) frame.current?.querySelector<SVGElement>(".cluster svg[role]")?.focus();
+  }, [block, isOpened]);
+  // `useHealth` renders this component every second, which hundreds of cells need not follow.
+  const drawing = useMemo(
+    () => swarm && overview && health && width > 0 && <Drawing {...{ width, swarm, known, overview, health }} />,
+    [width, swarm, known, overview, health],
+  );
+  return (
+    <section class={state?.isStale === true ? "card swarm outdated" : "card swarm"} aria-labelledby="swarm">
+      <div class="card-head">
+        <h2 id="swarm">
+          {block === "" ? "The swarm" : <a href="/">The swarm</a>}{" "}
+          <span class="kind">{block === "" ? overview && totalsOf(overview) : swarm && partOf(swarm)}</span>
+        </h2>
+        {state !== undefined && (
+          <a href="#health" class={`verdict-link ${signOf(state)}`}>
+            <Sign level={signOf(state)} />
+            {state.isStale ? "Last known state" : (state.health.brief ?? state.health.title)}
+          </a>
+        )}
+      </div>
+      <Tooltips frame={frame}>
+        {drawing || (loaded.error === undefined ? <Loading what="the swarm" /> : <Failed error={loaded.error} />)}
+      </Tooltips>
+      {swarm?.clusters.length === 0 && (
+        <p class="hint">
+          No device is registered yet. <code>swarmkeep fleet add</code> adds a fleet.
+        </p>
+      )}
+    </section>
+  );
+}
+
+function totalsOf({ totals: { devices, fleets } }: Overview): string {
+  return devices === 0 ? "" : `${plural(devices, "device")} in ${plural(fleets, "fleet")}`;
+}
+
+function partOf({ clusters }: Swarm): string {
+  const cells = clusters.length === 1 ? (clusters[0]?.cells ?? []) : [];
+  const [first, last] = [cells[0], cells.at(-1)];
+  return first && last ? `› devices ${count(first.index)} to ${count(last.last ?? last.index)}` : "";
+}
+
+function useWidth(): [{ current: HTMLDivElement | null }, number] {
+  const element = useRef<HTMLDivElement>(null);
+  const [width, setWidth] = useState(0);
+  useLayoutEffect(() => {
+    const observer = new ResizeObserver(([entry]) => setWidth(Math.floor(entry?.contentRect.width ?? 0)));
+    if (element.current !== null) observer.observe(element.current);
+    return () => observer.disconnect();
+  }, []);
+  return [element, width];
+}
