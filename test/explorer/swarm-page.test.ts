@@ -98,13 +98,13 @@ describe("the picture of the swarm on the overview", () => {
 
   it("gives each state its own shape, and makes every cell, seat and caption a link", async () => {
     const { page } = await open(SCENES[50]);
-    const shapes = (await page.evaluate(`[...document.querySelectorAll('.legend .mark')].map((mark) => {
+    const shapes = (await page.evaluate(`[...document.querySelectorAll('.legend .symbol')].map((mark) => {
       const isHollow = getComputedStyle(mark.querySelector('.shape')).fill.includes('/');
       return isHollow + ' ' + mark.querySelector('.glyph')?.getAttribute('d');
     })`)) as string[];
     expect(new Set(shapes).size).to.equal(5);
     const targets = (await page.evaluate(
-      "[...document.querySelectorAll('.swarm :is(.mark, .seated, .server, .device, bdi)')].map((one) => one.closest('a')?.getAttribute('href') ?? null)",
+      "[...document.querySelectorAll('.swarm :is(.symbol, .with-seat, .server, .device, bdi)')].map((one) => one.closest('a')?.getAttribute('href') ?? null)",
     )) as (string | null)[];
     expect(targets).not.to.include(null);
     expect(new Set(targets.filter((path) => path?.startsWith("/devices/"))).size).to.equal(50);

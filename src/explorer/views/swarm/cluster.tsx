@@ -90,7 +90,7 @@ function CellLink({ look, at, isBlock, isFirst, seat }: CellProps): JSX.Element 
         {seat === undefined || state === "revoked" || state === "held" ? (
           <Mark state={state} isBlock={isBlock} minority={minority} />
         ) : (
-          <g class="seated">
+          <g class="with-seat">
             <path d={HEXAGON} />
             <text>{seat}</text>
           </g>

@@ -26,7 +26,7 @@ export function Mark({ state, isBlock = false, minority }: MarkProps): JSX.Eleme
   const sign = isBlock && state === "active" ? undefined : SIGNS[state];
   return (
     <>
-      <g class={`mark ${state}`}>
+      <g class={`symbol ${state}`}>
         <path class="shape" d={HEXAGON} />
         {isBlock && <path class="lit" d={FACES[0]} />}
         {isBlock && <path class="shaded" d={FACES[1]} />}
