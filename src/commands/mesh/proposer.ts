@@ -45,7 +45,7 @@ export async function meshPathOf(context: CommandContext, given: string | undefi
   throw new SwarmkeepError("no mesh file was given, and the data folder has none", {
     kind: "usage",
     code: "no-mesh-file",
-    advice: "Give --mesh the mesh.json that the validators run with.",
+    advice: "Add --mesh with the mesh.json that the validators run with.",
   });
 }
 
