@@ -16,11 +16,11 @@ describe("validators by epoch in the explorer", () => {
 
   it("shows who had a seat, joined, left, was drawn in vain, was a candidate or was absent", async () => {
     const mesh = new StagedMesh().found(T).handOver(T + 10, [2, 1, 3, 7].map(accountOf));
-    // These weights leave the draws no choice: validator 6 comes last.
+    // These weights leave the draws no choice: validator 3 is the first reserve, and validator 6 comes last.
     const sure = 100_000;
     mesh.draw(T + 100, { seats: 4, weights: [sure, sure, 0, sure, 0, 1, sure] });
     mesh.handOver(T + 105, [1, 2, 4, 7].map(accountOf));
-    mesh.draw(T + 200, { seats: 4, weights: [sure, 0, 0, sure, sure, 1, sure] }).handOverTo(T + 205, [4, 1, 6, 7]);
+    mesh.draw(T + 200, { seats: 4, weights: [sure, 0, 300, sure, sure, 1, sure] }).handOverTo(T + 205, [4, 1, 6, 7]);
     stage = await openStage(mesh);
     const { epochs, validators, ...rest } = await grid();
     expect([epochs, rest]).to.deep.equal([[1, 2, 3], { total: 7 }]);
@@ -31,7 +31,7 @@ describe("validators by epoch in the explorer", () => {
     expect(rows).to.deep.equal([
       [accountOf(1), "seated2 seated1 seated2"],
       [accountOf(2), "seated1 seated2 left"],
-      [accountOf(3), "seated3 left absent"],
+      [accountOf(3), "seated3 left missed"],
       [accountOf(4), "candidate joined3 seated1"],
       [accountOf(6), "candidate candidate joined3"],
       [accountOf(7), "seated4 seated4 seated4"],
