@@ -36,7 +36,8 @@ const NAME = "kiosk";
 export function createKiosk({ folder }: Workspace, { closers }: Running): Promise<DemoMachine> {
   const machine = createDemoMachine(folder.file(`${NAME}-machine`));
   // Ignore a creation error here: the attestation demo reports it.
-  closers.push(async () => (await machine.catch(() => undefined))?.off());
+  const created = machine.catch(() => undefined);
+  closers.push(async () => (await created)?.off());
   return machine;
 }
 

@@ -16,7 +16,7 @@ import type { Progress } from "../terminal/progress.js";
 import { type Certified, DEVICE_SCOPE, type Fleet } from "./fleet-story.js";
 import { type LocalMesh, patiently, together, until } from "../local/local-mesh.js";
 import { verifyByMbedTls } from "./mbedtls-story.js";
-import { whileSuspended } from "./suspension.js";
+import { whileSuspended } from "./signals.js";
 import { type LampServer, authenticateInTls, enrolByEst, refuseInTls } from "./tls-story.js";
 import { type Verdict, askVerifier } from "./verifier.js";
 

@@ -12,7 +12,7 @@ import { type LocalMesh, until } from "../local/local-mesh.js";
 import { foundingMembers } from "../operator/mesh/founders.js";
 import { alignColumns } from "../terminal/command.js";
 import type { Progress } from "../terminal/progress.js";
-import { whileThrottled } from "./suspension.js";
+import { whileThrottled } from "./signals.js";
 
 /** A key, and the operation with it that is shown. */
 export interface KeyUse {

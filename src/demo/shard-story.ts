@@ -21,7 +21,7 @@ import { SCHEME } from "../shards/keys/splitting.js";
 import { KEY_TYPE } from "../base/statements/cose.js";
 import type { Progress } from "../terminal/progress.js";
 import { type Fleet, hasValidGrant } from "./fleet-story.js";
-import { whileSuspended } from "./suspension.js";
+import { whileSuspended } from "./signals.js";
 import { type LocalMesh, patiently, until } from "../local/local-mesh.js";
 
 export const ORDER: Omit<ShardSettings, "fleetId"> = {

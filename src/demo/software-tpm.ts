@@ -12,9 +12,9 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { parseSinglePem } from "../base/encoding/pem.js";
 import { freePorts } from "../base/net/free-ports.js";
-import { killAtExit } from "../base/runtime/children.js";
 import { readLimited } from "../base/runtime/atomic-file.js";
 import { decodeText } from "../base/statements/text.js";
+import { endWithThisProcess } from "./signals.js";
 
 const run = promisify(execFile);
 /** The programs that it needs: Debian's packages swtpm, swtpm-tools and tpm2-tools. */
@@ -95,8 +95,8 @@ export class SoftwareTpm {
     // swtpm must neither keep this process alive nor outlive it.
     child.unref();
     this.#process = child;
-    killAtExit(child);
     await once(child, "spawn");
+    endWithThisProcess(child);
     const isReady = (): Promise<boolean> =>
       this.#tool("tpm2_getrandom", "8").then(
         () => true,

@@ -1,23 +1,31 @@
-/** Suspends processes of the mesh, to show an outage or an overloaded machine. */
-import { spawn } from "node:child_process";
+/**
+ * Suspends, throttles and ends processes. A shell sends the last signal when its input closes, which also happens if
+ * this process is killed: a process that stayed behind would keep its lock and its ports from the next start.
+ */
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import type { Socket } from "node:net";
 
 import { pause } from "../base/runtime/clock.js";
 
-/**
- * A shell sends both signals, the second when its input closes. That also happens if this process is killed, and a
- * validator that stayed suspended would keep its folder's lock and its ports.
- */
-const SUSPEND = 'trap "" PIPE; kill -s STOP "$@"; echo; read -r _; kill -s CONT "$@"';
 /** Milliseconds for which a throttled process is suspended, and then runs. */
 const THROTTLE = { suspended: 950, running: 50 } as const;
 
+/** Runs a script with process ids as its arguments, in its own process group, so that ^C does not end it. */
+function startShell(script: string, pids: readonly number[]) {
+  const words = ["-c", script, "sh", ...pids.map(String)];
+  return spawn("/bin/sh", words, { stdio: ["pipe", "pipe", "ignore"], detached: true });
+}
+
+/** Kills a child that has started, if it still runs when this process ends. */
+export function endWithThisProcess(child: ChildProcess): void {
+  const shell = startShell('read -r _; kill -s KILL "$@"', [child.pid as number]);
+  for (const handle of [shell, shell.stdin as Socket, shell.stdout as Socket]) handle.unref();
+  child.once("exit", () => shell.kill("SIGKILL"));
+}
+
 export async function whileSuspended<T>(pids: readonly number[], work: () => Promise<T>): Promise<T> {
-  // In its own process group, so that ^C does not end it.
-  const shell = spawn("/bin/sh", ["-c", SUSPEND, "sh", ...pids.map(String)], {
-    stdio: ["pipe", "pipe", "ignore"],
-    detached: true,
-  });
+  const shell = startShell('trap "" PIPE; kill -s STOP "$@"; echo; read -r _; kill -s CONT "$@"', pids);
   const ended = once(shell, "close");
   try {
     await Promise.race([once(shell.stdout, "data"), ended]);
