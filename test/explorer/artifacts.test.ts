@@ -113,7 +113,7 @@ describe("the folder of a project's artifacts", () => {
     expect(await namesIn(folder)).to.deep.equal(["Better"]);
     rmSync(root, { recursive: true });
     expect(await namesIn(folder)).to.deep.equal([]);
-    expect(problems.join()).to.contain("cannot be listed (ENOENT)");
+    expect(problems.join()).to.contain("does not exist");
   });
 
   it("keeps control characters out of its log and of file names on pages", async () => {

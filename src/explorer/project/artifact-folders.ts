@@ -103,7 +103,11 @@ export class ArtifactFolders {
         }
       } catch (error) {
         const { code } = error as NodeJS.ErrnoException;
-        problems.add(`${folder} cannot be listed (${code}). Check the path, or compile its project.`);
+        problems.add(
+          code === "ENOENT"
+            ? `${folder} does not exist. Its artifacts will be read once it does.`
+            : `${folder} cannot be listed (${code}). Check the path and its permissions.`,
+        );
       }
     }
     return paths.toSorted();

@@ -9,7 +9,7 @@ import type { ProjectEvent } from "../../project/activity.js";
 import { useData } from "../../web/data.js";
 import { ether } from "../../web/format.js";
 import { PlainDeed } from "../../web/lines.js";
-import { Badge, Card, Empty, Facts, Hex, Link, Loaded, Raw, Time, Value } from "../../web/parts.js";
+import { Badge, Card, Empty, Facts, Folded, Hex, Link, Loaded, Raw, Time, Value } from "../../web/parts.js";
 import { BriefEvents, ItemName, ProjectSource, WholeItem } from "../../web/project.js";
 import { Outcome, ProjectCall, Reason, costFacts } from "./parts.js";
 import type { Execution, NodeTransaction } from "./view.js";
@@ -47,13 +47,19 @@ export function FromNode({ hash }: { hash: string }): JSX.Element {
           {one.project?.call && <ProjectCall call={one.project.call} />}
           {mined === null ? null : <Logs {...mined} decoded={one.project?.events ?? []} />}
           <Card title="Input">
-            {one.input === "0x" ? <Empty>The transaction has no input.</Empty> : <code class="break">{one.input}</code>}
+            <Input input={one.input} isDecoded={Boolean(one.project?.call?.args)} />
             <Raw path={`/transactions/${hash}/raw`} />
           </Card>
         </>
       )}
     </Loaded>
   );
+}
+
+function Input({ input, isDecoded }: { input: string; isDecoded: boolean }): JSX.Element {
+  if (input === "0x") return <Empty>The transaction has no input.</Empty>;
+  const bytes = <code class="break">{input}</code>;
+  return isDecoded ? <Folded title="Bytes of the call">{bytes}</Folded> : bytes;
 }
 
 function Logs({ logs, logCount, decoded }: Execution & { decoded: readonly ProjectEvent[] }): JSX.Element {
@@ -90,7 +96,13 @@ function Log({
           </>
         )}
       </h3>
-      <Facts list={[["Contract", <Value value={address} />], ...(event?.args ? [] : bytes)]} />
+      {event?.args ? (
+        <p class="quiet">
+          Emitted by <Link kind="address" value={address} />
+        </p>
+      ) : (
+        <Facts list={[["Contract", <Value value={address} />], ...bytes]} />
+      )}
       {event && <WholeItem item={event} />}
     </div>
   );
