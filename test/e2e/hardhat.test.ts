@@ -21,8 +21,16 @@ import { IS_LONG_RUN } from "../long-run.js";
 
 const commandsOf = (page: string): string[] =>
   readFileSync(page, "utf8").match(/^npx hardhat (node|run)\b[^#\n]*/gm) ?? [];
-const [NODE = "", DEPLOY = "", AGENT = "", ROTATION = ""] = commandsOf("README.md");
-const WITH_IGNITION = commandsOf("docs/begin/hardhat.md").find((line) => line.includes("ignition")) ?? "";
+const commandWith = (word: string, page = "README.md"): string =>
+  commandsOf(page).find((line) => line.includes(word)) ?? expect.fail(`${page} has no command with ${word}`);
+const NODE = commandWith("node");
+const DEPLOY = commandWith("deploy.ts");
+const AGENT = commandWith("device-agent.ts");
+const ROTATION = commandWith("rotation.ts");
+const WITH_IGNITION = commandWith("ignition", "docs/begin/hardhat.md");
+const SWARM = commandWith("swarm.ts", "docs/begin/hardhat.md");
+/** After Ctrl-C, npx exits with 130 whatever the script's code is. */
+const withoutNpx = (line: string): string => line.replace("npx ", `${resolve("node_modules/.bin")}/`);
 const RPC = "http://127.0.0.1:8545";
 const CHANGE = /3\. In epoch (\d+)[^]*4\. In epoch (\d+), (0x\w+) joined and (0x\w+) left/;
 
@@ -59,13 +67,14 @@ describe("the Hardhat workflow", function () {
     });
     const terminal = {
       ended,
-      async prints(text: string) {
-        await eventually(`${line} prints ${text}`, async () => hasEnded || output.includes(text) || undefined, 500);
-        expect(output).to.contain(text);
+      async prints(text: string | RegExp) {
+        const isPrinted = (): boolean => (typeof text === "string" ? output.includes(text) : text.test(output));
+        await eventually(`${line} prints ${text}`, async () => hasEnded || isPrinted() || undefined, 500);
+        expect(isPrinted(), `${text} in ${output}`).to.equal(true);
         return output;
       },
-      interrupt() {
-        if (!hasEnded) process.kill(group, "SIGINT");
+      interrupt(signal = "SIGINT") {
+        if (!hasEnded) process.kill(group, signal);
         return ended;
       },
     };
@@ -111,6 +120,7 @@ describe("the Hardhat workflow", function () {
     for (const [line, code, ...texts] of [
       [AGENT, 3, "(mesh-not-running)", DEPLOY.trim()],
       [ROTATION, 3, "(mesh-not-running)", DEPLOY.trim()],
+      [SWARM, 3, "(mesh-not-running)", DEPLOY.trim()],
       [DEPLOY.replace("--network localhost", ""), 2, "add --network localhost"],
     ] as const) {
       const ended = await type(line).ended;
@@ -145,6 +155,7 @@ describe("the Hardhat workflow", function () {
     /** Outputs of the scripts. The tests run while that of the rotation waits. */
     let [deployed, life] = ["", ""];
     let rotating: Promise<string>;
+    let swarm: ReturnType<typeof type>;
 
     const untilRotation = () =>
       eventually("a rotation begins", async () => (await contracts.rotation.isFrozen()) || undefined, 300);
@@ -172,6 +183,11 @@ describe("the Hardhat workflow", function () {
       provider = new JsonRpcProvider(RPC, undefined, { staticNetwork: true, cacheTimeout: -1 });
       contracts = contractsAt(await addressesOf((await local.openLocalMesh(folder)).anchor, provider), provider);
       await favourSpare(await rotation.prints("Waiting"));
+      // The swarm runs beside the following tests. It continues a run that was killed halfway.
+      const killed = type(SWARM);
+      await killed.prints(/harbour +18 devices/);
+      await killed.interrupt("SIGKILL");
+      swarm = type(withoutNpx(SWARM));
     });
     after(() => provider?.destroy());
 
@@ -187,6 +203,7 @@ describe("the Hardhat workflow", function () {
       expect(deployed)
         .to.contain(AGENT.trim())
         .and.contain(ROTATION.trim())
+        .and.contain(SWARM.trim())
         .and.not.match(/compil/i);
       await outputOf(type(/^.* mesh status .*$/m.exec(deployed)?.[0] ?? "false"));
     });
@@ -244,6 +261,23 @@ describe("the Hardhat workflow", function () {
       } finally {
         await browser.close();
       }
+    });
+
+    it("runs a swarm of named devices that renew and refuse a revoked neighbour, until Ctrl-C", async () => {
+      const printed = await swarm.prints(/\d{3,} authentications, [1-9]\d* renewals/);
+      const { code, output } = await swarm.interrupt();
+      expect(code, output).to.equal(0);
+      expect(output).to.match(/2\. 50 devices[^]*3\. harbour-lamp-03 is stolen[^]*4\. All 17 neighbours refuse it/);
+      const [index = ""] = partsOf(printed, /\/devices\/(\d+)/);
+      expect(await contracts.revocations.isRevoked(index)).to.equal(true);
+      const { origin, hash } = new URL(linksIn(printed)[0] ?? "");
+      const headers = { authorization: hash.replace("#key=", "Bearer ") };
+      const shown = await (await fetch(`${origin}/api/inventory/devices/${index}`, { headers })).text();
+      expect(shown).to.contain("harbour-lamp-03");
+
+      const again = type(withoutNpx(SWARM));
+      expect(await again.prints("2. 50 devices")).to.contain("such as harbour-lamp-04");
+      expect((await again.interrupt()).code).to.equal(0);
     });
 
     if (IS_LONG_RUN) {
