@@ -20,7 +20,6 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "scripts/deploy.ts": "--network",
   "scripts/device-agent.ts": "--network",
   "scripts/rotation.ts": "--network",
-  "scripts/swarm.ts": "--network",
   "src/base/runtime/installation.ts": "--global --prefix --allow-scripts --ignore-scripts",
 
   // Options of other tools.
