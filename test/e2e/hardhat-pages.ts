@@ -7,9 +7,9 @@ import { eventually } from "./waiting.js";
 
 type Shown = readonly (string | RegExp)[];
 
-/** Returns the links in a script's output, without the address of the node. */
+/** Returns the links in a script's output. Unlike the addresses of the node and the explorer, they have the key. */
 export const linksIn = (output: string): string[] =>
-  (output.match(/http:\S+/g) ?? []).filter((link) => !link.includes(":8545"));
+  (output.match(/http:\S+/g) ?? []).filter((link) => link.includes("key="));
 
 /** Opens a link in a browser profile that has never seen the explorer. */
 export async function visit(browser: Browser, link: string, look: (page: Page) => Promise<void>): Promise<void> {
