@@ -53,13 +53,13 @@ export async function tellRotationStory(
       const epoch = await resumeRotation(local, async () => {
         if (meanwhile !== "" || !(await isHandingOver())) return;
         await meter.agent.renew({ attempts: 30 });
-        meanwhile = " while the meter renews";
+        meanwhile = " as the meter renews";
       });
       holdEpoch(running, true);
       const [posted] = await rotation.queryFilter(rotation.filters.BeaconPosted(epoch));
       const drawn = posted === undefined ? "" : `drawn by beacon ${posted.args.beacon.slice(2, 10)}..., `;
       const own = await groupKeys.seatOf(gateway);
-      const its = own > 0n ? `; the gateway has seat ${own}` : "";
+      const its = own > 0n ? `; gateway in seat ${own}` : "";
       const detail = `epoch ${epoch}: ${drawn}keys reshared${meanwhile}${its}`;
       return { detail, value: { office: epoch, seat: own, during: meanwhile === "" ? 0 : 1 } };
     });

@@ -4,8 +4,12 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { expect } from "chai";
+import { formatEther } from "ethers";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
+import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
+import { withLedger } from "../../src/committee/client/ledger.js";
+import { balanceOf } from "../../src/committee/client/running-costs.js";
 import { startKeptChain } from "../../src/local/chain/kept-chain.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { DESK, openPage, skipWithoutBrowser, startBrowser } from "../explorer/browser.js";
@@ -53,6 +57,8 @@ const CHAPTERS = [
     page: /satisfies the policy[^]+does not have an approved value/,
   },
 ];
+/** The explorer warns at 14 days of funds, and a day of these short epochs costs about 3 ether. */
+const ENOUGH_ETHER = 50;
 const HEADING = /^(?=\d\/5 )/m;
 /** A link to the explorer with its access key, alone in its line. */
 const LINK = /^ +http:\/\/127\.0\.0\.1:\d+(\/\S*)#key=\S{32}$/m;
@@ -118,7 +124,7 @@ describe("swarmkeep start", () => {
       expect(stdout).to.match(/✓ mutual TLS +the gate is refused with the next revocation list/);
       expect(stdout).to.match(/✓ candidate +the gateway runs a validator/);
       expect(stdout).to.match(/✓ joint key .*5 of 7[^]+✓ owner opens .*"23.5 degrees".*origin proven/);
-      expect(stdout).to.match(/✓ rotation +epoch \d+: .*; the gateway has seat \d/);
+      expect(stdout).to.match(/✓ rotation +epoch \d+: .*; gateway in seat \d/);
       expect(stdout).to.match(
         /✓ attested +the kiosk gets certificate and shards[^]+✓ repaired +it boots the approved one/,
       );
@@ -130,7 +136,8 @@ describe("swarmkeep start", () => {
   });
 
   it("ends with a mesh whose health the explorer reports as good", () => {
-    expect(output).to.match(/✓ health +epoch \d+ has begun, and the explorer reports good: .*\n\nDone in/);
+    const last = /.*(?=\n\nDone in)/.exec(output)?.[0];
+    expect(last, last).to.match(/✓ health +epoch \d+ has begun, and the explorer reports good: /);
   });
 
   it("chooses three of five custodians, and another one in place of the one that slows down", () => {
@@ -178,8 +185,12 @@ describe("swarmkeep start", () => {
       }
       expect(await answer("/inventory/devices?q=kiosk")).to.contain('"name":"kiosk"');
       expect(await answer("/labels")).to.contain('"fleet 3":"Kiosks');
-      // The demonstration's own explorer reads balances only once a minute, and may not have seen the gateway's.
-      expect(await answer("/health")).not.to.contain('"title":"Funds"');
+      // The demonstration's explorer reads balances once a minute, so its verdict may not include the gateway's.
+      await withLedger(await readMeshFile(options["--mesh"]), async ({ contracts, endpoint }) => {
+        for (const account of await contracts.registry.candidates()) {
+          expect(Number(formatEther(await balanceOf(endpoint, account))), account).to.be.above(ENOUGH_ETHER);
+        }
+      });
     } finally {
       await browser.close();
       explorer.child.kill("SIGTERM");
