@@ -22,6 +22,7 @@ const ROLES = [
   ["candidate", "candidate up", undefined, (node) => node.seat === undefined],
   ["silent or waiting", "member doubtful", "!", (node) => node.presence === "doubtful"],
   ["down or not eligible", "member down", "✕", (node) => node.presence === "down"],
+  ["empty seat", "member vacant", undefined, (node) => node.presence === "vacant"],
 ] as const satisfies readonly (readonly [string, string, string | undefined, (node: ValidatorNode) => boolean])[];
 
 export interface LegendProps {

@@ -1,6 +1,6 @@
 /** Places the seats on a ring and the candidates below it, and decides what each one shows. */
 import { plural } from "../../web/format.js";
-import { isNobody, short } from "../../wording.js";
+import { isNobody } from "../../wording.js";
 import type { Health, Seat } from "../overview/view.js";
 import type { Point } from "./layout.js";
 import type { Swarm, SwarmValidator } from "./view.js";
@@ -50,7 +50,7 @@ export function committeeOf(
   const describe = (account: string, role: string, state: string, hasRoom: boolean) => {
     const device = validators.find((one) => one.account === account)?.device;
     const label = nameOf(account, device);
-    const name = label ?? (device === undefined ? short(account) : `device ${device.index}`);
+    const name = label ?? (device === undefined ? `${account.slice(0, 8)}…` : `device ${device.index}`);
     const words = `${role}, ${name}${device === undefined || label === undefined ? "" : ` (device ${device.index})`}: ${state}`;
     return { key: account, device, name: hasRoom ? name : undefined, words, path: `/validators/${account}` };
   };
