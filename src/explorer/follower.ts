@@ -17,6 +17,7 @@ import { type Release, releaseOf } from "../ledger/compat/release.js";
 import { pause } from "../base/runtime/clock.js";
 import { Chain } from "./chain.js";
 import type { CompanionAddresses } from "../base/runtime/mesh-file.js";
+import { migrateIndex } from "./compat/index-format.js";
 import type { Database } from "./database.js";
 import { Decoder, type KnownMove, type MeshContracts } from "./decoding.js";
 import { Indexer } from "./indexer.js";
@@ -321,6 +322,7 @@ function meshOf(
 function prepare(database: Database, subject: string, views: readonly ViewServer[]): void {
   const identity = `${INDEX_FORMAT}/${subject}/${views.map(({ manifest }) => manifest.name).join(",")}`;
   database.exec(META_TABLE);
+  migrateIndex(database);
   const found = readMeta(database, "identity");
   if (found !== undefined && found !== identity) {
     keepCopy(database);
