@@ -50,6 +50,7 @@ describe("the folder of a project's artifacts", () => {
       { immutableReferences: { 1: [{ start: 1, length: 32 }] } },
       "no immutable value at byte 1",
     ],
+    ["code that is only the address of a library", { bytecode: `0x__$${"a".repeat(34)}$__` }, "bytecode must be code"],
     [
       "1,001 entries of an ABI",
       { abi: Array.from({ length: 1_001 }, () => ({ type: "receive" })) },

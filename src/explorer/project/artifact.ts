@@ -19,9 +19,11 @@ const MAXIMUM_REFERENCES = 4_096;
 const IMMUTABLE = `7f${"00".repeat(32)}`;
 const MESH_NAMES = new Set(Object.values(SOLIDITY_NAMES).map((name) => name.toLowerCase()));
 
+/** The compiler puts a library's address after PUSH20. Marks without it would match any code of their length. */
+const PUSHED_LINK = new RegExp(`73${LINK.source}`, "g");
 const CODE = v.text(
   "code in hexadecimal digits",
-  (code) => code.length % 2 === 0 && /^(0x[0-9a-f]*)?$/.test(code.replace(LINK, "")),
+  (code) => code.length % 2 === 0 && /^(0x[0-9a-f]*)?$/.test(code.replace(PUSHED_LINK, "")),
 );
 const ARTIFACT = v.object({
   _format: v.oneOf(["hh3-artifact-1"]),
