@@ -254,14 +254,15 @@ export function logReader({ inputs }: EventFragment): LogReader {
   const indexed = inputs.filter((input) => input.indexed);
   const fromTopics = readerFor(indexed);
   const fromData = readerFor(inputs.filter((input) => !input.indexed));
-  const names = inputs.map(({ name }) => name);
-  const isReadable = !names.includes("") && !indexed.some(({ baseType }) => HASHED.test(baseType));
+  const isReadable = inputs.every(({ name }) => name !== "") && !indexed.some(({ baseType }) => HASHED.test(baseType));
   if (!isReadable || fromTopics === undefined || fromData === undefined) return () => undefined;
   return (topics, data, shown) => {
     if (topics.length !== 1 + indexed.length) return undefined;
     const digits = topics.slice(1).map((topic) => topic.slice(2));
     const first = fromTopics(digits.join(""), shown);
     const second = first && fromData(data.slice(2), shown);
-    return second && Object.fromEntries(names.map((name) => [name, (first[name] ?? second[name]) as Json]));
+    return (
+      second && Object.fromEntries(inputs.map((one) => [one.name, (one.indexed ? first : second)[one.name] as Json]))
+    );
   };
 }

@@ -95,6 +95,13 @@ describe("the folder of a project's artifacts", () => {
     expect(problems).to.deep.equal([]);
   });
 
+  it("decodes an event's argument that is named like a method of all objects", async () => {
+    write("contracts/Good.json", { abi: [{ type: "event", name: "E", inputs: [{ name: "valueOf", type: "uint8" }] }] });
+    const [artifact] = await open().read();
+    const log = { address: "", topics: [id("E(uint8)")], data: toBeHex(5, 32) };
+    expect(artifact?.abi.events.get(id("E(uint8)"))?.read(log)).to.deep.equal({ valueOf: "5" });
+  });
+
   it("also reads the copies in Ignition's deployments", async () => {
     write("ignition/chain-31337/artifacts/Plant#Gate.json", { contractName: "Gate" });
     for (const path of ["deployed_addresses.json", "build-info/solc.json"]) write(`ignition/chain-31337/${path}`, "{}");
