@@ -66,6 +66,21 @@ describe("routine in the explorer", () => {
       expect(await methods({ show: "notable", ...order })).to.deep.equal(["advance", "freeze", "settle", "revoke"]);
   });
 
+  it("keeps a handover in view that leaves seats empty", async () => {
+    const other = await openStage(
+      new StagedMesh()
+        .found(T)
+        .handOver(T + 10)
+        .handOverTo(T + 60, [1, 2, 3, 4, 5]),
+    );
+    try {
+      const { recent } = await other.answer<Overview>("/overview");
+      expect(recent.filter(({ name }) => name === "OfficeTaken").map(({ time }) => time)).to.deep.equal([T + 80]);
+    } finally {
+      other.close();
+    }
+  });
+
   it("counts the empty blocks after each used one, except where the index has deleted blocks", async () => {
     const mesh = new StagedMesh().found(T).at(T + 2);
     mesh.at(T + 3).certify(T + 4);
