@@ -96,6 +96,15 @@ describe("the picture of the swarm on the overview", () => {
     await page.locator(".verdict-link.bad").waitFor();
   });
 
+  it("marks no renewal when the validators' record becomes unavailable", async () => {
+    const { page, scene, stage } = await open(SCENES[3]);
+    scene.stateOf = () => "unknown";
+    scene.issued++;
+    stage.set({});
+    await link(page, "lamp-0, device 0: registered").waitFor();
+    expect(await page.locator(".renewed").count()).to.equal(0);
+  });
+
   it("gives each state its own shape, and makes every cell, seat and caption a link", async () => {
     const { page } = await open(SCENES[50]);
     const shapes = (await page.evaluate(`[...document.querySelectorAll('.legend .symbol')].map((mark) => {

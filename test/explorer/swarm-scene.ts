@@ -142,7 +142,7 @@ export class Scene extends StagedMesh {
         for (const { base, count } of batches.filter(({ fleetId }) => fleetId === fleet)) {
           for (let index = Math.max(from, base); index < base + count; index++) {
             const state = stateOf(index);
-            const lastIssued = state === "never-enrolled" ? null : issued;
+            const lastIssued = state === "never-enrolled" || state === "unknown" ? null : issued;
             const known = { index, fleet: fleet ?? 0, batch: null, serialNumber: null, mac: null, columns: {} };
             yield { ...known, name: nameOf(index), state, certificate: null, lastIssued, lastRefusal: null };
           }

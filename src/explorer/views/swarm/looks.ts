@@ -34,7 +34,7 @@ export interface Look {
   readonly state: State;
   /** Of a block: the most frequent notable state of its other devices. */
   readonly minority?: State | undefined;
-  /** Start of the device's newest certificate; 0 if it has none, undefined if the reader may not know. */
+  /** Start of the device's newest certificate; 0 if it never enrolled, undefined if it is not known. */
   readonly issued?: number | undefined;
   readonly words: string;
   readonly path: string;
@@ -52,7 +52,7 @@ export function looksOf(cluster: Cluster, known: readonly KnownCell[] = []): Loo
     );
     if (unit === 1) {
       const name = own?.name === undefined ? `Device ${cell.index}` : `${own.name}, device ${cell.index}`;
-      const issued = own && (own.issued ?? 0);
+      const issued = own?.state === "never-enrolled" ? 0 : own?.issued;
       return { cell, tally, state, issued, words: `${name}: ${WORDS[state]}`, path: `/devices/${cell.index}` };
     }
     return {
