@@ -105,6 +105,20 @@ describe("the picture of the swarm on the overview", () => {
     expect(await page.locator(".renewed").count()).to.equal(0);
   });
 
+  it("names all seats in a block, and lets no seat hide a device that needs attention", async () => {
+    const { page } = await open((scene) => {
+      scene.fleets(1_000, 3).list("Revoked", [3]);
+      scene.candidate(8, 1).candidate(9, 2).candidate(10, 1_025).seat(2, [8, 9, 10, 4]);
+      scene.stateOf = (index) => (index === 1_025 ? "overdue" : "active");
+    });
+    const marks = (name: RegExp, mark: string) => link(page, name).locator(mark).count();
+    expect([
+      await marks(/^10 devices, 0 to 9: /, ".minority .revoked"),
+      await link(page, /^10 devices, 0 to 9: .*; holds seats 1, 2$/).count(),
+      await marks(/^lamp-1025, device 1025: overdue; holds seat 3$/, ".overdue"),
+    ]).to.deep.equal([1, 1, 1]);
+  });
+
   it("gives each state its own shape, and makes every cell, seat and caption a link", async () => {
     const { page } = await open(SCENES[50]);
     const shapes = (await page.evaluate(`[...document.querySelectorAll('.legend .symbol')].map((mark) => {

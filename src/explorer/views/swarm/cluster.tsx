@@ -14,8 +14,8 @@ export interface ClusterProps {
   readonly comb: Comb;
   readonly box: Box;
   readonly cellRadius: number;
-  /** The seats that devices hold, by the number of their cell. */
-  readonly seats: ReadonlyMap<number, number>;
+  /** For each cell, the seats that its devices hold. */
+  readonly seats: readonly (readonly number[])[];
 }
 
 export function ClusterPicture({ cluster, title, looks, comb, box, cellRadius, seats }: ClusterProps): JSX.Element {
@@ -47,7 +47,7 @@ export function ClusterPicture({ cluster, title, looks, comb, box, cellRadius, s
             at={comb.cells[i] ?? { x: 0, y: 0 }}
             isBlock={unit > 1}
             isFirst={i === 0}
-            seat={seats.get(i)}
+            seats={seats[i] ?? []}
           />
         ))}
       </svg>
@@ -75,24 +75,25 @@ interface CellProps {
   readonly at: Point;
   readonly isBlock: boolean;
   readonly isFirst: boolean;
-  readonly seat: number | undefined;
+  readonly seats: readonly number[];
 }
 
-function CellLink({ look, at, isBlock, isFirst, seat }: CellProps): JSX.Element {
-  const { cell, state, minority, issued, words, path } = look;
+function CellLink({ look, at, isBlock, isFirst, seats }: CellProps): JSX.Element {
+  const { cell, tally, state, minority, issued, words, path } = look;
   const changes = useChanges(`${cell.revoked} ${cell.held}`);
   const renewals = useChanges(issued);
-  const holds = seat === undefined ? "" : `; ${isBlock ? "one " : ""}holds seat ${seat}`;
+  const holds = seats.length === 0 ? "" : `; holds ${seats.length === 1 ? "seat" : "seats"} ${seats.join(", ")}`;
+  const needsAttention = NOTABLE.some((one) => tally[one] > 0);
   return (
     // Only one cell is a stop of the Tab key, which would otherwise take hundreds of presses to pass the picture.
     <a href={path} class="cell" tabindex={isFirst ? 0 : -1} aria-label={`${words}${holds}`}>
       <g transform={`translate(${(10 * at.x).toFixed(1)} ${(10 * at.y).toFixed(1)})`}>
-        {seat === undefined || state === "revoked" || state === "held" ? (
+        {seats.length === 0 || needsAttention ? (
           <Mark state={state} isBlock={isBlock} minority={minority} />
         ) : (
           <g class="with-seat">
             <path d={HEXAGON} />
-            <text>{seat}</text>
+            <text>{seats[0]}</text>
           </g>
         )}
         {renewals > 0 && <path key={`renewed ${renewals}`} class="renewed" d={HEXAGON} />}

@@ -47,14 +47,14 @@ export function Drawing({ width, swarm, known, overview, health }: DrawingProps)
     const [comb, box, own] = [combs[i], layout.combs[i], knownOf(cluster)];
     if (comb === undefined || box === undefined) return [];
     const centre = { x: box.x + box.width / 2, y: box.y + comb.radius * cellRadius };
-    const seats = committee.nodes.flatMap(({ seat, device }): [number, number][] => {
-      if (seat === undefined || device?.cluster !== cluster.fleetId) return [];
-      return [
-        [cluster.cells.findIndex(({ index, last = index }) => index <= device.index && device.index <= last), seat],
-      ];
-    });
+    const seated = committee.nodes.flatMap(({ seat, device }) =>
+      seat !== undefined && device?.cluster === cluster.fleetId ? { seat, index: device.index } : [],
+    );
+    const seats = cluster.cells.map(({ index: first, last = first }) =>
+      seated.filter(({ index }) => first <= index && index <= last).map(({ seat }) => seat),
+    );
     const title = titleOf(cluster, names[`fleet ${cluster.fleetId}`] ?? own?.name);
-    return { cluster, comb, box, centre, seats: new Map(seats), title, looks: looksOf(cluster, own?.cells) };
+    return { cluster, comb, box, centre, seats, title, looks: looksOf(cluster, own?.cells) };
   });
   const looks = clusters.flatMap((one) => one.looks);
   const unit = Math.max(...swarm.clusters.map((cluster) => cluster.unit));
