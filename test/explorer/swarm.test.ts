@@ -146,6 +146,26 @@ describe("the data of the swarm's picture", () => {
     expect(await (await get("/swarm")).text()).not.to.match(/lamps|Pumpe|active|overdue/);
   });
 
+  it("reads the batches once, and again when one is added", async () => {
+    const scene = new Scene(T).fleets(1).grow(Array.from({ length: 200 }, () => [1, 1]));
+    const stage = await staged(scene);
+    const { database } = stage;
+    const all = database.all.bind(database);
+    let rows = 0;
+    database.all = <R>(...query: Parameters<typeof all>) => {
+      const found = all<R>(...query);
+      rows += found.length;
+      return found;
+    };
+    const lastFrom = async (from: string) =>
+      (await stage.answer<Swarm>("/swarm", { fleet: "1", from })).clusters[0]?.cells.at(-1)?.index;
+    for (const from of ["0", "1", "2"]) expect(await lastFrom(from)).to.equal(200 * 256);
+    expect(rows).to.be.within(201, 300);
+    scene.grow([[1, 1]]);
+    await stage.index();
+    expect(await lastFrom("0")).to.equal(201 * 256);
+  });
+
   it("refuses a block that does not exist", async () => {
     const get = await served(new Scene(T).fleets(500));
     for (const query of ["fleet=2", "fleet=0", "fleet=1&from=500"]) {

@@ -1,8 +1,9 @@
 /** Divides the devices among a limited number of clusters and cells, so that the picture's data has a limited size. */
+import { groupedBy } from "../../../base/collections/maps.js";
 import type { Database } from "../../database.js";
 import { type Parameters, wholeNumber } from "../../parameters.js";
 import { type Query, notFound } from "../../query.js";
-import { type FleetRow, fleetLine } from "../fleets/table.js";
+import { type BatchRow, type FleetRow, fleetLine } from "../fleets/table.js";
 import { type Cluster, OTHER_FLEETS, type Part } from "./view.js";
 
 /** With more fleets, the smaller ones share the last cluster. */
@@ -121,19 +122,38 @@ function commonUnit(counts: readonly number[], room: number): number {
   }
 }
 
+type Batch = Pick<BatchRow, "fleetId" | "base" | "count">;
+
+interface Batches {
+  /** Hash of the block with the newest batch, which changes with an addition or a reorganisation. */
+  readonly stamp: string | undefined;
+  readonly all: readonly Batch[];
+  readonly byFleet: ReadonlyMap<number, readonly Batch[]>;
+}
+
+const keptBatches = new WeakMap<Database, Batches>();
+
+/** Returns the batches in the order of their indexes. They are cached, since anybody can request any part of them. */
+function batchesOf(database: Database): Batches {
+  const stamp = database.get<{ hash: string }>(
+    "SELECT hash FROM blocks WHERE number = (SELECT block FROM batches ORDER BY id DESC LIMIT 1)",
+  )?.hash;
+  const kept = keptBatches.get(database);
+  if (kept !== undefined && kept.stamp === stamp) return kept;
+  const all = database.all<Batch>("SELECT fleetId, base, count FROM batches ORDER BY base");
+  const batches = { stamp, all, byFleet: groupedBy(all, ({ fleetId }) => fleetId) };
+  keptBatches.set(database, batches);
+  return batches;
+}
+
 function runsOf(database: Database, fleetId: number, groups: readonly Group[], { from, count }: Part): Run[] {
-  const columns = "SELECT fleetId, base, count FROM batches";
-  type Row = Pick<Run, "fleetId" | "count"> & { readonly base: number };
-  const batches =
-    fleetId === OTHER_FLEETS
-      ? database.all<Row>(
-          `${columns} WHERE fleetId NOT IN (SELECT value FROM json_each(?)) ORDER BY base`,
-          JSON.stringify(groups.map((group) => group.fleetId)),
-        )
-      : database.all<Row>(`${columns} WHERE fleetId = ? ORDER BY base`, fleetId);
+  const { all, byFleet } = batchesOf(database);
+  const own = new Set(groups.map((group) => group.fleetId));
+  const batches = fleetId === OTHER_FLEETS ? all.filter((one) => !own.has(one.fleetId)) : (byFleet.get(fleetId) ?? []);
   const runs: Run[] = [];
   let start = -from;
   for (const batch of batches) {
+    if (start >= count) break;
     const [position, end] = [Math.max(0, start), Math.min(count, start + batch.count)];
     const index = batch.base + position - start;
     if (position < end) runs.push({ fleetId: batch.fleetId, index, count: end - position, position });
