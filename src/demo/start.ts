@@ -152,27 +152,33 @@ function sayWhatBecameOfTheLast({ setAside, continues }: Workspace, progress: Pr
 function commandsToTry({ workspace, running }: LocalMesh): string {
   const { folder, passphraseFile } = workspace;
   const program = programWords();
+  const file = (...parts: [string, ...string[]]): string => shellWord(folder.file(...parts));
   const command = (role: string, ...words: string[]): string =>
-    `  ${program} ${words.join(" ")} --data ${shellWord(folder.file(role))} --passphrase-file ${shellWord(passphraseFile)}`;
+    `  ${program} ${words.join(" ")} --data ${file(role)} --passphrase-file ${shellWord(passphraseFile)}`;
   return [
     "The mesh runs until Ctrl-C. See the swarm in a browser:",
     "",
     `  ${overviewLink(running)}`,
     "",
-    "In another terminal:",
+    "In another terminal, one command for each part:",
     "",
     command("operator", "mesh", "status"),
+    command("devices/lamp", "device", "reconstruct"),
+    command("devices/lamp", "device", "seal", file("operator", "mesh.json"), "--out", file("mesh.sealed")),
+    command("customer", "keys", "show", "deploy"),
+    command("operator", "attest", "log"),
+    "",
+    "More to try:",
+    "",
+    command("registrar", "revoke", "--device", "sensor-9"),
     command("operator", "mesh", "issuer", "show"),
     command("operator", "committee", "explain", "--epoch", "2"),
     command("operator", "beacon", "verify"),
     command("devices/lamp", "device", "renew"),
     command("devices/meter", "device", "show"),
     command("devices/gateway", "device", "reconstruct"),
-    command("devices/lamp", "device", "reconstruct"),
     command("registrar", "shards", "check", "--fleet", "1"),
-    command("registrar", "revoke", "--device", "sensor-9"),
-    command("customer", "keys", "show", "deploy"),
-    `  curl --cacert ${shellWord(folder.file("operator", "root.pem"))} https://${String(running.validators[0]?.ready["est"])}/.well-known/est/cacerts`,
+    `  curl --cacert ${file("operator", "root.pem")} https://${String(running.validators[0]?.ready["est"])}/.well-known/est/cacerts`,
     command("registrar", "fleet", "provision", "second", "--identity-keys", "10", "--scope", "geo:u33"),
     command("registrar", "fleet", "register", "second"),
   ].join("\n");

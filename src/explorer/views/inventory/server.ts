@@ -122,7 +122,7 @@ async function pageOf(answers: FleetAnswers, query: Query): Promise<Page<Invento
 const isCode = (error: unknown, code: string): boolean => error instanceof SwarmkeepError && error.code === code;
 
 function foundOf({ index, serialNumber, name }: KnownDevice): Found {
-  const names = [serialNumber, name].filter((text) => text !== null).join(", ");
+  const names = [...new Set([serialNumber, name])].filter((text) => text !== null).join(", ");
   const cut = names.length > TITLE_LENGTH ? `${names.slice(0, TITLE_LENGTH)}…` : names;
   return { kind: "Device", title: `Device ${index}${cut === "" ? "" : `: ${cut}`}`, path: `/devices/${index}` };
 }
