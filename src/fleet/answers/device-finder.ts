@@ -238,7 +238,7 @@ function certificateSerialOf(text: string): Uint8Array | undefined {
 /** Returns a device with its labels, as one safe line: `device 7 (SN-0417, 02:00:5e:00:00:01, pump)`. */
 export function deviceInWords({ index, device }: Pick<FoundDevice, "index" | "device">): string {
   const labels = LABELS.flatMap((label) => device?.[label] ?? []);
-  return labels.length === 0 ? `device ${index}` : `device ${index} (${visibleText(labels.join(", "))})`;
+  return labels.length === 0 ? `device ${index}` : `device ${index} (${visibleText([...new Set(labels)].join(", "))})`;
 }
 
 function ambiguous(text: string, found: readonly FoundDevice[], choices: readonly string[]): SwarmkeepError {

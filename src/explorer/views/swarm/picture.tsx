@@ -82,7 +82,10 @@ function useWidth(): [{ current: HTMLDivElement | null }, number] {
   const element = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(0);
   useLayoutEffect(() => {
-    const observer = new ResizeObserver(([entry]) => setWidth(Math.floor(entry?.contentRect.width ?? 0)));
+    const measure = (): void => setWidth(element.current?.clientWidth ?? 0);
+    measure();
+    // A new width changes the element's height, which browsers report as an error within the observer's own frame.
+    const observer = new ResizeObserver(() => requestAnimationFrame(measure));
     if (element.current !== null) observer.observe(element.current);
     return () => observer.disconnect();
   }, []);
