@@ -147,6 +147,20 @@ describe("the explorer's attested devices", () => {
     expect(own[1]?.attestation?.record).to.deep.equal(failed);
   });
 
+  it("lists the records of one batch by their times, whatever their order in it", async () => {
+    const database = await Database.open(":memory:");
+    try {
+      database.exec(`${TABLES} INSERT INTO attestationBatches VALUES (1, 3, 'root', 0, 1, 1, 'hash')`);
+      const times = [20, 0, 10].map((seconds) => Math.floor(world.now) - 30 + seconds);
+      const payloads = await Promise.all(times.map((issued) => world.record({ index: 7, issued })));
+      addRecords(database, nextUnread(database, 0) ?? expect.fail("no batch"), payloads);
+      const rows = database.all<{ issued: number }>("SELECT issued FROM attestationRecords ORDER BY id");
+      expect(rows.map(({ issued }) => issued)).to.deep.equal(times.toSorted());
+    } finally {
+      database.close();
+    }
+  });
+
   it("has pages without problems of accessibility, on large and small screens", async function () {
     skipWithoutBrowser(this);
     const browser = await startBrowser();

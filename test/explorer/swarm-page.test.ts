@@ -134,8 +134,18 @@ describe("the picture of the swarm on the overview", () => {
     expect(new Set(targets.filter((path) => path?.startsWith("/validators/"))).size).to.equal(9);
 
     await link(page, "lamp-0, device 0: certified").focus();
-    await page.keyboard.press("ArrowRight");
-    expect(await page.locator(".tip").innerText()).to.equal("lamp-1, device 1: certified");
+    // The rows of the 19 cells begin with the devices 0, 3, 7, 12 and 16.
+    for (const [key, device] of [
+      ["End", 18],
+      ["ArrowUp", 14],
+      ["Home", 0],
+      ["ArrowRight", 1],
+      ["ArrowDown", 5],
+      ["ArrowUp", 1],
+    ] as const) {
+      await page.keyboard.press(key);
+      expect(await page.locator(".tip").innerText(), key).to.contain(`lamp-${device}, device ${device}:`);
+    }
     await page.evaluate("window.isSameDocument = true");
     await page.keyboard.press("Enter");
     await until(page, "/^Device 1\\b/.test(document.querySelector('h1')?.innerText) && window.isSameDocument");
@@ -144,6 +154,7 @@ describe("the picture of the swarm on the overview", () => {
   it("shows a reader without the access key only what the ledger says", async () => {
     const { page } = await open(SCENES[50], { hasKey: false });
     await link(page, "48 registered").waitFor();
+    await link(page, /inventory adds them, with its access key/).waitFor();
     await link(page, "Device 258: revoked").waitFor();
     await link(page, "Seat 3, device 514: signs").waitFor();
     expect(await page.locator(".swarm").innerHTML()).not.to.match(/lamp-|gateway|old town|certified|overdue|enrolled/);

@@ -147,8 +147,11 @@ export function addRecords(database: Database, { number, root }: BatchRow, paylo
   database.transaction(() => {
     if (database.get(isWanted, number, root) === undefined) return;
     const devices = new Set<number>();
-    for (const payload of payloads) {
-      const { index, issued, expires, kind, reason, detail, policy } = decodeAttestationPayload(payload);
+    // Lists are in the order of the rows, and a batch's records are not in the order of their times.
+    const records = payloads
+      .map((payload) => decodeAttestationPayload(payload))
+      .toSorted((a, b) => a.issued - b.issued);
+    for (const { index, issued, expires, kind, reason, detail, policy } of records) {
       if (isAbsenceNotice({ kind })) continue;
       const digest = toHex0x(policy);
       database.run(

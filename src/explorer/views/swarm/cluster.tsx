@@ -37,7 +37,7 @@ export function ClusterPicture({ cluster, title, looks, comb, box, cellRadius, s
         role="group"
         tabindex={-1}
         aria-label={`${unit === 1 ? "Devices" : "Blocks"} of ${title}; the arrow keys move between them`}
-        onKeyDown={moveFocus}
+        onKeyDown={(event) => moveFocus(event, comb.cells)}
       >
         <circle class="disc" r={radius} />
         {looks.map((look, i) => (
@@ -103,13 +103,27 @@ function CellLink({ look, at, isBlock, isFirst, seats }: CellProps): JSX.Element
   );
 }
 
-const STEPS: Readonly<Record<string, number>> = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 };
-
-/** Moves the focus to the next or previous cell, in the order of the devices. */
-function moveFocus(event: KeyboardEvent): void {
-  const step = STEPS[event.key];
-  if (step === undefined || event.altKey || event.metaKey) return;
-  event.preventDefault();
+/** Moves the focus: sideways in the order of the devices, and up or down to the nearest cell of the next row. */
+function moveFocus(event: KeyboardEvent, places: readonly Point[]): void {
   const cells = [...(event.currentTarget as Element).querySelectorAll("a")];
-  cells.at((cells.indexOf(event.target as HTMLAnchorElement) + step) % cells.length)?.focus();
+  const current = Math.max(0, cells.indexOf(event.target as HTMLAnchorElement));
+  const { x, y } = places[current] ?? { x: 0, y: 0 };
+  const inRow = (direction: number): number => {
+    // Rows are offset by half a cell. The bias makes Up undo Down.
+    const distance = (place: Point): number => Math.hypot(place.x - x - direction / 10, 100 * (place.y - y));
+    const beyond = places.filter((place) => direction * (place.y - y) > 0.1);
+    return places.indexOf(beyond.toSorted((a, b) => distance(a) - distance(b))[0] as Point);
+  };
+  const targets: Readonly<Record<string, number>> = {
+    ArrowLeft: current - 1,
+    ArrowRight: current + 1,
+    ArrowUp: inRow(-1),
+    ArrowDown: inRow(1),
+    Home: 0,
+    End: cells.length - 1,
+  };
+  const target = targets[event.key];
+  if (target === undefined || event.altKey || event.metaKey) return;
+  event.preventDefault();
+  cells[target]?.focus();
 }

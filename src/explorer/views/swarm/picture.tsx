@@ -2,7 +2,7 @@
 import type { JSX } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 
-import { useData, withQuery } from "../../web/data.js";
+import { presentViews, useData, withQuery } from "../../web/data.js";
 import { count, plural } from "../../web/format.js";
 import { useHealth } from "../../web/health.js";
 import { usePageLocation } from "../../web/navigation.js";
@@ -26,6 +26,7 @@ export function SwarmPicture({ overview }: { overview: Overview | undefined }): 
   const loaded = useData<Swarm>(withQuery("/swarm", block));
   const own = useData<KnownSwarm>(mayReadInventory() ? withQuery("/inventory/swarm", block) : undefined, "blocks");
   const known = own.error === undefined ? own.value : undefined;
+  const isLedgerOnly = presentViews.value !== undefined && (!mayReadInventory() || own.error !== undefined);
   // The previous drawing stays while a block opens, so that the page does not jump.
   const last = useRef<Swarm>(undefined);
   const swarm = (last.current = loaded.value ?? (loaded.error === undefined ? last.current : undefined));
@@ -62,6 +63,18 @@ export function SwarmPicture({ overview }: { overview: Overview | undefined }): 
       {swarm?.clusters.length === 0 && (
         <p class="hint">
           No device is registered yet. <code>swarmkeep fleet add</code> adds a fleet.
+        </p>
+      )}
+      {swarm !== undefined && swarm.clusters.length > 0 && isLedgerOnly && (
+        <p class="hint">
+          The ledger has no names or certificates of devices.{" "}
+          {presentViews.value?.has("inventory") === true ? (
+            <a href="/inventory">The registrar's inventory adds them, with its access key.</a>
+          ) : (
+            <>
+              An explorer with <code>--registrar-data</code> adds them.
+            </>
+          )}
         </p>
       )}
     </section>
