@@ -65,6 +65,10 @@ tests:
       - { series: 'swarmkeep_http_answers_total{instance="a", status="503"}', values: "0+60x60" }
       - { series: 'swarmkeep_http_answers_total{instance="a", status="200"}', values: "0+60x60" }
       - { series: 'swarmkeep_http_answers_total{instance="b", status="200"}', values: "0+60x60" }
+      - series: 'swarmkeep_http_answers_total{instance="b", route="/crl/mesh-delta.crl", status="503"}'
+        values: "0+20x60"
+      - series: 'swarmkeep_http_answers_total{instance="b", route="/crl/mesh-p256-:name", status="503"}'
+        values: "0+20x60"
       - { series: 'swarmkeep_http_shed_total{instance="a", limit="in-flight"}', values: "0+120x60" }
       - { series: 'swarmkeep_http_shed_total{instance="b", limit="in-flight"}', values: "0+1x60" }
       - { series: 'swarmkeep_waits_put_off_total{instance="a", limit="waiting"}', values: "0+1x60" }

@@ -156,8 +156,10 @@ groups:
           summary: "{{ $labels.instance }} has not sent a transaction that was due"
           description: The field `spendingWarning` of /health has the limit that stopped it, and the remedy.
       - alert: SwarmkeepErrors
+        # Without the routes of delta CRLs, which answer 503 until a mesh's seventh scheduled head. TLS software and members
+        # up to 0.6.0 ask all the same. The second route also has the P-256 issuer's complete CRL, which `crlWarning` covers.
         expr: >-
-          sum by (instance) (rate(swarmkeep_http_answers_total{status=~"5.."}[10m]))
+          sum by (instance) (rate(swarmkeep_http_answers_total{status=~"5..", route!~"/crl/mesh-(delta.crl|p256-:name)"}[10m]))
           / sum by (instance) (rate(swarmkeep_http_answers_total[10m])) > 0.1
         for: 10m
         labels: { severity: warning }

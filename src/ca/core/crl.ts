@@ -93,6 +93,16 @@ export function* crlEntries(
   }
 }
 
+/** Minimum age of a delta CRL's base, in scheduled heads. */
+const DELTA_HEADS = 6;
+
+/** Returns the number of the CRL on which a head's delta CRL is based; undefined if the mesh is too young to have one. */
+export function deltaBase(number: number, times: { tickSeconds: number; headSeconds: number }): number | undefined {
+  const each = times.headSeconds / times.tickSeconds;
+  const base = (Math.floor(number / each) - DELTA_HEADS) * each;
+  return base < 1 ? undefined : base;
+}
+
 /** Changes of a delta CRL compared with the complete list at its base, and with every list in between. */
 export interface ListChanges {
   /** Devices listed since the base CRL, or held then and revoked now. */

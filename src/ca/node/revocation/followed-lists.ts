@@ -54,19 +54,21 @@ export function meshLists(files: X509Files, onEntries: () => void): ListsToFollo
 /**
  * Fetches one issuer's CRLs from a member, unless those of head `number` are stored.
  * @param lastTick the highest number that is taken. A thief's higher one would block the committee's own CRLs
+ * @param hasDelta whether the CRL with this number has a delta CRL
  * @throws Refusal; the errors of `get`
  */
 export async function fetchLists(
   lists: FollowedLists,
   number: number,
   lastTick: number,
+  hasDelta: (number: number) => boolean,
   get: (path: string) => Promise<Uint8Array>,
 ): Promise<void> {
   for (const isDelta of [false, true]) {
     const [path, stored] = [lists.path(isDelta), lists.stored(isDelta)];
     // A delta CRL comes only as a whole, so it is not requested before its complete CRL exists.
     const wanted = isDelta ? (lists.stored(false)?.number ?? 0) : number;
-    if ((stored?.number ?? 0) >= wanted) continue;
+    if ((stored?.number ?? 0) >= wanted || (isDelta && !hasDelta(wanted))) continue;
     const known = isDelta ? undefined : stored?.content;
     const verify = (content: Uint8Array): void => {
       if (content === known) return;

@@ -5,6 +5,7 @@
  */
 import { decodeBundle } from "../../core/bundle.js";
 import { decodeCommitteeList, verifyCommitteeList } from "../../core/committee-list.js";
+import { deltaBase } from "../../core/crl.js";
 import { type DrlHead, type HeadTrust, decodeSignedDrlHead, drlHeadToSign } from "../../core/drl.js";
 import { type SignatureChecks, verifyByGroup } from "../../../base/encoding/signatures.js";
 import type { Projection } from "../../../ledger/projection.js";
@@ -59,6 +60,7 @@ const AT_ONCE = 3;
 export class Following {
   readonly #options: FollowingOptions;
   readonly #tickSeconds: number;
+  readonly #headSeconds: number;
   readonly #stop = new AbortController();
   readonly #listWrites = new WorkQueue();
   /** The seats that are being read. */
@@ -72,6 +74,7 @@ export class Following {
   constructor(options: FollowingOptions) {
     this.#options = options;
     this.#tickSeconds = Number(options.projection.genesis?.parameters.tickSeconds ?? 1n);
+    this.#headSeconds = Number(options.projection.genesis?.parameters.headSeconds ?? 1n);
   }
 
   /** Asks the members in turn until `close`. It follows the clock, since this validator may get no more blocks. */
@@ -147,8 +150,10 @@ export class Following {
     // After the term, a CRL of its keys must not replace one of the next keys.
     const get = (path: string) =>
       peers.get(seat, path, { ...CRL_DOWNLOAD, signal }).finally(() => signal.throwIfAborted());
+    const times = { tickSeconds: this.#tickSeconds, headSeconds: this.#headSeconds };
+    const hasDelta = (crl: number): boolean => deltaBase(crl, times) !== undefined;
     for (const ofIssuer of lists.flatMap((of) => of(trust)))
-      await fetchLists(ofIssuer, number, this.#lastTick(), get).catch(this.#logFailure);
+      await fetchLists(ofIssuer, number, this.#lastTick(), hasDelta, get).catch(this.#logFailure);
   }
 
   async #takeList(seat: number): Promise<void> {

@@ -12,7 +12,7 @@ import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import type { DrlHead } from "../../core/drl.js";
 import { type CrlEntry, crlEntryPieces, crlOfPieces } from "../../core/x509/x509-crl.js";
 import type { TickClock } from "../../../ledger/ticks.js";
-import { type ListedDevice, crlEntries, datedEntries, listChanges } from "../../core/crl.js";
+import { type ListedDevice, crlEntries, datedEntries, deltaBase, listChanges } from "../../core/crl.js";
 import { type Places, encodePlaces } from "../../core/crl-reports.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
 import { neededAuthority } from "../issuing/authority.js";
@@ -22,8 +22,6 @@ import { type LedgerTimes, ListedDevices, STATE } from "./listed-devices.js";
 
 export type ListKind = typeof FROST_KIND.crl | typeof FROST_KIND.deltaCrl;
 
-/** Minimum age of a delta CRL's base, in scheduled heads. */
-const DELTA_HEADS = 6;
 /**
  * Seconds by which the revocation time of a single certificate may predate the first CRL that lists it, to allow for
  * clock skew and replication.
@@ -70,8 +68,8 @@ export class RevocationFiles {
 
   /** Returns the devices that a head's lists can have. */
   async devicesOf(head: DrlHead, finalised: FinalisedBlock): Promise<ListedDevices> {
-    const base = this.#base(head.number);
-    const baseBlock = base < 1 ? undefined : await this.#options.ticks.referenceBlock(base, finalised);
+    const base = deltaBase(head.number, this.#options.ticks.parameters);
+    const baseBlock = base === undefined ? undefined : await this.#options.ticks.referenceBlock(base, finalised);
     return new ListedDevices(this.#options, head, baseBlock);
   }
 
@@ -85,8 +83,8 @@ export class RevocationFiles {
     const { projection, generation, meshId, ticks } = this.#options;
     const { authority } = neededAuthority(projection, generation);
     const { number, issued: thisUpdate, expires: nextUpdate } = head;
-    const base = kind === FROST_KIND.crl ? undefined : this.#base(number);
-    if (base !== undefined && base < 1) return undefined;
+    const base = kind === FROST_KIND.crl ? undefined : deltaBase(number, ticks.parameters);
+    if (kind === FROST_KIND.deltaCrl && base === undefined) return undefined;
     const listed =
       base === undefined ? new ListedDevices(this.#options, head, undefined) : await this.devicesOf(head, finalised);
     const { times } = listed;
@@ -105,12 +103,6 @@ export class RevocationFiles {
     const entries = withSingle([entriesOf(added), entriesOf(removed, "removeFromCRL")], single, since);
     const pieces = await new Pace("urgent").collect(crlEntryPieces(datedEntries(entries, thisUpdate, times)));
     return crlOfPieces({ number, thisUpdate, nextUpdate, base }, pieces, authority);
-  }
-
-  #base(number: number): number {
-    const { tickSeconds, headSeconds } = this.#options.ticks.parameters;
-    const each = headSeconds / tickSeconds;
-    return (Math.floor(number / each) - DELTA_HEADS) * each;
   }
 }
 

@@ -32,7 +32,9 @@ export function fileRoutes(files: X509Files): FileRoute[] {
         kind: "network",
         code: "no-head",
         advice:
-          "It is signed with a revocation head, once the root CA has certified the group keys; try again in a few seconds.",
+          name === "deltaCrl"
+            ? `A new mesh signs its first delta CRL with its seventh scheduled revocation head. Use ${CA_PATH.crl} until then.`
+            : "It is signed with a revocation head, once the root CA has certified the group keys; try again in a few seconds.",
       });
     },
   }));

@@ -24,7 +24,7 @@ import { crlTwinOf, madeTwins } from "../../../issuer/core/made-twins.js";
 import { NOW, checks, externalAad, groupSign, meshId, revocations, seed, trust } from "../../core/fixtures.js";
 
 const LISTS = [CA_PATH.crl, CA_PATH.deltaCrl, crlTwinPath(1), crlTwinPath(1, true), TWIN_PATH.allLists];
-const projection = { genesis: { parameters: { tickSeconds: 1n } }, listDiffers: () => true } as never;
+const projection = { genesis: { parameters: { tickSeconds: 1n, headSeconds: 1n } }, listDiffers: () => true } as never;
 const unsigned = (list: Uint8Array): Uint8Array => Uint8Array.from(list).fill(0, -64);
 
 describe("the lists that a validator serves", () => {
@@ -121,6 +121,18 @@ describe("the lists that a validator serves", () => {
     asked = [];
     await pass(30);
     expect(asked.filter((url) => url !== crlTwinPath(2))).to.deep.equal(Array(3).fill(CA_PATH.drlHead));
+  });
+
+  it("asks for no delta CRL before the seventh scheduled head, which has the first", async () => {
+    member = await start(await scratchFolder());
+    await sign(6);
+    follow();
+    await pass(30);
+    expect(asked).to.include.members([CA_PATH.crl, crlTwinPath(1)]);
+    expect(asked.filter((url) => url.includes("delta"))).to.deep.equal([]);
+    await sign(7);
+    await pass(10);
+    expect(await own.served()).to.deep.equal(await member.served());
   });
 
   it("has a revocation within seconds at a validator without a seat", async () => {
