@@ -220,6 +220,27 @@ groups:
         annotations:
           summary: Validator {{ $labels.instance }} has a problem with a key of the experimental P-256 issuer
           description: After a failed handover no twins are signed, and their CRL expires. See `issuer.warnings` in /health.
+  # For every role with metrics. Each reports the space that it wants: 1 GB on a server, and at most 8 MB on a device.
+  - name: swarmkeep-disks
+    rules:
+      - alert: SwarmkeepDiskLow
+        # One alert for a role's folders, since they usually share a disk.
+        expr: min without (folder) (swarmkeep_disk_free_bytes < swarmkeep_disk_wanted_bytes)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The {{ $labels.role }} at {{ $labels.instance }} has only {{ $value | humanize1024 }}B of free disk space
+          description: &disk >-
+            Enlarge the disk, or free space outside the role's folder, for example with `journalctl --vacuum-size=100M` and
+            `apt clean`. Delete nothing in that folder.
+      - alert: SwarmkeepDiskAlmostFull
+        # 256 MB on a server, whose ledger node stops at 64 MB.
+        expr: min without (folder) (swarmkeep_disk_free_bytes < swarmkeep_disk_wanted_bytes / 4)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The {{ $labels.role }} at {{ $labels.instance }} is about to stop, with {{ $value | humanize1024 }}B of free disk space
+          description: *disk
   # Evaluated less often, since its ranges cover the longest outage budget: validators that are down report nothing.
   - name: swarmkeep-outages
     rules:

@@ -23,6 +23,7 @@ import type { DataFolder } from "../base/runtime/data-folder.js";
 import type { Logger } from "../base/runtime/log.js";
 import { MemoryRelease, YoungGeneration, limitHeapGrowth } from "../base/runtime/memory.js";
 import type { MeshFile } from "../base/runtime/mesh-file.js";
+import { serverFolders, withFreeSpace } from "../base/runtime/free-space.js";
 import { type Metrics, createMetrics } from "../base/runtime/metrics.js";
 import { openWitnessedTime } from "../base/runtime/witnessed-time.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
@@ -139,7 +140,7 @@ class Validator implements RunningValidator {
     atEnd(() => endpoint.close());
     const mark = new HistoryMark(folder.file("finalised.json"));
     const { signal } = this.#stop;
-    const metrics = createMetrics();
+    const metrics = withFreeSpace(createMetrics(), "validator", serverFolders(folder.path));
     const postEvery = settings.postEvery ?? 1;
     const funds = new FundsWatch({ endpoint, account: this.account, projection, postEvery, metrics, clock, log });
     let crlWarning = (): string | null => null;

@@ -266,6 +266,7 @@ describe("interoperability", () => {
   it("a validator has the metrics of the alerts on a full CRL and on the time left", async () => {
     const text = await (await fetch(`http://127.0.0.1:${mesh.validator(1).place.sidePort}/metrics`)).text();
     expect(text).to.contain('swarmkeep_health_warning_info{field="crlWarning"} 0');
+    expect(text).to.match(/^swarmkeep_disk_free_bytes\{role="validator",folder="data"\} \d+$/m);
     expect(text).to.match(/^swarmkeep_devices_fail_timestamp_seconds\S* \d{10}$/m);
   });
 

@@ -260,7 +260,7 @@ describe("a founding by invitation", function () {
     );
     const limits = { maximumBytes: 1 << 20, milliseconds: 10_000 };
     expect((await httpRequest(`http://127.0.0.1:${north.ports[5]}/metrics`, limits)).body.toString()).to.contain(
-      "swarmkeep_",
+      'swarmkeep_disk_free_bytes{role="validator",folder="chain"}',
     );
     const { readers } = await north.run("chain status");
     expect(readers.map(({ name, state }: { name: string; state: string }) => `${name} ${state}`)).to.deep.equal([

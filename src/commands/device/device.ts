@@ -395,8 +395,9 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
       if (isNew || context.globals.json !== true) report(context, issued);
     };
     if (once) return runOnce({ ...common, onEvent, onCertified }, signal);
+    const data = context.dataFolder("device");
     const server =
-      address && (await (await import("../../device/tls/file-metrics.js")).serveFileMetrics(common, address));
+      address && (await (await import("../../device/tls/file-metrics.js")).serveFileMetrics(common, address, data));
     try {
       if (isNew) report(context, await agent.enrol({ signal }));
       await besideNeighbours(agent, () =>

@@ -7,6 +7,7 @@ import { basename, dirname, join } from "node:path";
 import * as v from "../../base/encoding/schema.js";
 import { readLimited } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { wantedBytes } from "../../base/runtime/free-space.js";
 import { checkJournal } from "../../base/runtime/journal.js";
 import { expectResealed } from "../../base/runtime/resealed.js";
 import { expectSealedForm, openSealer } from "../../base/runtime/sealed-file.js";
@@ -19,8 +20,8 @@ import type { Found } from "../folders/walk.js";
 import { type Finding, attempt, ok, problem, warning } from "./finding.js";
 
 const MEGABYTE = 1 << 20;
-/** Free-space thresholds as [problem, warning]. They are lower for devices, which write only a few kilobytes. */
-const FREE_BYTES = { device: [MEGABYTE, 8 * MEGABYTE], other: [64 * MEGABYTE, 1_024 * MEGABYTE] } as const;
+/** Free space below which a low disk is a problem. A device writes only a few kilobytes, and geth stops at 64 MB. */
+const LEAST_BYTES = { device: MEGABYTE, other: 64 * MEGABYTE } as const;
 const FREE_INODES = 1_000;
 /** Size limit for checking a database. It has to be copied first, because the daemon holds an exclusive lock. */
 const MAXIMUM_DATABASE_BYTES = 256n << 20n;
@@ -86,16 +87,16 @@ export async function checkPermissions({ path, entries }: Examined): Promise<Fin
 
 export function diskFinding(
   role: string,
-  space: { bavail: number; bsize: number; files: number; ffree: number },
+  space: { bavail: number; blocks: number; bsize: number; files: number; ffree: number },
 ): Finding {
-  const [least, enough] = role === "device" ? FREE_BYTES.device : FREE_BYTES.other;
+  const least = role === "device" ? LEAST_BYTES.device : LEAST_BYTES.other;
   const free = space.bavail * space.bsize;
   const text = `${Math.floor(free / MEGABYTE)} MB are free`;
   const remedy = "Free some space or enlarge the disk: a process that cannot store a record sends nothing.";
   // File systems without a limit report no inodes.
   if (space.files > 0 && space.ffree < FREE_INODES)
     return problem("disk", `only ${space.ffree} more files fit`, remedy);
-  if (free >= enough) return ok("disk", text);
+  if (free >= wantedBytes(role, space)) return ok("disk", text);
   return (free < least ? problem : warning)("disk", `only ${text}`, remedy);
 }
 

@@ -2,6 +2,8 @@
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { startSideServer } from "../../base/net/side-server.js";
 import { type Clock, pause, systemClock } from "../../base/runtime/clock.js";
+import { serverFolders, withFreeSpace } from "../../base/runtime/free-space.js";
+import type { Metrics } from "../../base/runtime/metrics.js";
 import { asSwarmkeepError } from "../../terminal/command.js";
 import type { FleetMetrics } from "../../fleet/answers/fleet-metrics.js";
 import { checkKeys, keyFolderOf } from "../../fleet/channel-keys/service.js";
@@ -26,13 +28,18 @@ export async function readMetrics(registrar: RegistrarFolder, gauges: FleetMetri
   });
 }
 
+/** Returns all metrics of a registrar. Its free space is current even if the last reading has failed. */
+export function metricsOf(registrar: RegistrarFolder, gauges: FleetMetrics): Metrics {
+  return withFreeSpace(gauges.metrics, "registrar", serverFolders(registrar.folder.path));
+}
+
 /** Serves /metrics and /health at `listen`. @throws SwarmkeepError `bad-endpoint` */
 export function metricsTask(listen: string, intervalSeconds: number, clock: Clock = systemClock): DaemonTask {
   const address = parseEndpoint(listen);
   return async ({ context, registrar, gauges, signal }) => {
     let problem: string | undefined = "the first reading is under way";
     const health = () => ({ ok: problem === undefined, problem });
-    const server = await startSideServer({ ...address, metrics: gauges.metrics, health });
+    const server = await startSideServer({ ...address, metrics: metricsOf(registrar, gauges), health });
     const url = `http://${listen}/metrics`;
     context.print({ url }, `metrics      ${url}`);
     while (!signal.aborted) {

@@ -13,7 +13,7 @@ import { type KeepOptions, auditTask, withAuditOptions } from "./audit.js";
 import { type ApiOptions, apiTasks, withApiOptions } from "./api.js";
 import { type DeliveryOptions, devicePassphraseOption, passphrasesOf, printKeyEvent } from "./channel-keys.js";
 import { type DaemonTask, runTasks } from "./daemon-task.js";
-import { metricsTask, readMetrics } from "./metrics.js";
+import { metricsOf, metricsTask, readMetrics } from "./metrics.js";
 import { shardsTask } from "./shards-task.js";
 
 interface RunOptions extends ApiOptions, DeliveryOptions, KeepOptions {
@@ -52,7 +52,7 @@ async function metrics(context: CommandContext, options: RunOptions & { readonly
   await withSharedRegistrar(context, async (registrar) => {
     const gauges = new FleetMetrics();
     await readMetrics(registrar, gauges);
-    await writeOutput(options.out ?? "-", await gauges.metrics.text(), PUBLIC_FILE);
+    await writeOutput(options.out ?? "-", await metricsOf(registrar, gauges).text(), PUBLIC_FILE);
   });
 }
 

@@ -1,7 +1,6 @@
 /**
  * Serves the times of a TLS folder's certificate and CRL to Prometheus; deploy/monitoring/alerts.yml has their alerts. They
- * are timestamps, so that a rule can go on counting when the agent is dead. The text is written here, since Prometheus'
- * client library would cost each device memory for four numbers.
+ * are timestamps, so that a rule can go on counting when the agent is dead.
  */
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -9,16 +8,14 @@ import { join } from "node:path";
 import type { HttpListener } from "../../base/net/http-listener.js";
 import { type Health, startSideServer } from "../../base/net/side-server.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { withFreeSpace } from "../../base/runtime/free-space.js";
+import { gauge } from "../../base/runtime/metric-text.js";
 import { type DatedFile, type Validity, datedFiles, readValidities } from "./file-validity.js";
 import type { TlsFolderOptions } from "./tls-folder.js";
 
 const TYPE = "text/plain; version=0.0.4; charset=utf-8";
 /** A missing or unreadable file counts as expired, so that the alerts fire. */
 const MISSING: Validity = { issued: 0, expires: 0 };
-
-function gauge(name: string, help: string, value: number): string {
-  return `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${name} ${value}\n`;
-}
 
 const GAUGES: Readonly<Record<DatedFile, (times: Validity) => string>> = {
   "tls.crt": ({ issued, expires }) =>
@@ -43,10 +40,14 @@ function timesOf(folder: string, name: DatedFile): () => Promise<Validity> {
   };
 }
 
-/** Serves /metrics and /health. An address that cannot be opened only causes a warning, since renewals matter more. */
+/**
+ * Serves /metrics and /health. An address that cannot be opened only causes a warning, since renewals matter more.
+ * @param data the device's data folder
+ */
 export async function serveFileMetrics(
   { agent, folder, crl, onWarning }: Pick<TlsFolderOptions, "agent" | "folder" | "crl" | "onWarning">,
   address: { readonly host: string; readonly port: number },
+  data: string,
 ): Promise<HttpListener | undefined> {
   const files = datedFiles(crl).map((name) => ({ name, read: timesOf(folder, name) }));
   const readAll = (): Promise<(Validity & { name: DatedFile })[]> =>
@@ -56,8 +57,9 @@ export async function serveFileMetrics(
     const invalid = (await readAll()).filter(({ expires }) => expires <= agent.now()).map(({ name }) => name);
     return { ok: invalid.length === 0, invalid };
   }
+  const metrics = withFreeSpace({ type: TYPE, text }, "device", { data, tls: folder });
   try {
-    return await startSideServer({ ...address, metrics: { type: TYPE, text }, health });
+    return await startSideServer({ ...address, metrics, health });
   } catch (cause) {
     if (!(cause instanceof SwarmkeepError)) throw cause;
     onWarning?.(

@@ -165,16 +165,18 @@ describe("swarmkeep doctor", () => {
   });
 
   it("judges disks, clocks, ends and a validator's own reports by their limits", () => {
-    const disk = (role: string, megabytes: number, ffree = 9_999): string =>
-      diskFinding(role, { bavail: megabytes, bsize: 1 << 20, files: 10_000, ffree }).level;
+    const disk = (role: string, megabytes: number, ffree = 9_999, blocks = 2_000): string =>
+      diskFinding(role, { bavail: megabytes, blocks, bsize: 1 << 20, files: 10_000, ffree }).level;
     const disks = [
       disk("validator", 63),
       disk("validator", 64),
       disk("validator", 1_024),
       disk("device", 8),
       disk("device", 8, 5),
+      disk("device", 7),
+      disk("device", 2, 9_999, 4),
     ];
-    expect(disks).to.deep.equal(["problem", "warning", "ok", "ok", "problem"]);
+    expect(disks).to.deep.equal(["problem", "warning", "ok", "ok", "problem", "warning", "ok"]);
     const clocks = [[0, 900, 1], [-40, -41, 0], [61], []].map((ahead) => clockFinding(ahead)?.level);
     expect(clocks).to.deep.equal(["ok", "warning", "problem", undefined]);
     const ages = [-61, 120, 121].map((age) => `${ageFinding("n", age).check} ${ageFinding("n", age).level}`);

@@ -21,15 +21,19 @@ describe("a failed reading of a registrar's metrics", () => {
       const [port] = await freePorts(1);
       const stopping = new AbortController();
       const pauses: { seconds: number; status: number }[] = [];
+      let text = "";
       async function sleep(milliseconds: number): Promise<void> {
+        text = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
         const { status } = await fetch(`http://127.0.0.1:${port}/health`).finally(() => stopping.abort());
         pauses.push({ seconds: milliseconds / 1000, status });
       }
-      // A registrar without a folder or a mesh cannot be read.
-      const daemon = { context: { globals: {}, print() {} }, registrar: {}, gauges: new FleetMetrics() };
+      // A registrar without a mesh cannot be read.
+      const registrar = { folder: { path: "." } };
+      const daemon = { context: { globals: {}, print() {} }, registrar, gauges: new FleetMetrics() };
       const task = metricsTask(`127.0.0.1:${port}`, interval, { ...systemClock, sleep });
       await task({ ...daemon, signal: stopping.signal } as unknown as RegistrarDaemon);
       expect(pauses).to.deep.equal([{ seconds: expected, status: 503 }]);
+      expect(text).to.contain(`swarmkeep_disk_wanted_bytes{role="registrar",folder="data"} ${2 ** 30}\n`);
     });
   }
 });

@@ -1,4 +1,4 @@
-import { rm, writeFile } from "node:fs/promises";
+import { rm, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -24,7 +24,7 @@ describe("the metrics of a TLS folder", () => {
 
   async function serve(crl?: boolean): Promise<void> {
     const agent = { now: () => now } as never;
-    server = await serveFileMetrics({ agent, folder, crl }, { host: "127.0.0.1", port: 0 });
+    server = await serveFileMetrics({ agent, folder, crl }, { host: "127.0.0.1", port: 0 }, join(folder, "missing"));
   }
 
   /** Returns the values by the distinct part of their names. */
@@ -67,6 +67,17 @@ describe("the metrics of a TLS folder", () => {
   it("leave out a list that the agent does not keep", async () => {
     await serve(false);
     expect(await values()).to.have.keys("certificate_issued", "certificate_expiry");
+  });
+
+  it("give the free space of each folder that exists, and a device's limit", async () => {
+    await serve();
+    const text = await (await page("metrics")).text();
+    const samples = [...text.matchAll(/^swarmkeep_disk_\w+\{(.*)\} (\d+)$/gm)];
+    expect(samples.map(([, labels]) => labels)).to.deep.equal(Array(2).fill('role="device",folder="tls"'));
+    const { bavail, bsize } = await statfs(folder);
+    // Other processes write to this disk too.
+    expect(Number(samples[0]?.[2]) / (bavail * bsize)).to.be.closeTo(1, 0.2);
+    expect(Number(samples[1]?.[2])).to.equal(8 << 20);
   });
 
   withTool("promtool", "Prometheus", () => {
