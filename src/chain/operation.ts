@@ -65,16 +65,13 @@ interface StatusOptions extends Pick<VoteSources, "clock" | "signal"> {
   readonly link?: LinkClient;
 }
 
-/** Returns the state of each node, and the ledger's votes. */
+/** Returns the state of each voting node, and the ledger's votes. */
 export async function chainStatus(
   folder: NodeFolder,
   { clock, signal, link: kept }: StatusOptions = { clock: systemClock },
 ) {
   const { roster } = await chainOf(folder);
-  const [reports, readers] = await Promise.all([
-    reportsOf(folder, roster.nodes, kept),
-    readersOf(folder, roster, kept),
-  ]);
+  const reports = await reportsOf(folder, roster.nodes, kept);
   const {
     count,
     nodes: states,
@@ -94,17 +91,20 @@ export async function chainStatus(
     nodes,
     block,
     ledgerNodes: count,
-    readers,
     ...rulesOf(roster),
   };
 }
 
-async function readersOf(folder: NodeFolder, roster: Roster, kept?: LinkClient) {
-  const { readers = [] } = roster;
-  const reports = await reportsOf(folder, readers, kept);
-  return readers.map(({ name, endpoint }, i) => {
+/** Returns the state of each reader. One behind a firewall does not answer, but the voting nodes hear from it. */
+export async function readerStatus(folder: NodeFolder, { nodes, readers = [] }: Roster) {
+  if (readers.length === 0) return [];
+  const heardBy = (link: LinkClient) =>
+    Promise.all(nodes.map((node) => link.connectedReaders(asReached(folder, node)).catch(() => [])));
+  const [reports, heard] = await Promise.all([reportsOf(folder, readers), withLink(folder, undefined, heardBy)]);
+  return readers.map(({ name, endpoint, cometId }, i) => {
     const report = reports[i];
-    const state = report === undefined ? "unreachable" : report.isCatchingUp ? "joining" : "reading";
+    const unanswered = heard.flat().includes(cometId) ? "connected" : "unreachable";
+    const state = report === undefined ? unanswered : report.isCatchingUp ? "joining" : "reading";
     return { name, endpoint, state, height: report?.height, versions: report?.versions };
   });
 }

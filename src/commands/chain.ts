@@ -14,8 +14,8 @@ import type { Versions } from "../chain/node/link.js";
 import { describeNodes, expectVotes, marginOf } from "../committee/core/margin.js";
 import { type CommandContext, action, parseAmount } from "../terminal/command.js";
 import { type NodeFolder, openNodeFolder } from "../chain/node-folder.js";
-import { runNode } from "../chain/node/supervisor.js";
-import { chainStatus } from "../chain/operation.js";
+import { chainOf, runNode } from "../chain/node/supervisor.js";
+import { chainStatus, readerStatus } from "../chain/operation.js";
 import { registerChanges } from "./chain-changes.js";
 
 /** Shutdown timeout, long enough for both geth and CometBFT to exit. */
@@ -75,8 +75,14 @@ async function run(
   });
 }
 
+async function statusOf(folder: NodeFolder) {
+  const { roster } = await chainOf(folder);
+  const [voting, readers] = await Promise.all([chainStatus(folder), readerStatus(folder, roster)]);
+  return { ...voting, readers };
+}
+
 async function status(context: CommandContext, { check }: { readonly check?: boolean }): Promise<void> {
-  const found = await chainStatus(await folderOf(context));
+  const found = await statusOf(await folderOf(context));
   const { block, ledgerNodes } = found;
   const mayFail = marginOf(Infinity, ledgerNodes);
   const lines = [
@@ -96,7 +102,7 @@ async function status(context: CommandContext, { check }: { readonly check?: boo
 }
 
 /** Describes the readers, the rules, and the programs of each node that answers. */
-function linesOfRoster({ nodes, readers, forks, created }: Awaited<ReturnType<typeof chainStatus>>): string[] {
+function linesOfRoster({ nodes, readers, forks, created }: Awaited<ReturnType<typeof statusOf>>): string[] {
   const programs = (versions: Versions | undefined): string =>
     Object.entries(versions ?? {})
       .map(([program, version]) => `${program} ${visibleText(version)}`)
@@ -104,7 +110,7 @@ function linesOfRoster({ nodes, readers, forks, created }: Awaited<ReturnType<ty
   return [
     ...readers.map(
       ({ name, endpoint, state, height }) =>
-        `${state.padEnd(12)} ${endpoint}  block ${height ?? "unknown"}  operator ${quotedText(name)}  reader`,
+        `${state.padEnd(12)} ${endpoint}  block ${height ?? "unknown"}  operator ${quotedText(name)}  reader${state === "unreachable" ? ", which the ledger does not need" : ""}`,
     ),
     ...Object.entries(forks).map(([name, time]) => `fork         ${name} from ${when(time)}`),
     ...created.map((credit) => `created      ${describeCredit(credit)}, by the last change`),

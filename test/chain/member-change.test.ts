@@ -40,6 +40,7 @@ describe("the node in an admission or a removal", () => {
       roster: () => roster,
       report: async () => ({ ...status, roster: rosterDigest(roster), abilities: ABILITIES }),
       askComet: () => Promise.reject(new Error("no engine")),
+      silences: async () => new Map(),
       onConsent: () => undefined,
     });
   }

@@ -229,7 +229,8 @@ function genesisOf({ time, founders }: ChainGenesis): string {
   });
 }
 
-function settingsOf(folder: NodeFolder, { roster }: ChainFile, sockets: string, trust?: SnapshotTrust): string {
+/** Returns the content of CometBFT's config.toml. */
+export function settingsOf(folder: NodeFolder, { roster }: ChainFile, sockets: string, trust?: SnapshotTrust): string {
   const peers = peersOf(folder, roster);
   const settings = {
     moniker: "swarmkeep",
@@ -240,7 +241,11 @@ function settingsOf(folder: NodeFolder, { roster }: ChainFile, sockets: string, 
     filter_peers: true,
     "rpc.laddr": `unix://${join(sockets, "comet")}`,
     "p2p.laddr": `tcp://${folder.settings.listen}`,
-    "p2p.persistent_peers": peers.map(({ cometId, endpoint }) => `${cometId}@${endpoint}`).join(),
+    // Readers dial the voting nodes, and need not accept connections.
+    "p2p.persistent_peers": peers
+      .filter((peer) => roster.nodes.includes(peer))
+      .map(({ cometId, endpoint }) => `${cometId}@${endpoint}`)
+      .join(),
     "p2p.unconditional_peer_ids": peers.map(({ cometId }) => cometId).join(),
     "p2p.pex": false,
     "p2p.addr_book_strict": false,

@@ -6,7 +6,7 @@ import { TokenBuckets } from "../../base/net/token-buckets.js";
 import type { ChainNode } from "../roster.js";
 
 /** A connected CometBFT sends at least a ping each minute. */
-const SILENT_SECONDS = 70;
+export const SILENT_SECONDS = 70;
 /** Each seat waits this much longer than the previous one, so that the nodes restart one after another. */
 const SEAT_SECONDS = 15;
 /** A dishonest node can fake the signs, so they cause at most one restart in this time. */

@@ -27,6 +27,7 @@ import {
   readChainData,
 } from "../roster.js";
 import { type CometStatus, type Target, COMMIT, targetOf } from "./comet.js";
+import { SILENT_SECONDS } from "./dead-connections.js";
 import { withinWindow } from "./light-window.js";
 
 /** The methods of CometBFT's RPC that its light client needs. */
@@ -69,6 +70,8 @@ export interface LinkSource {
   roster(): Roster;
   report(): Promise<Report>;
   askComet(request: object): Promise<Buffer>;
+  /** Returns the seconds for which each peer of CometBFT has sent nothing, by its identifier. */
+  silences(): Promise<ReadonlyMap<string, number>>;
   /** Receives the seconds for which the validator beside this node lets the chain idle. */
   onConsent(seconds: number): void;
 }
@@ -94,6 +97,8 @@ const REPORT = v.object({
   isIdle: v.optional(v.boolean()),
   versions: v.optional(v.object(v.each(["swarmkeep", "geth", "cometbft"], v.text("a version", /^[^]{0,40}$/)))),
 });
+
+const READERS = v.object({ connected: v.list(v.string(), 64) });
 
 /** A request that fails loses its connection: every caller treats all failures alike. */
 function answering(
@@ -127,12 +132,19 @@ export function serveAsNode(
   return listen(host, port);
 }
 
+async function connectedReaders(source: LinkSource): Promise<string[]> {
+  const silences = await source.silences();
+  const { readers = [] } = source.roster();
+  return readers.map(({ cometId }) => cometId).filter((id) => (silences.get(id) ?? Infinity) <= SILENT_SECONDS);
+}
+
 export function serveLink(folder: NodeFolder, source: LinkSource): Promise<HttpListener> {
   return serveAsNode(folder, portOf(folder.settings.listen, "link"), async ({ id, method, params }, certificate) => {
     if (!allNodes(source.roster()).some((node) => shows(node, certificate)))
       throw new Error("not a node of the roster");
     if (method === "report") return JSON.stringify(await source.report());
     if (method === "roster") return JSON.stringify(source.roster());
+    if (method === "readers") return JSON.stringify({ connected: await connectedReaders(source) });
     if (method === "consent" && shows(folder.identity, certificate)) {
       source.onConsent(v.read(v.integer(), params, badData));
       return "{}";
@@ -171,6 +183,11 @@ export class LinkClient {
   async reports(nodes: readonly ChainNode[]): Promise<PeerReport[]> {
     const reports = await Promise.all(nodes.map((node) => this.#report(node).catch(() => [])));
     return reports.flat().sort((a, b) => b.height - a.height);
+  }
+
+  /** Returns the CometBFT identifiers of the readers from which a node hears. */
+  async connectedReaders(node: ChainNode): Promise<readonly string[]> {
+    return readChainData(READERS, await this.ask(node, { method: "readers" }), node.endpoint).connected;
   }
 
   async roster(node: ChainNode): Promise<Roster> {

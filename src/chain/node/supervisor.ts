@@ -15,7 +15,7 @@ import { expectGeth } from "../geth/geth-program.js";
 import { CHAIN_FILE, type ChainFile, readChainFile, writeChainFile } from "../chain-file.js";
 import type { NodeFolder } from "../node-folder.js";
 import { rosterDigest } from "../roster.js";
-import { type CometStatus, askComet, cometStatus, expectComet } from "./comet.js";
+import { type CometStatus, askComet, cometSilences, cometStatus, expectComet } from "./comet.js";
 import { DeadConnections } from "./dead-connections.js";
 import { engineLog } from "./engine-log.js";
 import { IdleConsent } from "./idling.js";
@@ -73,6 +73,7 @@ export async function runNode(options: RunOptions): Promise<void> {
         versions,
       }),
       askComet: (request) => askComet(sockets, request),
+      silences: () => cometSilences(sockets),
       onConsent: (seconds) => consent.give(seconds),
     });
     cleanups.push(() => link.close());

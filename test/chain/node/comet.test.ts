@@ -5,7 +5,7 @@ import { expect } from "chai";
 
 import { makeFolder } from "../../../src/base/runtime/atomic-file.js";
 import { type Application, serveAbci } from "../../../src/chain/bridge/abci.js";
-import { FAILURE_LINE, signedFile, startComet } from "../../../src/chain/node/comet.js";
+import { FAILURE_LINE, settingsOf, signedFile, startComet } from "../../../src/chain/node/comet.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { consortium, skipWithout } from "../sites.js";
 import { precommitFirstBlock, untilBlockIsLogged } from "./dated-vote.js";
@@ -22,6 +22,16 @@ describe("the process of CometBFT", function () {
         FAILURE_LINE,
       );
     }
+  });
+
+  it("dials no reader, but accepts its connection", async () => {
+    const { sites, chain } = await consortium();
+    const roster = { ...chain.roster, readers: [sites[4].node] };
+    const lines = settingsOf(sites[0].folder, { ...chain, roster }, "sockets").split("\n");
+    const naming = (seat: 1 | 4) =>
+      lines.filter((line) => line.includes(sites[seat].node.cometId)).map((line) => line.split(" ")[0]);
+    expect(naming(1)).to.deep.equal(["p2p.persistent_peers", "p2p.unconditional_peer_ids"]);
+    expect(naming(4)).to.deep.equal(["p2p.unconditional_peer_ids"]);
   });
 
   /** Returns the only voter of a new chain. `run` resolves with the reason for which its CometBFT has ended. */

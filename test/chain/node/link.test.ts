@@ -4,7 +4,7 @@ import { expect } from "chai";
 
 import type { HttpListener } from "../../../src/base/net/http-listener.js";
 import { LinkClient, serveLink } from "../../../src/chain/node/link.js";
-import { consentToIdling } from "../../../src/chain/operation.js";
+import { consentToIdling, readerStatus } from "../../../src/chain/operation.js";
 import { rosterDigest } from "../../../src/chain/roster.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { type Site, consortium } from "../sites.js";
@@ -23,6 +23,7 @@ describe("the link between a consortium's nodes", () => {
       roster: () => (isListed ? roster : { ...roster, nodes: [a.node] }),
       report: async () => ({ ...status, roster: rosterDigest(roster), isIdle: true }),
       askComet: () => Promise.reject(new Error("no engine")),
+      silences: async () => new Map(),
       onConsent: (seconds) => void consents.push(seconds),
     });
     [own, other] = [new LinkClient(a.folder), new LinkClient(b.folder)];
@@ -54,5 +55,27 @@ describe("the link between a consortium's nodes", () => {
     for (const seconds of [600, 0]) await consentToIdling(a.folder, own, seconds);
     expect([await answer(other, 5), await answer(own, "yes")]).to.deep.equal(["refused", "refused"]);
     expect(consents).to.deep.equal([600, 0]);
+  });
+});
+
+describe("the state of a reader that accepts no connection", () => {
+  after(removeScratchFolders);
+
+  it("is `connected` only while a voting node hears from it", async () => {
+    const { sites, chain } = await consortium();
+    const [a, b] = sites;
+    const readers = (await consortium()).chain.roster.nodes.slice(0, 3).map((node, i) => ({ ...node, name: `r${i}` }));
+    const roster = { ...chain.roster, readers };
+    const unused = () => Promise.reject(new Error("no engine"));
+    // The third reader has no connection. Only the second site runs.
+    const server = await serveLink(b.folder, {
+      roster: () => roster,
+      report: unused,
+      askComet: unused,
+      silences: async () => new Map(readers.slice(0, 2).map(({ cometId }, i) => [cometId, 70 + i])),
+      onConsent: () => undefined,
+    });
+    const states = await readerStatus(a.folder, roster).finally(() => server.close());
+    expect(states.map(({ state }) => state)).to.deep.equal(["connected", "unreachable", "unreachable"]);
   });
 });
