@@ -61,6 +61,7 @@ async function status(context: CommandContext, { check = false, wait, ...options
       },
       describeStatus(
         found,
+        now,
         [...leftOut.lines, ...lines, ...ending.lines],
         first ? describeFailure(first, now) : "unknown",
       ),

@@ -323,9 +323,21 @@ function describeStanding({ keysStolen, dissolved }: MeshStatus): string[] {
     : [];
 }
 
+/** Describes the posted head. The newest block's time stands still on a halted ledger, so the later time counts. */
+export function describeHead({ head, time }: Pick<MeshStatus, "head" | "time">, now: number): string {
+  if (head === undefined) return "none posted";
+  const left = head.expires - Math.max(time, now);
+  return `number ${head.number}, ${left < 0 ? `EXPIRED ${-left} s ago` : `expires in ${left} s`}`;
+}
+
 /** Formats the status as text. @param issuer extra lines about the P-256 issuer, whose state is not on the ledger */
-export function describeStatus(status: MeshStatus, issuer: readonly string[] = [], timeLeft?: string): string {
-  const { office, members, head, signing, recovery } = status;
+export function describeStatus(
+  status: MeshStatus,
+  now: number,
+  issuer: readonly string[] = [],
+  timeLeft?: string,
+): string {
+  const { office, members, signing, recovery } = status;
   const { n, t, f } = quorumOf(office?.seats ?? status.quorum.seats);
   const keys =
     office === undefined
@@ -356,7 +368,7 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
     ...(timeLeft === undefined ? [] : [`time left    ${timeLeft}`]),
     ...(status.ledgerNodes === undefined ? [] : [`nodes        ${describeNodes(status.ledgerNodes)}`]),
     `ceremony     ${describeCeremony(status)}`,
-    `head         ${head === undefined ? "none posted" : `number ${head.number}, ${head.expires < status.time ? `EXPIRED ${status.time - head.expires} s ago` : `expires in ${head.expires - status.time} s`}`}`,
+    `head         ${describeHead(status, now)}`,
     `fleets       ${status.fleets}, grants ${status.grants}, device indexes used ${status.devices}`,
     `rewards      ${
       !paysRewards(status.parameters)

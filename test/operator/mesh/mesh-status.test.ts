@@ -1,6 +1,6 @@
 import { expect } from "chai";
 
-import { describeCeremony, describeQualities } from "../../../src/operator/mesh/mesh-status.js";
+import { describeCeremony, describeHead, describeQualities } from "../../../src/operator/mesh/mesh-status.js";
 
 describe("the ceremony in a mesh's status", () => {
   const line = (number: number, moves: number): string =>
@@ -10,6 +10,17 @@ describe("the ceremony in a mesh's status", () => {
     expect(line(10_003, 1)).to.equal("number 10003 (a move skips 10000 numbers), attempt 1, active");
     expect(line(10_003, 0)).to.equal("number 10003, attempt 1, active");
     expect(line(3, 1)).to.equal("number 3, attempt 1, active");
+  });
+});
+
+describe("the head in a mesh's status", () => {
+  it("counts down by the clock while the ledger has halted, and by a ledger that is ahead", () => {
+    const status = { head: { number: 3, issued: 0, expires: 900 }, time: 100 };
+    expect([0, 640, 905].map((now) => describeHead(status, now))).to.deep.equal([
+      "number 3, expires in 800 s",
+      "number 3, expires in 260 s",
+      "number 3, EXPIRED 5 s ago",
+    ]);
   });
 });
 
