@@ -93,13 +93,14 @@ describe("a registrar's operations", () => {
     expect(codes).to.deep.equal(["bad-number", "no-such-fleet", "no-such-fleet", "no-committee"]);
   });
 
-  it("names the command that tightens a fleet, also while no validator answers", async () => {
+  it("names the command that tightens a new fleet, which doctor does not advise while no validator answers", async () => {
     // The whole of `doctor` needs the contract for recoveries, which this ledger lacks.
     const findings = await session.connected(({ ledger }) =>
       checkTightenedFleets(ledger, world.mesh.registrar.address, world.path),
     );
-    for (const text of [(await command("fleet register a")).stdout, findings.map(({ advice }) => advice).join()])
-      expect(text).to.include(`fleet tighten --fleet ${a.fleet}`);
+    const message = `too few validators answer to show whether fleet ${a.fleet} is tightened`;
+    expect(findings).to.deep.include({ check: "fleets", level: "ok", message });
+    expect((await command("fleet register a")).stdout).to.include(`fleet tighten --fleet ${a.fleet}`);
   });
 
   it("keeps one connection for many operations", async () => {

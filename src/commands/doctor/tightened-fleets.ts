@@ -15,11 +15,12 @@ export async function checkTightenedFleets(ledger: MeshLedger, account: string, 
   return own.map(({ fleetId, policy }) => {
     const isTightened = states.get(Number(fleetId));
     if (isTightened === true) return ok("fleets", `fleet ${fleetId} is tightened`);
+    // The check `signing` reports an outage, during which no fleet can be tightened.
+    if (isTightened === undefined)
+      return ok("fleets", `too few validators answer to show whether fleet ${fleetId} is tightened`);
     return advised(
       "fleets",
-      isTightened === undefined
-        ? `too few validators confirm that fleet ${fleetId} is tightened`
-        : `fleet ${fleetId} is not tightened: ${untightenedRisk({ joinMethods: Number(policy.joinMethods) })}`,
+      `fleet ${fleetId} is not tightened: ${untightenedRisk({ joinMethods: Number(policy.joinMethods) })}`,
       `Run \`swarmkeep fleet tighten --fleet ${fleetId} --data ${shellWord(path)}\`.`,
     );
   });
