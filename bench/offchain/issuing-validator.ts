@@ -31,6 +31,7 @@ import { type FinalisedBlock, SigningStatus } from "../../src/committee/node/sig
 import { WordProver } from "../../src/ca/node/issuing/word-prover.js";
 import { type Holder, NOW, chainId, ed25519Holder, meshId, seed } from "../../test/ca/core/fixtures.js";
 import { type SharedKeys, sharedKeys } from "../../test/custody/core/shared-key-fixture.js";
+import { certifierOf } from "../../test/ca/node/issuing/certified-ledger.js";
 import { withoutHandover } from "../../test/ca/node/replication/without-handover.js";
 import { issue } from "../../src/ca/node/issuing/agent-requests.js";
 import type { IssuingOptions } from "../../src/ca/node/issuing/issuing.js";
@@ -79,8 +80,9 @@ export interface IssuingValidator {
 export async function openIssuingValidator(requests: number, x509Names?: readonly string[]): Promise<IssuingValidator> {
   const context = meshContext(meshId, chainId, addresses);
   const { members, tree } = makeFleet(requests);
-  const signingStatus = new SigningStatus(projectionOf(tree));
   const keys = sharedKeys(7, "bench");
+  const certify = await certifierOf({ bls: keys.bls.groupKey, ed25519: keys.ed25519.groupKey });
+  const signingStatus = new SigningStatus(certify(projectionOf(tree)));
   const [g1, ed25519] = [keys.blsShares.get(1), keys.edShares.get(1)];
   if (g1 === undefined || ed25519 === undefined) throw new Error("seat 1 has no share");
   const pkcs8 = await generateTlsKey();

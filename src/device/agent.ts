@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "@noble/hashes/utils.js";
 
-import { type MeshTrust, newestFactsIn } from "../ca/core/bundle.js";
+import type { MeshTrust } from "../ca/core/bundle.js";
 import { enrolmentProof } from "../ca/client/provisioning/code-proof.js";
 import { MeshClock } from "./mesh/mesh-clock.js";
 import { MemberNews } from "./mesh/member-news.js";
@@ -54,7 +54,13 @@ import { OfferedNames, obtainWithOwnNames } from "./certificates/offered-names.j
 import { DefaultIssuer } from "./certificates/default-issuer.js";
 import type { DeviceTwins } from "./certificates/device-twins.js";
 import type { Agent, AgentOptions, CertificateOptions } from "./agent-interface.js";
-import { authorityFollower, dropRetiredAuthority, readTlsFiles } from "./certificates/trust-anchors.js";
+import { certifiedGeneration, isX509Due, postponedX509 } from "./certificates/postponed-x509.js";
+import {
+  authorityFollower,
+  certificationFollower,
+  dropRetiredAuthority,
+  readTlsFiles,
+} from "./certificates/trust-anchors.js";
 import { ListSource } from "./revocation/list-source.js";
 import { splitList } from "../ca/core/x509/list-changes.js";
 import { ProofKeeper, renewalMargin } from "./revocation/proof-keeper.js";
@@ -170,7 +176,8 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     const stored = await store.certificate();
     return stored === undefined ? undefined : decodeCertificate(stored);
   };
-  const followRoots = authorityFollower(context);
+  const awaitCertification = certificationFollower(context);
+  const followRoots = authorityFollower(context, awaitCertification);
   const needCertificate = async (): Promise<Uint8Array> => {
     const stored = await store.certificate();
     if (stored !== undefined) return stored;
@@ -336,9 +343,14 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     };
 
   let hasReadTlsFiles = false;
-  /** Scheduled renewals omit the X.509 form if the device has none, and no part of this program has looked for one. */
+  /** Scheduled renewals omit the X.509 form if the device neither has nor awaits one, and no part of this program has looked for one. */
   const usesX509 = async (): Promise<boolean> =>
-    hasReadTlsFiles || ((await store.pemFile("certificate")) ?? (await store.pemFile("chain"))) !== undefined;
+    hasReadTlsFiles ||
+    ((await store.pemFile("certificate")) ?? (await store.pemFile("chain")) ?? (await postponedX509(store))) !==
+      undefined;
+  const awaitX509 = async (signal: AbortSignal | undefined): Promise<void> => {
+    if ((await postponedX509(store)) !== undefined) await awaitCertification(signal);
+  };
 
   /**
    * A re-key ends the P-256 issuer without a handover period, and the next one signs only twins of the new keys'
@@ -348,7 +360,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     mesh.hasTrust &&
     generation < mesh.trust.generation &&
     (await readIfPresent(store.folder.file("twin.pem"))) !== undefined &&
-    newestFactsIn((await store.bundle()) as Uint8Array).generation === mesh.trust.generation;
+    (await certifiedGeneration(store)) === mesh.trust.generation;
 
   /** @param f the number of members whose announcements alone do not count */
   async function needsAttestation(current: Certificate, f = mesh.quorum.f): Promise<boolean> {
@@ -408,7 +420,8 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const current = await certificate();
       if (current === undefined) return seconds(clock);
       const isOutdated = agent.trust?.committee !== undefined && (await needsAttestation(current));
-      if (isOutdated || (await hasLostTwin(current))) return current.notBefore;
+      if (isOutdated || (await hasLostTwin(current)) || (await isX509Due(store, current.generation)))
+        return current.notBefore;
       return Math.min(
         dueTime(current, agent.trust, jitter),
         await companyRenewalTime(store, current.notBefore, jitter),
@@ -420,7 +433,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       () => agent,
       clock,
       { byQuorum, byNews, news },
-      usesX509,
+      { usesX509, awaitX509 },
       (signal) => proofs.keep(agent, signal),
       shards.keepKey,
     ),

@@ -50,6 +50,12 @@ export interface ClockChecks {
   readonly news: Pick<MemberNews, "since" | "isDoubted">;
 }
 
+interface X509Checks {
+  usesX509(): Promise<boolean>;
+  /** Looks for the root's certification of the group keys, if the device's X.509 certificate waits for it. */
+  awaitX509(signal: AbortSignal | undefined): Promise<void>;
+}
+
 /**
  * Creates the agent's functions for scheduled renewal.
  * @param keepKey fetches a key from joint shards if one is due, and returns when the next one is
@@ -58,7 +64,7 @@ export function renewalSchedule(
   agent: () => Agent,
   clock: MeshClock,
   { byQuorum, byNews, news }: ClockChecks,
-  usesX509: () => Promise<boolean>,
+  { usesX509, awaitX509 }: X509Checks,
   keepProof: (signal: AbortSignal) => Promise<void>,
   keepKey: (signal?: AbortSignal) => Promise<number>,
 ): Pick<Agent, "renewIfDue" | "keepCertified" | "newsTime"> {
@@ -84,6 +90,7 @@ export function renewalSchedule(
       const from = seconds(clock);
       unchecked = { from, until: from + CLOCK_SECONDS[isAnswered ? "answered" : "unanswered"], isAnswered };
     }
+    await awaitX509(signal);
     // Also renew a certificate that is not yet valid by the validators' time. It was issued while their clocks were
     // ahead.
     const isDue = (isAnswered && isEarly()) || seconds(clock) >= (await agent().renewalTime());

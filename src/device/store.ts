@@ -30,6 +30,7 @@
  * evidence.json       how this machine collects evidence (evidence/settings.ts)
  * commitments.cbor    commitments of members for the next certificate (ahead.ts)
  * default-issuer.txt  the default issuer of its fleet, if that has chosen one; certificates/device-twins.ts lists more files
+ * x509-postponed.json  a request for X.509 that waits until the root has certified the group keys
  * latencies.json      response times of validators in milliseconds, by seat
  * certified.json      accounts of validators that have shown a certificate of the swarm: it is then always required
  * ```

@@ -9,6 +9,7 @@ import { CA_PATH } from "../../src/ca/core/paths.js";
 import type { DeviceSettings } from "../../src/ca/core/relayed-renewal.js";
 import { IssuedStore } from "../../src/ca/node/issuing/issued-store.js";
 import { IssuanceQueue } from "../../src/ca/node/issuing/queue.js";
+import { certifierOf } from "../ca/node/issuing/certified-ledger.js";
 import { type RenewingOptions, renewalRoutes, renewalTopic } from "../../src/ca/node/issuing/renewing.js";
 import { FROST_KIND } from "../../src/committee/core/member-messages.js";
 import { type MemberRouteOptions, memberRoutes } from "../../src/committee/node/member-routes.js";
@@ -69,10 +70,11 @@ export async function addCoordinators(mesh: TestMesh): Promise<Coordinator[]> {
         return other.call(path, body, itself);
       },
     } satisfies Partial<Peers> as unknown as Peers;
+    const certify = await certifierOf(mesh.trust.keys);
     const inOffice = () => ({
       committee,
       signer,
-      projection: mesh.projection(),
+      projection: certify(mesh.projection()),
       finalised: { number: 1, timestamp: nowSeconds() },
     });
     const options = {

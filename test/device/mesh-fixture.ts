@@ -282,7 +282,8 @@ export class Validator {
     const index = pskIdentity === undefined ? undefined : indexOfIdentity(meshId, pskIdentity);
     const device = index === undefined ? undefined : { index, by: "pre-shared-key" as const };
     const now = Math.floor(mesh.clock.now() / 1000);
-    const trust = { ...mesh.trust, meshId, namingOf: mesh.namingOf, findCode: mesh.findCode };
+    const { namingOf, findCode, isUncertified } = mesh;
+    const trust = { ...mesh.trust, meshId, namingOf, findCode, isUncertified };
     const channel = { binding, device, takesCommonName: true };
     const judge = (ledger: IssuanceLedger) => judgeIssuance(body, trust, ledger, channel, now, checks);
     const { order, lateness } = judgeAlsoLate(judge, mesh.ledger(body));
@@ -465,6 +466,7 @@ export class TestMesh {
   readonly asked: number[] = [];
   #ownCertificate: { readonly bundle: Uint8Array; readonly certificate: Uint8Array } | undefined;
   offersX509 = true;
+  isUncertified = false;
   namingOf: IssuanceTrust["namingOf"];
   findCode: IssuanceTrust["findCode"];
   joinMethods: number = JOIN_METHOD.identityKey | JOIN_METHOD.preSharedKey | JOIN_METHOD.csr;

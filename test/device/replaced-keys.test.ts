@@ -6,7 +6,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { HANDOVER_SECONDS } from "../../src/base/statements/cose.js";
+import { HANDOVER_SECONDS, KEY_TYPE } from "../../src/base/statements/cose.js";
 import { rootsPem } from "../../src/ca/client/roots/device-roots.js";
 import { decodeBundle, encodeBundle } from "../../src/ca/core/bundle.js";
 import { runOnce } from "../../src/device/run-once.js";
@@ -177,6 +177,65 @@ describe("a device after a change of the group keys", () => {
     mesh.bundles.push(encodeBundle({ ...certified, committeeList }));
     pass(600);
     expect(await exported()).to.equal(rootsPem([mesh.ownCertificate()]));
+  });
+
+  describe("before the root has certified the new keys", () => {
+    const leaf = async () => new X509Certificate((await device.store.pemFile("certificate")) as Uint8Array);
+    const serials = () => new Set(mesh.validators.flatMap(({ signed }) => [...signed.keys()])).size;
+    let certify: () => Promise<void>;
+
+    beforeEach(async () => {
+      await mesh.rekey();
+      const certified = decodeBundle(mesh.bundle);
+      mesh.bundles.push(encodeBundle({ ...certified, crossCertificates: certified.crossCertificates.slice(0, 1) }));
+      mesh.isUncertified = true;
+      await device.agent.refreshBundle();
+      mesh.trust = Object.assign({ former: device.agent.trust?.former }, mesh.trust);
+      certify = async () => {
+        const { committeeList } = decodeBundle(await mesh.rekeyedBundle(99));
+        mesh.bundles.push(encodeBundle({ ...certified, committeeList }));
+        mesh.isUncertified = false;
+        await device.agent.close();
+        device = await openTestDevice(mesh, device.path);
+      };
+    });
+
+    for (const [age, code] of [
+      [0, "keys-not-certified"],
+      [3_000, "x509-not-offered"],
+    ] as const)
+      it(`keeps its X.509 certificate after ${code}, renews the compact one, and catches up later`, async () => {
+        pass(age);
+        const before = await device.agent.tlsFiles();
+        expect(await codeOf(device.agent.renew({ x509: true }))).to.equal(code);
+        expect((await device.agent.renew()).generation).to.equal(2);
+        expect(await device.agent.renewIfDue()).to.equal(undefined);
+        expect([await device.agent.tlsFiles(), serials()]).to.deep.equal([before, 2]);
+        await certify();
+        expect(await device.agent.renewIfDue()).not.to.equal(undefined);
+        expect((await leaf()).verify(new X509Certificate(rootsPem([mesh.ownCertificate()])).publicKey)).to.equal(true);
+        expect([await device.agent.renewIfDue(), serials()]).to.deep.equal([undefined, 3]);
+      });
+
+    it("drops the X.509 certificate of a replaced key, and later gets one with the same names", async () => {
+      mesh.isUncertified = false;
+      const name = `web.${/DNS:([^,]+)/.exec((await leaf()).subjectAltName ?? "")?.[1]}`;
+      await device.agent.renew({ names: [name] });
+      mesh.isUncertified = true;
+      await device.agent.renew({ newKey: KEY_TYPE.ed25519 });
+      expect(await device.store.pemFile("certificate")).to.equal(undefined);
+      await certify();
+      await device.agent.renewIfDue();
+      expect((await leaf()).subjectAltName).to.contain(name);
+    });
+
+    it("renews early only once if members still refuse after its bundle shows the certification", async () => {
+      await device.agent.renew();
+      await certify();
+      mesh.isUncertified = true;
+      expect(await device.agent.renewIfDue()).not.to.equal(undefined);
+      expect(await device.agent.renewIfDue()).to.equal(undefined);
+    });
   });
 
   for (const way of ["write", "pass", "loop"] as const)

@@ -289,9 +289,13 @@ async function enroll(context: CommandContext, options: EnrollOptions): Promise<
     // An enrolment asks for a bundle only if the device has none.
     if (validators.length > 0 && agent.trust?.committee !== undefined) await agent.refreshBundle(validators, signal);
     const certificate = await agent.enrol({ ...wanted, ...(csr && { csr }), validators, signal });
-    // If the fleet is not eligible for X.509, the certificate is issued without it; report that here.
+    // If members refuse the X.509 form, the certificate is issued without it; report that here.
     const isWithout = options.x509 !== false && (await agent.tlsFiles()) === undefined;
-    report(context, certificate, isWithout ? ", without X.509: its fleet is not eligible" : "");
+    report(
+      context,
+      certificate,
+      isWithout ? ", without X.509: its fleet is not eligible, or `swarmkeep mesh certify` is due" : "",
+    );
   });
 }
 

@@ -41,7 +41,8 @@ import {
   type IssuanceSigning,
   type IssuedSignatures,
 } from "../mesh/swarm-signing.js";
-import { keepX509 } from "./x509-files.js";
+import { type PostponedX509, certifiedGeneration, savePostponedX509 } from "./postponed-x509.js";
+import { hasX509For, keepX509 } from "./x509-files.js";
 import { obtainOnCorrectedTerms } from "./corrected-terms.js";
 import { type Coordinated, renewThroughOneMember } from "./relayed-renewal.js";
 import type { IssuerName } from "../../ca/core/issuer-name.js";
@@ -159,6 +160,8 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
       }
     },
   };
+  const certified = await certifiedGeneration(store);
+  let postponed: PostponedX509 | undefined;
   let hasAged = false;
   let isDirect = options.kind !== "renew";
   /** A renewal goes through one member. Once that has failed, this and all further rounds ask the members directly. */
@@ -180,7 +183,13 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
       // A failure to update the bundle must not lose the certificate. A later answer of a member triggers the update
       // again.
       await updateBundle(mesh, withNewCommittee, signal).catch(() => undefined);
-      await Promise.all([keepX509(store, x509, mesh.trust), isByFrost && isDirect ? mesh.saveAhead() : undefined]);
+      const keepsPrevious = postponed !== undefined && (await hasX509For(store, request.key, request.scope));
+      if (postponed !== undefined) await savePostponedX509(store, postponed);
+      await Promise.all([
+        keepsPrevious ? undefined : keepX509(store, x509, mesh.trust),
+        isByFrost && isDirect ? mesh.saveAhead() : undefined,
+      ]);
+      if (postponed === undefined) await savePostponedX509(store, undefined);
       await store.saveCertificate(certificate);
       return certificate;
     } catch (error) {
@@ -203,8 +212,11 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
         continue;
       }
       if (verdict.next === "give-up") {
-        const canDoWithout = verdict.error.code === X509_NOT_OFFERED && options.x509.want === "wanted";
+        const isUncertified = verdict.error.details["uncertified"] !== undefined;
+        const canDoWithout =
+          (isUncertified || verdict.error.code === X509_NOT_OFFERED) && options.x509.want === "wanted";
         if (!canDoWithout || request.x509Names === undefined) throw verdict.error;
+        if (isUncertified) postponed = { certified, names: request.x509Names };
         request = { ...request, x509Names: undefined };
       } else if (verdict.next === "serial") request = { ...freshTimes(context, options, request), k: verdict.k };
       else if (verdict.next === "period")

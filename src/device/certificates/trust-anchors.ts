@@ -1,10 +1,10 @@
 /** Keeps the trust anchors for TLS software in step with the root and the group keys, also between renewals. */
-import { newestFactsIn } from "../../ca/core/bundle.js";
 import type { TlsFiles } from "../agent-interface.js";
 import { timeSince } from "../mesh/mesh-clock.js";
 import type { PemFile } from "../store.js";
 import type { IssuanceContext } from "./issuance.js";
 import { linkFollower, storedLink } from "./link.js";
+import { certifiedGeneration } from "./postponed-x509.js";
 import { followCompany, isAuthorityOf, isTrustedAuthority, keepAuthority, keepChain } from "./x509-files.js";
 
 type Context = Pick<IssuanceContext, "store" | "mesh" | "checks" | "clock">;
@@ -20,18 +20,24 @@ export async function dropRetiredAuthority({ store, mesh, clock }: Context): Pro
   await store.savePemFile("ca", undefined);
 }
 
-/** Returns the regular check of the stored chain and authority. It makes requests only if one of them is outdated. */
-export function authorityFollower(context: Context): (signal: AbortSignal | undefined) => Promise<void> {
-  const { store, mesh, checks, clock } = context;
-  const followLink = linkFollower(context);
+type Check = (signal: AbortSignal | undefined) => Promise<void>;
+
+/** Returns a check that asks for a newer bundle from time to time, while the stored one does not certify the current keys. */
+export function certificationFollower({ store, mesh, clock }: Context): Check {
   let asked = -Infinity;
-  async function awaitCertification(now: number, signal: AbortSignal | undefined): Promise<void> {
-    const bundle = await store.bundle();
-    if (bundle === undefined || newestFactsIn(bundle).generation === mesh.trust.generation) return;
+  return async (signal) => {
+    if (!mesh.hasTrust || (await certifiedGeneration(store)) === mesh.trust.generation) return;
+    const now = timeSince(mesh.trust, clock);
     if (Math.abs(now - asked) < BUNDLE_SECONDS) return;
     asked = now;
     await mesh.refresh([], signal);
-  }
+  };
+}
+
+/** Returns the regular check of the stored chain and authority. It makes requests only if one of them is outdated. */
+export function authorityFollower(context: Context, awaitCertification: Check): Check {
+  const { store, mesh, checks, clock } = context;
+  const followLink = linkFollower(context);
   return async (signal) => {
     await mesh.followRoots(signal);
     if (store.isShared === true) return;
@@ -40,7 +46,7 @@ export function authorityFollower(context: Context): (signal: AbortSignal | unde
     const isUnderRoot = mesh.trust.roots !== undefined && (await keepChain(store, now));
     const isOutdated =
       (await store.pemFile("chain")) !== undefined && !isAuthorityOf(await store.pemFile("ca"), mesh.trust.keys);
-    if (isOutdated) await awaitCertification(now, signal);
+    if (isOutdated) await awaitCertification(signal);
     if (isUnderRoot || isOutdated || mesh.rootNews.isRecertified)
       await keepAuthority(store, mesh, checks.device, now, signal);
     await followLink(now, signal);

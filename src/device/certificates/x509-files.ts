@@ -29,6 +29,9 @@ import type { DeviceStore } from "../store.js";
 import { expectDeviceKey } from "../../base/encoding/certified-key.js";
 import { crossFor, decodeRootHistory } from "../../ca/core/roots/root-history.js";
 import { type CompanyContext, fetchCompanyChain, pemAbove } from "./company-chain.js";
+import { postponedX509 } from "./postponed-x509.js";
+import type { DeviceKey } from "../../base/encoding/cose-key.js";
+import { isSameKey } from "../../base/encoding/same-key.js";
 import { keepRoots } from "../root-file.js";
 
 /** The DER of the first certificate in a PEM text; undefined if there is none. */
@@ -211,8 +214,22 @@ export async function keepAuthority(
   }
 }
 
-/** Additional names of the stored X.509 certificate, as far as `scope` allows them. */
+/** Whether the stored X.509 certificate is for this key and scope. */
+export async function hasX509For(store: DeviceStore, key: DeviceKey, scope: string): Promise<boolean> {
+  const stored = await store.pemFile("certificate");
+  const encoded = stored && derOfPem(stored);
+  if (encoded === undefined || !isGood(() => decodeDeviceCertificate(encoded))) return false;
+  const certificate = decodeDeviceCertificate(encoded);
+  return isSameKey(certificate.key, key) && certificate.scope === scope;
+}
+
+/** Additional names of the postponed or else the stored X.509 certificate, as far as `scope` allows them. */
 export async function storedNames(store: DeviceStore, scope: string): Promise<string[]> {
+  const postponed = await postponedX509(store);
+  if (postponed !== undefined) {
+    const { meshId, index } = store.provisioning;
+    return postponed.names.filter((name) => isGood(() => deviceNames(meshLabel(meshId), index, scope, [name])));
+  }
   const stored = await store.pemFile("certificate");
   const encoded = stored === undefined ? undefined : derOfPem(stored);
   if (encoded === undefined) return [];

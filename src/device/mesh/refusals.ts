@@ -10,7 +10,7 @@ import { type Quorum, agreedByMoreThan } from "../../base/statements/quorum.js";
 
 /** Another certificate was already signed for (device, period, k). */
 export const SERIAL_TAKEN = "serial-taken";
-const AGREED_DETAILS = ["policy", "commonName", "grantEnds", "shorterLifetime"];
+const AGREED_DETAILS = ["policy", "commonName", "grantEnds", "shorterLifetime", "uncertified"];
 const MAXIMUM_K = 0xffff_ffff;
 /**
  * Errors that disappear in another attempt: the members have left office, and their FROST sessions are gone; a newer

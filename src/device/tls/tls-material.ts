@@ -154,7 +154,7 @@ async function materialOf(
       kind: "usage",
       code: "no-x509",
       advice:
-        "Enrol or renew it. If the error persists, its fleet is not eligible for X.509: lifetime or quota are too large (see the output of `swarmkeep fleet register`).",
+        "Enrol or renew it. If the error persists, new group keys wait for `swarmkeep mesh certify`, or its fleet is not eligible for X.509: lifetime or quota are too large (see the output of `swarmkeep fleet register`).",
     });
   }
   if (issuer === "p256") {

@@ -111,7 +111,7 @@ describe("attestation of a device", () => {
     for (const member of mesh.validators) {
       member.onCall = (call) => void (call.path === CA_PATH.issue && requests.push(call));
     }
-    await device.agent.renew();
+    await device.agent.renew({ x509: false });
     const { body, binding } = requests.at(-1) as Call;
     const taken: Uint8Array[] = [];
     const options = {

@@ -106,9 +106,11 @@ export function judgeAgentRequest(
   const { context, signingStatus, issued, nodes, members } = options;
   const { committee, projection, finalised, expectIssued } = signingStatus.inOffice();
   const now = options.nowSeconds();
+  const authority = knownAuthority(projection, committee.generation);
   const trust = {
     ...committeeTrust(context, { committee, projection, expectIssued }, now),
-    crlUrl: knownAuthority(projection, committee.generation)?.facts.crlUrl,
+    crlUrl: authority?.facts.crlUrl,
+    isUncertified: authority === undefined,
     namingOf: options.namingOf,
     lateRenewalUntil: options.lateRenewalUntil,
     findCode: options.codes?.find,

@@ -72,9 +72,9 @@ function memberWith(
 }
 type Member = ReturnType<typeof memberWith>;
 
-async function renew(member: Member, holder: mesh.Holder, fields: CertificateFields): Promise<unknown> {
+async function renew(member: Member, holder: mesh.Holder, fields: CertificateFields, more = {}): Promise<unknown> {
   const { enrolment: _, joinMethod: __, ...common } = fleet.enrolRequest;
-  const request = { ...common, kind: REQUEST_KIND.renew, key: holder.key, certificate: mesh.issue(fields) };
+  const request = { ...common, ...more, kind: REQUEST_KIND.renew, key: holder.key, certificate: mesh.issue(fields) };
   return judgeAgentRequest(member as never, await signRequest(request, holder, externalAad), channel);
 }
 
@@ -99,6 +99,14 @@ const all = (code: string): string[] => [code, code, code];
 describe("certificates of retired group keys", () => {
   it("renews and revokes a device with the certificate that those keys have issued to it", async () => {
     expect(await attempts(memberWith(), own)).to.deep.equal(all("done"));
+  });
+
+  it("renews no X.509 certificate before the root has certified the new keys, and puts off only what can wait", async () => {
+    const member = memberWith();
+    const refusal = () => codeOf(renew(member, own, fieldsOf(own), { x509Names: [] }));
+    expect(await refusal()).to.equal("keys-not-certified");
+    member.signingStatus.projection.successions.set(2n, { since: BigInt(NOW - 21 * 3_600) } as never);
+    expect(await refusal()).to.equal("x509-not-offered");
   });
 
   it("lets a thief of retired group keys neither renew as a device, revoke it, nor become a candidate", async () => {
