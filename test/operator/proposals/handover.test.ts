@@ -1,11 +1,20 @@
 /** `mesh handover` on the real contracts. */
+import { createPrivateKey } from "node:crypto";
+
 import { expect } from "chai";
+import { toBigInt } from "ethers";
 import { network } from "hardhat";
 
+import { formatEndpoint } from "../../../src/base/net/endpoint.js";
+import { startServer } from "../../../src/base/net/server.js";
+import { generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
+import { silentLogger } from "../../../src/base/runtime/log.js";
 import { CHAIN_PARAMETERS } from "../../../src/committee/client/chains.js";
+import { PATH } from "../../../src/committee/core/api.js";
+import { conditionOf, encodeStatusReport } from "../../../src/committee/core/condition.js";
 import { HANDOVER } from "../../../src/operator/proposals/kinds/handover.js";
 import type { AnyProposalKind } from "../../../src/operator/proposals/proposal-kind.js";
-import { deployMesh, genesisOf, officeOf, submit } from "../../contracts/mesh.js";
+import { deployMesh, genesisOf, officeOf, submit, tlsKeyOf } from "../../contracts/mesh.js";
 import { newest, release1, release4 } from "../../contracts/releases.js";
 import { use } from "../../contracts/move-fixture.js";
 import { codeOf } from "../../errors.js";
@@ -17,8 +26,55 @@ describe("a proposal to hand over", () => {
   const world = new World();
   afterEach(() => world.close());
 
+  /** Registers a closed port for every member, or for the first the address and key of a server. */
+  async function moveMembers(first?: { readonly endpoint: string; readonly secret: bigint }): Promise<void> {
+    const { mesh } = world;
+    const committee = await mesh.groupKeys.committee();
+    for (const [i, member] of mesh.members.filter(({ address }) => committee.includes(address)).entries()) {
+      const { endpoint, secret } = (i === 0 && first) || { endpoint: "127.0.0.1:1", secret: BigInt(9_000 + i) };
+      await mesh.registry.connect(member).update(await tlsKeyOf(mesh, member.address, secret), endpoint, "geo:u33dc");
+    }
+  }
+
+  it("warns while a member waits for its share, and names --restored unless it releases that share", async () => {
+    await world.open(newest);
+    const key = await generateTlsKey();
+    const { d = "" } = createPrivateKey({ key: Buffer.from(key), format: "der", type: "pkcs8" }).export({
+      format: "jwk",
+    });
+    let cause: "share" | "copy" = "share";
+    const status = {
+      time: 9,
+      finalisedBlock: 7,
+      blockTime: 9,
+      certificatePeriodSeconds: 60,
+      headNumber: 3,
+      generation: 1,
+      epoch: 1,
+      seat: 1,
+    };
+    const handle = () => ({ body: encodeStatusReport(status, { ...conditionOf(cause, "a reason"), isAble: false }) });
+    const routes = [{ method: "GET", path: PATH.status, handle }] as const;
+    const server = await startServer({ port: 0, identity: await tlsIdentity(key), routes, log: silentLogger });
+    try {
+      await moveMembers({ endpoint: formatEndpoint(server), secret: toBigInt(Buffer.from(d, "base64url")) });
+      const account = world.mesh.members[0]?.address;
+      const notes = async (options: object) =>
+        (await kind.notes(world.ledger, await world.propose(kind, options))).join();
+      expect(await notes({})).to.match(new RegExp(`WARNING +${account} .*slashed.*--restored ${account}`));
+      expect(await notes({ restored: account }))
+        .to.contain("slashed")
+        .and.not.to.contain("--restored");
+      cause = "copy";
+      expect(await notes({})).to.equal("");
+    } finally {
+      await server.close();
+    }
+  });
+
   it("ends only the epoch in which it was made, once, and needs a candidate for every seat", async () => {
     await world.open(newest);
+    await moveMembers();
     const { mesh } = world;
     const unsent = await world.propose(kind, { lifetime: "6d" });
     expect(await kind.notes(world.ledger, unsent)).to.deep.equal([]);

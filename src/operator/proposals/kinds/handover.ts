@@ -8,6 +8,7 @@ import { type MeshLedger, assertNotMoving } from "../../../committee/client/ledg
 import type { RepairApproval } from "../../../committee/core/repair.js";
 import { parseAddress } from "../../../ledger/address.js";
 import { RELEASES } from "../../../ledger/compat/release.js";
+import { askValidators } from "../../mesh/signing-check.js";
 import { weightedCandidates } from "../../validators/seats.js";
 import { LIFETIME, ProposalKind, expiryOf, outdated } from "../proposal-kind.js";
 
@@ -75,15 +76,16 @@ export const HANDOVER = new ProposalKind<"Handover", HandoverFields, HandoverOpt
         ]),
     `  submitted until ${when(Number(expiry))}, or until that epoch ends`,
   ],
-  async notes(ledger) {
+  async notes(ledger, { restored }) {
     const { anchor, groupKeys } = ledger.contracts;
     if ((await anchor.parameters()).epochSeconds === 0n || !RELEASES[await ledger.release()].handsOverOnRequest)
       return [
         "  note      this mesh cannot end an epoch early: approve the proposal to release the share, but do not submit it",
       ];
-    if (!(await groupKeys.inProbation())) return [];
+    const warnings = (await membersWithoutShare(ledger)).flatMap((member) => warningOf(member, restored));
+    if (!(await groupKeys.inProbation())) return warnings;
     const due = await anchor.tickTime((await groupKeys.probation()).head);
-    return [`  begins    when the committee has passed its probation, from ${when(Number(due))} on`];
+    return [`  begins    when the committee has passed its probation, from ${when(Number(due))} on`, ...warnings];
   },
   repair: ({ restored, epoch, expiry }) => restored && { ...restored, epoch: Number(epoch), expiry: Number(expiry) },
   async call({ epoch, expiry, restored }, ledger) {
@@ -102,6 +104,32 @@ export const HANDOVER = new ProposalKind<"Handover", HandoverFields, HandoverOpt
       throw outdated(`${restored.account} has registered another address, ${visibleText(endpoint)}`);
   },
 });
+
+/** Returns the members that report that they wait for their shares. Their word is not verified, so it stops nothing. */
+async function membersWithoutShare({ contracts }: MeshLedger): Promise<Restored[]> {
+  const committee = [...(await contracts.groupKeys.committee())];
+  const members = await Promise.all(
+    committee.map(async (account) => {
+      const { endpoint, tlsPin } = await contracts.registry.validator(account);
+      return { account, endpoint, tlsPin };
+    }),
+  );
+  const replies = await askValidators(members, committee);
+  return members.filter(({ account }) => {
+    const reply = replies.get(account);
+    return reply !== undefined && "seat" in reply && reply.condition?.cause === "share";
+  });
+}
+
+function warningOf({ account, endpoint }: Restored, restored: Restored | undefined): string[] {
+  return [
+    `  WARNING   ${account} at ${visibleText(endpoint)} waits for its share`,
+    "            if the handover begins before it logs `the share was repaired`, it misses its dealing and is slashed",
+    ...(account === restored?.account
+      ? []
+      : [`            this proposal releases no share to it: use \`swarmkeep mesh handover --restored ${account}\``]),
+  ];
+}
 
 /** @throws SwarmkeepError `not-a-member` */
 async function seatedMember({ contracts }: MeshLedger, account: string): Promise<Restored> {
