@@ -62,6 +62,7 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
   ],
   "shards verify": [without("grace max-list-age memory", "bundle proof validator")],
   "shards delegate": [without("another-key", "device")],
+  restore: [beside("replace", "check")],
   "device init": [beside("psk", "key"), harmless({ options: flags("delivery-passphrase-file"), without: [ARGUMENT] })],
   "device enroll": [beside("new-key", "csr"), beside("name", "no-x509")],
   "device renew": [

@@ -176,7 +176,7 @@ const GROUPS: readonly GroupEntry[] = [
   {
     name: "restore",
     role: "folders",
-    summary: "restore a folder from its backup",
+    summary: "restore a folder from its backup, or check one",
     load: () => ofFolders("registerRestore"),
   },
   {

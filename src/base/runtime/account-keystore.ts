@@ -41,7 +41,16 @@ export async function writeAccountKeystore(
 
 /** @throws SwarmkeepError `wrong-passphrase`, `keystore-damaged`, and file errors. */
 export async function readAccountKeystore(path: string, passphrase: string): Promise<AccountKeystoreContent> {
-  const json = decodeText(await readLimited(path, 65_536));
+  return openAccountKeystore(path, await readLimited(path, 65_536), passphrase);
+}
+
+/** Works like `readAccountKeystore`, for the content of the file. */
+export async function openAccountKeystore(
+  path: string,
+  content: Uint8Array,
+  passphrase: string,
+): Promise<AccountKeystoreContent> {
+  const json = decodeText(content);
   if (!isKeystoreJson(json)) throw keystoreDamaged(path, "it is not a Web3 Secret Storage keystore");
   try {
     const { address, privateKey } = await decryptKeystoreJson(json, passphrase);

@@ -39,7 +39,16 @@ export async function writeBlsKeystore(
 
 /** @throws SwarmkeepError `wrong-passphrase`, `keystore-damaged`, and file errors. */
 export async function readBlsKeystore(path: string, passphrase: string): Promise<BlsKeystoreContent> {
-  const keystore = parse(path, decodeText(await readLimited(path, 65_536)));
+  return openBlsKeystore(path, await readLimited(path, 65_536), passphrase);
+}
+
+/** Works like `readBlsKeystore`, for the content of the file. */
+export async function openBlsKeystore(
+  path: string,
+  content: Uint8Array,
+  passphrase: string,
+): Promise<BlsKeystoreContent> {
+  const keystore = parse(path, decodeText(content));
   let secretKey: Uint8Array;
   try {
     // `decrypt` does not distinguish a wrong passphrase from a damaged file: both fail the keystore's checksum.

@@ -186,7 +186,8 @@ function damaged(path: string): SwarmkeepError {
   });
 }
 
-function roleIn(root: string, content: Uint8Array): string {
+/** Returns the role in the content of a `folder.json`. @throws SwarmkeepError `folder-newer`, `folder-damaged` */
+export function roleIn(root: string, content: Uint8Array): string {
   const found = parse(content);
   if (found === undefined) throw damaged(join(root, "folder.json"));
   if (found.format > FORMAT) {

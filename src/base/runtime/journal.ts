@@ -7,7 +7,7 @@
  * format is in `journal-format.ts`. The lock of the data folder ensures that only one process uses a journal.
  */
 import { type FileHandle, open, readFile, readdir, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 
 import { PRIVATE_FILE, makeFolder, syncFolder } from "./atomic-file.js";
 import { SwarmkeepError, fileError } from "./errors.js";
@@ -34,7 +34,7 @@ interface Append {
 
 /** Maximum bytes of records that are written and synchronised together, so that later records do not wait long. */
 const BATCH_BYTES = 4 << 20;
-const SEGMENT_NAME = /^[0-9]{16}\.journal$/;
+export const SEGMENT_NAME = /^[0-9]{16}\.journal$/;
 
 /**
  * Opens a journal; creates it if it does not exist. Removes a torn record at the end.
@@ -63,6 +63,18 @@ export async function checkJournal(folder: string): Promise<void> {
   } catch (error) {
     throw fileError(folder, error);
   }
+}
+
+/**
+ * Checks the content of a segment's file.
+ * @param following the path of the next segment; undefined for the last one
+ * @throws SwarmkeepError `journal-damaged`
+ */
+export function checkSegment(path: string, content: Buffer, following: string | undefined): void {
+  const first = Number.parseInt(basename(path), 10);
+  const next = first + scanSegment(path, content, first, following === undefined).records.length;
+  const stated = following === undefined ? next : Number.parseInt(basename(following), 10);
+  if (stated !== next) throw damaged(dirname(path), `records ${next} to ${stated - 1} are missing`);
 }
 
 /** Returns the number of the next record, and its offset in the last segment. */
@@ -315,7 +327,10 @@ interface Segment {
 
 async function loadSegment(folder: string, first: number, isLast: boolean): Promise<Segment> {
   const path = segmentPath(folder, first);
-  const content = await readFile(path);
+  return scanSegment(path, await readFile(path), first, isLast);
+}
+
+function scanSegment(path: string, content: Buffer, first: number, isLast: boolean): Segment {
   if (isLast && isTornHeader(content)) return { records: [], end: 0 };
   if (!content.subarray(0, SEGMENT_HEADER.length).equals(SEGMENT_HEADER)) {
     throw damaged(path, "its header is not that of a journal");

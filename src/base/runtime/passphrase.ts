@@ -88,7 +88,7 @@ const TPM_ENDORSEMENT_PASSWORD: Secret = {
 const GARBLED = "\ufffd";
 
 /** Files of a data folder with the salt and the check of its passphrase. */
-const SEALS = ["seal.json", "kdf.json"];
+export const SEALS = ["seal.json", "kdf.json"];
 
 /** A passphrase as given by the user. */
 export interface GivenPassphrase {

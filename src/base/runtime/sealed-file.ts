@@ -131,6 +131,19 @@ export async function addRecipient(path: string, passphrase: string): Promise<vo
   await writeAtomically(path, `${JSON.stringify({ ...header, recipient })}\n`);
 }
 
+/**
+ * Works like `openSealer` and `openRecipient`, for the content of a salt's file. It uses no file.
+ * @throws SwarmkeepError `wrong-passphrase`, `sealed-file-damaged`
+ */
+export async function openSalt(
+  name: string,
+  content: Uint8Array,
+  passphrase: string,
+): Promise<{ readonly sealer: Sealer; readonly recipient: KeyObject }> {
+  const key = await keyOf(name, parseHeader(name, content), passphrase);
+  return { sealer: sealerOf(key), recipient: recipientKey(key) };
+}
+
 function recipientKey(sealingKey: Uint8Array): KeyObject {
   const seed = new Uint8Array(hkdfSync("sha256", sealingKey, "", TAG.backupSecret, KEY_LENGTH));
   const key = Buffer.concat([PKCS8_PREFIX, seed]);
@@ -168,13 +181,17 @@ async function checkedKey(path: string, header: Header, passphrase: string): Pro
       details: { path },
     });
   }
+  return keyOf(path, header, passphrase, () => refusal && addToRecord(refusal.record, refusal.line));
+}
+
+async function keyOf(path: string, header: Header, passphrase: string, onRefused?: () => void): Promise<Uint8Array> {
   const key = await derive(passphrase, header.salt, header.cost);
-  const sealer = sealerOf(key, () => expectSalt(path, header.salt));
+  const sealer = sealerOf(key);
   try {
     sealer.unseal(CHECK_PURPOSE, header.check, path).fill(0);
   } catch (error) {
     sealer.wipe();
-    if (refusal !== undefined) addToRecord(refusal.record, refusal.line);
+    onRefused?.();
     throw new SwarmkeepError(`the passphrase does not open ${path}`, {
       kind: "environment",
       code: "wrong-passphrase",
@@ -313,7 +330,12 @@ function parse<T>(schema: v.Schema<T>, path: string, content: Uint8Array): T {
 
 /** Checks what can be checked without the passphrase. @throws SwarmkeepError `sealed-file-damaged` */
 export function expectSealedForm(path: string, content: Uint8Array): void {
-  parseSealed(path, parse(SEALED, path, content).purpose, content);
+  parseSealed(path, purposeOf(path, content), content);
+}
+
+/** Returns the purpose that a sealed file states. @throws SwarmkeepError `sealed-file-damaged` */
+export function purposeOf(path: string, content: Uint8Array): string {
+  return parse(SEALED, path, content).purpose;
 }
 
 function parseSealed(path: string, purpose: string, content: Uint8Array): { salt: Uint8Array; sealed: Buffer } {

@@ -40,6 +40,20 @@ export async function openSqlite(path: string): Promise<Sqlite> {
   return native === undefined ? openWebAssembly(path) : new native.DatabaseSync(path);
 }
 
+/** Describes the first damage of a database in one line; undefined if it has none. @param path of a private copy */
+export async function damageOfDatabase(path: string): Promise<string | undefined> {
+  const check = async (): Promise<string> => {
+    const database = await openSqlite(path);
+    try {
+      return String((database.prepare("PRAGMA quick_check(1)").all()[0] as { quick_check: unknown }).quick_check);
+    } finally {
+      database.close();
+    }
+  };
+  const result = await check().catch(String);
+  return result === "ok" ? undefined : result.split("\n").join(" ").slice(0, 200);
+}
+
 export function openWebAssembly(path: string): Sqlite {
   const { Database } = createRequire(import.meta.url)("node-sqlite3-wasm") as {
     readonly Database: new (path: string) => WebAssemblyDatabase;

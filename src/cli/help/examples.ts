@@ -250,6 +250,7 @@ export const EXAMPLES: readonly string[] = [
   "doctor --data validator --mesh mesh.json",
   "backup --data validator --out validator.backup",
   "restore validator.backup --data validator",
+  "restore --check validator.backup",
   "passphrase change --data validator --passphrase-file old.pass --new-passphrase-file new.pass",
 
   "context set plant --data /srv/plant/registrar --mesh mesh.json --passphrase-file ~/.plant.pass",

@@ -11,10 +11,11 @@ import { wantedBytes } from "../../base/runtime/free-space.js";
 import { checkJournal } from "../../base/runtime/journal.js";
 import { expectResealed } from "../../base/runtime/resealed.js";
 import { expectSealedForm, openSealer } from "../../base/runtime/sealed-file.js";
-import { openSqlite } from "../../base/runtime/sqlite.js";
+import { damageOfDatabase } from "../../base/runtime/sqlite.js";
 import { parseJsonObject } from "../../base/statements/json.js";
 import { shellWord } from "../../base/statements/shell.js";
 import { decodeText } from "../../base/statements/text.js";
+import { missingFiles } from "../folders/roles.js";
 import { takeSnapshot } from "../folders/snapshot.js";
 import type { Found } from "../folders/walk.js";
 import { type Finding, attempt, ok, problem, warning } from "./finding.js";
@@ -30,17 +31,6 @@ const MAXIMUM_FINDINGS = 10;
 const REBUILD = "Restart the validator: it sets this file aside, and rebuilds it from the other members.";
 const RESTORE = "Restore it from a backup: `swarmkeep restore` into a new folder has the file.";
 
-/** The files that each role needs to start. Each inner list contains alternatives. */
-const REQUIRED: ReadonlyMap<string, readonly (readonly string[])[]> = new Map([
-  ["validator", [["validator.json"], ["kdf.json"], ["tls.sealed"], ["identity.json"], ["account.json"]]],
-  ["holder", [["holder.json"], ["kdf.json"], ["tls.sealed"]]],
-  ["keys", [["kdf.json"], ["tls.sealed"]]],
-  ["operator", [["seal.json"], ["root.pem"], ["account.json", "account-custody.json"]]],
-  ["registrar", [["seal.json"], ["mesh.json"], ["account.json", "token.json", "custody.json"]]],
-  ["device", [["provisioning.json"]]],
-  ["coap-gateway", [["gateway.json"], ["seal.json"]]],
-  ["own-mesh", [["start.json"], ["passphrase"]]],
-]);
 /** Files that name a path outside the folder, and their field. */
 const LINKS = [
   [/(^|-)token\.json$/, "module", "the PKCS#11 module"],
@@ -105,11 +95,9 @@ export async function checkDisk({ path, role }: Examined): Promise<Finding> {
 }
 
 export async function checkFiles({ path, role, entries }: Examined): Promise<Finding[]> {
-  const findings = (REQUIRED.get(role) ?? [])
-    .filter((names) => !names.some((name) => existsSync(join(path, name))))
-    .map((names) =>
-      problem("files", `${names.join(" or ")} is missing`, `${RESTORE} If its \`init\` was interrupted, repeat that.`),
-    );
+  const findings = missingFiles(role, (name) => existsSync(join(path, name))).map((names) =>
+    problem("files", `${names} is missing`, `${RESTORE} If its \`init\` was interrupted, repeat that.`),
+  );
   const journals = new Set<string>();
   for (const found of entries) {
     if (findings.length >= MAXIMUM_FINDINGS) break;
@@ -162,27 +150,12 @@ async function checkDatabase(file: string): Promise<Finding[]> {
   try {
     const isWanted = (found: Found): boolean => found.path === name || found.path === `${name}-wal`;
     await takeSnapshot(dirname(file), copy, { isWanted, areIndependent: false });
-    const result = await quickCheck(join(copy, name)).catch((error: unknown) => String(error));
-    return result === "ok"
+    const damage = await damageOfDatabase(join(copy, name));
+    return damage === undefined
       ? []
-      : [
-          problem(
-            "files",
-            `the database ${file} is damaged: ${result.split("\n").join(" ").slice(0, 200)}`,
-            name === "issued.sqlite" ? REBUILD : RESTORE,
-          ),
-        ];
+      : [problem("files", `the database ${file} is damaged: ${damage}`, name === "issued.sqlite" ? REBUILD : RESTORE)];
   } finally {
     await rm(copy, { recursive: true, force: true });
-  }
-}
-
-async function quickCheck(path: string): Promise<string> {
-  const database = await openSqlite(path);
-  try {
-    return String((database.prepare("PRAGMA quick_check(1)").all()[0] as { quick_check: unknown }).quick_check);
-  } finally {
-    database.close();
   }
 }
 

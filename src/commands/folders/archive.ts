@@ -2,17 +2,19 @@
  * The file of a backup: a tar archive, compressed with gzip, whose first entry is `swarmkeep-backup.json`. The data
  * folder follows as `data/`. Only files and folders occur.
  */
+import { createHash } from "node:crypto";
 import { createReadStream, mkdirSync } from "node:fs";
 import { chmod, open, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable, pipeline } from "node:stream";
 import { createGunzip, createGzip } from "node:zlib";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { type ParsedTarEntry, createTarDecoder, createTarPacker } from "modern-tar";
 
 import * as v from "../../base/encoding/schema.js";
 import { PRIVATE_FILE, PRIVATE_FOLDER, PUBLIC_FILE, PUBLIC_FOLDER } from "../../base/runtime/atomic-file.js";
-import { SwarmkeepError, fileError, systemCode } from "../../base/runtime/errors.js";
+import { SwarmkeepError, systemCode } from "../../base/runtime/errors.js";
 import { isTransient } from "./roles.js";
 import { MAXIMUM_DEPTH, walk } from "./walk.js";
 
@@ -76,17 +78,56 @@ export function packed(
 
 /**
  * Unpacks an archive into an empty folder. Modes are set here: an archive only chooses between private and public.
- * @param name of the archive, for errors
- * @throws SwarmkeepError `bad-backup`, `backup-newer`, `disk-full`, and others of files
+ * @throws SwarmkeepError `bad-backup`, `backup-newer`, `disk-full`; system errors
  */
-export async function unpack(archive: AsyncIterable<Uint8Array>, folder: string, name: string): Promise<Manifest> {
+export function unpack(archive: AsyncIterable<Uint8Array>, folder: string, source: ArchiveSource): Promise<Digested> {
+  return readArchive(archive, source, {
+    begin: (manifest) => expectRoom(folder, manifest),
+    async take({ path, isPublic, body }) {
+      const target = join(folder, path);
+      if (body !== undefined) return writeNew(target, body, isPublic ? PUBLIC_FILE : PRIVATE_FILE);
+      mkdirSync(target, PRIVATE_FOLDER);
+      await chmod(target, isPublic ? PUBLIC_FOLDER : PRIVATE_FOLDER);
+    },
+  });
+}
+
+export interface ArchiveSource {
+  /** The archive's name, for error messages. */
+  readonly name: string;
+  /** The digest that the backup printed. */
+  readonly sha256?: Uint8Array | undefined;
+}
+
+export interface ArchiveEntry {
+  /** Path in the data folder. Its parent has come before it. */
+  readonly path: string;
+  readonly size: number;
+  readonly isPublic: boolean;
+  /** Undefined for a folder. It has to be read to its end. */
+  readonly body: ReadableStream<Uint8Array> | undefined;
+}
+
+/** A manifest, and the digest of its archive in hexadecimal. */
+type Digested = { readonly manifest: Manifest; readonly sha256: string };
+
+/**
+ * Passes the entries of an archive on. They are known to be intact only when this resolves.
+ * @throws SwarmkeepError `bad-backup`, `backup-newer`; the SwarmkeepErrors and system errors of `reader`
+ */
+export async function readArchive(
+  archive: AsyncIterable<Uint8Array>,
+  { name, sha256: wanted }: ArchiveSource,
+  reader: { begin(manifest: Manifest): Promise<void> | void; take(entry: ArchiveEntry): Promise<void> },
+): Promise<Digested> {
   let manifest: Manifest | undefined;
   const taken = { entries: 0, bytes: 0 };
   const folders = new Set([""]);
+  const hash = createHash("sha256");
   /** Guards against decompression bombs by limiting all inflated bytes, including headers and trailing data. */
   async function* inflated(): AsyncGenerator<Uint8Array> {
     let length = 0;
-    for await (const piece of pipeline(Readable.from(archive), createGunzip(), () => undefined)) {
+    for await (const piece of pipeline(Readable.from(hashed(archive, hash)), createGunzip(), () => undefined)) {
       length += (piece as Buffer).length;
       const declared = manifest === undefined ? 0 : manifest.bytes + ENTRY_OVERHEAD * manifest.entries;
       // The decoder reads some megabytes ahead.
@@ -100,7 +141,7 @@ export async function unpack(archive: AsyncIterable<Uint8Array>, folder: string,
       const { header, body } = entry;
       if (manifest === undefined) {
         manifest = await manifestOf(entry, name);
-        await expectRoom(folder, manifest);
+        await reader.begin(manifest);
         continue;
       }
       const path = pathOf(header, folders, name);
@@ -109,25 +150,32 @@ export async function unpack(archive: AsyncIterable<Uint8Array>, folder: string,
       if (taken.entries > manifest.entries || taken.bytes > manifest.bytes)
         throw badBackup(name, "it has more than it declares");
       const isPublic = ((header.mode ?? 0) & 0o004) !== 0 && !/(\.sealed|^passphrase)$/.test(path);
-      const target = join(folder, path);
-      if (header.type === "file") {
-        await writeNew(target, body, isPublic ? PUBLIC_FILE : PRIVATE_FILE);
-        continue;
-      }
-      await body.cancel();
+      const isFile = header.type === "file";
+      if (!isFile) await body.cancel();
       if (path === "") continue;
-      mkdirSync(target, PRIVATE_FOLDER);
-      await chmod(target, isPublic ? PUBLIC_FOLDER : PRIVATE_FOLDER);
-      folders.add(path);
+      await reader.take({ path, size: header.size, isPublic, body: isFile ? body : undefined });
+      if (!isFile) folders.add(path);
     }
   } catch (error) {
     if (error instanceof SwarmkeepError) throw error;
     if (systemCode(error) === "EEXIST") throw badBackup(name, "it has a path twice", error);
-    if (/^E[A-Z]+$/.test(systemCode(error) ?? "")) throw fileError(folder, error);
+    if (/^E[A-Z]+$/.test(systemCode(error) ?? "")) throw error;
     throw badBackup(name, `it is damaged or incomplete (${error instanceof Error ? error.message : ""})`, error);
   }
   if (manifest?.entries !== taken.entries || manifest.bytes !== taken.bytes) throw badBackup(name, "files are missing");
-  return manifest;
+  const sha256 = hash.digest("hex");
+  if (wanted !== undefined && sha256 !== bytesToHex(wanted)) throw badBackup(name, `its SHA-256 is ${sha256}`);
+  return { manifest, sha256 };
+}
+
+export async function* hashed(
+  pieces: AsyncIterable<Uint8Array>,
+  hash: { update(piece: Uint8Array): unknown },
+): AsyncGenerator<Uint8Array> {
+  for await (const piece of pieces) {
+    hash.update(piece);
+    yield piece;
+  }
 }
 
 /** These texts are printed, so they must not control a terminal. */
@@ -175,7 +223,7 @@ async function expectRoom(folder: string, { bytes, entries }: Manifest): Promise
   });
 }
 
-/** Returns the path of an entry in the data folder. Its parent is a folder that this process has created. */
+/** Returns the path of an entry in the data folder. Its parent is a folder that came before it. */
 function pathOf(header: ParsedTarEntry["header"], folders: ReadonlySet<string>, name: string): string {
   const shown = JSON.stringify(header.name.slice(0, 200));
   if (header.type !== "file" && header.type !== "directory")

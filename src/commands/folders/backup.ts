@@ -14,7 +14,7 @@ import { BACKUP, keyMaterialIn } from "../../base/runtime/key-material.js";
 import { lockHolder } from "../../base/runtime/lock.js";
 import { isStandardOutput, outputFile, writeOutput } from "../../base/runtime/output.js";
 import { expectResealed } from "../../base/runtime/resealed.js";
-import { type LeftOut, type Manifest, packed } from "./archive.js";
+import { type LeftOut, type Manifest, hashed, packed } from "./archive.js";
 import { rolesWithin } from "./nested.js";
 import { isInNodeFolder, isStrayOfNode, readNodeEntry } from "./node-entries.js";
 import { PlainSecrets, type SealingOptions, type SecretFiles } from "./plain-secrets.js";
@@ -115,16 +115,6 @@ async function writeArchive(out: string, content: AsyncIterable<Uint8Array>): Pr
   if (file !== undefined && (await keyMaterialIn(file)) === BACKUP) await writeAtomically(file, thenSetAside(file));
   else await writeOutput(out, content);
   return previous;
-}
-
-export async function* hashed(
-  pieces: AsyncIterable<Uint8Array>,
-  hash: { update(piece: Uint8Array): unknown },
-): AsyncGenerator<Uint8Array> {
-  for await (const piece of pieces) {
-    hash.update(piece);
-    yield piece;
-  }
 }
 
 function reasonToOmit(

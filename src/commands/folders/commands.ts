@@ -7,12 +7,13 @@ import type { Command } from "commander";
 
 import { roleOfFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
-import { PASSPHRASE_VARIABLE, givenPassphrase, readPassphrase } from "../../base/runtime/passphrase.js";
-import { action, parseHex, warningsOf } from "../../terminal/command.js";
+import { PASSPHRASE_VARIABLE, givenPassphrase, isSealed, readPassphrase } from "../../base/runtime/passphrase.js";
+import { type CommandContext, action, parseHex, warningsOf } from "../../terminal/command.js";
 import { shownRole } from "../../terminal/compat/founder-role.js";
 import { typedPassphrase } from "../../terminal/typed-passphrase.js";
-import type { Manifest } from "./archive.js";
+import type { ArchiveSource, Manifest } from "./archive.js";
 import { backUp } from "./backup.js";
+import { checkBackup } from "./check.js";
 import { type RoleOption, chosenFolder, withRoleOption } from "./chosen-folder.js";
 import { changePassphrase } from "./passphrase-change.js";
 import { unsealed } from "./plain-secrets.js";
@@ -64,13 +65,15 @@ export function registerBackup(group: Command): void {
 
 export function registerRestore(group: Command): void {
   withRoleOption(group)
-    .description("restore a data folder from its backup")
+    .description("restore a data folder from its backup, or check a backup")
     .argument("<backup>", "a file of `swarmkeep backup`; - for the standard input")
+    .option("--check", "restore nothing: check that the backup is whole, and that the passphrase opens its keys")
     .option("--replace", "move an existing data folder aside; it is not deleted")
     .option("--sha256 <digest>", "refuse a backup that does not have this digest, which `backup` printed")
     .action(
-      action<RoleOption & { replace?: boolean; sha256?: string }>(async (context, options, name) => {
+      action<RoleOption & { check?: boolean; replace?: boolean; sha256?: string }>(async (context, options, name) => {
         const sha256 = options.sha256 === undefined ? undefined : parseHex(options.sha256, "--sha256", 32);
+        if (options.check === true) return check(context, options, { name, sha256 });
         const folder = chosenFolder(context, options);
         const [replace, { passphrase }] = [options.replace === true, context];
         const { laterShards, ...restored } = await restore(piecesOf(name), folder, {
@@ -81,7 +84,7 @@ export function registerRestore(group: Command): void {
         });
         const next = [...stepsAfterRestore(restored.role), ...laterShards];
         const lines = [
-          `${restored.folder}: ${contentOf(restored)}, as of ${new Date(restored.createdAt * 1_000).toISOString()}`,
+          `${restored.folder}: ${contentOf(restored)}, as of ${dateOf(restored)}`,
           ...(restored.setAside === undefined ? [] : [`The earlier data is in ${restored.setAside}.`]),
           ...omissionsOf(restored),
           ...next,
@@ -89,6 +92,29 @@ export function registerRestore(group: Command): void {
         context.print({ ...restored, next }, lines.join("\n"));
       }),
     );
+}
+
+async function check(context: CommandContext, options: RoleOption, source: ArchiveSource): Promise<void> {
+  // The role's own folder, if there is one, only tells how its passphrase is spelt.
+  const folder = chosenFolder(context, options, "");
+  const passphrase = () => context.passphrase(folder !== "" && isSealed(folder) ? folder : undefined);
+  const checked = await checkBackup(piecesOf(source.name), source, passphrase);
+  const { meshId, keys, stores, unopened, unread, hasPassphrase } = checked;
+  const opener = hasPassphrase ? "the passphrase in the backup" : "this passphrase";
+  const lines = [
+    `${source.name === "-" ? "The backup" : source.name} is good. Nothing was restored.`,
+    `  role      ${shownRole(checked.role)}`,
+    `  mesh      ${meshId ?? "not named in the backup"}`,
+    `  made      ${dateOf(checked)}`,
+    `  content   ${checked.entries} files and folders, ${checked.bytes} bytes`,
+    `  keys      ${keys === 0 ? "none, so no passphrase is needed" : `${keys} opened with ${opener}`}`,
+    `  stores    ${stores === 0 ? "none" : `${stores} read`}`,
+    `  SHA-256   ${checked.sha256}`,
+    ...(unopened.length === 0 ? [] : [`not opened, since they have another passphrase: ${some(unopened)}`]),
+    ...(unread.length === 0 ? [] : [`too large to read, so only the archive's checksum covers them: ${some(unread)}`]),
+    ...omissionsOf(checked),
+  ];
+  context.print({ file: source.name, ...checked, meshId: meshId ?? null }, lines.join("\n"));
 }
 
 export function registerPassphrase(group: Command): void {
@@ -154,6 +180,10 @@ async function* piecesOf(path: string): AsyncGenerator<Uint8Array> {
   } catch (error) {
     throw fileError(path, error);
   }
+}
+
+function dateOf({ createdAt }: Manifest): string {
+  return new Date(createdAt * 1_000).toISOString();
 }
 
 function contentOf({ role, entries, bytes }: Manifest): string {

@@ -16,14 +16,11 @@ import { sealOf } from "../../base/runtime/passphrase.js";
 import { RESEALED, commitResealed, eraseDraft } from "../../base/runtime/resealed.js";
 import { type Sealer, openSealer } from "../../base/runtime/sealed-file.js";
 import { loaded } from "../../terminal/command.js";
+import { type KeyFileKind, isBlsKeystore, keyFileKind, tellingBytes } from "./key-files.js";
 import { rolesWithin } from "./nested.js";
 import { isInNodeFolder } from "./node-entries.js";
 import { isTransient, isWholeMesh } from "./roles.js";
 import { type Found, walk } from "./walk.js";
-
-/** Number of leading bytes that are needed to recognise a file's type. */
-const START_BYTES = 48;
-const MAXIMUM_KEYSTORE_BYTES = 65_536n;
 
 export interface Passphrases {
   /** Returns the present passphrase of a folder. */
@@ -198,19 +195,15 @@ function folderOf(path: string): string {
   return path.includes("/") ? posix.dirname(path) : "";
 }
 
-function kindOf(folder: string, { path, name, stats }: Found): "header" | "sealed" | "keystore" | undefined {
-  const isJson = name.endsWith(".json") && (stats?.size ?? 0n) <= MAXIMUM_KEYSTORE_BYTES;
-  const start = Buffer.alloc(isJson ? Number(stats?.size) : START_BYTES);
+function kindOf(folder: string, { path, name, stats }: Found): KeyFileKind | undefined {
+  const start = Buffer.alloc(tellingBytes(name, Number(stats?.size)));
   const descriptor = openSync(join(folder, path), "r");
   try {
     readSync(descriptor, start);
   } finally {
     closeSync(descriptor);
   }
-  const text = start.toString();
-  if (text.startsWith('{"version":1,"kdf":"scrypt"')) return "header";
-  if (text.startsWith('{"version":1,"purpose":')) return "sealed";
-  return isJson && /"crypto"\s*:\s*\{/i.test(text) && /"kdf"\s*:/.test(text) ? "keystore" : undefined;
+  return keyFileKind(name, start);
 }
 
 function sealerOrRefusal(header: string, passphrase: string): Promise<Sealer | SwarmkeepError> {
@@ -248,7 +241,7 @@ async function keystoreAgain(path: string, scratch: string, old: string, next: s
   const text = await readFile(path, "utf8");
   const number = (name: string): number => Number(new RegExp(`"${name}"\\s*:\\s*(\\d+)`).exec(text)?.[1]);
   const cost = Number.isNaN(number("n")) ? undefined : { n: number("n"), r: number("r"), p: number("p") };
-  if (/"pubkey"\s*:/.test(text)) {
+  if (isBlsKeystore(text)) {
     const { readBlsKeystore, writeBlsKeystore } = await import("../../base/runtime/bls-keystore.js");
     const key = await readBlsKeystore(path, old);
     const { description } = v.readJson(v.object({ description: v.nullish(v.string(), "") }), text, v.damagedFile(path));

@@ -2,6 +2,7 @@
  * Secrets that a data folder has in plain text, because other programs read them or people edit them. A backup encrypts
  * them to the public key that belongs to the folder's passphrase, so only the restore needs the passphrase.
  */
+import type { KeyObject } from "node:crypto";
 import { closeSync, existsSync, openSync, readSync } from "node:fs";
 import { copyFile, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -18,8 +19,8 @@ import { badBackup } from "./archive.js";
 import { type Found, unlessGone, walk } from "./walk.js";
 
 /** The archive's copy of the salt from which the key of its encrypted files derives. */
-const HEADER = "backup-seal.json";
-const SUFFIX = ".sealed-for-restore";
+export const HEADER = "backup-seal.json";
+export const SUFFIX = ".sealed-for-restore";
 /** The limit of a delegated key, which is the largest secret. */
 const MAXIMUM_BYTES = 1 << 28;
 const HPKE_OVERHEAD = 48;
@@ -141,16 +142,23 @@ export async function openSecrets(
   const key = await openRecipient(header, await passphrase(folder));
   const sealed = [...walk(folder, () => true)].filter(({ path, stats }) => stats?.isFile() && path.endsWith(SUFFIX));
   for (const { path } of sealed) {
-    const [content, target] = [
+    const secret = await openSecret(
+      key,
+      path,
       await readLimited(join(folder, path), MAXIMUM_BYTES + HPKE_OVERHEAD),
-      path.slice(0, -SUFFIX.length),
-    ];
-    const secret = await hpkeOpen(key, content, contextOf(target));
-    if (secret === undefined) throw badBackup(name, `${JSON.stringify(path)} was modified`);
-    await writeAtomically(join(folder, target), secret).finally(() => secret.fill(0));
+      name,
+    );
+    await writeAtomically(join(folder, path.slice(0, -SUFFIX.length)), secret).finally(() => secret.fill(0));
     await rm(join(folder, path));
   }
   await rm(header);
+}
+
+/** Decrypts the entry `path` of the archive `name`. @throws SwarmkeepError `bad-backup` */
+export async function openSecret(key: KeyObject, path: string, content: Uint8Array, name: string): Promise<Uint8Array> {
+  const secret = await hpkeOpen(key, content, contextOf(path.slice(0, -SUFFIX.length)));
+  if (secret === undefined) throw badBackup(name, `${JSON.stringify(path)} was modified`);
+  return secret;
 }
 
 /** Binds a secret to its path. Some file systems return names in another Unicode form than they were given. */

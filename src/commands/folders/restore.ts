@@ -1,10 +1,7 @@
 /** Restores a data folder from its backup. The folder appears only when the whole archive was read and is on disk. */
-import { createHash } from "node:crypto";
 import { existsSync, readdirSync, realpathSync } from "node:fs";
 import { chmod, mkdtemp, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
-
-import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { PRIVATE_FOLDER, makeFolder, syncFolder } from "../../base/runtime/atomic-file.js";
 import { hasDataFolder, markAsRestored, roleOfFolder, setAside } from "../../base/runtime/data-folder.js";
@@ -16,8 +13,7 @@ import { readPassphrase } from "../../base/runtime/passphrase.js";
 import { isWindows } from "../../base/runtime/windows-files.js";
 import { isValidatorTightened, tightenValidator } from "../../committee/node/office/repair-approvals.js";
 import { dateApprovedMasters } from "../../shards/node/approved-masters.js";
-import { type Manifest, badBackup, unpack } from "./archive.js";
-import { hashed } from "./backup.js";
+import { type ArchiveSource, type Manifest, badBackup, unpack } from "./archive.js";
 import { rolesWithin } from "./nested.js";
 import { openSecrets } from "./plain-secrets.js";
 import { isTransient, isWholeMesh } from "./roles.js";
@@ -27,13 +23,9 @@ const UNPACKING = ".swarmkeep-restore-";
 /** Roles with decisions about shards. A device's installation lacks the packages that their code needs. */
 const HAS_SHARDS: readonly string[] = ["validator", "registrar"];
 
-export interface RestoreOptions {
-  /** The archive's name, for error messages. */
-  readonly name: string;
+export interface RestoreOptions extends ArchiveSource {
   /** Whether a data folder of the same role is moved aside. */
   readonly replace: boolean;
-  /** The digest that the backup printed. */
-  readonly sha256?: Uint8Array | undefined;
   /** Called with the unpacked folder if the backup has encrypted secrets; by default it is read from the environment. */
   readonly passphrase?: (folder: string) => Promise<string>;
 }
@@ -113,10 +105,7 @@ async function unpackChecked(
   draft: string,
   { name, sha256, passphrase = (folder) => readPassphrase({}, folder) }: RestoreOptions,
 ): Promise<Manifest> {
-  const hash = createHash("sha256");
-  const manifest = await unpack(hashed(archive, hash), draft, name);
-  const digest = bytesToHex(hash.digest());
-  if (sha256 !== undefined && digest !== bytesToHex(sha256)) throw badBackup(name, `its SHA-256 is ${digest}`);
+  const { manifest } = await unpack(archive, draft, { name, sha256 });
   if (!(await hasDataFolder(draft)) || (await roleOfFolder(draft)) !== manifest.role) {
     throw badBackup(name, `it has no data folder of the role ${manifest.role}`);
   }

@@ -1,5 +1,5 @@
 /**
- * The files of each role that a backup leaves out, and the steps after a restore. A backup takes every file that no rule
+ * The files of each role that it needs or that a backup leaves out, and the steps after a restore. A backup takes every file that no rule
  * here names, so a file that a later version adds is included.
  */
 import { isLockEntry } from "../../base/runtime/lock.js";
@@ -47,6 +47,23 @@ const OMISSIONS: Readonly<Record<string, readonly Omission[]>> = {
   [OWN_MESH]: [LOGS],
   "local-mesh": [LOGS],
 };
+
+/** The files that each role needs to start. Each inner list contains alternatives. */
+const REQUIRED: ReadonlyMap<string, readonly (readonly string[])[]> = new Map([
+  ["validator", [["validator.json"], ["kdf.json"], ["tls.sealed"], ["identity.json"], ["account.json"]]],
+  ["holder", [["holder.json"], ["kdf.json"], ["tls.sealed"]]],
+  ["keys", [["kdf.json"], ["tls.sealed"]]],
+  ["operator", [["seal.json"], ["root.pem"], ["account.json", "account-custody.json"]]],
+  ["registrar", [["seal.json"], ["mesh.json"], ["account.json", "token.json", "custody.json"]]],
+  ["device", [["provisioning.json"]]],
+  ["coap-gateway", [["gateway.json"], ["seal.json"]]],
+  ["own-mesh", [["start.json"], ["passphrase"]]],
+]);
+
+/** Names the files without which a role cannot start, and which its folder lacks. */
+export function missingFiles(role: string, has: (name: string) => boolean): string[] {
+  return (REQUIRED.get(role) ?? []).filter((names) => !names.some(has)).map((names) => names.join(" or "));
+}
 
 /** Locks, unfinished writes and a replaced database, which mean nothing in a copy. */
 const TRANSIENT = /^(\..+\.[0-9a-f]{12}\.tmp|.+\.sqlite(-shm|\.lock|\.copying)|issued\.(new|damaged)|lost\+found)$/;

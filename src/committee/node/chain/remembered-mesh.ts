@@ -82,14 +82,23 @@ export class RememberedMesh {
 
   async #read(): Promise<{ readonly facts: Facts; readonly state: Uint8Array } | undefined> {
     const bytes = await readIfPresent(this.#folder.file(FILE), MAXIMUM_SNAPSHOT_BYTES).catch(() => undefined);
-    if (bytes === undefined) return undefined;
-    const content = bytes.subarray(HASH_BYTES);
-    if (!equalBytes(bytes.subarray(0, HASH_BYTES), nativeSha256(content))) return undefined;
-    const [text, state] = decodeCbor(content, FILE, {
-      maximumLength: MAXIMUM_SNAPSHOT_BYTES,
-      maximumDepth: 2,
-    }) as readonly CborValue[];
-    const facts = v.tryJson(FACTS, String(text));
-    return facts?.mesh === this.#mesh ? { facts, state: state as Uint8Array } : undefined;
+    const stored = bytes && decode(bytes);
+    return stored?.facts.mesh === this.#mesh ? stored : undefined;
   }
+}
+
+/** Returns the id of the mesh in the content of the file; undefined if that is damaged. */
+export function rememberedMeshId(bytes: Uint8Array): string | undefined {
+  return decode(bytes)?.facts.mesh.split("/").at(-1);
+}
+
+function decode(bytes: Uint8Array): { readonly facts: Facts; readonly state: Uint8Array } | undefined {
+  const content = bytes.subarray(HASH_BYTES);
+  if (!equalBytes(bytes.subarray(0, HASH_BYTES), nativeSha256(content))) return undefined;
+  const [text, state] = decodeCbor(content, FILE, {
+    maximumLength: MAXIMUM_SNAPSHOT_BYTES,
+    maximumDepth: 2,
+  }) as readonly CborValue[];
+  const facts = v.tryJson(FACTS, String(text));
+  return facts && { facts, state: state as Uint8Array };
 }
