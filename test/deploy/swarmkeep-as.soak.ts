@@ -83,6 +83,12 @@ describe("swarmkeep-as, during a founding by invitation", function () {
     expect(await enabled()).to.deep.equal([]);
   });
 
+  it("makes the file of a redirected backup private before the command writes, but not a log", async () => {
+    const script = `cd "$(mktemp -d)"; umask 022; swarmkeep-as validator backup --out - > a; swarmkeep-as validator backup --out x > b; cat a b`;
+    const { stdout, stderr } = await machine.attempt(script, { DOES: "stat -L -c %a /proc/$$/fd/1" });
+    expect(stdout, stderr).to.equal("600\n644\n");
+  });
+
   it("starts the units of a site that has joined before only when the command has succeeded", async () => {
     await machine.run(`${JOIN} --no-wait`, { DOES: `${CHAIN}; ${MESH}; echo '{"isJoined":true}' > invited.json` });
     // The wrapper looks for the files once a second.

@@ -7,6 +7,7 @@ import type { Command } from "commander";
 
 import { roleOfFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
+import { makeRedirectionPrivate } from "../../base/runtime/output.js";
 import { PASSPHRASE_VARIABLE, givenPassphrase, isSealed, readPassphrase } from "../../base/runtime/passphrase.js";
 import { type CommandContext, action, parseHex, warningsOf } from "../../terminal/command.js";
 import { shownRole } from "../../terminal/compat/founder-role.js";
@@ -37,6 +38,7 @@ export function registerBackup(group: Command): void {
       action<RoleOption & { out: string; withShares?: boolean; sealAll?: boolean }>(async (context, options) => {
         const folder = chosenFolder(context, options);
         const sealing = { sealAll: options.sealAll, passphrase: context.passphrase };
+        if (!(await makeRedirectionPrivate(options.out))) warningsOf(context)(exposed());
         const backup = await backUp(folder, options.out, options.withShares === true, sealing);
         const { role, sha256, changing, sealed, plain } = backup;
         if (plain.length > 0) warningsOf(context)(unsealed(plain));
@@ -154,6 +156,15 @@ export function registerPassphrase(group: Command): void {
         context.print({ folder, ...change }, lines.join("\n"));
       }),
     );
+}
+
+/** Only a warning, since the shell has already emptied the file, which may have had the previous backup. */
+function exposed(): SwarmkeepError {
+  return new SwarmkeepError("other users can read the file of this backup, and this user cannot change its mode", {
+    kind: "environment",
+    code: "backup-exposed",
+    advice: "Run `chmod 600 FILE` as the file's owner, and `umask 077` before the next backup.",
+  });
 }
 
 function hasCustomerShares(folder: string): boolean {

@@ -13,7 +13,7 @@ import type { Restored } from "../../../src/commands/folders/restore.js";
 import { LeaseStore } from "../../../src/committee/node/signing/lease-store.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { run, withTool } from "../../tools.js";
-import { PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { ROLES, filesOf, json, makeWholeMesh } from "./roles.js";
 
@@ -187,6 +187,15 @@ describe("backup and restore", () => {
     expectSentence(inside, "usage", "backup-inside");
     expectSentence(await swarmkeepInProcess(restoring()), "environment", "file-missing");
   });
+
+  for (const out of ["-", "/dev/fd/3"])
+    it(`make a file private that the shell has opened for --out ${out}`, async () => {
+      await plant("keys", ["a"]);
+      const script = `umask 022; exec "$0" "$1" backup --data "$2" --out ${out} ${out === "-" ? "" : "3"}> "$3"`;
+      const { code, stderr } = await run("sh", ["-c", script, process.execPath, MAIN, folder, file]);
+      expect([code, await modeOf(file)], stderr).to.deep.equal([0, "600"]);
+      await json(restoring());
+    });
 
   it("leave no folder after a crash, so that the restore can be repeated", async () => {
     await plant("keys", ["a"]);
