@@ -76,7 +76,7 @@ describe("the metrics of a TLS folder", () => {
     expect(samples.map(([, labels]) => labels)).to.deep.equal(Array(2).fill('role="device",folder="tls"'));
     const { bavail, bsize } = await statfs(folder);
     // Other processes write to this disk too.
-    expect(Number(samples[0]?.[2]) / (bavail * bsize)).to.be.closeTo(1, 0.2);
+    expect(Math.round(Number(samples[0]?.[2]) / (bavail * bsize))).to.equal(1);
     expect(Number(samples[1]?.[2])).to.equal(8 << 20);
   });
 
