@@ -12,6 +12,9 @@ import { SNAPSHOT_FILE } from "../ledger/snapshot.js";
 import { StateFollower } from "../ledger/state-follower.js";
 import { parseListen } from "../base/net/endpoint.js";
 import { type RunningServer, startServer } from "../base/net/server.js";
+import { startSideServer } from "../base/net/side-server.js";
+import { serverFolders, withFreeSpace } from "../base/runtime/free-space.js";
+import { METRICS_TYPE } from "../base/runtime/metric-text.js";
 import { openWitnessedTime } from "../base/runtime/witnessed-time.js";
 import { PATH, encodeStatus } from "../committee/core/api.js";
 import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
@@ -39,6 +42,8 @@ export interface HolderOptions extends OpenedHolder {
   readonly mesh: MeshFile;
   readonly log: Logger;
   readonly clock?: Clock;
+  /** Loopback port of `/health` and `/metrics`. */
+  readonly sidePort?: number | undefined;
 }
 
 export interface RunningHolder {
@@ -95,6 +100,11 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
     const host = { folder, identity, listen: settings.listen, mesh, projection, clock, witnessed, log, atEnd, connect };
     const ipfs = settings.ipfs && ipfsKeys && { settings: settings.ipfs, keys: ipfsKeys };
     let hasCaughtUp = false;
+    if (options.sidePort !== undefined) {
+      const metrics = withFreeSpace({ type: METRICS_TYPE, text: async () => "" }, "holder", serverFolders(folder.path));
+      const side = await startSideServer({ port: options.sidePort, metrics, health: () => ({ ok: hasCaughtUp }) });
+      atEnd(() => side.close());
+    }
     const modules = [
       await openCustody(host, settings, custodySealer),
       await openHolderShards(host, { quota: settings.quotaBytes, ipfs }, () => hasCaughtUp),

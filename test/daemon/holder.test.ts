@@ -48,6 +48,7 @@ describe("a gateway as a shard holder", () => {
   let ledger: MeshLedger;
   let path: string;
   let endpoint: string;
+  let sidePort: number | undefined;
   let holder: RunningHolder;
   let holders: OpenHolders;
   let customer: Awaited<ReturnType<typeof keysClient>>;
@@ -60,6 +61,7 @@ describe("a gateway as a shard holder", () => {
       ...opened,
       mesh: file,
       log,
+      sidePort,
     });
     return { ...started, stop: () => started.stop().then(() => folder.close()) };
   }
@@ -84,8 +86,8 @@ describe("a gateway as a shard holder", () => {
     const scratch = await scratchFolder();
     path = join(scratch, "gateway");
     customer = await keysClient(join(scratch, "customer"));
-    const [port = 0] = await freePorts(1);
-    endpoint = `127.0.0.1:${port}`;
+    const ports = await freePorts(2);
+    [endpoint, sidePort] = [`127.0.0.1:${ports[0]}`, ports[1]];
     const folder = await openDataFolder(path, "holder");
     const { pin } = await initialiseHolder(
       folder,
@@ -126,6 +128,11 @@ describe("a gateway as a shard holder", () => {
     const error: unknown = await work.catch((raised: unknown) => raised);
     return ((error as Error).cause as { code?: unknown }).code;
   };
+
+  it("reports its free space on its side port", async () => {
+    const text = await (await fetch(`http://127.0.0.1:${sidePort}/metrics`)).text();
+    expect(text).to.match(/^swarmkeep_disk_free_bytes\{role="holder",folder="data"\} \d+$/m);
+  });
 
   it("is a custodian of keys for the configured clients", async () => {
     const others = await startCustodians(join(path, ".."), 2, [customer.pin]);

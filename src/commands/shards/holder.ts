@@ -121,14 +121,18 @@ export function registerHolder(group: Command, { name, serves, expect }: HolderK
     .command("run")
     .description(`${serves} until stopped with SIGINT or SIGTERM; logs go to standard error as JSON`)
     .requiredOption("--mesh <file>", "the mesh file (mesh.json)")
+    .option("--side-port <port>", "loopback port of /health and /metrics, which has the free disk space")
     .action(
-      action<{ readonly mesh: string }>(async (context, options) => {
+      action<{ readonly mesh: string; readonly sidePort?: string }>(async (context, options) => {
+        const sidePort =
+          options.sidePort === undefined ? undefined : parseCount(options.sidePort, "--side-port", 65_535, 1);
         const mesh = await readMeshFile(options.mesh);
         const folder = await openDataFolder(context.dataFolder(HOLDER_ROLE), HOLDER_ROLE);
         try {
           expect?.(folder.path, await readHolderSettings(folder.path));
           const opened = await openHolder(folder, await context.passphrase(folder.path));
-          const holder = await startHolder({ folder, ...opened, mesh, log: createLogger({ name: HOLDER_ROLE }) });
+          const log = createLogger({ name: HOLDER_ROLE });
+          const holder = await startHolder({ folder, ...opened, mesh, log, sidePort });
           const { host, port } = holder.server;
           context.print({ ready: true, pin: toHex0x(opened.identity.pin), listening: formatEndpoint({ host, port }) });
           await runUntilStopped(holder);

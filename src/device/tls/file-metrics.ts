@@ -9,11 +9,10 @@ import type { HttpListener } from "../../base/net/http-listener.js";
 import { type Health, startSideServer } from "../../base/net/side-server.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { withFreeSpace } from "../../base/runtime/free-space.js";
-import { gauge } from "../../base/runtime/metric-text.js";
+import { METRICS_TYPE, gauge } from "../../base/runtime/metric-text.js";
 import { type DatedFile, type Validity, datedFiles, readValidities } from "./file-validity.js";
 import type { TlsFolderOptions } from "./tls-folder.js";
 
-const TYPE = "text/plain; version=0.0.4; charset=utf-8";
 /** A missing or unreadable file counts as expired, so that the alerts fire. */
 const MISSING: Validity = { issued: 0, expires: 0 };
 
@@ -57,7 +56,7 @@ export async function serveFileMetrics(
     const invalid = (await readAll()).filter(({ expires }) => expires <= agent.now()).map(({ name }) => name);
     return { ok: invalid.length === 0, invalid };
   }
-  const metrics = withFreeSpace({ type: TYPE, text }, "device", { data, tls: folder });
+  const metrics = withFreeSpace({ type: METRICS_TYPE, text }, "device", { data, tls: folder });
   try {
     return await startSideServer({ ...address, metrics, health });
   } catch (cause) {
