@@ -15,6 +15,8 @@ const OLDEST_DPKG = "1.21.18";
 
 export interface Control {
   readonly name: string;
+  /** The start of the file's name, by default the package's name. */
+  readonly file?: string;
   readonly architecture: Architecture;
   /** Relations to other packages, such as `Depends`. */
   readonly relations: Readonly<Record<string, string>>;
@@ -56,7 +58,7 @@ export function writeArchive(root: string, control: Control, folder: string): st
   write(join(root, "DEBIAN/control"), lines.join(""));
   for (const [script, text] of Object.entries(scripts)) write(join(root, "DEBIAN", script), text, 0o755);
 
-  const file = join(folder, `${name}_${manifest.version}_${architecture}.deb`);
+  const file = join(folder, `${control.file ?? name}_${manifest.version}_${architecture}.deb`);
   output("dpkg-deb", ["--root-owner-group", "-Zzstd", "-z10", "--build", root, `${file}.part`]);
   renameSync(`${file}.part`, file);
   return file;

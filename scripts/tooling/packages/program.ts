@@ -7,7 +7,7 @@ import manifest from "../../../package.json" with { type: "json" };
 import type { Control } from "./archive.js";
 import { type Architecture, NODE, NODE_VERSION, unpack } from "./downloads.js";
 import { CACHE, CHECKOUT, copy, copyFolder, filesIn, output, readSource, write } from "./files.js";
-import { type ProgramPackage, filled, programScripts, systemdFiles } from "./services.js";
+import { AGENT_FILE, type ProgramPackage, filled, programScripts, systemdFiles } from "./services.js";
 
 /** The folder that has the role of the npm package's root. */
 export const HOME = "usr/lib/swarmkeep";
@@ -32,12 +32,12 @@ export function programControl(
   architecture: Architecture,
   description: readonly string[],
 ): Control {
-  const relations =
-    name === "swarmkeep"
-      ? { Suggests: "swarmkeep-engines", Conflicts: "swarmkeep-agent", Replaces: "swarmkeep-agent" }
-      : { Conflicts: "swarmkeep", Replaces: "swarmkeep" };
+  const isServer = name === "swarmkeep";
+  const replaced = isServer ? `swarmkeep-device, ${AGENT_FILE}` : AGENT_FILE;
+  const relations = { ...(isServer && { Suggests: "swarmkeep-engines" }), Conflicts: replaced, Replaces: replaced };
+  const file = isServer ? name : AGENT_FILE;
   const scripts = programScripts(name);
-  return { name, architecture, description, scripts, relations: { Depends: DEPENDS.join(", "), ...relations } };
+  return { name, file, architecture, description, scripts, relations: { Depends: DEPENDS.join(", "), ...relations } };
 }
 
 export function addLauncher(root: string, command: string, entry: string): void {

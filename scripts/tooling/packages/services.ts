@@ -4,7 +4,13 @@ import { join } from "node:path";
 
 import { CHECKOUT, readSource } from "./files.js";
 
-export type ProgramPackage = "swarmkeep" | "swarmkeep-agent";
+export type ProgramPackage = "swarmkeep" | "swarmkeep-device";
+
+/**
+ * The name of the agent's files, and up to 0.6.0 of its package. The server of 0.6.0 conflicts with that name, and apt
+ * would remove it before any script of the agent could refuse.
+ */
+export const AGENT_FILE = "swarmkeep-agent";
 
 const unitText = (unit: string): string => readSource(`deploy/systemd/${unit}`);
 const isOfUser = (unit: string): boolean => /^WantedBy=default\.target$/m.test(unitText(unit));
@@ -56,12 +62,18 @@ function patternsOf(units: readonly string[]): string {
 }
 
 export function programScripts(name: ProgramPackage): Record<string, string> {
+  const isServer = name === "swarmkeep";
+  const refusal = { REFUSAL: readSource("deploy/debian/refusal").trimEnd() };
   const values = {
     PACKAGE: name,
-    OTHER: name === "swarmkeep" ? "swarmkeep-agent" : "swarmkeep",
+    OTHERS: `${isServer ? "swarmkeep-device" : "swarmkeep"} ${AGENT_FILE}`,
+    GUARD: isServer ? filled("server.guard", refusal) : "",
     UNITS: patternsOf(unitsOf(name).filter((unit) => !isOfUser(unit))),
   };
-  return Object.fromEntries(["postinst", "prerm", "postrm"].map((script) => [script, filled(script, values)]));
+  return {
+    ...(!isServer && { preinst: filled("agent.preinst", refusal) }),
+    ...Object.fromEntries(["postinst", "prerm", "postrm"].map((script) => [script, filled(script, values)])),
+  };
 }
 
 export function engineScripts(): Record<string, string> {
