@@ -57,6 +57,7 @@ export async function runNode(options: RunOptions): Promise<void> {
   try {
     const membership = new Membership(folder, await chainOf(folder, options.chainFile), log);
     // Paths of sockets have at most 107 bytes, which the data folder may exceed.
+    // deploy/systemd/tmpfiles.conf exempts folders of this name from the cleaning of /tmp.
     const sockets = await mkdtemp(join(tmpdir(), "swarmkeep-chain-"));
     cleanups.push(
       () => membership.link.close(),
