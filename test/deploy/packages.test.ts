@@ -8,6 +8,7 @@ import { expect } from "chai";
 import { NODE, PKCS11, unpack } from "../../scripts/tooling/packages/downloads.js";
 import { ENGINES, type Engine, modulesOf } from "../../scripts/tooling/packages/engines.js";
 import { readSource } from "../../scripts/tooling/packages/files.js";
+import { dependenciesOf } from "../../scripts/tooling/packages/libraries.js";
 import { engineScripts, filled, programScripts, systemdFiles } from "../../scripts/tooling/packages/services.js";
 import { PKCS11_PACKAGE } from "../../src/base/runtime/pkcs11.js";
 import { isSupportedNode } from "../../src/cli/node-versions.js";
@@ -76,6 +77,15 @@ describe("the Debian packages", () => {
     expect(`${PKCS11.name}@${PKCS11.version}`).to.equal(PKCS11_PACKAGE);
     for (const { module, command, version } of ENGINES)
       expect(readSource(".ci/run")).to.contain(`install_engine ${module}/cmd/${command} ${version.slice(1)}\n`);
+  });
+
+  it("depend on the libraries that their binaries need, and refuse one that Ubuntu 22.04 cannot load", () => {
+    const needing = (...versions: string[]): string => versions.map((name) => ` Name: ${name}  Flags: none\n`).join("");
+    const reports = { node: needing("GLIBC_2.28", "GLIBCXX_3.4.21"), "a.node": needing("GLIBC_2.34", "GLIBC_2.4") };
+    expect(dependenciesOf(reports)).to.deep.equal(["libc6 (>= 2.34)", "libstdc++6 (>= 5)"]);
+    for (const name of ["GLIBC_2.36", "GLIBC_ABI_DT_RELR", "GLIBCXX_3.4.31", "CXXABI_1.3.14", "GCC_13.0.0"])
+      expect(() => dependenciesOf({ node: needing(name) })).to.throw(`node needs ${name}, which Ubuntu 22.04 lacks`);
+    expect(() => dependenciesOf({ node: "(NEEDED) Shared library: [libatomic.so.1]" })).to.throw("libatomic.so.1");
   });
 
   it("refuse and remove a download that lacks its pinned hash", async () => {

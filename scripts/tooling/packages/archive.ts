@@ -9,6 +9,7 @@ import { join } from "node:path";
 import manifest from "../../../package.json" with { type: "json" };
 import type { Architecture } from "./downloads.js";
 import { BuildError, bytesIn, filesIn, output, write } from "./files.js";
+import { librariesIn } from "./libraries.js";
 
 /** The first version with zstd, which packs Node in seconds where xz takes a minute. */
 const OLDEST_DPKG = "1.21.18";
@@ -18,7 +19,9 @@ export interface Control {
   /** The start of the file's name, by default the package's name. */
   readonly file?: string;
   readonly architecture: Architecture;
-  /** Relations to other packages, such as `Depends`. */
+  /** Dependencies besides the libraries that the binaries need. */
+  readonly depends?: readonly string[];
+  /** Other relations to packages, such as `Conflicts`. */
   readonly relations: Readonly<Record<string, string>>;
   /** The summary, and then the lines of the description. */
   readonly description: readonly string[];
@@ -34,7 +37,7 @@ export function expectDpkg(): void {
 
 /** Writes the package of the files in `root` into `folder`, and returns its path. */
 export function writeArchive(root: string, control: Control, folder: string): string {
-  const { name, architecture, relations, description, scripts } = control;
+  const { name, architecture, depends = [], relations, description, scripts } = control;
   const fields = {
     Package: name,
     Version: manifest.version,
@@ -44,6 +47,7 @@ export function writeArchive(root: string, control: Control, folder: string): st
     "Installed-Size": Math.ceil(bytesIn(root) / 1024),
     Section: "net",
     Priority: "optional",
+    Depends: [...librariesIn(root), ...depends].join(", "),
     ...relations,
     Description: description.join("\n "),
   };

@@ -98,7 +98,7 @@ export function stageEngines(root: string, prebuilt?: string): Control {
   }
   const versions = Object.fromEntries(ENGINES.map(({ command, version }) => [command.toUpperCase(), version]));
   write(join(documents, "copyright"), filled("engines.copyright", versions));
-  const relations = { Depends: "libc6 (>= 2.36)", Enhances: "swarmkeep" };
+  const relations = { Enhances: "swarmkeep" };
   const scripts = engineScripts();
   return { name: "swarmkeep-engines", architecture: "amd64", relations, description: DESCRIPTION, scripts };
 }

@@ -19,13 +19,7 @@ const COMPLETIONS = {
 };
 
 /** The standalone tools serve containers, which have no systemd. */
-const DEPENDS = [
-  "libc6 (>= 2.36)",
-  "libgcc-s1",
-  "libstdc++6 (>= 12)",
-  "systemd | systemd-standalone-sysusers",
-  "systemd | systemd-standalone-tmpfiles",
-];
+const DEPENDS = ["systemd | systemd-standalone-sysusers", "systemd | systemd-standalone-tmpfiles"];
 
 export function programControl(
   name: ProgramPackage,
@@ -37,7 +31,7 @@ export function programControl(
   const relations = { ...(isServer && { Suggests: "swarmkeep-engines" }), Conflicts: replaced, Replaces: replaced };
   const file = isServer ? name : AGENT_FILE;
   const scripts = programScripts(name);
-  return { name, file, architecture, description, scripts, relations: { Depends: DEPENDS.join(", "), ...relations } };
+  return { name, file, architecture, description, scripts, depends: DEPENDS, relations };
 }
 
 export function addLauncher(root: string, command: string, entry: string): void {
