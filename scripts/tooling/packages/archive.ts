@@ -3,12 +3,12 @@
  * of its release, 1.21 in Debian 12. nfpm would add a download, and help only with formats that Swarmkeep does not build.
  */
 import { createHash } from "node:crypto";
-import { readFileSync, renameSync } from "node:fs";
+import { readFileSync, readdirSync, renameSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 
 import manifest from "../../../package.json" with { type: "json" };
 import type { Architecture } from "./downloads.js";
-import { BuildError, bytesIn, filesIn, output, write } from "./files.js";
+import { BuildError, bytesIn, commitTime, filesIn, output, write } from "./files.js";
 import { librariesIn } from "./libraries.js";
 
 /** The first version with zstd, which packs Node in seconds where xz takes a minute. */
@@ -63,7 +63,12 @@ export function writeArchive(root: string, control: Control, folder: string): st
   for (const [script, text] of Object.entries(scripts)) write(join(root, "DEBIAN", script), text, 0o755);
 
   const file = join(folder, `${control.file ?? name}_${manifest.version}_${architecture}.deb`);
-  output("dpkg-deb", ["--root-owner-group", "-Zzstd", "-z10", "--build", root, `${file}.part`]);
+  // dpkg-deb sorts the entries. It uses SOURCE_DATE_EPOCH for the archive's own members, but keeps earlier times of files.
+  const time = commitTime();
+  for (const path of ["", ...readdirSync(root, { recursive: true, encoding: "utf8" })])
+    utimesSync(join(root, path), time, time);
+  const words = ["--root-owner-group", "-Zzstd", "-z10", "--build", root, `${file}.part`];
+  output("dpkg-deb", words, undefined, { SOURCE_DATE_EPOCH: String(time.getTime() / 1000) });
   renameSync(`${file}.part`, file);
   return file;
 }

@@ -29,6 +29,18 @@ export const ENGINES: readonly Engine[] = [
   },
 ];
 
+/** The compiler and the settings that determine a program's bytes. Another version of Go downloads this one. */
+const GO = {
+  GOTOOLCHAIN: "go1.26.8",
+  GOAMD64: "v1",
+  // An empty value would let the user's `go env -w` apply.
+  GOFLAGS: "-buildvcs=false",
+  CGO_ENABLED: "1",
+  CC: "gcc",
+  CGO_CFLAGS: "-O2 -g",
+  CGO_LDFLAGS: "-O2 -g",
+};
+
 const DESCRIPTION = [
   "engines of a Swarmkeep consortium's ledger",
   "geth and CometBFT, in the versions with which Swarmkeep is tested. They are",
@@ -38,11 +50,11 @@ const DESCRIPTION = [
 const mainOf = ({ module, command }: Engine): string => `${module}/cmd/${command}`;
 
 function compiled(engine: Engine): string {
-  const folder = join(CACHE, `${engine.command}-${engine.version}`);
+  const folder = join(CACHE, `${engine.command}-${engine.version}-${GO.GOTOOLCHAIN}`);
   if (!existsSync(join(folder, engine.command))) {
     console.log(`Compiling ${engine.command}, which takes some minutes ...`);
     const words = ["install", "-trimpath", "-ldflags=-s -w", `${mainOf(engine)}@${engine.version}`];
-    output("go", words, CACHE, { GOBIN: folder });
+    output("go", words, CACHE, { ...GO, GOBIN: folder });
   }
   return join(folder, engine.command);
 }
@@ -79,7 +91,7 @@ function licencesOf(modules: readonly string[]): string {
   const printed = output("go", ["mod", "download", "-json", ...modules], CACHE);
   const found = JSON.parse(`[${printed.replaceAll("}\n{", "},{")}]`) as Record<"Path" | "Version" | "Dir", string>[];
   const ofModules = found.map(({ Path, Version, Dir }) => licencesIn(`${Path}@${Version}`, Dir));
-  return [...ofModules, licencesIn("Go", output("go", ["env", "GOROOT"]).trim())].join("");
+  return [...ofModules, licencesIn("Go", output("go", ["env", "GOROOT"], CACHE, GO).trim())].join("");
 }
 
 /** @param prebuilt a folder with both programs; without it, they are compiled */

@@ -15,6 +15,11 @@ export function readSource(path: string): string {
   return readFileSync(join(CHECKOUT, path), "utf8");
 }
 
+/** Returns the time of the checkout's commit, which is the date of all files and manual pages in the packages. */
+export function commitTime(): Date {
+  return new Date(1000 * Number(output("git", ["log", "-1", "--no-show-signature", "--format=%ct"])));
+}
+
 export function write(path: string, content: string | Uint8Array, mode = 0o644): void {
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(path, content);

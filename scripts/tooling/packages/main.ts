@@ -3,6 +3,8 @@
  * `npm run package -- agent engines`: only these, of `server`, `engines`, `agent` and `agent-arm64`.
  * `--engines FOLDER`, or SWARMKEEP_ENGINES: takes geth and cometbft from that folder, instead of compiling them.
  * `--out FOLDER`: writes the packages there.
+ *
+ * A commit always gives the same bytes. npm first builds `dist` afresh, since it may have files of other commits.
  */
 import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";

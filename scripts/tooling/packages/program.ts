@@ -1,12 +1,11 @@
 /** The parts that the packages of the server and of the agent share. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { gzipSync } from "node:zlib";
 
 import manifest from "../../../package.json" with { type: "json" };
 import type { Control } from "./archive.js";
 import { type Architecture, NODE, NODE_VERSION, unpack } from "./downloads.js";
-import { CACHE, CHECKOUT, copy, copyFolder, filesIn, output, readSource, write } from "./files.js";
+import { CACHE, CHECKOUT, commitTime, copy, copyFolder, filesIn, output, readSource, write } from "./files.js";
 import { AGENT_FILE, type ProgramPackage, filled, programScripts, systemdFiles } from "./services.js";
 
 /** The folder that has the role of the npm package's root. */
@@ -53,7 +52,8 @@ export function addFrame(root: string, name: ProgramPackage): void {
   copyFolder(join(CHECKOUT, "deploy/nginx"), join(share, "nginx"));
   const documents = join(root, "usr/share/doc", name);
   write(join(documents, "copyright"), filled("copyright", { NODE: NODE_VERSION }));
-  write(join(documents, "changelog.gz"), compressed(readSource("CHANGELOG.md")));
+  write(join(documents, "changelog"), readSource("CHANGELOG.md"));
+  compress(documents, ["changelog"]);
 }
 
 export function addNode(root: string, name: ProgramPackage, architecture: Architecture): void {
@@ -70,12 +70,15 @@ export function addHelp(root: string, into = root): void {
   const swarmkeep = (...words: string[]): string =>
     output(process.execPath, [main, ...words], root, { SWARMKEEP_CONTEXT: "" });
   for (const [shell, path] of Object.entries(COMPLETIONS)) write(join(into, path), swarmkeep("completion", shell));
-  const pages = mkdtempSync(`${root}-man-`);
-  swarmkeep("man", "--out", pages);
-  for (const page of filesIn(pages))
-    write(join(into, "usr/share/man/man1", `${page}.gz`), compressed(readFileSync(join(pages, page))));
+  const [written, pages] = [mkdtempSync(`${root}-man-`), join(into, "usr/share/man/man1")];
+  swarmkeep("man", "--out", written);
+  const day = commitTime().toISOString().slice(0, 10);
+  for (const page of filesIn(written))
+    write(join(pages, page), readFileSync(join(written, page), "utf8").replace(/(?<=^\.TH \S+ 1 )\S+/, day));
+  compress(pages, filesIn(pages));
 }
 
-function compressed(content: string | Uint8Array): Uint8Array {
-  return gzipSync(content, { level: 9 });
+/** Uses Debian's gzip, since the output of Node's zlib depends on its version and on the processor. */
+function compress(folder: string, files: readonly string[]): void {
+  output("gzip", ["--best", "--no-name", ...files], folder, { GZIP: "" });
 }
