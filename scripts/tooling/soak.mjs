@@ -10,6 +10,7 @@
  * `npm run soak -- --matrix 5 [--seed 7]`: that many plans of the matrix of features, in its long form (test/matrix).
  * `npm run soak -- --units`: the units of deploy/systemd in a container. `--npm`: the advice to install, with npm 10 and 12.
  * `npm run soak -- --packages`: builds the Debian packages, and installs them in a container (test/deploy/packages.soak.ts).
+ * `npm run soak -- --rebuild`: builds the packages as another site would, and compares them with those in `packages`.
  * `npm run soak -- --production`: the page "Go to production" on eight Debian containers, with the packages in `packages`.
  * `npm run soak -- --registrar`: a generated client as a factory line, and schemathesis (test/e2e/registrar-api.soak.ts).
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
@@ -38,11 +39,14 @@ const options = {
   consortium: { type: "string" },
   units: { type: "boolean" },
   packages: { type: "boolean" },
+  rebuild: { type: "boolean" },
   production: { type: "boolean" },
   npm: { type: "boolean" },
   registrar: { type: "boolean" },
 };
-const { upgrade, consortium, units, packages, production, npm, registrar, ...values } = parseArgs({ options }).values;
+const { upgrade, consortium, units, packages, rebuild, production, npm, registrar, ...values } = parseArgs({
+  options,
+}).values;
 for (const [name, value] of Object.entries(values)) {
   if (/^[1-9][0-9]{0,5}$/.test(value)) continue;
   refuse(`--${name} must be a whole number from 1 to 999999, not ${JSON.stringify(value)}`);
@@ -51,6 +55,7 @@ if (consortium !== undefined) await consortiumLife(consortium);
 else if (units) for (const name of ["swarmkeep-as", "units"]) runTests(`test/deploy/${name}.soak.ts`);
 else if (production) runTests("test/deploy/production.soak.ts");
 else if (packages) runTests("test/deploy/packages.soak.ts");
+else if (rebuild) runTests("test/deploy/rebuild.soak.ts");
 else if (npm) runTests("test/package/advice.soak.ts");
 else if (registrar) registrarApi();
 else if (upgrade !== undefined) await upgrades(upgrade);
@@ -83,7 +88,7 @@ async function campaign(faults, seed) {
 
 async function consortiumLife(version) {
   const [other] =
-    Object.entries({ ...values, upgrade, units, packages, production, npm, registrar }).find(
+    Object.entries({ ...values, upgrade, units, packages, rebuild, production, npm, registrar }).find(
       ([, value]) => value !== undefined,
     ) ?? [];
   if (other !== undefined) refuse(`--consortium excludes --${other}`);

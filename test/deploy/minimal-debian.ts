@@ -1,4 +1,4 @@
-/** A minimal Debian 12 under systemd-nspawn, without any package source. It shares this machine's loopback. */
+/** A minimal Debian under systemd-nspawn, without any package source. It shares this machine's loopback. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
@@ -12,10 +12,13 @@ import { type Ran, run } from "../tools.js";
 
 const CACHE = join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "swarmkeep-tests");
 const SCRIPT_SECONDS = 600;
+const SUITES = { 12: "bookworm", 13: "trixie" };
+
+export type Release = keyof typeof SUITES;
 
 /** Returns the archive of a root folder, which debootstrap creates once for all checkouts. */
-async function rootArchive(): Promise<string> {
-  const archive = join(CACHE, "debian-12-minimal.tar");
+async function rootArchive(release: Release): Promise<string> {
+  const archive = join(CACHE, `debian-${release}-minimal.tar`);
   if (existsSync(archive)) return archive;
   const root = await scratchFolder();
   // In its own mount namespace, since debootstrap can leave /proc mounted in the folder.
@@ -24,7 +27,7 @@ async function rootArchive(): Promise<string> {
     "debootstrap",
     "--variant=minbase",
     "--include=systemd,systemd-sysv",
-    "bookworm",
+    SUITES[release],
     root,
   ]);
   for (const path of ["etc/apt/sources.list", "var/lib/apt/lists", "var/cache/apt/archives"])
@@ -45,9 +48,9 @@ export class MinimalDebian {
   }
 
   /** @param shared a folder that the container can read as /mnt */
-  static async boot(shared: string): Promise<MinimalDebian> {
+  static async boot(release: Release, shared: string): Promise<MinimalDebian> {
     const root = await scratchFolder();
-    output("tar", ["--extract", "--file", await rootArchive()], root);
+    output("tar", ["--extract", "--file", await rootArchive(release)], root);
     // Scratch folders are private, and the roles' users have to enter this one.
     chmodSync(root, 0o755);
     const unit = existsSync("/run/systemd/system") ? [] : ["--keep-unit"];

@@ -1,5 +1,5 @@
 /**
- * Scenario: the built Debian packages. A minimal Debian under systemd gets the agent, changes to the server, and loses both.
+ * Scenario: the built Debian packages. Each minimal Debian under systemd gets the agent, changes to the server, and loses both.
  * Features that need further programs run from unpacked packages. It takes minutes, and needs root and the programs in
  * `NEEDED`, so only `npm run soak -- --packages` runs it.
  */
@@ -11,13 +11,14 @@ import { join, resolve } from "node:path";
 import { expect } from "chai";
 
 import { NODE_VERSION } from "../../scripts/tooling/packages/downloads.js";
-import { bytesIn, filesIn } from "../../scripts/tooling/packages/files.js";
+import { bytesIn, filesIn, readSource } from "../../scripts/tooling/packages/files.js";
 import { packageVersion } from "../../src/base/runtime/version.js";
 import { SoftwareTpm } from "../../src/demo/software-tpm.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { eventually } from "../e2e/waiting.js";
 import { TYPESCRIPT, run } from "../tools.js";
-import { MinimalDebian } from "./minimal-debian.js";
+import { MinimalDebian, type Release } from "./minimal-debian.js";
+import { releasedPackages } from "./released-packages.js";
 
 const NEEDED = "go g++ debootstrap systemd-nspawn qemu-aarch64-static softhsm2-util swtpm tpm2_quote openssl";
 const FILES = {
@@ -26,6 +27,9 @@ const FILES = {
   agent: `swarmkeep-agent_${packageVersion()}_amd64.deb`,
   arm: `swarmkeep-agent_${packageVersion()}_arm64.deb`,
 };
+const RELEASES: readonly Release[] = [12, 13];
+const FORMER = { server: "0.6.0/swarmkeep_0.6.0_amd64.deb", agent: "0.6.0/swarmkeep-agent_0.6.0_amd64.deb" };
+const SITE = "swarmkeep-validator swarmkeep-chain";
 const AGENT_BYTES = 6_000_000;
 const HOME = "usr/lib/swarmkeep";
 const CERTIFICATE = "sha256sum /var/lib/swarmkeep-tls/tls.crt";
@@ -66,13 +70,14 @@ describe("the Debian packages, as built", function () {
       : await run(process.execPath, builder, undefined, 1_500);
     expect(built.code, built.stderr).to.equal(0);
     for (const [name, file] of Object.entries(FILES)) await shell(`dpkg-deb --extract ${file} ${name}`);
+    await shell(`cp --recursive "${await releasedPackages("0.6.0")}" 0.6.0`);
 
     const env = { ...process.env, HOME: folder, SWARMKEEP_CONTEXTS: join(folder, "contexts") };
     mesh = spawn(process.execPath, ["dist/src/cli/main.js", "up"], { env, stdio: ["ignore", "pipe", "inherit"] });
     let printed = "";
     mesh.stdout?.on("data", (chunk) => (printed += String(chunk)));
     await eventually("the mesh runs", async () => /The mesh runs/.exec(printed) ?? undefined, 400);
-    const devices = ["unit", "plain", "token", "emulated"];
+    const devices = [...RELEASES.map((release) => `unit${release}`), "plain", "token", "emulated"];
     writeFileSync(
       join(folder, "devices.csv"),
       ["Serial number", ...devices.map((name) => `SN-${name}`), ""].join("\n"),
@@ -97,8 +102,8 @@ describe("the Debian packages, as built", function () {
   it("have completion, manual pages, licences and the engines' sources", () => {
     for (const [name, title] of Object.entries({
       server: "swarmkeep",
-      agent: "swarmkeep-agent",
-      arm: "swarmkeep-agent",
+      agent: "swarmkeep-device",
+      arm: "swarmkeep-device",
     })) {
       expect(filesIn(join(folder, name, "usr/share")), name).to.include.members([
         "bash-completion/completions/swarmkeep",
@@ -210,8 +215,9 @@ describe("the Debian packages, as built", function () {
     });
   });
 
-  describe("on a minimal Debian", function () {
-    this.bail(true);
+  for (const release of RELEASES) describe(`on a minimal Debian ${release}`, () => onMinimalDebian(release));
+
+  function onMinimalDebian(release: Release): void {
     let machine: MinimalDebian;
     const install = (...files: string[]): Promise<string> =>
       machine.run(`apt-get install --yes --reinstall ${files.map((file) => `/mnt/${file}`).join(" ")}`);
@@ -233,8 +239,21 @@ describe("the Debian packages, as built", function () {
       await machine.until("test -e /var/lib/swarmkeep-tls/updated");
     }
 
+    /** Expects that no way of installing an agent changes the site's package or its processes. */
+    async function expectRefused(...agents: string[]): Promise<void> {
+      const state = `dpkg-query --show --showformat '\${db:Status-Status} \${Version}\n' swarmkeep; dpkg --verify swarmkeep; dpkg --audit
+        systemctl is-active ${SITE}; systemctl show --property InvocationID ${SITE}`;
+      const previous = await machine.run(state);
+      for (const command of agents.flatMap((file) => [`apt install -y /mnt/${file}`, `dpkg --install /mnt/${file}`])) {
+        const { code, stdout, stderr } = await machine.attempt(command);
+        expect(code, command).not.to.equal(0);
+        expect(stdout + stderr, command).to.contain("first run: dpkg --remove swarmkeep");
+        expect(await machine.run(state), command).to.equal(previous);
+      }
+    }
+
     before(async () => {
-      machine = await MinimalDebian.boot(folder);
+      machine = await MinimalDebian.boot(release, folder);
     });
 
     afterEach(async function () {
@@ -252,7 +271,7 @@ describe("the Debian packages, as built", function () {
     });
 
     it("run the device's unit, and restart it in an upgrade", async () => {
-      await machine.run(`swarmkeep-as device device join --token-file - < /mnt/unit.token
+      await machine.run(`swarmkeep-as device device join --token-file - < /mnt/unit${release}.token
         systemctl enable --now swarmkeep-device`);
       await expectDeviceRestarted(() => install(FILES.agent));
     });
@@ -261,7 +280,7 @@ describe("the Debian packages, as built", function () {
       const certificate = await machine.run(CERTIFICATE);
       await expectDeviceRestarted(async () => {
         await install(FILES.server, FILES.engines);
-        await machine.run("dpkg --purge swarmkeep-agent");
+        await machine.run("dpkg --purge swarmkeep-device");
       });
       expect(await machine.run(CERTIFICATE)).to.equal(certificate);
     });
@@ -295,5 +314,54 @@ describe("the Debian packages, as built", function () {
       expect(await running()).to.equal("");
       await machine.run("swarmkeep-as device device renew");
     });
-  });
+
+    it("keep the device running in an upgrade from the agent of 0.6.0", async () => {
+      await machine.run("dpkg --purge swarmkeep-device");
+      await install(FORMER.agent);
+      await machine.run("systemctl enable --now swarmkeep-device");
+      await expectDeviceRestarted(() => install(FILES.agent));
+      await machine.run("dpkg --purge swarmkeep-agent swarmkeep-device");
+    });
+
+    it("refuse the agent on a site with the server of 0.6.0", async () => {
+      await install(FORMER.server);
+      // A site's units, with their sandboxes, but without a consortium.
+      await machine.run(`for unit in ${SITE}; do
+          mkdir /etc/systemd/system/$unit.service.d
+          printf '%s\\n' [Unit] AssertPathExists= [Service] Type=exec LoadCredential= ExecStart= 'ExecStart=sleep infinity' \\
+            > /etc/systemd/system/$unit.service.d/test.conf
+        done
+        systemctl daemon-reload
+        systemctl start ${SITE}`);
+      await expectRefused(FILES.agent);
+    });
+
+    it("restart that site in an upgrade, and then refuse the agent of either version", async () => {
+      const previous = await show("validator", "InvocationID");
+      await install(FILES.server);
+      expect(await show("validator", "InvocationID")).not.to.equal(previous);
+      await expectRefused(FILES.agent, FORMER.agent);
+    });
+
+    it("keep a ledger node's sockets when systemd cleans /tmp", async () => {
+      const prefix = /tmpdir\(\), "(.+?)"/.exec(readSource("src/chain/node/supervisor.ts"))?.[1];
+      const listen = `for (const name of ["${prefix}", "other-"]) net.createServer().listen(fs.mkdtempSync("/tmp/" + name) + "/abci")`;
+      await machine.run(`printf '%s\\n' ExecStart= 'ExecStart=/${HOME}/bin/node -e \${LISTEN}' \\
+          'Environment='"'"'LISTEN=${listen}'"'" >> /etc/systemd/system/swarmkeep-chain.service.d/test.conf
+        systemctl daemon-reload
+        systemctl restart swarmkeep-chain`);
+      const sockets = "find /tmp -type s -name abci";
+      await machine.until(`[ $(${sockets} | wc -l) = 2 ]`);
+      // Debian 13's rule, with a millisecond in place of ten days.
+      await machine.run(`echo 'q /tmp 1777 root root 1ms' > /etc/tmpfiles.d/tmp.conf
+        systemctl start systemd-tmpfiles-clean`);
+      expect(await machine.run(sockets)).to.match(new RegExp(`^\\S+/${prefix}\\w+/abci$`));
+    });
+
+    it("stop a site that apt is told to remove, and then admit the agent", async () => {
+      await machine.run("apt remove -y swarmkeep");
+      expect(await running()).to.equal("");
+      await install(FILES.agent);
+    });
+  }
 });
