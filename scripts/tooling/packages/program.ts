@@ -26,8 +26,11 @@ export function programControl(
   description: readonly string[],
 ): Control {
   const isServer = name === "swarmkeep";
-  const replaced = isServer ? `swarmkeep-device, ${AGENT_FILE}` : AGENT_FILE;
-  const relations = { ...(isServer && { Suggests: "swarmkeep-engines" }), Conflicts: replaced, Replaces: replaced };
+  const agents = `swarmkeep-device, ${AGENT_FILE}`;
+  // The agent names the server so that dpkg asks the server's prerm, whose refusal has the next step.
+  const relations = isServer
+    ? { Suggests: "swarmkeep-engines", Conflicts: agents, Replaces: agents }
+    : { Conflicts: AGENT_FILE, Replaces: `${AGENT_FILE}, swarmkeep (>= 0.7.0)` };
   const file = isServer ? name : AGENT_FILE;
   const scripts = programScripts(name);
   return { name, file, architecture, description, scripts, depends: DEPENDS, relations };
