@@ -59,10 +59,16 @@ describe("the Debian packages, at another site", function () {
     const inherited = Object.keys(process.env).filter((name) => /^(npm_|XDG_|GO(PATH|CACHE|MODCACHE)$)/.test(name));
     const settings = [
       ...inherited.map((name) => `--unset=${name}`),
-      ...[`HOME=${home}`, `TMPDIR=${home}`, "USER=nobody", `SWARMKEEP_ENGINES=${engines ? home : ""}`],
-      ...["TZ=Pacific/Kiritimati", "LC_ALL=et_EE.UTF-8"],
+      `HOME=${home}`,
+      `TMPDIR=${home}`,
+      "USER=nobody",
+      `SWARMKEEP_ENGINES=${engines ? home : ""}`,
+      "TZ=Pacific/Kiritimati",
+      "LC_ALL=et_EE.UTF-8",
       // libfaketime would also shift the times that the build gives to files.
-      ...["NO_FAKE_STAT=1", "FAKE_UTIME=0", "FAKETIME_DONT_FAKE_MONOTONIC=1"],
+      "NO_FAKE_STAT=1",
+      "FAKE_UTIME=0",
+      "FAKETIME_DONT_FAKE_MONOTONIC=1",
     ];
     const build = ["sh", "-c", "umask 077; exec taskset --cpu-list 0 faketime -m -f +400d npm run package"];
     const words = [`--chdir=${clone}`, ...settings, ...user, ...build];
