@@ -45,8 +45,7 @@ describe("the Debian packages, at another site", function () {
   it("have the same bytes under another path, user, umask, language, time zone, date and number of cores", async () => {
     expect(process.getuid?.(), "a change of the user needs root").to.equal(0);
     expect(output("git", ["status", "--porcelain"]), "changes that are not committed").to.equal("");
-    const expected = existsSync(PACKAGES) ? hashesIn(PACKAGES) : {};
-    expect(Object.keys(expected), `the files of npm run package in ${PACKAGES}`).to.have.length(4);
+    expect(existsSync(PACKAGES), `${PACKAGES}, which npm run package writes`).to.equal(true);
 
     const home = await scratchFolder();
     const clone = cloneInto(home);
@@ -62,6 +61,7 @@ describe("the Debian packages, at another site", function () {
       `HOME=${home}`,
       `TMPDIR=${home}`,
       "USER=nobody",
+      "NODE_ENV=development",
       `SWARMKEEP_ENGINES=${engines ? home : ""}`,
       "TZ=Pacific/Kiritimati",
       "LC_ALL=et_EE.UTF-8",
@@ -74,7 +74,9 @@ describe("the Debian packages, at another site", function () {
     const words = [`--chdir=${clone}`, ...settings, ...user, ...build];
     const { code, stdout, stderr } = await run("env", words, undefined, BUILD_SECONDS);
     expect(code, stdout + stderr).to.equal(0);
-    console.log(expected);
-    expect(hashesIn(join(clone, "packages"))).to.deep.equal(expected);
+    const hashes = hashesIn(join(clone, "packages"));
+    console.log(hashes);
+    expect(Object.keys(hashes)).to.have.length(4);
+    expect(hashes).to.deep.equal(hashesIn(PACKAGES));
   });
 });

@@ -4,7 +4,7 @@
  * `--engines FOLDER`, or SWARMKEEP_ENGINES: takes geth and cometbft from that folder, instead of compiling them.
  * `--out FOLDER`: writes the packages there.
  *
- * A commit always gives the same bytes. npm first builds `dist` afresh, since it may have files of other commits.
+ * A commit always gives the same bytes.
  */
 import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,7 +14,7 @@ import { parseArgs } from "node:util";
 import { stageAgent } from "./agent.js";
 import { type Control, expectDpkg, writeArchive } from "./archive.js";
 import { stageEngines } from "./engines.js";
-import { BuildError, bytesIn } from "./files.js";
+import { BuildError, bytesIn, output } from "./files.js";
 import { stageServer } from "./server.js";
 
 type Stage = (root: string, engines: string | undefined) => Control | Promise<Control>;
@@ -37,6 +37,8 @@ async function main(work: string): Promise<void> {
   if (process.platform !== "linux" || process.arch !== "x64") throw new BuildError("build on Debian 12 for amd64");
   expectDpkg();
   const engines = values.engines ?? (process.env["SWARMKEEP_ENGINES"] || undefined);
+  // Builds `dist` afresh, since it may have files of other commits.
+  output("npm", ["run", "--silent", "prepack"]);
   mkdirSync(values.out, { recursive: true });
   for (const [name, stage] of STAGES) {
     if (positionals.length > 0 && !positionals.includes(name)) continue;
@@ -50,6 +52,8 @@ async function main(work: string): Promise<void> {
 
 // Folders get their modes from the umask.
 process.umask(0o022);
+// With any other value, Vite bundles for development, with the paths of the sources.
+process.env["NODE_ENV"] = "production";
 // Outside the checkout, so that a staged program cannot find a library that its package lacks.
 const work = mkdtempSync(join(tmpdir(), "swarmkeep-packages-"));
 try {
