@@ -12,7 +12,7 @@ import { roleOfFolder, setAside } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { BACKUP, keyMaterialIn } from "../../base/runtime/key-material.js";
 import { lockHolder } from "../../base/runtime/lock.js";
-import { isStandardOutput, outputFile, writeOutput } from "../../base/runtime/output.js";
+import { outputFile, writeOutput } from "../../base/runtime/output.js";
 import { expectResealed } from "../../base/runtime/resealed.js";
 import { type LeftOut, type Manifest, hashed, packed } from "./archive.js";
 import { rolesWithin } from "./nested.js";
@@ -20,7 +20,7 @@ import { isInNodeFolder, isStrayOfNode, readNodeEntry } from "./node-entries.js"
 import { PlainSecrets, type SealingOptions, type SecretFiles } from "./plain-secrets.js";
 import { isTransient, isWholeMesh, omissionOf, ownerOf } from "./roles.js";
 import { takeSnapshot } from "./snapshot.js";
-import { type Found, statsOf } from "./walk.js";
+import type { Found } from "./walk.js";
 
 const NOT_OF_NODE = "a link or an unknown file in the ledger node's folder";
 /** Limit for the omitted entries that a manifest names. A longer list could make it too large for `restore`. */
@@ -134,7 +134,7 @@ function reasonToOmit(
  * system's temporary folder may be in memory.
  */
 async function scratchFor(out: string, root: string): Promise<string> {
-  const isFile = !isStandardOutput(out) && statsOf(out)?.isFile() !== false;
+  const isFile = (await outputFile(out)) !== undefined;
   const parent = isFile ? dirname(resolve(out)) : tmpdir();
   try {
     if (!`${realpathSync(parent)}${sep}`.startsWith(`${root}${sep}`))
