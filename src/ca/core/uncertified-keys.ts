@@ -1,19 +1,10 @@
 /** Refusals of the X.509 form under group keys that the root has yet to certify (docs/protocol/certificates.md, section 3). */
-import { HANDOVER_SECONDS } from "../../base/statements/cose.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { GenerationTrust } from "../../committee/core/succession.js";
 import type { CertificateFields } from "./certificate.js";
+import { canWait } from "./compat/waiting-renewals.js";
 
-/** The last part of a certificate's time in which its renewal is not put off. Agents begin with a third left. */
-const URGENT_PART = 1 / 6;
-
-/**
- * Returns the refusal, whose detail `uncertified` tells an agent to go on with the compact form alone.
- *
- * The code is for agents up to 0.6.0, which ignore that detail. After `x509-not-offered` they renew the compact form,
- * but delete their X.509 certificate. After any other code they keep both and try again, which is better for as long as
- * the compact certificate has time left.
- */
+/** Returns the refusal, whose detail `uncertified` tells an agent to go on with the compact form alone. */
 export function uncertifiedKeys(
   renewed: CertificateFields | undefined,
   trust: Pick<GenerationTrust, "generation" | "former">,
@@ -34,13 +25,4 @@ export function uncertifiedKeys(
     advice: "Ask the founder to run `swarmkeep mesh certify`. Until then, request the compact form only.",
     details,
   });
-}
-
-function canWait(
-  { generation, notBefore, expires }: CertificateFields,
-  former: GenerationTrust["former"],
-  now: number,
-): boolean {
-  if (now >= expires - URGENT_PART * (expires - notBefore)) return false;
-  return former?.generation !== generation || now < former.since + (1 - URGENT_PART) * HANDOVER_SECONDS;
 }
