@@ -116,7 +116,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   });
   const { provisioning } = store;
   const { preSharedKey } = keystore;
-  const credentials = deviceCredentials(store, keystore, clock);
+  const credentials = deviceCredentials(store, keystore, clock, () => (mesh.hasTrust ? mesh.trust : undefined));
   const defaultIssuer = new DefaultIssuer(store.folder.file("default-issuer.txt"));
   const offeredNames = new OfferedNames(store.folder.file("own-names.txt"));
   const onAnswer: DefaultIssuer["hear"] = (seat, answer) => {

@@ -244,7 +244,7 @@ export class Validator {
         return { body: appraisal };
       throw refused("unknown-policy", "no fleet has this appraisal policy now");
     }
-    if (call.path === CA_PATH.issue) return { body: this.#issue(call, ahead) };
+    if (call.path === CA_PATH.issue) return { body: this.#issue(call, ahead, new URLSearchParams(search)) };
     if (call.path === PATH.frostSign) return { body: this.#frostSign(call.body) };
     if (call.path === CA_PATH.time) {
       const time = Math.floor(this.#mesh.clock.now() / 1000) + this.timeError;
@@ -277,14 +277,14 @@ export class Validator {
     return this.#mesh.bundle;
   }
 
-  #issue({ body, binding, pskIdentity }: Call, ahead: string | undefined): Uint8Array {
+  #issue({ body, binding, pskIdentity }: Call, ahead: string | undefined, query: URLSearchParams): Uint8Array {
     const mesh = this.#mesh;
     const index = pskIdentity === undefined ? undefined : indexOfIdentity(meshId, pskIdentity);
     const device = index === undefined ? undefined : { index, by: "pre-shared-key" as const };
     const now = Math.floor(mesh.clock.now() / 1000);
     const { namingOf, findCode, isUncertified } = mesh;
     const trust = { ...mesh.trust, meshId, namingOf, findCode, isUncertified };
-    const channel = { binding, device, takesCommonName: true };
+    const channel = { binding, device, takesCommonName: true, dropsX509: !query.has("postpone") };
     const judge = (ledger: IssuanceLedger) => judgeIssuance(body, trust, ledger, channel, now, checks);
     const { order, lateness } = judgeAlsoLate(judge, mesh.ledger(body));
     const { message, x509: tbs, algorithm, serial } = order;

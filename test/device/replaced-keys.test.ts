@@ -229,12 +229,31 @@ describe("a device after a change of the group keys", () => {
       expect((await leaf()).subjectAltName).to.contain(name);
     });
 
-    it("renews early only once if members still refuse after its bundle shows the certification", async () => {
+    it("uses no serial and tries again while members lag behind its bundle with the certification", async () => {
       await device.agent.renew();
       await certify();
       mesh.isUncertified = true;
-      expect(await device.agent.renewIfDue()).not.to.equal(undefined);
-      expect(await device.agent.renewIfDue()).to.equal(undefined);
+      expect([await codeOf(device.agent.renewIfDue()), serials()]).to.deep.equal(["keys-not-certified", 2]);
+      mesh.isUncertified = false;
+      await device.agent.renewIfDue();
+      expect((await leaf()).verify(new X509Certificate(rootsPem([mesh.ownCertificate()])).publicKey)).to.equal(true);
+    });
+
+    it("presents the kept certificate to members only while they accept its keys", async () => {
+      const shown: boolean[] = [];
+      await device.agent.close();
+      device = await openTestDevice(mesh, device.path, (endpoint, trust, credentials) => {
+        const client = mesh.transport(endpoint, trust);
+        return { ...client, request: (one) => (shown.push(credentials?.() !== undefined), client.request(one)) };
+      });
+      const isShown = async (): Promise<boolean> => {
+        shown.length = 0;
+        await device.agent.renew();
+        return shown.includes(true);
+      };
+      expect([await isShown(), await isShown()]).to.deep.equal([true, true]);
+      Object.assign(device.agent.trust?.former ?? {}, { since: device.agent.now() - HANDOVER_SECONDS });
+      expect(await isShown()).to.equal(false);
     });
   });
 

@@ -102,6 +102,7 @@ export const ANNOUNCED = {
   "short-twins": { since: "0.5.0", what: "twins that end before their originals", parameter: "short=1" },
   "brief-waits": { since: "0.6.0", what: "waits that end without large changes of a list", parameter: "brief" },
   "root-history": { since: "0.4.0", what: "documents under a renewed or replaced root", parameter: "roots=1" },
+  "postponed-x509": { since: "0.7.0", what: "a later request for a refused X.509 form", parameter: "postpone" },
 } as const satisfies Record<string, AnnouncedRow>;
 
 export type ReportedCapability = keyof typeof REPORTED;

@@ -10,7 +10,7 @@ import { type EnrolRequest, REQUEST_KIND, decodeRequest } from "./request.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { meshAuthority } from "./x509/x509-authority.js";
 import { type DeviceNaming, expectOwnNames, ownNamesOf } from "./names/device-names.js";
-import { uncertifiedKeys } from "./uncertified-keys.js";
+import { checkUncertifiedX509 } from "./uncertified-keys.js";
 import { deviceCertificateToSign, splitNames } from "./x509/x509-leaf.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { type GroupAlgorithm, JOIN_METHOD } from "../../base/statements/cose.js";
@@ -36,6 +36,8 @@ export interface RequestChannel {
   readonly device: { readonly index: number; readonly by: "pre-shared-key" | "certificate" } | undefined;
   /** Whether the agent supports common names chosen by the registrar. Other agents get the default name. */
   readonly takesCommonName?: boolean;
+  /** Whether the agent would lose its X.509 form for good if it had to go on without it. */
+  readonly dropsX509?: boolean;
 }
 
 /** A certificate that may be signed. */
@@ -63,7 +65,7 @@ export interface ApprovedRequest {
 export interface IssuanceTrust extends RequestTrust {
   /** The CRL distribution point for all X.509 certificates, taken from the newest cross-certificate. */
   readonly crlUrl?: string | undefined;
-  /** Whether the root has yet to certify the group keys. They then sign only the compact form. */
+  /** Whether the root has yet to certify the group keys. See `checkUncertifiedX509`. */
   readonly isUncertified?: boolean;
   /** Returns the data that determines a device's own names. If omitted, devices have none. */
   readonly namingOf?: ((index: number) => DeviceNaming) | undefined;
@@ -76,7 +78,7 @@ export interface IssuanceTrust extends RequestTrust {
  * @param now this validator's clock, seconds since 1970
  * @param memory caches filled by earlier requests
  * @throws Refusal (certificate layer) for invalid bytes or signatures; SwarmkeepError `wrong-channel`, and the errors
- *   of `checkPolicy`, `checkEnrolment`, `checkRenewal`, `checkAttestation` and `uncertifiedKeys`
+ *   of `checkPolicy`, `checkEnrolment`, `checkRenewal`, `checkAttestation` and `checkUncertifiedX509`
  */
 export function judgeIssuance(
   encoded: Uint8Array,
@@ -113,7 +115,7 @@ export function judgeIssuance(
   const { x509Names, attestation } = request;
   if (attestation !== undefined)
     checkAttestation(verifyAttestationRecord(attestation, trust, now, checks.bls), context, trust.generation);
-  if (x509Names !== undefined && trust.isUncertified === true) throw uncertifiedKeys(renewed, trust, now);
+  if (x509Names !== undefined && trust.isUncertified === true) checkUncertifiedX509(renewed, channel, trust, now);
   const { requested, ownNames } = splitNames(x509Names ?? []);
   const { index, notBefore, expires, commonName } = request;
   if (x509Names !== undefined && (commonName !== undefined || channel.takesCommonName === true)) {

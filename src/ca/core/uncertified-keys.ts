@@ -4,22 +4,28 @@ import type { GenerationTrust } from "../../committee/core/succession.js";
 import type { CertificateFields } from "./certificate.js";
 import { canWait } from "./compat/waiting-renewals.js";
 
-/** Returns the refusal, whose detail `uncertified` tells an agent to go on with the compact form alone. */
-export function uncertifiedKeys(
+/**
+ * Refuses the X.509 form, unless the request cannot wait and the agent would lose that form. The detail `uncertified`
+ * tells an agent to go on with the compact form alone.
+ * @throws SwarmkeepError `keys-not-certified`, `x509-not-offered`
+ */
+export function checkUncertifiedX509(
   renewed: CertificateFields | undefined,
+  { dropsX509 }: { readonly dropsX509?: boolean },
   trust: Pick<GenerationTrust, "generation" | "former">,
   now: number,
-): SwarmkeepError {
+): void {
   const details = { uncertified: trust.generation };
   if (renewed !== undefined && canWait(renewed, trust.former, now)) {
-    return new SwarmkeepError("the root CA has not certified the group keys yet, so they sign no X.509 certificate", {
+    throw new SwarmkeepError("the root CA has not certified the group keys yet, so they sign no X.509 certificate", {
       kind: "refused",
       code: "keys-not-certified",
       advice: "Ask the founder to run `swarmkeep mesh certify`, and try again. The present certificates stay in use.",
       details,
     });
   }
-  return new SwarmkeepError("the group keys sign only compact certificates until the root CA has certified them", {
+  if (dropsX509 === true) return;
+  throw new SwarmkeepError("the group keys sign only compact certificates until the root CA has certified them", {
     kind: "refused",
     code: "x509-not-offered",
     advice: "Ask the founder to run `swarmkeep mesh certify`. Until then, request the compact form only.",

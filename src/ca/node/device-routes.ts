@@ -136,7 +136,12 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
         noteRefusal(issuing, error, body, { binding: peer.channelBinding, device: undefined }),
       handle: async ({ body, peer, query, signal, countFor }, caller) => {
         const device = caller.kind === "device" ? caller : undefined;
-        const channel = { binding: peer.channelBinding, device, takesCommonName: announces("chosen-name", query) };
+        const channel = {
+          binding: peer.channelBinding,
+          device,
+          takesCommonName: announces("chosen-name", query),
+          dropsX509: !announces("postponed-x509", query),
+        };
         const issued = () => issue(forAgents, body, channel, query.get(AHEAD), signal);
         await naming.expectCurrent();
         const answer = await issued()

@@ -160,7 +160,6 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
       }
     },
   };
-  const certified = await certifiedGeneration(store);
   let postponed: PostponedX509 | undefined;
   let hasAged = false;
   let isDirect = options.kind !== "renew";
@@ -216,7 +215,10 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
         const canDoWithout =
           (isUncertified || verdict.error.code === X509_NOT_OFFERED) && options.x509.want === "wanted";
         if (!canDoWithout || request.x509Names === undefined) throw verdict.error;
-        if (isUncertified) postponed = { certified, names: request.x509Names };
+        // These members lag behind the device's bundle, and the renewal can wait: a later attempt gets both forms.
+        const canWait = verdict.error.code !== X509_NOT_OFFERED;
+        if (canWait && (await certifiedGeneration(store)) === mesh.trust.generation) throw verdict.error;
+        if (isUncertified) postponed = { names: request.x509Names };
         request = { ...request, x509Names: undefined };
       } else if (verdict.next === "serial") request = { ...freshTimes(context, options, request), k: verdict.k };
       else if (verdict.next === "period")

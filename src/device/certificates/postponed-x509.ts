@@ -12,11 +12,9 @@ import type { DeviceStore } from "../store.js";
 
 const FILE = "x509-postponed.json";
 const MAXIMUM_BYTES = 65_536;
-const POSTPONED = v.object({ certified: v.integer(), names: v.list(v.string(), 256) });
+const POSTPONED = v.object({ names: v.list(v.string(), 256) });
 
 export interface PostponedX509 {
-  /** The newest generation that the device knew to be certified before its request. Only a later one causes a renewal. */
-  readonly certified: number;
   /** The additional names of the request. */
   readonly names: readonly string[];
 }
@@ -34,7 +32,7 @@ export async function postponedX509({ folder }: DeviceStore): Promise<PostponedX
     return content && v.readJson(POSTPONED, content, v.damagedFile(path));
   } catch (error) {
     // The next renewal replaces a damaged file.
-    if (error instanceof SwarmkeepError) return { certified: 0, names: [] };
+    if (error instanceof SwarmkeepError) return { names: [] };
     throw error;
   }
 }
@@ -47,7 +45,5 @@ export function savePostponedX509({ folder }: DeviceStore, postponed: PostponedX
 
 /** Whether a renewal under the keys of `generation` would now give the postponed form. */
 export async function isX509Due(store: DeviceStore, generation: number): Promise<boolean> {
-  const postponed = await postponedX509(store);
-  if (postponed === undefined || postponed.certified >= generation) return false;
-  return (await certifiedGeneration(store)) === generation;
+  return (await postponedX509(store)) !== undefined && (await certifiedGeneration(store)) === generation;
 }

@@ -15,7 +15,7 @@ import { deviceNames, meshLabel } from "../../base/encoding/x509/x509-names.js";
 import type { DeviceSignatures, GroupKeys } from "../../base/encoding/signatures.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import { GatherError } from "../../committee/core/gather.js";
-import { type GenerationTrust, isHandover } from "../../committee/core/succession.js";
+import { type GenerationTrust, isHandover, isReplaced } from "../../committee/core/succession.js";
 import { REFUSED, certifiedNames } from "../../ca/core/names/host-names.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../base/statements/cose.js";
@@ -267,12 +267,14 @@ const SHOWN_UNTIL_SECONDS = 60;
 
 /**
  * Returns the device's credentials for TLS: its certificate, while it is valid and its key is available. Returns the
- * same object for the same certificate.
+ * same object for the same certificate. Members refuse every request that presents a certificate of retired group keys,
+ * which a device can still have beside a compact certificate of the new ones.
  */
 export function deviceCredentials(
   store: DeviceStore,
   keystore: DeviceKeystore,
   clock: Clock,
+  trustOf: () => GenerationTrust | undefined,
 ): () => Promise<ClientCredentials | undefined> {
   let last: { readonly pem: string; readonly shown: Promise<Shown | undefined> } | undefined;
   return async () => {
@@ -281,13 +283,16 @@ export function deviceCredentials(
     const text = Buffer.from(stored).toString("latin1");
     if (last?.pem !== text) last = { pem: text, shown: shownBy(keystore, derOfPem(stored)) };
     const shown = await last.shown;
-    const now = seconds(clock);
-    return shown !== undefined && shown.from <= now && now < shown.until ? shown.credentials : undefined;
+    const [now, trust] = [seconds(clock), trustOf()];
+    if (shown === undefined || (trust && isReplaced(shown.generation, trust, now + SHOWN_UNTIL_SECONDS)))
+      return undefined;
+    return shown.from <= now && now < shown.until ? shown.credentials : undefined;
   };
 }
 
 interface Shown {
   readonly credentials: ClientCredentials;
+  readonly generation: number;
   readonly from: number;
   readonly until: number;
 }
@@ -296,9 +301,9 @@ interface Shown {
 async function shownBy(keystore: DeviceKeystore, certificate: Uint8Array | undefined): Promise<Shown | undefined> {
   if (certificate === undefined || keystore.privateKey === undefined) return undefined;
   try {
-    const { key, notBefore, expires } = decodeDeviceCertificate(certificate);
+    const { key, generation, notBefore, expires } = decodeDeviceCertificate(certificate);
     const credentials = { key: await keystore.privateKey(expectDeviceKey(key)), chain: [certificate] };
-    return { credentials, from: notBefore - CLOCK_SKEW_SECONDS, until: expires - SHOWN_UNTIL_SECONDS };
+    return { credentials, generation, from: notBefore - CLOCK_SKEW_SECONDS, until: expires - SHOWN_UNTIL_SECONDS };
   } catch (error) {
     if (error instanceof SwarmkeepError) return undefined;
     throw error;

@@ -1,7 +1,7 @@
 /**
  * Agents up to 0.6.0 ignore the detail `uncertified` of a refusal. After `x509-not-offered` they renew the compact form,
- * but delete their X.509 certificate. After any other code they keep both and try again, which is better for as long as
- * the compact certificate has time left.
+ * but delete their X.509 certificate with its names, and a scheduled renewal may never ask for one again. After any other
+ * code they keep both and try again. So they are put off while the compact certificate has time left, and then served.
  */
 import { HANDOVER_SECONDS } from "../../../base/statements/cose.js";
 import type { GenerationTrust } from "../../../committee/core/succession.js";

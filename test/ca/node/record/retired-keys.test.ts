@@ -72,10 +72,16 @@ function memberWith(
 }
 type Member = ReturnType<typeof memberWith>;
 
-async function renew(member: Member, holder: mesh.Holder, fields: CertificateFields, more = {}): Promise<unknown> {
+async function renew(
+  member: Member,
+  holder: mesh.Holder,
+  fields: CertificateFields,
+  more = {},
+  over = {},
+): Promise<unknown> {
   const { enrolment: _, joinMethod: __, ...common } = fleet.enrolRequest;
   const request = { ...common, ...more, kind: REQUEST_KIND.renew, key: holder.key, certificate: mesh.issue(fields) };
-  return judgeAgentRequest(member as never, await signRequest(request, holder, externalAad), channel);
+  return judgeAgentRequest(member as never, await signRequest(request, holder, externalAad), { ...channel, ...over });
 }
 
 async function renewByEst(member: Member, holder: mesh.Holder, fields: CertificateFields): Promise<unknown> {
@@ -101,12 +107,15 @@ describe("certificates of retired group keys", () => {
     expect(await attempts(memberWith(), own)).to.deep.equal(all("done"));
   });
 
-  it("renews no X.509 certificate before the root has certified the new keys, and puts off only what can wait", async () => {
+  it("puts off X.509 before the root has certified the new keys, unless an agent would lose that form", async () => {
     const member = memberWith();
-    const refusal = () => codeOf(renew(member, own, fieldsOf(own), { x509Names: [] }));
-    expect(await refusal()).to.equal("keys-not-certified");
+    const outcomes = () =>
+      Promise.all(
+        [false, true].map((dropsX509) => codeOf(renew(member, own, fieldsOf(own), { x509Names: [] }, { dropsX509 }))),
+      );
+    expect(await outcomes()).to.deep.equal(["keys-not-certified", "keys-not-certified"]);
     member.signingStatus.projection.successions.set(2n, { since: BigInt(NOW - 21 * 3_600) } as never);
-    expect(await refusal()).to.equal("x509-not-offered");
+    expect(await outcomes()).to.deep.equal(["x509-not-offered", "done"]);
   });
 
   it("lets a thief of retired group keys neither renew as a device, revoke it, nor become a candidate", async () => {
