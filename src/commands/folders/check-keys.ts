@@ -10,7 +10,7 @@ import { type KeyFileKind, isBlsKeystore } from "./key-files.js";
 /** Each salt and each keystore costs a key derivation of about half a second. */
 const MAXIMUM_DERIVATIONS = 10_000;
 /** The keystores that a role opens with its own passphrase. */
-const OWN_KEYSTORES: readonly string[] = ["account.json", "identity.json"];
+export const OWN_KEYSTORES: readonly string[] = ["account.json", "identity.json"];
 
 export interface KeyFile {
   readonly path: string;

@@ -8,7 +8,7 @@ import { PASSPHRASE_VARIABLE, SEALS, readPassphrase } from "../../base/runtime/p
 import { parseJsonObject } from "../../base/statements/json.js";
 import { decodeText } from "../../base/statements/text.js";
 import { type ArchiveEntry, type ArchiveSource, type Manifest, badBackup, readArchive } from "./archive.js";
-import { KeyCheck, type KeyFile, damagedBackup, tooLarge } from "./check-keys.js";
+import { KeyCheck, type KeyFile, OWN_KEYSTORES, damagedBackup, tooLarge } from "./check-keys.js";
 import { StoreCheck, isStoreFile } from "./check-stores.js";
 import { keyFileKind, tellingBytes } from "./key-files.js";
 import { HEADER, SUFFIX, openSecret } from "./plain-secrets.js";
@@ -159,7 +159,8 @@ class ContentCheck {
     const name = posix.basename(path);
     // A name counts too, since damage may have made the content unrecognisable. A device's retained keys have another format.
     const isSealed = name.endsWith(".sealed") && name !== "retained-keys.sealed";
-    const byName = SEALS.includes(name) ? "header" : isSealed ? "sealed" : undefined;
+    const isKeystore = OWN_KEYSTORES.includes(isWholeMesh(this.role) ? name : path);
+    const byName = SEALS.includes(name) ? "header" : isSealed ? "sealed" : isKeystore ? "keystore" : undefined;
     const kind = byName ?? keyFileKind(name, content.subarray(0, tellingBytes(name, content.length)));
     if (kind !== undefined) return void folder.keys.push({ path, kind, content: this.#waiting(content) });
     if (name === "folder.json") folder.role = roleIn(folder.path, content);

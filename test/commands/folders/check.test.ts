@@ -100,6 +100,8 @@ describe("the check of a backup", () => {
       ["tls.sealed", () => undefined],
       ["account.json", edit(/"ciphertext":"..../, '"ciphertext":"0000')],
       ["identity.json", edit(/("salt": ?")..../, "$10000")],
+      ["identity.json", edit(/"crypto"/, '"cryptn"')],
+      ["account.json", () => Buffer.from("{}")],
       ["validator.json", (content) => content.subarray(0, 9)],
       [segment, edit(/vote/, "veto")],
       [segment, () => undefined, "records 2 to 2 are missing"],
