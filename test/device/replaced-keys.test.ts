@@ -239,6 +239,12 @@ describe("a device after a change of the group keys", () => {
       expect((await leaf()).verify(new X509Certificate(rootsPem([mesh.ownCertificate()])).publicKey)).to.equal(true);
     });
 
+    it("stores the whole chain at a renewal that comes before its bundle shows the certification", async () => {
+      await certify();
+      await device.agent.renew();
+      expect((await device.agent.tlsFiles())?.chain.match(/BEGIN/g)).to.have.length(2);
+    });
+
     it("presents the kept certificate to members only while they accept its keys", async () => {
       const shown: boolean[] = [];
       await device.agent.close();

@@ -182,6 +182,9 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
       // A failure to update the bundle must not lose the certificate. A later answer of a member triggers the update
       // again.
       await updateBundle(mesh, withNewCommittee, signal).catch(() => undefined);
+      // The chain needs the root's certificate for these keys, which may be newer than the stored bundle.
+      if (x509 !== undefined && (await certifiedGeneration(store)) < mesh.trust.generation)
+        await mesh.refresh([], signal).catch(() => undefined);
       const keepsPrevious = postponed !== undefined && (await hasX509For(store, request.key, request.scope));
       if (postponed !== undefined) await savePostponedX509(store, postponed);
       await Promise.all([
