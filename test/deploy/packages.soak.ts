@@ -102,8 +102,8 @@ describe("the Debian packages, as built", function () {
   it("have completion, manual pages, licences and the engines' sources", () => {
     for (const [name, title] of Object.entries({
       server: "swarmkeep",
-      agent: "swarmkeep-device",
-      arm: "swarmkeep-device",
+      agent: "swarmkeep-agent",
+      arm: "swarmkeep-agent",
     })) {
       expect(filesIn(join(folder, name, "usr/share")), name).to.include.members([
         "bash-completion/completions/swarmkeep",
@@ -280,7 +280,7 @@ describe("the Debian packages, as built", function () {
       const certificate = await machine.run(CERTIFICATE);
       await expectDeviceRestarted(async () => {
         await install(FILES.server, FILES.engines);
-        await machine.run("dpkg --purge swarmkeep-device");
+        await machine.run("dpkg --purge swarmkeep-agent");
       });
       expect(await machine.run(CERTIFICATE)).to.equal(certificate);
     });
@@ -316,14 +316,16 @@ describe("the Debian packages, as built", function () {
     });
 
     it("keep the device running in an upgrade from the agent of 0.6.0", async () => {
-      await machine.run("dpkg --purge swarmkeep-device");
+      await machine.run("dpkg --purge swarmkeep-agent");
       await install(FORMER.agent);
       await machine.run("systemctl enable --now swarmkeep-device");
       await expectDeviceRestarted(() => install(FILES.agent));
-      await machine.run("dpkg --purge swarmkeep-agent swarmkeep-device");
+      expect(await machine.run("dpkg --status swarmkeep-agent")).to.contain(`\nVersion: ${packageVersion()}\n`);
+      await machine.run("apt remove -y swarmkeep-agent");
+      expect(await running()).to.equal("");
     });
 
-    it("refuse the agent on a site with the server of 0.6.0", async () => {
+    it("restart a site in an upgrade from the server of 0.6.0", async () => {
       await install(FORMER.server);
       // A site's units, with their sandboxes, but without a consortium.
       await machine.run(`for unit in ${SITE}; do
@@ -333,15 +335,12 @@ describe("the Debian packages, as built", function () {
         done
         systemctl daemon-reload
         systemctl start ${SITE}`);
-      await expectRefused(FILES.agent);
-    });
-
-    it("restart that site in an upgrade, and then refuse the agent of either version", async () => {
       const previous = await show("validator", "InvocationID");
       await install(FILES.server);
       expect(await show("validator", "InvocationID")).not.to.equal(previous);
-      await expectRefused(FILES.agent, FORMER.agent);
     });
+
+    it("refuse the agent of either version on that site", () => expectRefused(FILES.agent, FORMER.agent));
 
     it("keep a ledger node's sockets when systemd cleans /tmp", async () => {
       const prefix = /tmpdir\(\), "(.+?)"/.exec(readSource("src/chain/node/supervisor.ts"))?.[1];
@@ -362,6 +361,16 @@ describe("the Debian packages, as built", function () {
       await machine.run("apt remove -y swarmkeep");
       expect(await running()).to.equal("");
       await install(FILES.agent);
+    });
+
+    it("let apt remove the server when its history is absent, empty, or ends with a refused agent", async () => {
+      const history = "/var/log/apt/history.log";
+      for (const step of [`! apt install -y /mnt/${FILES.agent}`, `: > ${history}`, `rm ${history}`]) {
+        await install(FILES.server);
+        await machine.run(step);
+        await machine.run("apt remove -y -o Dir::Log::History=/root/other.log swarmkeep");
+        expect((await machine.attempt("test -e /usr/bin/swarmkeep")).code, step).to.equal(1);
+      }
     });
   }
 });

@@ -15,7 +15,7 @@ import { isSupportedNode } from "../../src/cli/node-versions.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { run } from "../tools.js";
 
-const PROGRAMS = ["swarmkeep", "swarmkeep-device"] as const;
+const PROGRAMS = ["swarmkeep", "swarmkeep-agent"] as const;
 const SCRIPTS = [...PROGRAMS.map(programScripts), engineScripts()].flatMap((scripts) => Object.values(scripts));
 /** No event says that the debugger stays closed, so the program waits; it opens within milliseconds. */
 const SIGNALS_ITSELF = `process.debugPort = 0;
@@ -33,7 +33,7 @@ describe("the Debian packages", () => {
   });
 
   it("give the agent only the units, the user and the folders of a device", () => {
-    const files = systemdFiles("swarmkeep-device");
+    const files = systemdFiles("swarmkeep-agent");
     expect(Object.keys(files).map((path) => basename(path))).to.have.members([
       "swarmkeep-device.service",
       "swarmkeep-reload@.path",

@@ -1,4 +1,4 @@
-/** The package `swarmkeep-device`, in the files `swarmkeep-agent_*.deb`: the commands of a device. */
+/** The package `swarmkeep-agent`: the commands of a device. */
 import { cpSync, existsSync, mkdtempSync } from "node:fs";
 import { dirname, join } from "node:path";
 
@@ -41,7 +41,7 @@ function addBlst(root: string, architecture: Architecture): void {
 async function stageShared(root: string): Promise<void> {
   await bundleAgent(join(root, HOME));
   for (const file of UNBUNDLED) copy(join(CHECKOUT, file), join(root, HOME, file));
-  addFrame(root, "swarmkeep-device");
+  addFrame(root, "swarmkeep-agent");
   const runnable = `${root}-runnable`;
   cpSync(root, runnable, { recursive: true });
   addBlst(runnable, "amd64");
@@ -54,6 +54,6 @@ export async function stageAgent(root: string, architecture: Architecture): Prom
   cpSync(shared, root, { recursive: true });
   addBlst(root, architecture);
   if (architecture === "amd64") addPkcs11(root);
-  addNode(root, "swarmkeep-device", architecture);
-  return programControl("swarmkeep-device", architecture, DESCRIPTION);
+  addNode(root, "swarmkeep-agent", architecture);
+  return programControl("swarmkeep-agent", architecture, DESCRIPTION);
 }

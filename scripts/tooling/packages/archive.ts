@@ -16,8 +16,6 @@ const OLDEST_DPKG = "1.21.18";
 
 export interface Control {
   readonly name: string;
-  /** The start of the file's name, by default the package's name. */
-  readonly file?: string;
   readonly architecture: Architecture;
   /** Dependencies besides the libraries that the binaries need. */
   readonly depends?: readonly string[];
@@ -62,7 +60,7 @@ export function writeArchive(root: string, control: Control, folder: string): st
   write(join(root, "DEBIAN/control"), lines.join(""));
   for (const [script, text] of Object.entries(scripts)) write(join(root, "DEBIAN", script), text, 0o755);
 
-  const file = join(folder, `${control.file ?? name}_${manifest.version}_${architecture}.deb`);
+  const file = join(folder, `${name}_${manifest.version}_${architecture}.deb`);
   // dpkg-deb sorts the entries. It uses SOURCE_DATE_EPOCH for the archive's own members, but keeps earlier times of files.
   const time = commitTime();
   for (const path of ["", ...readdirSync(root, { recursive: true, encoding: "utf8" })])

@@ -6,7 +6,7 @@ import manifest from "../../../package.json" with { type: "json" };
 import type { Control } from "./archive.js";
 import { type Architecture, NODE, NODE_VERSION, unpack } from "./downloads.js";
 import { CACHE, CHECKOUT, commitTime, copy, copyFolder, filesIn, output, readSource, write } from "./files.js";
-import { AGENT_FILE, type ProgramPackage, filled, programScripts, systemdFiles } from "./services.js";
+import { type ProgramPackage, filled, programScripts, systemdFiles } from "./services.js";
 
 /** The folder that has the role of the npm package's root. */
 export const HOME = "usr/lib/swarmkeep";
@@ -25,15 +25,13 @@ export function programControl(
   architecture: Architecture,
   description: readonly string[],
 ): Control {
-  const isServer = name === "swarmkeep";
-  const agents = `swarmkeep-device, ${AGENT_FILE}`;
-  // The agent names the server so that dpkg asks the server's prerm, whose refusal has the next step.
-  const relations = isServer
-    ? { Suggests: "swarmkeep-engines", Conflicts: agents, Replaces: agents }
-    : { Conflicts: AGENT_FILE, Replaces: `${AGENT_FILE}, swarmkeep (>= 0.7.0)` };
-  const file = isServer ? name : AGENT_FILE;
+  // Without `Replaces`, dpkg would refuse the agent by itself, and not ask the server's prerm, which names the next step.
+  const relations =
+    name === "swarmkeep"
+      ? { Suggests: "swarmkeep-engines", Conflicts: "swarmkeep-agent", Replaces: "swarmkeep-agent" }
+      : { Conflicts: "swarmkeep", Replaces: "swarmkeep" };
   const scripts = programScripts(name);
-  return { name, file, architecture, description, scripts, depends: DEPENDS, relations };
+  return { name, architecture, description, scripts, depends: DEPENDS, relations };
 }
 
 export function addLauncher(root: string, command: string, entry: string): void {

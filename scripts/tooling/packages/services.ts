@@ -4,13 +4,7 @@ import { join } from "node:path";
 
 import { CHECKOUT, readSource } from "./files.js";
 
-export type ProgramPackage = "swarmkeep" | "swarmkeep-device";
-
-/**
- * The name of the agent's files, and up to 0.6.0 of its package. The server of 0.6.0 conflicts with that name, and apt
- * would remove it before any script of the agent could refuse.
- */
-export const AGENT_FILE = "swarmkeep-agent";
+export type ProgramPackage = "swarmkeep" | "swarmkeep-agent";
 
 const unitText = (unit: string): string => readSource(`deploy/systemd/${unit}`);
 const isOfUser = (unit: string): boolean => /^WantedBy=default\.target$/m.test(unitText(unit));
@@ -63,17 +57,13 @@ function patternsOf(units: readonly string[]): string {
 
 export function programScripts(name: ProgramPackage): Record<string, string> {
   const isServer = name === "swarmkeep";
-  const refusal = { REFUSAL: readSource("deploy/debian/refusal").trimEnd() };
   const values = {
     PACKAGE: name,
-    OTHERS: `${isServer ? "swarmkeep-device" : "swarmkeep"} ${AGENT_FILE}`,
-    GUARD: isServer ? filled("server.guard", refusal) : "",
+    OTHER: isServer ? "swarmkeep-agent" : "swarmkeep",
+    GUARD: isServer ? readSource("deploy/debian/server.guard") : "",
     UNITS: patternsOf(unitsOf(name).filter((unit) => !isOfUser(unit))),
   };
-  return {
-    ...(!isServer && { preinst: filled("agent.preinst", refusal) }),
-    ...Object.fromEntries(["postinst", "prerm", "postrm"].map((script) => [script, filled(script, values)])),
-  };
+  return Object.fromEntries(["postinst", "prerm", "postrm"].map((script) => [script, filled(script, values)]));
 }
 
 export function engineScripts(): Record<string, string> {
