@@ -74,7 +74,10 @@ describe("a mesh that survives an outage of a day", () => {
     };
     const { fleet, warnings } = await add("A");
     const policy = await session.connected(({ ledger }) => policyOf(ledger, fleet));
-    expect([policy.maximumLifetime, warnings]).to.deep.equal([74 * 3_600, []]);
+    expect(policy.maximumLifetime).to.equal(74 * 3_600);
+    // The fixture's fleet has the whole scope of the grant, so every further fleet overlaps it.
+    expect(warnings).to.have.length(1);
+    expect(warnings[0]).to.include("share the scope grp:city");
     expect(await named())
       .to.include("fleet 1 ")
       .and.not.to.include(`fleet ${fleet} `);
