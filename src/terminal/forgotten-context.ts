@@ -13,7 +13,7 @@ interface Selection {
   readonly context?: string;
 }
 
-/** Tells whether a context has what a command lacks. */
+/** Returns whether a context has what a command lacks. */
 type Fits = (context: ChosenContext) => Promise<boolean>;
 
 /** Maximum number of contexts in an advice. */

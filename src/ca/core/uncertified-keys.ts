@@ -6,7 +6,7 @@ import { canWait } from "./compat/waiting-renewals.js";
 
 /**
  * Refuses the X.509 form, unless the request cannot wait and the agent would lose that form. The detail `uncertified`
- * tells an agent to go on with the compact form alone.
+ * makes an agent continue with the compact form alone.
  * @throws SwarmkeepError `keys-not-certified`, `x509-not-offered`
  */
 export function checkUncertifiedX509(

@@ -97,7 +97,7 @@ export function registerRestore(group: Command): void {
 }
 
 async function check(context: CommandContext, options: RoleOption, source: ArchiveSource): Promise<void> {
-  // The role's own folder, if there is one, only tells how its passphrase is spelt.
+  // The role's own folder, if there is one, is read only for the spelling of its passphrase.
   const folder = chosenFolder(context, options, "");
   const passphrase = () => context.passphrase(folder !== "" && isSealed(folder) ? folder : undefined);
   const checked = await checkBackup(piecesOf(source.name), source, passphrase);

@@ -51,7 +51,7 @@ export function Sample(props: MarkProps): JSX.Element {
 }
 
 /**
- * Counts the changes of a value, as a key that restarts a highlight. Learning a value that was unknown is no change.
+ * Counts the changes of a value, as a key that restarts a highlight. The first known value does not count.
  * @param value undefined while it is unknown
  */
 export function useChanges(value: string | number | undefined): number {
