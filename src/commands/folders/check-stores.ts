@@ -49,6 +49,8 @@ export class StoreCheck {
   async #checkDatabase(): Promise<void> {
     if (this.#database === undefined) return;
     const { file, log } = this.#database;
+    // SQLite takes an empty file for a new database, and finds nothing wrong with it.
+    if (file.content.length === 0) throw damagedBackup(`the database ${file.path} is empty`);
     let [folder, damage]: (string | undefined)[] = [];
     try {
       folder = await mkdtemp(join(tmpdir(), "swarmkeep-check-"));

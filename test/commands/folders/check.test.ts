@@ -106,6 +106,7 @@ describe("the check of a backup", () => {
       [segment, edit(/vote/, "veto")],
       [segment, () => undefined, "records 2 to 2 are missing"],
       ["closed.sqlite", (content) => Buffer.from(content).fill(7, 4_096)],
+      ["closed.sqlite", () => Buffer.alloc(0)],
     ];
     for (const [name, change, named = name] of changes) {
       const path = join(folder, name);
