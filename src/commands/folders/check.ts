@@ -89,14 +89,15 @@ async function contentOf({ body, size }: ArchiveEntry): Promise<Buffer | undefin
 /** A folder whose entries are being read. An archive has each folder's content in one run. */
 interface OpenFolder {
   readonly path: string;
-  readonly names: Set<string>;
+  /** Whether each entry is a file, by its name. */
+  readonly names: Map<string, boolean>;
   readonly stores: StoreCheck;
   /** Its keys, and those from below that have not met their salt. */
   readonly keys: KeyFile[];
   role?: string;
 }
 
-const folderAt = (path: string): OpenFolder => ({ path, names: new Set(), stores: new StoreCheck(), keys: [] });
+const folderAt = (path: string): OpenFolder => ({ path, names: new Map(), stores: new StoreCheck(), keys: [] });
 
 class ContentCheck {
   /** The role that the manifest states. */
@@ -128,7 +129,7 @@ class ContentCheck {
     const folder = this.#inner.at(-1) ?? this.#top;
     if (folder.path !== parent) throw badBackup(this.#name, `${JSON.stringify(path)} is apart from its folder`);
     if (folder.names.has(name)) throw badBackup(this.#name, "it has a path twice");
-    folder.names.add(name);
+    folder.names.set(name, body !== undefined);
     if (body === undefined) this.#inner.push(folderAt(path));
     else if (content === undefined) {
       if (isStoreFile(path) || name.endsWith(".sealed") || name.endsWith(SUFFIX)) this.#unread.push(path);
@@ -198,7 +199,8 @@ class ContentCheck {
   async #close({ path, role = "", names, stores }: OpenFolder): Promise<void> {
     // The demonstration gives some of its roles their settings itself.
     const runsAlone = path === "" || this.role !== "local-mesh";
-    const [missing] = runsAlone ? missingFiles(role, (name) => names.has(name) || names.has(name + SUFFIX)) : [];
+    const hasFile = (name: string): boolean => names.get(name) === true || names.get(name + SUFFIX) === true;
+    const [missing] = runsAlone ? missingFiles(role, hasFile) : [];
     if (missing !== undefined) throw damagedBackup(`${path === "" ? "it" : path} lacks ${missing}`);
     this.#stores += await stores.end();
   }

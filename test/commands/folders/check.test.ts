@@ -121,6 +121,16 @@ describe("the check of a backup", () => {
     }
   });
 
+  it("takes no folder in place of a file that the role needs", async () => {
+    await make("validator");
+    await rm(join(folder, "account.json"));
+    await mkdir(join(folder, "account.json"));
+    await backUp();
+    const result = await attempt();
+    expectSentence(result, "refused", "backup-damaged");
+    expect(result.stderr).to.contain("lacks account.json");
+  });
+
   it("refuses secrets that the backup has encrypted to another key than the passphrase's", async () => {
     await make("keys");
     await writeFile(join(folder, "vault-tokens"), "a token");
