@@ -296,7 +296,7 @@ function scenario(): void {
     const health = await untilHealth("shows the outage", ({ words }) => words.includes("The committee cannot sign"));
     await mesh.validator(3).signal("SIGCONT");
     expect(health.words).to.include("operator 2").and.to.include("operator 3");
-    expect(health.timeLeft?.ends).to.be.above(seconds(systemClock) + BUDGET);
+    expect(health.timeLeft?.ends).to.be.above(seconds(systemClock) + 0.8 * BUDGET);
   }).timeout(900_000);
 }
 

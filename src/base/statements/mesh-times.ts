@@ -172,6 +172,15 @@ export function hasOutageBudget(list: Parameters<typeof freshnessOfList>[0]): bo
   return freshnessOfList(list) < list.expires - list.issued;
 }
 
+/** Clients may use up a fifth of the outage budget between two checks. Checks more often than hourly are not worth it. */
+const CLIENT_LAG = { divisor: 5, leastSeconds: 3_600 } as const;
+
+/** Returns how far the list of a device of the profile `client` may lag behind this one; 0 if it waits for changes. */
+export function clientLagSeconds(list: Parameters<typeof freshnessOfList>[0]): number {
+  const lag = Math.floor((list.expires - list.issued - freshnessOfList(list)) / CLIENT_LAG.divisor);
+  return lag < CLIENT_LAG.leastSeconds ? 0 : lag;
+}
+
 /** Returns the parameters with this outage budget, or up to 9 s more. Unbonding grows as much as the lists' lifetime. */
 export function withOutageBudget<T extends MeshTimes>(times: T, budgetSeconds: number): T {
   const needed = neededLifetime(times);

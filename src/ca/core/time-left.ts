@@ -1,5 +1,6 @@
 /** Computes when devices begin to fail if nothing more is signed. Times are seconds since 1970. */
 import { DEADLINES, type Deadline, type DeadlineSubject } from "../../base/statements/deadlines.js";
+import { clientLagSeconds } from "../../base/statements/mesh-times.js";
 import { timeLeftText, when } from "../../base/statements/time.js";
 import { RENEWAL_DIVISOR } from "./outage-budget.js";
 import { SERVED_NAMES, type ServedEnd, isServed } from "./served-end.js";
@@ -16,6 +17,8 @@ export type FirstFailure = Pick<Deadline, "name" | "ends"> & {
 
 export interface FailureSources {
   readonly head: HeadTimes | undefined;
+  /** Whether `head` is the list that a device has stored, and not the newest of the mesh. */
+  readonly isOwnList?: boolean;
   readonly fleets: readonly FleetLifetime[];
   readonly deadlines: readonly Pick<Deadline, "subject" | "ends">[];
   readonly servedEnd?: ServedEnd | undefined;
@@ -29,8 +32,14 @@ export function firstFailure(sources: FailureSources): FirstFailure | undefined 
   const { head, fleets, deadlines, servedEnd, isSigning, now } = sources;
   if (head === undefined) return undefined;
   const renewedUntil = isSigning ? now : head.issued;
+  const lag = sources.isOwnList === true ? 0 : clientLagSeconds(head);
   const all: FirstFailure[] = [
-    { subject: "revocation-head", name: "the revocation list", ends: head.expires },
+    // The ledger does not have the fleets' profiles, so any mesh may have clients.
+    {
+      subject: "revocation-head",
+      name: lag > 0 ? "the oldest revocation lists of clients" : "the revocation list",
+      ends: head.expires - lag,
+    },
     ...fleets.map(({ fleetId, lifetime }): FirstFailure => ({
       subject: "device-certificate",
       name: `the oldest certificates of fleet ${fleetId}`,

@@ -147,7 +147,7 @@ async function ownTimeLeft(path: string, certificate: Uint8Array, isSigning: boo
   const [list, now] = [(await readLevels({ file: (name) => join(path, name) })).at(-1), nowSeconds()];
   const head = list && ifValid(() => splitList(list));
   const deadlines = [deadlineOf("device-certificate", decodeCertificate(certificate).expires)];
-  const first = firstFailure({ head, fleets: [], deadlines, isSigning, now });
+  const first = firstFailure({ head, isOwnList: true, fleets: [], deadlines, isSigning, now });
   return first === undefined || first.ends <= now ? [] : [timeLeft(first, isSigning, now)];
 }
 

@@ -1,5 +1,10 @@
 /** States the outage that a mesh's parameters survive, and its price. */
-import { type MeshTimes, freshnessSeconds, outageBudgetSeconds } from "../../base/statements/mesh-times.js";
+import {
+  type MeshTimes,
+  clientLagSeconds,
+  freshnessSeconds,
+  outageBudgetSeconds,
+} from "../../base/statements/mesh-times.js";
 import { durationText } from "../../base/statements/time.js";
 import { lifetimeForBudget } from "../../ca/core/outage-budget.js";
 
@@ -9,6 +14,7 @@ const LONG_SECONDS = 7_200;
 export function describeOutage(times: MeshTimes): string[] {
   const [budget, freshness] = [outageBudgetSeconds(times), freshnessSeconds(times)];
   const lifetime = freshness + budget;
+  const lag = clientLagSeconds({ issued: 0, expires: times.headLifetimeSeconds });
   const outage =
     budget === 0
       ? [
@@ -17,6 +23,11 @@ export function describeOutage(times: MeshTimes): string[] {
         ]
       : [
           `outage       without validators and chain, devices authenticate each other for ${durationText(budget)}, except in the day after a re-key`,
+          ...(lag > 0
+            ? [
+                `             devices of the profile client do so for ${durationText(60 * Math.floor((budget - lag) / 60))}, and learn of a revoked server hours late`,
+              ]
+            : []),
           `             certificates of \`fleet add\` last ${durationText(lifetimeForBudget(times))} by default`,
         ];
   return [

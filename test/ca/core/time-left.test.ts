@@ -22,6 +22,13 @@ describe("the time until devices fail", () => {
     expect(first({ head: undefined })).to.equal(undefined);
   });
 
+  it("leaves clients four fifths of an outage budget of five hours or more", () => {
+    const under = (budget: number) => first({ head: { issued: 0, expires: 1_801 + budget } });
+    expect(under(108_000)).to.include({ name: "the oldest revocation lists of clients", ends: 1_801 + 86_400 });
+    expect(first({ head: { issued: 0, expires: 109_801 }, isOwnList: true })).to.include({ ends: 109_801 });
+    expect(under(17_990)).to.include({ name: "the revocation list", ends: 1_801 + 17_990 });
+  });
+
   it("ignores grants, an issuer that is being added, and fleets without devices", () => {
     const fleets = lifetimesOf(new Map([[1n, { fleetId: 1n, policy: { maximumLifetime: 60 }, batches: [] }]]));
     expect(
