@@ -70,7 +70,11 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
     harmless(beside("no-x509 attempts", "watch")),
     beside("name", "no-x509"),
   ],
-  "device run": [harmless(beside("interval", "once")), beside("listen", "once")],
+  "device run": [
+    harmless(beside("interval", "once")),
+    beside("listen", "once"),
+    beside("wait-for-list", "no-crl interval once"),
+  ],
   "device prove": [{ options: flags("challenge-file"), beside: [ARGUMENT] }],
   "device recover": [harmless(beside("validator discover", "bundle"))],
   "attest policy trial": [harmless(beside("mesh", "from"))],

@@ -148,8 +148,12 @@ export interface Agent {
   revoke(reason: RevocationReasonName | RevocationReason, options?: AskOptions): Promise<void>;
   /** Returns the newest head of the revocation list, verified. */
   head(signal?: AbortSignal): Promise<SignedDrlHead>;
-  /** Returns the newest certificate revocation list for TLS software, verified, DER. */
-  crl(signal?: AbortSignal): Promise<Uint8Array>;
+  /**
+   * Returns the newest certificate revocation list for TLS software, verified, DER.
+   * @param options `followsStanding` is for a call right after `checkStanding`: it uses that connection, and asks further
+   * members only if the list is overdue
+   */
+  crl(signal?: AbortSignal, options?: { readonly followsStanding?: boolean }): Promise<Uint8Array>;
   /**
    * Waits at validators or a mirror for changes of the list, from the next call of `crl` until `signal` is aborted.
    * Keep calling `crl` regularly: it makes no request while the waiting works, and asks as usual otherwise.

@@ -463,7 +463,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       return fetched(() => mesh.fetch(CA_PATH.drlHead, readers.head, signal));
     },
 
-    async crl(signal) {
+    async crl(signal, { followsStanding = false } = {}) {
       await mesh.ensureCurrent([], signal);
       const [{ heads }, mark] = [marks, newestCrl.value];
       const readStored = (): Promise<Uint8Array | undefined> => marks.crl().catch(() => undefined);
@@ -471,7 +471,8 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       // Ignore a stored CRL that is dated after the newest one seen. It may be damaged, and members would reject the
       // request.
       const known = stored && splitList(stored).issued <= newestCrl.value ? stored : undefined;
-      const served = await fetched(() => lists.newest(known, readers.crl, signal));
+      const rare = followsStanding ? { seat: news.lastSeat } : undefined;
+      const served = await fetched(() => lists.newest(known, readers.crl, signal, rare));
       const { issued } = splitList(served);
       const newest = await keepingCrl.run(async () => {
         if (issued < newestCrl.value || heads !== marks.heads) return undefined;

@@ -13,6 +13,7 @@ export interface FileOptions {
   readonly interval?: string;
   /** False by --no-crl. */
   readonly crl?: boolean;
+  readonly waitForList?: boolean;
   readonly mirror?: readonly string[];
   readonly issuer?: string;
   readonly form?: readonly string[];
@@ -24,7 +25,11 @@ export function withFileOptions(command: Command): Command {
   return command
     .option(
       "--interval <time>",
-      "interval between checks for revocations; by default it waits for changes or checks every 30s, and every 4h with --no-crl",
+      "interval between checks for revocations; by default it waits for changes or checks every 30s, every few hours with the profile client, and every 4h with --no-crl",
+    )
+    .option(
+      "--wait-for-list",
+      "wait for changes of the revocation list even with the profile client, to learn of a revoked server within seconds",
     )
     .option("--no-crl", "fetch no revocation list and write no crl.pem, for a device that verifies no peers")
     .option("--mirror <url...>", "HTTP caches in front of validators, which are asked first for revocation lists")
@@ -54,7 +59,7 @@ export async function fileSettings(
   return {
     crl,
     intervalSeconds: interval === undefined ? usual : parseDuration(interval, "--interval"),
-    waits: interval === undefined,
+    waits: interval === undefined && (options.waitForList === true || "by-role"),
     issuer: issuer === undefined ? undefined : parseIssuer(issuer),
     forms: [...(files.includes("tls.pem") ? [COMBINED_PEM] : []), ...(await pkcs12Forms(options, files))],
     leaf: files.includes("tls.leaf.crt"),

@@ -62,6 +62,11 @@ export class MemberNews {
     return times.filter((time) => time <= seconds(clock)).sort((a, b) => b - a)[mesh.quorum.f] ?? -Infinity;
   }
 
+  /** The seat of the member that has answered last. */
+  get lastSeat(): number | undefined {
+    return this.#recent[0];
+  }
+
   forget(): void {
     this.#confirmed.clear();
     this.#isDoubted = false;

@@ -14,7 +14,7 @@ export interface Servers {
   ask<Part>(
     needed: number,
     ask: (member: CommitteeMember, signal: AbortSignal) => Promise<Part>,
-    options: { signal: AbortSignal | undefined; gathering?: { spare: number } } & Pick<Fetching, "last"> &
+    options: { signal: AbortSignal | undefined; gathering?: { spare: number } } & Pick<Fetching, "first" | "last"> &
       Pick<GatherOptions<CommitteeMember, Part>, "findInvalid">,
   ): Promise<Gathered<CommitteeMember, Part>>;
   request(member: CommitteeMember, request: ClientRequest): Promise<ClientAnswer>;
@@ -24,6 +24,8 @@ export interface Servers {
 export interface Fetching extends FetchLimits {
   /** The number of members that are asked in addition. Cancelling such a request closes its connection. */
   readonly spare?: number | undefined;
+  /** Seats that are asked before all others. */
+  readonly first?: ReadonlySet<number> | undefined;
   /** Seats that are asked only after all others, which are asked in random order. */
   readonly last?: ReadonlySet<number> | undefined;
   /** Called with each answer of a member, before it is verified. @param roundTrip in milliseconds */
@@ -35,7 +37,7 @@ export async function askMembers<T>(
   mesh: Servers,
   needed: number,
   question: Question<T>,
-  { spare, last, onAnswer, ...limits }: Fetching,
+  { spare, first, last, onAnswer, ...limits }: Fetching,
   signal: AbortSignal | undefined,
 ): Promise<T> {
   const { parts } = await mesh.ask(
@@ -47,7 +49,7 @@ export async function askMembers<T>(
         onAnswer?.(member, answer, performance.now() - sent);
         return answer.body;
       }),
-    { signal, last, ...(spare !== undefined && { gathering: { spare } }) },
+    { signal, first, last, ...(spare !== undefined && { gathering: { spare } }) },
   );
   return (parts[0] as { part: T }).part;
 }

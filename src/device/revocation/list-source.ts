@@ -32,6 +32,12 @@ function pauseOf(list: Uint8Array): number {
   return freshnessOfList(splitList(list)) / CONFIRMATIONS;
 }
 
+/** A check that is hours after the previous one. Its cost for validators is mostly that of new connections. */
+export interface RareCheck {
+  /** The member to which the device has a connection. */
+  readonly seat: number | undefined;
+}
+
 export class ListSource {
   readonly #mesh: Mesh;
   readonly #members: Servers;
@@ -89,20 +95,32 @@ export class ListSource {
   }
 
   /** Returns the newest list, DER. @throws GatherError, or the signal's reason */
-  async newest(known: Uint8Array | undefined, verify: Verify, signal: AbortSignal | undefined): Promise<Uint8Array> {
-    const list = await this.#newest(known, verify, signal);
+  async newest(
+    known: Uint8Array | undefined,
+    verify: Verify,
+    signal: AbortSignal | undefined,
+    rare?: RareCheck,
+  ): Promise<Uint8Array> {
+    const list = await this.#newest(known, verify, signal, rare);
     this.#watch?.follow(list);
     return list;
   }
 
-  async #newest(known: Uint8Array | undefined, verify: Verify, signal: AbortSignal | undefined): Promise<Uint8Array> {
+  async #newest(
+    known: Uint8Array | undefined,
+    verify: Verify,
+    signal: AbortSignal | undefined,
+    rare: RareCheck | undefined,
+  ): Promise<Uint8Array> {
     const watched = this.#watch?.take(known);
     // An overdue list needs a confirmation, but no regular checks: those of a whole fleet would prolong an outage.
     const isTimely = watched !== undefined && (watched.isConfirmed === true || !this.#isOverdue(watched.list));
-    const found = isTimely ? watched : await this.#fetch(watched?.list ?? known, verify, signal);
+    const found = isTimely ? watched : await this.#fetch(watched?.list ?? known, verify, signal, rare?.seat);
     const isOlder = watched !== undefined && splitList(found.list).issued < splitList(watched.list).issued;
     const { list, isMirrored, isConfirmed = false } = isOlder ? watched : found;
-    if ((isConfirmed && !this.#isOverdue(list)) || !this.#needsConfirmation(list, isMirrored)) return list;
+    // A rare check has just asked a member for news, and can bear a list that is some minutes old.
+    const isEnough = isConfirmed || rare !== undefined;
+    if ((isEnough && !this.#isOverdue(list)) || !this.#needsConfirmation(list, isMirrored)) return list;
     const { generation } = this.#mesh.trust;
     const confirmed = await this.#confirm(list, verify, signal);
     if (this.#mesh.trust.generation === generation) return confirmed;
@@ -110,10 +128,16 @@ export class ListSource {
     return fromMembers(this.#mesh, listQuestion(this.#path, known, verify), { ...this.#limits, spare: 0 }, signal);
   }
 
-  #fetch(known: Uint8Array | undefined, verify: Verify, signal: AbortSignal | undefined): Promise<Found> {
+  #fetch(
+    known: Uint8Array | undefined,
+    verify: Verify,
+    signal: AbortSignal | undefined,
+    seat: number | undefined,
+  ): Promise<Found> {
     const [mesh, path, limits] = [this.#mesh, this.#path, this.#limits];
     const { mirrors = [], nearby } = mesh.sources;
-    const [question, fetching] = [this.#downloads.question(known, verify), { ...limits, spare: 0 }];
+    const first = seat === undefined ? undefined : new Set([seat]);
+    const [question, fetching] = [this.#downloads.question(known, verify), { ...limits, spare: 0, first }];
     const members = (stop?: AbortSignal) =>
       fromMembers(this.#members, question, fetching, stop).catch((error: unknown) => {
         if (!(error instanceof GatherError) || !error.failures.some((one) => isOfFormer(one.error))) throw error;

@@ -5,9 +5,9 @@ import { CHECK_SECONDS } from "../schedule.js";
 
 /** Minimum pause, which limits polling as a CRL nears its expiry without being replaced. */
 const SHORTEST_PAUSE_SECONDS = 2;
-const LONGEST_RETRY_SECONDS = 900;
+export const LONGEST_RETRY_SECONDS = 900;
 /** Seconds by which a check precedes the agent's own request for news, so that one request serves both. */
-const NEWS_LEAD_SECONDS = 120;
+export const NEWS_LEAD_SECONDS = 120;
 
 /**
  * Returns the interval or, if that is shorter, half the time until a CRL expires: TLS software refuses all peers after
@@ -32,10 +32,10 @@ export async function sleepUntilNews(
   await clock.sleep(1000 * seconds, news.signal).finally(() => signal.removeEventListener("abort", stop));
 }
 
-/** Returns the pause of a device that fetches no CRL, after a number of consecutive checks that have failed. */
+/** Returns the pause of a device that checks only every few hours, after a number of consecutive checks that have failed. */
 export function quietSeconds(intervalSeconds: number, failures: number): number {
   if (failures === 0) return intervalSeconds;
-  return Math.min(intervalSeconds, LONGEST_RETRY_SECONDS, CHECK_SECONDS.list * failures);
+  return Math.min(intervalSeconds, LONGEST_RETRY_SECONDS, CHECK_SECONDS.list * 2 ** (failures - 1));
 }
 
 export interface StoredState {

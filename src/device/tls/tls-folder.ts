@@ -41,6 +41,7 @@ import {
   type IssuerOptions,
   type PartialTlsMaterial,
   type TlsMaterial,
+  type TlsSource,
   chosenIssuer,
   completeTlsMaterial,
   materialWithoutCrl,
@@ -55,6 +56,7 @@ import { pem } from "../../base/encoding/pem.js";
 import { isRetiredAuthority } from "../certificates/x509-files.js";
 import { HookRuns } from "./hook-runs.js";
 import { pauseSeconds, quietSeconds, sleepUntilNews, sleepWhileUnchanged, storedState } from "./check-pauses.js";
+import { clientPause, lagOf } from "./client-checks.js";
 
 export const MODES = {
   "tls.key": PRIVATE_FILE,
@@ -103,8 +105,12 @@ export interface TlsFolderOptions extends IssuerOptions {
   readonly hook?: string | undefined;
   /** Seconds between checks for a newer list (fewer before it expires), or of the device's standing if `crl` is false. */
   readonly intervalSeconds: number;
-  /** Whether to wait for changes of the lists (`Agent.watchCrl`). Checks then make requests only if that fails. */
-  readonly waits?: boolean | undefined;
+  /**
+   * Whether to wait for changes of the lists (`Agent.watchCrl`). Checks then make requests only if that fails. With
+   * `by-role`, a device whose certificate is only for TLS clients checks every few hours instead, if the mesh's outage
+   * budget is at least five hours.
+   */
+  readonly waits?: boolean | "by-role" | undefined;
   readonly clock?: Clock;
   readonly random?: () => number;
   readonly onEvent?: (event: TlsFolderEvent) => void;
@@ -166,7 +172,7 @@ export async function withdrawRetiredAnchor(options: TlsFolderOptions): Promise<
  * @param isRenewed see `materialWithoutCrl`
  */
 export async function newestMaterial(
-  options: TlsFolderOptions,
+  options: TlsFolderOptions & Pick<TlsSource, "checksStanding">,
   signal: AbortSignal | undefined,
   onOffline: (error: SwarmkeepError) => void,
   isRenewed = false,
@@ -512,16 +518,34 @@ async function keepFolder(
     if (hasWithdrawn) hookRuns.afterCheck(files);
   };
   let news = new AbortController();
-  if (options.waits === true && options.crl !== false) {
-    const lists = settled.issuer === "p256" ? await agent.twins() : agent;
-    lists.watchCrl(signal, () => news.abort()).catch(onFailed);
-  }
+  const mayWait = (options.waits ?? false) !== false && options.crl !== false;
+  const lists = mayWait && settled.issuer === "p256" ? await agent.twins() : agent;
+  let watch: AbortController | undefined;
+  const startWatch = (): void => {
+    watch = new AbortController();
+    lists.watchCrl(AbortSignal.any([signal, watch.signal]), () => news.abort()).catch(onFailed);
+  };
+  /** The result of `lagOf`, which is 0 unless the device checks as a client, and the files that gave it. */
+  let [lag, judged] = [0, { chain: "", crl: "" }];
+  const followRole = ({ chain, crl }: PartialTlsMaterial): void => {
+    if (!mayWait || options.waits !== "by-role" || (chain === judged.chain && crl === judged.crl)) return;
+    [lag, judged] = [lagOf({ chain, crl }), { chain, crl }];
+    if (lag > 0) watch?.abort();
+    else if (watch?.signal.aborted === true) {
+      startWatch();
+      // The waits begin with the next check.
+      news.abort();
+    }
+  };
+  if (mayWait) startWatch();
+  let isFirst = true;
   while (!signal.aborted) {
     news = new AbortController();
-    const state = options.crl === false ? await storedState(agent) : undefined;
+    const state = options.crl === false || lag > 0 || isFirst ? await storedState(agent) : undefined;
     hasFailed = false;
     try {
-      const material = await newestMaterial(settled, signal, onFailed, left > 0);
+      const material = await newestMaterial({ ...settled, checksStanding: lag > 0 }, signal, onFailed, left > 0);
+      followRole(material);
       if (material.isListed && !wasListed) options.onWarning?.(listedWarning(options));
       wasListed = material.isListed;
       const written = await writeMaterial(settled, material);
@@ -534,14 +558,17 @@ async function keepFolder(
       onFailed(error);
       await withdraw().catch(onFailed);
     }
-    // Without a list to keep, the next check is hours away unless the hook fails.
-    if (options.crl === false) await hookRuns.settled();
+    const isRare = options.crl === false || lag > 0;
+    // The next check is then hours away unless the hook fails.
+    if (isRare) await hookRuns.settled();
     failures = hasFailed ? failures + 1 : 0;
     // The jitter keeps the devices of a fleet from sending their requests at the same time.
     const jitter = 0.75 + random() / 2;
-    const quiet = left > 0 && failures === 0 ? left : quietSeconds(intervalSeconds, failures) * jitter;
+    const standing = left > 0 && failures === 0 ? left : quietSeconds(intervalSeconds, failures) * jitter;
+    const quiet = lag > 0 ? clientPause(agent, { lag, crlEnds, failures, isFirst }, random()) : standing;
+    isFirst = failures > 0;
     const paused =
-      state === undefined
+      state === undefined || !isRare
         ? sleepUntilNews(clock, pauseSeconds(intervalSeconds, crlEnds, agent.now()) * jitter, news, signal)
         : sleepWhileUnchanged({ agent, clock }, state, quiet, signal);
     left = (await paused.catch(() => undefined)) ?? 0;

@@ -48,6 +48,8 @@ export interface TlsSource extends IssuerOptions {
   readonly agent: Agent;
   readonly keystore: Pick<SealedKeystore, "privateKey">;
   readonly crl?: boolean | undefined;
+  /** Whether to fetch the list together with the device's standing, from one member. */
+  readonly checksStanding?: boolean | undefined;
 }
 
 export interface PartialTlsMaterial extends Omit<TlsMaterial, "key"> {
@@ -101,9 +103,12 @@ async function exported(
  * @throws SwarmkeepError `no-x509`, and those of `chosenIssuer`, `Agent.crl` and `DeviceTwins.files`
  */
 export async function partialTlsMaterial(source: TlsSource, signal?: AbortSignal): Promise<PartialTlsMaterial> {
-  const { agent, onWarning } = source;
+  const { agent, onWarning, checksStanding = false } = source;
+  // The list matters more, and a mirror may have it. After a failure, the renewal's schedule asks for the news itself.
+  const followsStanding =
+    checksStanding && (await agent.checkStanding(signal).catch(() => signal?.throwIfAborted())) !== undefined;
   return materialOf(source, {
-    crl: () => agent.crl(signal),
+    crl: () => agent.crl(signal, { followsStanding }),
     twins: async (certificate) => (await agent.twins()).files(certificate, { signal, onWarning }),
   });
 }

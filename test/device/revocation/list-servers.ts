@@ -13,6 +13,7 @@ import { type Clock, FakeClock, pause } from "../../../src/base/runtime/clock.js
 import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
 import { silentLogger as log } from "../../../src/base/runtime/log.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
+import { PROFILES } from "../../../src/ca/core/profiles/profile.js";
 import { meshAuthority, signedBySwarm } from "../../../src/ca/core/x509/x509-authority.js";
 import { type CrlEntry, crlToSign } from "../../../src/ca/core/x509/x509-crl.js";
 import { LIST_HEADER } from "../../../src/ca/core/x509/list-changes.js";
@@ -129,6 +130,8 @@ export class ListServers {
   folder!: string;
   /** The newest list. */
   list!: Uint8Array;
+  /** That of the next lists. */
+  lifetimeSeconds: number = PUBLIC_PARAMETERS.headLifetimeSeconds;
   readonly problems: unknown[] = [];
   #lost = new AbortController();
   readonly #stop = new AbortController();
@@ -154,10 +157,17 @@ export class ListServers {
     return this.servers.reduce((sum, { held }) => sum + held, 0);
   }
 
-  /** Signs a list with the lifetime of production, and gives it to the servers. */
+  /** Sets the profile of the device's next certificates. */
+  setProfile(name: keyof typeof PROFILES): void {
+    const rights = () => ({ registrar: "first", grants: [], permitted: [], hosts: [] });
+    const profile = { profile: PROFILES[name], cells: new Map(), rights };
+    this.mesh.namingOf = () => ({ patterns: [], serialNumber: undefined, profile, rights });
+  }
+
+  /** Signs a list, and gives it to the servers. */
   async publish(entries: readonly CrlEntry[] = []): Promise<void> {
     const { mesh, now } = this;
-    const dates = { thisUpdate: now, nextUpdate: now + PUBLIC_PARAMETERS.headLifetimeSeconds };
+    const dates = { thisUpdate: now, nextUpdate: now + this.lifetimeSeconds };
     const tbs = crlToSign(
       { number: ++mesh.headNumber, base: undefined, ...dates, entries },
       meshAuthority(mesh.authority),
@@ -204,6 +214,10 @@ export class ListServers {
     this.#lost.abort(new Error("read ETIMEDOUT"));
     this.#lost = new AbortController();
     while (this.held > 0) await this.pass(0.25).then(() => pause(20));
+  }
+
+  async untilHeld(requests: number): Promise<void> {
+    while (this.held !== requests) await pause(10);
   }
 
   async #settle(): Promise<void> {
