@@ -7,7 +7,7 @@
  * a commit, the database after a checkpoint, and the emptied log before it is used again. Nothing is written meanwhile.
  * The lock of the data folder ensures that only one process uses the files.
  */
-import { fstatSync, statSync } from "node:fs";
+import { existsSync, fstatSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -25,6 +25,10 @@ const CHECKPOINT_BYTES = 4 << 20;
 export const COPYING_SUFFIX = ".copying";
 /** Limits on postponing a checkpoint, because a killed backup leaves its marker file behind. */
 const POSTPONED = { bytes: 256 << 20, milliseconds: 600_000 } as const;
+/** Size up to which the integrity check, which blocks the process, takes no longer than the rest of a start. */
+const ALWAYS_CHECKED_BYTES = 64 << 20;
+/** A file with the database's name and this suffix says that a statement has found damage. */
+const SUSPECT_SUFFIX = ".suspect";
 const CACHE_KILOBYTES = 8_192;
 /** Milliseconds of writes after which a transaction ends, so that the event loop can turn. */
 const TRANSACTION_MILLISECONDS = 10;
@@ -49,6 +53,8 @@ export class SqliteStore {
   #writing: Promise<void> | undefined;
   #failure: SwarmkeepError | undefined;
   #closing: Promise<void> | undefined;
+  /** The file that makes `expectIntact` check at the next start; undefined if the owner never calls that. */
+  #suspect: string | undefined;
 
   private constructor(path: string, sqlite: Sqlite, file: FileHandle, log: FileHandle) {
     [this.#path, this.#sqlite, this.#file, this.#log] = [path, sqlite, file, log];
@@ -92,12 +98,19 @@ export class SqliteStore {
     return statement;
   }
 
-  /** Runs SQLite's integrity check, which reads the whole file. @throws an error for which `isDamage` is true */
-  expectIntact(): void {
+  /**
+   * Runs SQLite's integrity check, which reads the whole file. A large database is checked only if a statement has found
+   * damage since the last check: SQLite notices a malformed page when it reads it, and `failure` then reports that.
+   * @throws an error for which `isDamage` is true
+   */
+  expectIntact(alwaysCheckedBytes = ALWAYS_CHECKED_BYTES): void {
+    const suspect = (this.#suspect = this.#path + SUSPECT_SUFFIX);
+    if (fstatSync(this.#file.fd).size > alwaysCheckedBytes && !existsSync(suspect)) return;
     const { integrity_check: result } = this.statement("PRAGMA integrity_check(1)").get() as {
       integrity_check: string;
     };
     if (result !== "ok") throw failed(this.#path, `database disk image is malformed: ${result}`);
+    rmSync(suspect, { force: true });
   }
 
   /** Runs `work`, and rejects all further writes if it finds the database corrupt. */
@@ -105,8 +118,17 @@ export class SqliteStore {
     try {
       return work();
     } catch (error) {
-      if (isDamage(error)) this.#failure ??= failed(this.#path, error);
+      if (isDamage(error)) this.#noteDamage(error);
       throw error;
+    }
+  }
+
+  #noteDamage(error: unknown): void {
+    this.#failure ??= failed(this.#path, error);
+    try {
+      if (this.#suspect !== undefined) writeFileSync(this.#suspect, "", { mode: PRIVATE_FILE });
+    } catch {
+      // The next statement that reads the damaged page tries again, also after a restart.
     }
   }
 

@@ -106,6 +106,22 @@ for (const [name, engine] of Object.entries(ENGINES)) {
       await store.close();
     });
 
+    it("checks a large database at a start only after a statement has found damage", async () => {
+      const path = join(await scratchFolder(), "large.sqlite");
+      const filled = await SqliteStore.open(path, SCHEMA, engine);
+      await filled.write(() => [1, 2, 3, 4].map((n) => add(filled, n, 3_000)));
+      await filled.close();
+      await writeFile(path, (await readFile(path)).fill(7, 3 * 4_096, 4 * 4_096));
+      const unchecked = await SqliteStore.open(path, SCHEMA, engine);
+      unchecked.expectIntact(4_096);
+      expect(() => numbers(unchecked)).to.throw(/malformed/);
+      expect(unchecked.failure?.code).to.equal("database-failed");
+      await unchecked.close();
+      const checked = await SqliteStore.open(path, SCHEMA, engine);
+      expect(() => checked.expectIntact(4_096)).to.throw(/malformed/);
+      await checked.close();
+    });
+
     it("refuses a file that is not a database, and leaves it as it is", async () => {
       const path = join(await scratchFolder(), "test.sqlite");
       const content = "not a database ".repeat(100);
