@@ -83,6 +83,7 @@ export const TRIED = {
   "repair-confirmation": { since: "0.6.0", what: "the confirmation of a repair order", refusals: [NO_ROUTE] },
   "term-keys": { since: "0.6.0", what: "the route for a member's term key", refusals: [NO_ROUTE] },
   "joint-shard-routes": { since: "0.6.0", what: "the routes for joint shards", refusals: [NO_ROUTE] },
+  "record-digests": { since: "0.7.0", what: "digests of a record of certificates", refusals: ["malformed", NO_ROUTE] },
   "settings-routes": { since: "0.7.0", what: "the routes for fleets' settings", refusals: [NO_ROUTE] },
   "stored-pages": { since: "0.7.0", what: "the route that returns a registrar's pages", refusals: [NO_ROUTE] },
 } as const satisfies Record<string, TriedRow>;

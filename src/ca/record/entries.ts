@@ -7,11 +7,12 @@
 import type { SwarmkeepError } from "../../base/statements/errors.js";
 import type { IssuedRecord } from "../core/claims.js";
 
-/** Bytes of an entry in each table. */
-export const ENTRY_BYTES = { claims: 48, certificates: 65, refusals: 512 } as const;
-export type Table = keyof typeof ENTRY_BYTES;
+/** Bytes of an entry in each table, and of a digest of certificates (`digests.ts`), which is sent like an entry. */
+export const ENTRY_BYTES = { claims: 48, certificates: 65, refusals: 512, digests: 38 } as const;
+export type PageContent = keyof typeof ENTRY_BYTES;
+export type Table = Exclude<PageContent, "digests">;
 /** The position in this list is the table's number on the wire. */
-export const TABLES = ["claims", "certificates", "refusals"] as const satisfies readonly Table[];
+export const TABLES = ["claims", "certificates", "refusals", "digests"] as const satisfies readonly PageContent[];
 
 /** Lower-case hexadecimal digits. */
 export type Entry = string;
@@ -196,7 +197,7 @@ export function refusalOf(entry: Entry): RefusalEntry {
 }
 
 /** Splits a hexadecimal string of concatenated entries. */
-export function entriesIn(all: string, table: Table): Entry[] {
+export function entriesIn(all: string, table: PageContent): Entry[] {
   const length = 2 * ENTRY_BYTES[table];
   const entries: Entry[] = [];
   for (let at = 0; at < all.length; at += length) entries.push(all.slice(at, at + length));

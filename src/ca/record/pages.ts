@@ -9,6 +9,7 @@ import {
   END_OF_INDEXES,
   ENTRY_BYTES,
   type Entry,
+  type PageContent,
   TABLES,
   type Table,
   bytesOf,
@@ -56,7 +57,7 @@ export interface RecordPage {
 export interface HandoverRequest extends WantedDevices {
   /** The ceremony that put its committee into office. */
   readonly ceremony: number;
-  readonly table: Table;
+  readonly table: PageContent;
   /** The first period of claims, or the earliest time of other entries. */
   readonly since: number;
   readonly withGaps?: boolean | undefined;
@@ -130,7 +131,7 @@ export function encodeHandoverRequest(request: HandoverRequest): Uint8Array {
 export function decodeHandoverRequest(encoded: Uint8Array): HandoverRequest {
   const items = decodeCbor(encoded, "records", HANDOVER);
   const read = (Array.isArray(items) && items.length > 6 ? readNaming : readHandover)(items, "records");
-  const request = withDevices<HandoverRequest>({ ...read, table: TABLES[read.table] as Table }, "records");
+  const request = withDevices<HandoverRequest>({ ...read, table: TABLES[read.table] as PageContent }, "records");
   const { from, to, only = [] } = request;
   const wrong = only.find((index, i) => index >= to || index <= (only[i - 1] ?? from - 1));
   if (wrong === undefined) return request;
@@ -161,7 +162,7 @@ export function encodeRecordPage({ entries, end, known, begins, coverage }: Reco
  * member cannot be counted twice for an entry.
  * @throws Refusal `malformed`
  */
-export function decodeRecordPage(encoded: Uint8Array, table: Table, { from, to }: DeviceRange): RecordPage {
+export function decodeRecordPage(encoded: Uint8Array, table: PageContent, { from, to }: DeviceRange): RecordPage {
   const { entries: packed, ...page } = readPage(decodeCbor(encoded, "page", PAGE), "page");
   if (page.end <= from || page.end > to) throw malformed("page.end", `is ${page.end}, outside ${from + 1} to ${to}`);
   if (packed.length % ENTRY_BYTES[table] !== 0) throw malformed("page.entries", `have ${packed.length} bytes`);

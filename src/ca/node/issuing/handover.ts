@@ -6,6 +6,7 @@
  */
 import { ZeroAddress } from "ethers";
 
+import { lacks } from "../../../base/compat/peer.js";
 import type { Office, Projection } from "../../../ledger/projection.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
@@ -14,6 +15,7 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { type Quorum, quorumOf } from "../../../base/statements/quorum.js";
 import { type Peers, type SigningStatus, officeName, seatOf } from "../../../committee/node/published.js";
 import { isChainWhole } from "../../core/claims.js";
+import { differingGroups } from "../../record/digests.js";
 import {
   END_OF_INDEXES,
   type Entry,
@@ -42,11 +44,13 @@ import {
 } from "../../record/merging.js";
 import type { DeviceRange, HandoverRequest, RecordPage } from "../../record/pages.js";
 import { confirmedSecondHolders } from "../../record/second-holder.js";
+import { ALL_DEVICES } from "../record/entry-table.js";
 import { CopyGaps } from "./copy-gaps.js";
 import type { DevicesFirst } from "./devices-first.js";
 import type { IssuedStore, SerialRules } from "./issued-store.js";
 import { PreviousMember } from "./previous-members.js";
 import { RecoveryLimits } from "./recovery-limits.js";
+import { comparedUntil } from "./same-members.js";
 import { isBegunLongPeriod } from "./fleet-periods.js";
 
 /** Limit for concurrent lookups of a single device's claims. */
@@ -110,6 +114,22 @@ export interface Filling {
   readonly later: readonly Office[];
 }
 
+/** The certificates that are compared by digests: those that a copy would read, or all. */
+export type ComparedSpan = "last term" | "all";
+
+/** The result of comparing one page of digests. */
+interface Compared {
+  /** The devices whose certificates have to be copied. */
+  readonly differing: readonly DeviceRange[];
+  readonly end: number;
+}
+
+/** What a copy reads. */
+interface Selection {
+  readonly table: Table;
+  readonly since: number;
+}
+
 /** An earlier committee. */
 interface Earlier {
   readonly peers: Peers;
@@ -165,6 +185,7 @@ export class Handover {
   readonly #later: readonly Office[];
   /** The number of refusals copied from each member, by account. */
   readonly #relayed = new Map<string, number>();
+  readonly #pace = new Pace("background");
   #relayLimit = MAXIMUM_RELAYED;
 
   constructor(options: HandoverOptions, filling?: Filling) {
@@ -194,20 +215,72 @@ export class Handover {
 
   /** Takes over a whole table, as background work. @throws the signal's reason; errors of the database */
   async takeOver(table: Table): Promise<void> {
+    const range = { from: this.reached[table], to: END_OF_INDEXES };
+    await this.#copy({ table, since: this.#since[table] }, range, (end) => (this.reached[table] = end));
+  }
+
+  /** @param onPage called with the end of each page, once it is stored */
+  async #copy(selection: Selection, { from, to }: DeviceRange, onPage?: (end: number) => void): Promise<void> {
     const { before, devicesFirst, signal } = this.#options;
-    const pace = new Pace("background");
-    while (this.reached[table] < END_OF_INDEXES) {
-      await pace.step();
-      const from = this.reached[table];
-      await devicesFirst.beforePage(from, signal);
-      const range = this.#limits ? this.#limits.rangeFrom(from) : { from, to: END_OF_INDEXES };
-      this.reached[table] = range ? await this.#take(table, range, before, this.#later, signal, false) : END_OF_INDEXES;
+    for (let at = from; at < to; onPage?.(at)) {
+      await this.#pace.step();
+      await devicesFirst.beforePage(at, signal);
+      const range = this.#limits ? this.#limits.rangeFrom(at) : { from: at, to };
+      at = range ? await this.#take(selection, range, before, this.#later, signal, false) : to;
     }
   }
 
-  /** Takes over the certificates, and notes how complete they are. @returns false if too few members reported them */
-  async takeOverCertificates(): Promise<boolean> {
+  /** Returns whether n - f previous members answer with digests, and none runs a version without them. */
+  async canCompare(span: ComparedSpan): Promise<boolean> {
+    return (await this.#compare(span, 0)) !== undefined;
+  }
+
+  /** Compares the digests of the first groups from a device on. @returns undefined unless `canCompare` holds */
+  async #compare(span: ComparedSpan, from: number): Promise<Compared | undefined> {
+    const { office, before, own, account, patience, signal } = this.#options;
+    if (own === undefined) return undefined;
+    const { members, reader } = this.#committee(before);
+    const { n, f } = quorumOf(before.committee.length);
+    const request = { ceremony: Number(office.ceremony), since: this.#startOf(span) };
+    const self: RecordSource = { name: account, read: (part) => own({ ...request, ...part, table: "digests" }) };
+    const sources = [self, ...members.map((member) => member.digests(request))];
+    const waiting = { f, needed: n - f, patience, signal };
+    const { end, reports, missing } = await reader.round(sources, { from, to: END_OF_INDEXES }, waiting);
+    const mine = reports.find(({ name }) => name === account);
+    const isOutdated = [...missing.values()].some((error) => lacks("record-digests", error));
+    if (mine === undefined || reports.length < n - f || isOutdated) return undefined;
+    return { differing: differingGroups(mine, reports, f), end };
+  }
+
+  #startOf(span: ComparedSpan): number {
+    return span === "all" ? 0 : this.#since.certificates;
+  }
+
+  /** Copies the newest certificates, and the others only where digests differ. Stops if digests become unavailable. */
+  async #takeDifferences(span: ComparedSpan): Promise<void> {
+    const { time, devicesFirst, signal } = this.#options;
+    const copy = (since: number, range: DeviceRange): Promise<void> =>
+      this.#copy({ table: "certificates", since }, range);
+    // These come first, while members still find them in their small table of recent entries.
+    await copy(comparedUntil(time), ALL_DEVICES);
+    while (this.reached.certificates < END_OF_INDEXES) {
+      await this.#pace.step();
+      await devicesFirst.beforePage(this.reached.certificates, signal);
+      const compared = await this.#compare(span, this.reached.certificates);
+      if (compared === undefined) return;
+      for (const range of compared.differing) await copy(this.#startOf(span), range);
+      this.reached.certificates = compared.end;
+    }
+  }
+
+  /**
+   * Takes over the certificates, and notes how complete they are.
+   * @param compared the certificates that this member should have already
+   * @returns false if too few members reported them
+   */
+  async takeOverCertificates(compared: ComparedSpan | undefined): Promise<boolean> {
     const { issued, office, time, periodSeconds } = this.#options;
+    if (compared !== undefined) await this.#takeDifferences(compared);
     await this.takeOver("certificates");
     const { begins: own, through } = issued.state;
     // The copy began at `through`. It continues this member's record only if neither has a later gap.
@@ -259,7 +332,8 @@ export class Handover {
     const over = new AbortController();
     const stop = AbortSignal.any([signal, over.signal]);
     void pause(GRACE_MILLISECONDS + 2_000, stop, clock).then(() => over.abort());
-    const lookup = this.#take("claims", { from: index, to: index + 1 }, before, this.#later, stop, true)
+    const claims = { table: "claims", since: this.#since.claims } as const;
+    const lookup = this.#take(claims, { from: index, to: index + 1 }, before, this.#later, stop, true)
       .then(
         () => true,
         () => false,
@@ -283,7 +357,7 @@ export class Handover {
    * @returns the device index at which the next page begins
    */
   async #take(
-    table: Table,
+    { table, since }: Selection,
     range: DeviceRange,
     from: Office,
     later: readonly Office[],
@@ -293,7 +367,6 @@ export class Handover {
     const { office, signingStatus, patience } = this.#options;
     const { members, reader, remaining } = this.#committee(from);
     const { n, f } = quorumOf(from.committee.length);
-    const since = this.#since[table];
     // The members of a committee that was removed from office may be permanently unavailable.
     const isGone = office.ceremony < from.ceremony;
     const { end, reports } = await reader.round(this.#sources(from, table, since), range, {
@@ -333,7 +406,7 @@ export class Handover {
       return end;
     }
     for (let at = range.from; at < end;)
-      at = await this.#take(table, { from: at, to: end }, before, [...later, from], signal, isUrgent);
+      at = await this.#take({ table, since }, { from: at, to: end }, before, [...later, from], signal, isUrgent);
     return end;
   }
 

@@ -30,12 +30,14 @@ import { stateAfterJournal } from "../compat/issued-journal.js";
 import { SerialReaders } from "../compat/serial-readers.js";
 import { removeReports } from "../compat/serial-report.js";
 import { type Slice, pageOfNamed } from "../record/entry-table.js";
+import { GroupDigests } from "../record/group-digests.js";
 import { DevicesFirst } from "./devices-first.js";
 import { keepFillingGaps } from "./gap-filling.js";
-import { Handover, type HandoverOptions, type PreviousRecords, firstPeriodAt } from "./handover.js";
+import { type ComparedSpan, Handover, type HandoverOptions, type PreviousRecords, firstPeriodAt } from "./handover.js";
 import type { IssuedStore } from "./issued-store.js";
 import { crlTimesOf, isBegunLongPeriod } from "./fleet-periods.js";
 import { Rebuilding, recordsLost, stillRebuilding } from "./rebuilding.js";
+import { CHECK_SECONDS, comparedUntil, hasSameMembers, isUnbroken } from "./same-members.js";
 import { keepWitnessing } from "./witnessing.js";
 
 const RETRY = 200;
@@ -96,6 +98,8 @@ export class Inheritance {
   #pending: Pending | undefined;
   #term = new AbortController();
   #rebuilding: Rebuilding | undefined;
+  /** Set by `begin`. */
+  #digests: GroupDigests | undefined;
   /** Name of the committee term at whose beginning this validator knew all earlier claims. */
   #known: string | undefined;
   /** First period for which the committee in office can sign. */
@@ -117,6 +121,7 @@ export class Inheritance {
     this.close();
     this.termStart = time;
     const { path, signingStatus, issued, clock, devicesFirst, log } = this.#options;
+    this.#digests = new GroupDigests(issued.certificates, comparedUntil(time));
     const { parameters } = signingStatus.projection.genesis ?? {};
     const [done, name] = [await lastDone(path), officeName(office)];
     this.#known = done;
@@ -303,7 +308,9 @@ export class Inheritance {
     const { issued } = this.#options;
     const { known = null, begins, through, gaps } = issued.state;
     const times = withGaps ? { begins, coverage: { through, gaps } } : { begins: completeFrom(issued.state) };
-    const read = (part: DeviceRange): Slice => (table === "claims" ? issued : issued[table]).page(part, since);
+    const { certificates, refusals } = issued;
+    const source = { claims: issued, certificates, refusals, digests: this.#digests as GroupDigests }[table];
+    const read = (part: DeviceRange): Slice => source.page(part, since);
     const slice = only === undefined ? read(range) : pageOfNamed(only, range.to, read);
     return { ...slice, known: table === "claims" ? (this.#known ?? null) : known, ...times };
   }
@@ -358,9 +365,13 @@ export class Inheritance {
     await removeReports(issued.store);
     pending.handover = handover;
     try {
+      const compared = await this.#comparedSpan(handover, pending, before.office);
+      // Two terms of the same members are like one longer term: any two quorums share an honest signer with its claim.
+      if (compared === "last term" && this.#known === officeName(before.office)) await this.#write(office);
       const claims = this.#takeClaims(handover, pending, times.patience, signal);
       await Promise.race([claims, this.#whileClaimsComeFirst(handover, times.patience, signal)]);
-      await Promise.all([claims, this.#takeRecord(handover)]);
+      await Promise.all([claims, this.#takeRecord(handover, compared)]);
+      if (compared === "all") await issued.remember({ checked: pending.time });
     } finally {
       over.abort();
       handover.close();
@@ -368,6 +379,21 @@ export class Inheritance {
     stop.signal.throwIfAborted();
     await removeReports(issued.store);
     if (this.#pending === pending) this.#pending = undefined;
+  }
+
+  /** Returns the certificates that need only be compared; undefined if this member has to copy everything. */
+  async #comparedSpan(
+    handover: Handover,
+    { office, time }: Pending,
+    before: Office,
+  ): Promise<ComparedSpan | undefined> {
+    const { issued, signingStatus } = this.#options;
+    if (!hasSameMembers(signingStatus.projection, office, before) || !isUnbroken(issued.state, before))
+      return undefined;
+    const { through, checked = through } = issued.state;
+    if (issued.state.checked === undefined) await issued.remember({ checked });
+    const span = time - checked >= CHECK_SECONDS ? "all" : "last term";
+    return (await handover.canCompare(span)) ? span : undefined;
   }
 
   /**
@@ -400,12 +426,12 @@ export class Inheritance {
     log.info({ slots: handover.taken.claims, offices: handover.offices }, "counters taken over");
   }
 
-  async #takeRecord(handover: Handover): Promise<void> {
+  async #takeRecord(handover: Handover, compared: ComparedSpan | undefined): Promise<void> {
     const { log } = this.#options;
-    const isWhole = await handover.takeOverCertificates();
+    const isWhole = await handover.takeOverCertificates(compared);
     if (!isWhole) log.warn({}, "too few previous members reported their certificates: the record may lack some");
     await handover.takeOver("refusals");
-    log.info({ certificates: handover.taken.certificates }, "record of certificates taken over");
+    log.info({ certificates: handover.taken.certificates, compared }, "record of certificates taken over");
   }
 
   async #write(office: Office): Promise<void> {

@@ -79,6 +79,8 @@ export interface IssuedState {
   readonly known?: string | null;
   /** The time of the last handover at which certificates were copied. */
   readonly through: number;
+  /** The time of the last weekly check (`same-members.ts`), or of the handover from which the first is counted. */
+  readonly checked?: number;
   /** The time since which the record of certificates has no gaps other than `gaps`. */
   readonly begins: number | null;
   /** The terms before `through` that too few of their members have reported. */
@@ -100,7 +102,7 @@ const STATE = v.looseObject({
   begins: v.nullable(v.number()),
   gaps: v.array(v.tuple([v.number(), v.number()])),
   isLost: v.exactOptional(v.boolean()),
-  ...v.each(["lostPeriod", "lostAt"], v.exactOptional(v.number())),
+  ...v.each(["lostPeriod", "lostAt", "checked"], v.exactOptional(v.number())),
 });
 
 const FRESH: IssuedState = {

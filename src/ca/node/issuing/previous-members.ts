@@ -2,7 +2,7 @@
  * Reads the used serials and certificates that a member of an earlier committee has recorded
  * (docs/protocol/committee.md, section 2.5).
  */
-import { ifSupported } from "../../../base/compat/peer.js";
+import { ifSupported, lacks } from "../../../base/compat/peer.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import { backoff, retry } from "../../../base/runtime/retry.js";
 import { CA_PATH } from "../../core/paths.js";
@@ -54,6 +54,20 @@ export class PreviousMember {
     return {
       name: account,
       read: (range, signal) => retry(() => this.#read({ ...request, ...range }, signal), { delayAfter, clock, signal }),
+    };
+  }
+
+  /** Returns a source of digests like `source`, but one that fails at once if the member's version has none. */
+  digests(request: Pick<HandoverRequest, "ceremony" | "since">): RecordSource {
+    const { account, clock } = this.#options;
+    const delayAfter = (error: unknown, failed: number): number | undefined =>
+      lacks("record-digests", error) ? undefined : backoff(failed - 1, DELAYS);
+    return {
+      name: account,
+      read: async (range, signal) => {
+        const post = (): Promise<Uint8Array> => this.#post({ ...request, ...range, table: "digests" });
+        return decodeRecordPage(await retry(post, { delayAfter, clock, signal }), "digests", range);
+      },
     };
   }
 

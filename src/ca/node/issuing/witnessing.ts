@@ -7,8 +7,8 @@ import { pause, seconds } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { Pace } from "../../../base/runtime/pace.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
-import { END_OF_INDEXES, type Entry, isNote } from "../../record/entries.js";
-import { type RecordSource, countsOf, witnessesOf } from "../../record/merging.js";
+import { END_OF_INDEXES, type Entry, isMark } from "../../record/entries.js";
+import { type RecordSource, confirmedCertificates, countsOf, witnessesOf } from "../../record/merging.js";
 import { isRequestNote } from "../../record/notes.js";
 import type { DevicesFirst } from "./devices-first.js";
 import { FellowMembers, type FellowOptions } from "./fellow-members.js";
@@ -20,8 +20,11 @@ const INTERVAL_MILLISECONDS = 30_000;
  * skew, and the signing time.
  */
 const OVERLAP_SECONDS = 2 * CLOCK_SKEW_SECONDS + 30;
-/** Interval at which the progress is stored. After a restart, the certificates since the stored time are read again. */
-const REMEMBER_SECONDS = 3_600;
+/**
+ * Interval at which the progress is stored. After a restart, the certificates since the stored time are read again, and
+ * all members scan their whole table unless that time is still in the table `recent`.
+ */
+const REMEMBER_SECONDS = 300;
 
 export interface WitnessingOptions extends FellowOptions {
   readonly issued: IssuedStore;
@@ -66,7 +69,7 @@ export async function keepWitnessing(options: WitnessingOptions): Promise<void> 
 }
 
 /**
- * Copies the certificates for which t members vouch, and the notes that more than f report.
+ * Copies the certificates for which t members vouch, and the marks and notes that a handover would copy.
  * @returns the members that did not answer; undefined if fewer than t answered
  */
 async function copySigned(
@@ -91,12 +94,11 @@ async function copySigned(
     for (const name of missing.keys()) absent.add(name);
     const held = witnessesOf(reports.filter(({ name }) => name === account));
     const signed = [...witnessesOf(reports)].flatMap(([entry, count]) => (count >= t && !held.has(entry) ? entry : []));
-    const noted = new Set(reports.find(({ name }) => name === account)?.entries.filter(isNote));
-    const counts = countsOf(reports.map(({ entries }) => ({ entries: entries.filter(isNote) })));
+    const noted = new Set(reports.find(({ name }) => name === account)?.entries.filter(isMark));
     // Copies of requests would outlast the few that their signers keep, and so grow without a limit.
-    const isWanted = (note: Entry): boolean => !noted.has(note) && !isRequestNote(note);
-    const notes = [...counts].flatMap(([note, count]) => (count > f && isWanted(note) ? note : []));
-    await issued.certificates.store([...signed, ...notes]);
+    const isWanted = (entry: Entry): boolean => isMark(entry) && !noted.has(entry) && !isRequestNote(entry);
+    const marks = confirmedCertificates(countsOf(reports), f).filter(isWanted);
+    await issued.certificates.store([...signed, ...marks]);
     from = end;
   }
   return absent;

@@ -173,6 +173,16 @@ export class CertificateLog {
     return (since >= this.#recentFrom ? this.#recent : this.#all).page(range, timeFrom(since));
   }
 
+  /**
+   * Returns a large page of the entries whose time is `since` or later, and before `until`. Those within a day of their
+   * deletion are left out, since members delete at different times.
+   */
+  between(range: DeviceRange, since: number, until: number): Slice {
+    const where = "substr(entry, 7, 5) >= ? AND substr(entry, 7, 5) < ? AND substr(entry, 12, 5) >= ?";
+    const values = [since, until, Math.max(0, until - RECORD_KEPT.seconds + 86_400)].map((time) => keyOf(time, 5));
+    return this.#all.page(range, { where, values }, 4 * PAGE_BYTES);
+  }
+
   withSerial(range: DeviceRange, serial: Uint8Array): Slice {
     return this.#all.page(range, { where: "substr(entry, 17, 16) = ?", values: [serial] });
   }

@@ -19,7 +19,7 @@ import { entryOfFacts } from "../../../../src/ca/node/record/certificate-log.js"
 import {
   END_OF_INDEXES,
   type Entry,
-  type Table,
+  type PageContent,
   certificateEntry,
   certificateOf,
   deviceOf,
@@ -114,7 +114,7 @@ describe("counters taken over by a committee", () => {
   });
 
   /** Has f + 1 members report these entries, and recovers with validator 5 as a new member. */
-  async function recoverFrom(mesh: RecordMesh, invented: Partial<Record<Table, Entry[]>>): Promise<number[]> {
+  async function recoverFrom(mesh: RecordMesh, invented: Partial<Record<PageContent, Entry[]>>): Promise<number[]> {
     const asked: number[] = [];
     mesh.at(3).answer = mesh.at(4).answer = async (_path, body) => {
       const { table, from, to } = decodeHandoverRequest(body);

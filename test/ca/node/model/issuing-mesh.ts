@@ -81,7 +81,7 @@ export class IssuingMesh extends RecordMesh {
     Object.assign(committee, { epoch: Number(office.epoch) });
     await super.follow(...numbers);
     const before = projection.takeoverOf(office)?.before;
-    for (const number of numbers) {
+    const begun = numbers.map(async (number) => {
       const { hasSeat, routes, est } = this.at(number);
       // The members share one TLS key here, but the last one must not be able to use handshakes with the others.
       const topic: FrostTopic = (order) =>
@@ -90,7 +90,8 @@ export class IssuingMesh extends RecordMesh {
       await this.#inheritances
         .get(number)
         ?.begin(office, before && { office: before, isDisputed: false }, this.#since, hasSeat);
-    }
+    });
+    await Promise.all(begun);
     await until(() => numbers.every((number) => this.#inheritances.get(number)?.isPending === false));
     while (!this.committee.every((number) => this.at(number).isReady)) await this.pass(1);
   }

@@ -43,6 +43,14 @@ describe("the model of issuance", () => {
     });
   }
 
+  for (const seed of SEEDS.slice(0, Math.ceil(SEEDS.length / 3))) {
+    it(`keeps them while the same members stay, lose rows and are restored (seed ${seed})`, async () => {
+      const run = await runModel({ seed, steps: STEPS / 2, keepsMembers: true });
+      expectOnlyKnownFaults(run);
+      expect(run.history.join()).to.contain("stay in office");
+    });
+  }
+
   it("lists every certificate of a revoked fleet of 100,000 year-long devices", async () => {
     const ending = (run: Run) => revokeEnrolledFleet(run, IS_LONG_RUN || RUNS !== undefined);
     expectOnlyKnownFaults(await runModel({ seed: Number(FIRST_SEED), steps: 0, ending }));

@@ -9,6 +9,7 @@ import { DAY } from "./ledger.js";
 import { MESH_STEPS, wait } from "./mesh-steps.js";
 import { REGISTRAR_STEPS, addFleet } from "./registrars.js";
 import { REPLAY_STEPS, corrupt } from "./replays.js";
+import { SAME_MEMBER_STEPS } from "./same-members.js";
 import { type Device, HONEST_TENANTS, HOSTILE_TENANT, Run, type RunOptions, type Step } from "./state.js";
 
 const STEPS = {
@@ -31,6 +32,13 @@ const THEMES: readonly (readonly StepName[])[] = [
   ["reset", "reset", "code", "code", "rotate", "steal", "flood", "days"],
   ["record", "record", "record", "transfer", "transfer", "reupload", "code", "ask"],
   ["ask", "ask", "days", "hold", "revoke", "move", "rotate", "swamp", "impersonate"],
+];
+/** The theme of the runs with `keepsMembers`. */
+const KEEPING_MEMBERS: readonly Step[] = [
+  ...(["ask", "ask", "days", "hold", "rotate"] as const).map((name) => STEPS[name]),
+  ...Object.values(SAME_MEMBER_STEPS),
+  SAME_MEMBER_STEPS.stay,
+  SAME_MEMBER_STEPS.double,
 ];
 const FLEETS = [
   { count: 100_000, lifetime: 365 * DAY, quota: 4 },
@@ -71,7 +79,9 @@ async function walk(run: Run): Promise<void> {
     if (device === undefined || !isActive(device) || run.chance(device.standing === "good" ? 0.1 : 0.4)) {
       device = run.one(run.devices.filter(isActive));
     }
-    const step: Step = STEPS[run.one(run.chance(0.75) ? theme : STEP_NAMES)];
+    const isOfTheme = run.chance(0.75);
+    const step: Step =
+      isOfTheme && run.options.keepsMembers ? run.one(KEEPING_MEMBERS) : STEPS[run.one(isOfTheme ? theme : STEP_NAMES)];
     await step(run, device);
     if (!run.isSpreading) checkRecords(run);
     await checkLists(run);

@@ -6,8 +6,7 @@ import { decodeDeviceCertificate } from "../../../../src/ca/core/x509/x509-leaf.
 import { RETRY_RULE } from "../../../../src/ca/node/issuing/certificate-slot.js";
 import { collectCertificate } from "../../../../src/ca/node/issuing/collecting.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
-import { END_OF_INDEXES } from "../../../../src/ca/record/entries.js";
-import { encodeRecordPage } from "../../../../src/ca/record/pages.js";
+import { decodeHandoverRequest, encodeRecordPage } from "../../../../src/ca/record/pages.js";
 import { PATH, decodeCommitmentAnswer, encodeFrostSignRequest } from "../../../../src/committee/core/api.js";
 import {
   FROST_KIND,
@@ -43,10 +42,11 @@ export function corrupt(run: Run): void {
     const send = peers.post.bind(peers);
     peers.post = (seat, path, body) => (run.signingMessages.push({ path, body }), send(seat, path, body));
   }
-  const liars = new Set([run.dishonest]);
-  const nothing = encodeRecordPage({ entries: [], end: END_OF_INDEXES, known: null, begins: 0 });
-  run.mesh.network = async ({ to, path, answer }) =>
-    liars.add(run.dishonest).has(to) && path === CA_PATH.records ? nothing : answer();
+  run.liars.add(run.dishonest);
+  const nothing = (body: Uint8Array) =>
+    encodeRecordPage({ entries: [], end: decodeHandoverRequest(body).to, known: null, begins: 0 });
+  run.mesh.network = async ({ to, path, body, answer }) =>
+    run.liars.add(run.dishonest).has(to) && path === CA_PATH.records ? nothing(body as Uint8Array) : answer();
 }
 
 async function post(run: Run, device: Device, member: number, message: EstMessage): Promise<string> {

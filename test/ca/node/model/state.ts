@@ -95,6 +95,8 @@ export interface RunOptions {
   readonly steps: number;
   /** Behaves as on the contracts up to release 4. */
   readonly hasUndatedTransfers?: boolean;
+  /** Takes most steps from `same-members.ts`, which other runs never draw. */
+  readonly keepsMembers?: boolean;
   /** Replaces the drawn behaviour of all devices. */
   readonly habits?: Partial<Pick<Device, "enrolsBy" | "renewsBy" | "sends">>;
   /** Replaces the usual ending. */
@@ -110,6 +112,8 @@ export class Run {
   readonly signingMessages: Message[] = [];
   readonly history: string[] = [];
   readonly violations: Violation[] = [];
+  /** The members that hide their serials and certificates from the others, besides the dishonest one. */
+  readonly liars = new Set<number>();
   isMoving = false;
   /** Whether a member may lack a record that it has not had the time to fetch. */
   isSpreading = false;
