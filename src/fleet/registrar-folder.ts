@@ -296,11 +296,21 @@ export async function openPublicFolder(path: string): Promise<DataFolder> {
   return openSharedFolder(path, REGISTRAR_ROLE);
 }
 
+/** The folder of `KeptTallies`. */
+export const TALLIES_FOLDER = "tallies";
+
 function isUnderFolderLock([first, second = ""]: readonly string[]): boolean {
   if (first !== "shards")
-    return !["locks", "spending", "payments", "audit", "tokens", REQUESTS_FOLDER, COMPROMISED_FOLDER].includes(
-      first ?? "",
-    );
+    return ![
+      "locks",
+      "spending",
+      "payments",
+      "audit",
+      "tokens",
+      TALLIES_FOLDER,
+      REQUESTS_FOLDER,
+      COMPROMISED_FOLDER,
+    ].includes(first ?? "");
   return second !== "locks" && fleetOfFile(second) === undefined;
 }
 

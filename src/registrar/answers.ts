@@ -7,6 +7,7 @@ import { shardStanding } from "../shards/client/registrar/shard-standing.js";
 import { ShardMapState } from "../shards/ledger/shard-map-state.js";
 import { openDeviceFinder } from "../fleet/answers/device-finder.js";
 import { readFleetLedger } from "../fleet/answers/fleet-ledger.js";
+import { KeptTallies } from "../fleet/answers/kept-tallies.js";
 import { RegistrarAnswers } from "../fleet/answers/registrar-answers.js";
 import { openValidatorsRecord } from "../fleet/answers/validators-record.js";
 import type { RegistrarFolder } from "../fleet/registrar-folder.js";
@@ -21,13 +22,15 @@ import type { RegistrarSession } from "./session.js";
 
 /**
  * Runs `work` with a query interface to the current state. Validators are contacted only if a query needs them.
+ * @param tallies those that a daemon keeps in memory
  * @throws LedgerError; SwarmkeepError `batch-damaged`, `inventory-damaged`
  */
 export function withFleetAnswers<T>(
   registrar: RegistrarFolder,
   work: (answers: RegistrarAnswers) => Promise<T>,
+  tallies?: KeptTallies,
 ): Promise<T> {
-  return withLedger(registrar.mesh, (ledger) => answer(ledger, registrar, {}, work));
+  return withLedger(registrar.mesh, (ledger) => answer(ledger, registrar, {}, work, tallies));
 }
 
 /** Same as `withFleetAnswers`, on the connections of a session. */
@@ -44,6 +47,7 @@ async function answer<T>(
   registrar: RegistrarFolder,
   { withinFleets }: Confined,
   work: (answers: RegistrarAnswers) => Promise<T>,
+  tallies = new KeptTallies(registrar.folder.path, registrar.mesh.meshId, "command"),
 ): Promise<T> {
   const now = seconds(systemClock);
   const ledger = await readFleetLedger(meshLedger, registrar.address, [ShardMapState], withinFleets);
@@ -67,6 +71,7 @@ async function answer<T>(
         now,
         ledger,
         record,
+        tallies,
         finder: await openDeviceFinder(
           registrar.folder.path,
           (serial) => record.deviceOf(serial),

@@ -99,7 +99,9 @@ function answersOf(devices: readonly DeviceReport[]): FleetAnswers {
     warnings: () => ["seat 4 did not answer"],
     fleets: async () => [{ fleet: 1, scopes: ["grp:city"], batches: [], devices: devices.length, states, cloned: 1 }],
     countStates: async () => states,
-    async *devices({ states: wanted, refused = false, cloned = false, search = "", from = 0 } = {}) {
+    countRefused: async () => devices.filter(({ lastRefusal }) => lastRefusal !== null).length,
+    devices: () => expect.fail("the explorer must not read every device"),
+    async *firstDevices({ states: wanted, refused = false, cloned = false, search = "", from = 0 }) {
       for (const one of devices.slice(from)) {
         const fits = (wanted?.includes(one.state) ?? true) && (!refused || one.lastRefusal !== null);
         if (fits && (!cloned || one.clone) && `${one.serialNumber} ${one.name}`.includes(search)) yield one;

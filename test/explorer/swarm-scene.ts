@@ -138,7 +138,11 @@ export class Scene extends StagedMesh {
             return { fleet, scopes: [], batches: named, devices: count, states, cloned: 0 };
           }),
         ),
-      async *devices({ fleet, from = 0 } = {}) {
+      countRefused: async () => 0,
+      devices() {
+        throw new Error("the picture must not read every device");
+      },
+      async *firstDevices({ fleet, from = 0 }) {
         for (const { base, count } of batches.filter(({ fleetId }) => fleetId === fleet)) {
           for (let index = Math.max(from, base); index < base + count; index++) {
             const state = stateOf(index);

@@ -73,6 +73,10 @@ export const codeReference = (codeHash: Uint8Array): string => hexOf(codeHash).s
 export const certificateReference = (serial: string, notBefore: number): string =>
   serial.padStart(8, "0").slice(-8) + digits(notBefore % 2 ** 32, 4);
 
+/** Whether a renewal refers to a certificate that begins at this time. */
+export const renewsCertificateFrom = ({ reference }: Origin, notBefore: number): boolean =>
+  reference?.slice(8) === certificateReference("", notBefore).slice(8);
+
 /** Identifies a certificate among notes. Its two forms share a serial, but may have different keys. */
 const nameOf = (entry: Entry, keyAt: number): string => withoutKey(entry) + entry.slice(keyAt, keyAt + 3);
 

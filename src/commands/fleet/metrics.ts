@@ -6,6 +6,7 @@ import { serverFolders, withFreeSpace } from "../../base/runtime/free-space.js";
 import type { Metrics } from "../../base/runtime/metrics.js";
 import { asSwarmkeepError } from "../../terminal/command.js";
 import type { FleetMetrics } from "../../fleet/answers/fleet-metrics.js";
+import { KeptTallies } from "../../fleet/answers/kept-tallies.js";
 import { checkKeys, keyFolderOf } from "../../fleet/channel-keys/service.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import type { DaemonTask } from "./daemon-task.js";
@@ -15,17 +16,25 @@ import { withFleetAnswers } from "../../registrar/answers.js";
 /** Longest pause after a failed reading. After a reboot, the first one usually comes before the ledger node answers. */
 const RETRY_SECONDS = 30;
 
-export async function readMetrics(registrar: RegistrarFolder, gauges: FleetMetrics): Promise<void> {
-  await withFleetAnswers(registrar, async (answers) => {
-    gauges.readKeys(
-      await checkKeys(keyFolderOf(registrar)).catch((error: unknown) => ({
-        holdings: [],
-        shortages: [],
-        unread: [error],
-      })),
-    );
-    await gauges.read(answers);
-  });
+export async function readMetrics(
+  registrar: RegistrarFolder,
+  gauges: FleetMetrics,
+  tallies?: KeptTallies,
+): Promise<void> {
+  await withFleetAnswers(
+    registrar,
+    async (answers) => {
+      gauges.readKeys(
+        await checkKeys(keyFolderOf(registrar)).catch((error: unknown) => ({
+          holdings: [],
+          shortages: [],
+          unread: [error],
+        })),
+      );
+      await gauges.read(answers);
+    },
+    tallies,
+  );
 }
 
 /** Returns all metrics of a registrar. Its free space is current even if the last reading has failed. */
@@ -42,8 +51,9 @@ export function metricsTask(listen: string, intervalSeconds: number, clock: Cloc
     const server = await startSideServer({ ...address, metrics: metricsOf(registrar, gauges), health });
     const url = `http://${listen}/metrics`;
     context.print({ url }, `metrics      ${url}`);
+    const tallies = new KeptTallies(registrar.folder.path, registrar.mesh.meshId, "daemon");
     while (!signal.aborted) {
-      problem = await readMetrics(registrar, gauges).then(
+      problem = await readMetrics(registrar, gauges, tallies).then(
         () => undefined,
         (error: unknown) => asSwarmkeepError(error).message,
       );

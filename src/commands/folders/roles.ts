@@ -41,7 +41,7 @@ const OMISSIONS: Readonly<Record<string, readonly Omission[]>> = {
     ...CUSTODY,
   ],
   operator: [BLOCKS],
-  registrar: [BLOCKS],
+  registrar: [BLOCKS, { path: /^tallies$/, reason: "counts of devices, which are read again from the validators" }],
   holder: CUSTODY,
   keys: [{ path: /^recovery$/, reason: "recovery files, which may be unencrypted and belong to their keepers" }],
   [OWN_MESH]: [LOGS],

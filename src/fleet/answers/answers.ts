@@ -204,12 +204,20 @@ export interface FleetAnswers {
   fleets(): Promise<readonly FleetSummary[]>;
   /** Counts the devices in a range within one batch of the fleet, without reading their names. */
   countStates(fleet: number, range: IndexRange): Promise<FleetSummary["states"]>;
+  /** Counts the devices that the filter `refused` selects; null if too few validators answer. */
+  countRefused(fleet: number): Promise<number | null>;
   /**
    * Yields the matching devices in index order.
    * @throws SwarmkeepError `unknown-fleet`, `no-batch`, `no-such-column`; errors from reading the record of
    *   certificates, if the filter depends on it
    */
   devices(filter?: DeviceFilter): AsyncIterable<DeviceStatus>;
+  /**
+   * Same as `devices`, for a caller that stops early. It reads the validators' record for `expected` devices first, and
+   * then in growing ranges, so that the cost of a page does not depend on the size of the fleet. After `fleets`, it
+   * uses the counts to skip devices that do not fit `states`, `refused` or `cloned`.
+   */
+  firstDevices(filter: DeviceFilter, expected: number): AsyncIterable<DeviceStatus>;
   /**
    * Returns the device with an index, serial number, MAC address, name or certificate serial.
    * @throws SwarmkeepError `no-such-device`, `ambiguous-device`

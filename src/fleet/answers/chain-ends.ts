@@ -7,6 +7,11 @@ import type { IssuedCertificate } from "../record-merging.js";
 
 type Issuers = Pick<IssuerChain, "issuers" | "rootCrl">;
 
+/** The fields of a certificate on which its end depends. */
+export type Ending = Pick<IssuedCertificate, "notBefore" | "expires" | "way" | "hasTwin"> & {
+  readonly twinEnd?: number | undefined;
+};
+
 export interface ChainEnds {
   /** Seconds since 1970. */
   readonly now: number;
@@ -21,11 +26,7 @@ export interface ChainEnds {
 }
 
 /** Returns the first second in which a certificate's twin fails for its issuer; Infinity if the chain shows no such time. */
-export function endByIssuer(
-  { issuers, rootCrl }: Issuers,
-  { twinEnd, way, notBefore }: IssuedCertificate,
-  now: number,
-): number {
+export function endByIssuer({ issuers, rootCrl }: Issuers, { twinEnd, way, notBefore }: Ending, now: number): number {
   const issuer = issuers.findLast(({ leavesFrom, number, certificate }) =>
     twinEnd === undefined ? leavesFrom <= notBefore || number === 1 : certificate.notAfter + 1 === twinEnd,
   );

@@ -1,7 +1,8 @@
 /** The rules by which a device's state follows from the ledger and the validators' record of certificates. */
 import type { Clone } from "../../ca/record/clones.js";
 import { RECORD_KEPT } from "../../ca/record/entries.js";
-import type { IssuedCertificate } from "../record-merging.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import type { DeviceRefusal, IssuedCertificate } from "../record-merging.js";
 import type { CertificateEntry, DeviceFilter, DeviceState, DeviceStatus, RefusalEntry, Revocation } from "./answers.js";
 
 /**
@@ -35,7 +36,12 @@ export function standingOf(
 ): Standing {
   const { certificates, lastRefusal } = record ?? NO_RECORD;
   const [certificate = null] = certificates;
-  return { state: stateOf(listing, record, now), certificate, lastIssued: certificate?.notBefore ?? null, lastRefusal };
+  return {
+    state: stateOf(listing, record && certificate, now),
+    certificate,
+    lastIssued: certificate?.notBefore ?? null,
+    lastRefusal,
+  };
 }
 
 /** One member can replay a request, and must not get a good device revoked by that. */
@@ -93,15 +99,31 @@ export function withRegistrarRemedy(
   return { ...record, lastRefusal: { ...lastRefusal, remedy } };
 }
 
-function stateOf(listing: Revocation["kind"] | undefined, record: DeviceRecord | undefined, now: number): DeviceState {
+export type Validity = Pick<CertificateEntry, "notBefore" | "expires">;
+
+/** @param newest the device's newest certificate: null if it has none, and undefined if the validators did not answer */
+export function stateOf(
+  listing: Revocation["kind"] | undefined,
+  newest: Validity | null | undefined,
+  now: number,
+): DeviceState {
   if (listing !== undefined) return listing === "revoked" ? "revoked" : "held";
-  if (record === undefined) return "unknown";
-  const [newest] = record.certificates;
-  if (newest === undefined) return "never-enrolled";
+  if (newest === undefined) return "unknown";
+  if (newest === null) return "never-enrolled";
   const { notBefore, expires } = newest;
   if (expires <= now) return "expired";
   return now >= notBefore + (expires - notBefore) * OVERDUE_AFTER ? "overdue" : "active";
 }
+
+/** Whether a refusal may be only the first step of an attested request: an agent learns of the policy from it, and asks again. */
+export const isDemand = ({ code, way }: DeviceRefusal): boolean => code === "attestation-needed" && way === "own";
+
+/**
+ * Returns the latest start of a certificate that leaves a refusal standing. The refusal has a member's time, and the
+ * certificate that meets a demand has the device's.
+ */
+export const refusedUpTo = (one: DeviceRefusal): number =>
+  isDemand(one) ? one.time - CLOCK_SKEW_SECONDS - 1 : one.time;
 
 /** Whether a device was refused after its newest certificate. Times are whole seconds, and a tie counts as refused. */
 export function isRefused({ lastRefusal, lastIssued }: Standing): boolean {

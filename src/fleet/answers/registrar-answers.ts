@@ -3,6 +3,7 @@
  * certificates.
  */
 import type { Batch, Fleet } from "../../ledger/projection.js";
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quotedText, visibleText } from "../../base/statements/text.js";
 import type { InventoryBatch, InventoryDevice } from "../inventory/inventory.js";
@@ -27,15 +28,26 @@ import {
   type DeviceRecord,
   NO_RECORD,
   type Standing,
+  type Validity,
   fitsStanding,
   needsRecord,
   standingOf,
+  stateOf,
   withCloneWarning,
   withReenrolmentWarning,
   withRegistrarRemedy,
   withSecondHolder,
 } from "./device-state.js";
 import type { FleetLedger } from "./fleet-ledger.js";
+import type { KeptTallies } from "./kept-tallies.js";
+import type { Tally } from "./tally.js";
+
+/** As much of a fleet's record as the counts of its devices need. */
+export interface CountedRecord {
+  readonly tally: Tally;
+  /** Visits each device with the times for which its newest certificate works; null if it has none. */
+  eachNewest(range: IndexRange, visit: (index: number, newest: Validity | null) => void): Promise<void>;
+}
 
 /** The record of certificates and refused requests, merged from several validators. */
 export interface RecordSource {
@@ -46,6 +58,8 @@ export interface RecordSource {
    * @throws SwarmkeepError if too few validators answer
    */
   read(fleet: number, index?: number, within?: IndexRange): Promise<ReadonlyMap<number, DeviceRecord>>;
+  /** Reads what is new since the fleet's tally was last read. @throws SwarmkeepError if too few validators answer */
+  count(fleet: number, tallies: KeptTallies, now: number): Promise<CountedRecord>;
   warnings(): readonly string[];
 }
 
@@ -54,6 +68,7 @@ export interface AnswerSources {
   readonly finder: DeviceFinder;
   readonly ledger: FleetLedger;
   readonly record: RecordSource;
+  readonly tallies: KeptTallies;
   attestation(device: KnownDevice): Promise<AttestationStanding>;
   /** @param scope the scope of the device's batch */
   shards(device: KnownDevice, scope: string | undefined): ShardStanding | null;
@@ -70,6 +85,21 @@ interface OwnBatch {
 
 type Records = ReadonlyMap<number, DeviceRecord>;
 
+/** The part of a fleet's record that `firstDevices` has read last. */
+interface ReadRange {
+  readonly to: number;
+  readonly count: number;
+  readonly records: Records | undefined;
+  /** Whether one of its devices did not fit the filter, so that the next range has to be larger. */
+  hasMisses: boolean;
+}
+
+/** Number of ranges of the record that are kept, since the explorer asks one set of answers for a page repeatedly. */
+const KEPT_RANGES = 128;
+/** Number of unwanted devices from which the inventory is opened anew instead of being read on. */
+const SKIPPED_DEVICES = 4_096;
+
+const SECOND_KEYS = ["clone", "reenrolment"] as const;
 const SECOND_KEY_WARNINGS = {
   clone: (devices: string) =>
     `two parties take joint keys or two keys keep renewing for ${devices}: \`swarmkeep fleet devices --cloned\` lists them, and \`swarmkeep fleet show\` gives the remedy`,
@@ -87,6 +117,8 @@ export class RegistrarAnswers implements FleetAnswers {
   readonly #sources: AnswerSources;
   readonly #batches: readonly OwnBatch[];
   readonly #records = new Map<number, Promise<Records>>();
+  readonly #ranges = new BoundedMap<string, Promise<Records>>(KEPT_RANGES);
+  readonly #counted = new Map<number, Promise<CountedRecord | undefined>>();
   readonly #warnings = new Set<string>();
 
   constructor(sources: AnswerSources) {
@@ -115,11 +147,12 @@ export class RegistrarAnswers implements FleetAnswers {
     return summaries;
   }
 
-  async countStates(fleet: number, { from, to }: IndexRange): Promise<FleetSummary["states"]> {
-    const records = await this.#ifAvailable(fleet, this.#recordOf(fleet));
-    const states = noStates();
-    for (let index = from; index < to; index++) states[this.#standing(records, index).state] += 1;
-    return states;
+  async countStates(fleet: number, range: IndexRange): Promise<FleetSummary["states"]> {
+    return this.#states(await this.#countedOf(fleet), [range]);
+  }
+
+  async countRefused(fleet: number): Promise<number | null> {
+    return (await this.#countedOf(fleet))?.tally.all("refused", this.now).length ?? null;
   }
 
   async *devices(filter: DeviceFilter = {}): AsyncGenerator<DeviceStatus> {
@@ -140,38 +173,60 @@ export class RegistrarAnswers implements FleetAnswers {
     }
   }
 
-  /**
-   * Same as `devices`, for a caller that stops early. It reads the validators' record for `expected` devices first, and
-   * then in growing ranges, so that the cost of a page does not depend on the size of the fleet.
-   */
   async *firstDevices(filter: DeviceFilter, expected: number): AsyncGenerator<DeviceStatus> {
     const { from = 0 } = filter;
     const batches = this.#selected(filter).filter(({ base, count }) => base + count > from);
     const fitsLabels = labelFilter(filter, this.headings(filter));
     if (filter.batch === undefined) this.#warnOfUnregistered();
-    const ranges = new Map<
-      number,
-      { readonly to: number; readonly count: number; readonly records: Records | undefined }
-    >();
+    const ranges = new Map<number, ReadRange>();
     for (const batch of batches) {
       const { fleet } = batch;
-      for await (const device of this.#devicesOf(batch, from)) {
+      for await (const device of this.#candidatesOf(batch, filter)) {
         if (!fitsLabels(device)) continue;
         let range = ranges.get(fleet);
         if (range === undefined || device.index >= range.to) {
-          const count = range === undefined ? expected : 4 * range.count;
-          const to = endAfter(
-            batches.filter((one) => one.fleet === fleet),
-            device.index,
-            count,
+          const count = range?.hasMisses === true ? 4 * range.count : expected;
+          const own = batches.filter((one) => one.fleet === fleet);
+          // Members refuse a request for a single device until its registration is final.
+          const within = { from: device.index, to: Math.max(endAfter(own, device.index, count), device.index + 2) };
+          const record = this.#ranges.remember(`${fleet} ${within.from} ${within.to}`, () =>
+            this.#sources.record.read(fleet, undefined, within),
           );
-          const record = this.#sources.record.read(fleet, undefined, { from: device.index, to });
-          range = { to, count, records: await (needsRecord(filter) ? record : this.#ifAvailable(fleet, record)) };
+          const records = await (needsRecord(filter) ? record : this.#ifAvailable(fleet, record));
+          range = { to: within.to, count, records, hasMisses: false };
           ranges.set(fleet, range);
         }
         const standing = this.#standing(range.records, device.index);
         if (fitsStanding(filter, standing, this.now)) yield { ...device, ...standing };
+        else range.hasMisses = true;
       }
+    }
+  }
+
+  /** Yields a batch's devices. If its fleet has been counted, it skips those that the counts exclude from a filter. */
+  async *#candidatesOf(
+    batch: OwnBatch,
+    { from = 0, states, refused, cloned }: DeviceFilter,
+  ): AsyncGenerator<KnownDevice> {
+    const counted = states || refused || cloned ? await this.#counted.get(batch.fleet) : undefined;
+    if (counted === undefined) return yield* this.#devicesOf(batch, from);
+    const { tally, eachNewest } = counted;
+    const indexes: number[] = [];
+    await eachNewest({ from: Math.max(from, batch.base), to: batch.base + batch.count }, (index, newest) => {
+      if (states?.includes(stateOf(this.#sources.ledger.listing(index), newest, this.now)) === false) return;
+      if (refused === true && !tally.has("refused", index, this.now)) return;
+      if (cloned !== true || tally.has("clone", index, this.now)) indexes.push(index);
+    });
+    for (let next = 0; next < indexes.length;) {
+      const first = next;
+      for await (const device of this.#devicesOf(batch, indexes[next] as number)) {
+        if (device.index === indexes[next]) {
+          next++;
+          yield device;
+        }
+        if ((indexes[next] ?? Infinity) > device.index + SKIPPED_DEVICES) break;
+      }
+      if (next === first) return;
     }
   }
 
@@ -230,16 +285,17 @@ export class RegistrarAnswers implements FleetAnswers {
   async #summary({ fleetId, policy }: Fleet): Promise<FleetSummary> {
     const fleet = Number(fleetId);
     const batches = this.#selected({ fleet });
-    const records = await this.#ifAvailable(fleet, this.#recordOf(fleet));
-    const states = noStates();
-    let cloned = 0;
-    for (const { base, count } of batches) {
-      for (let index = base; index < base + count; index++) {
-        const { state, clone } = this.#standing(records, index);
-        states[state] += 1;
-        if (clone !== undefined) cloned += 1;
-      }
-    }
+    const counted = await this.#countedOf(fleet);
+    const states = await this.#states(
+      counted,
+      batches.map(({ base, count }) => ({ from: base, to: base + count })),
+    );
+    const [cloned = 0] = SECOND_KEYS.map((kind) => {
+      const devices = counted?.tally.all(kind, this.now) ?? [];
+      const count = devices.length - this.#sources.ledger.revokedAmong(devices).length;
+      this.#warnOfSecondKey(fleet, kind, count);
+      return count;
+    });
     return {
       fleet,
       scopes: policy.scopes,
@@ -248,6 +304,25 @@ export class RegistrarAnswers implements FleetAnswers {
       states,
       cloned,
     };
+  }
+
+  async #states(counted: CountedRecord | undefined, ranges: readonly IndexRange[]): Promise<FleetSummary["states"]> {
+    const states = noStates();
+    const visit = (index: number, newest?: Validity | null): void => {
+      states[stateOf(this.#sources.ledger.listing(index), newest, this.now)] += 1;
+    };
+    for (const range of ranges) {
+      if (counted !== undefined) await counted.eachNewest(range, visit);
+      else for (let index = range.from; index < range.to; index++) visit(index);
+    }
+    return states;
+  }
+
+  #countedOf(fleet: number): Promise<CountedRecord | undefined> {
+    const { record, tallies } = this.#sources;
+    const counted = this.#counted.get(fleet) ?? this.#ifAvailable(fleet, record.count(fleet, tallies, this.now));
+    this.#counted.set(fleet, counted);
+    return counted;
   }
 
   #standing(records: Records | undefined, index: number): Standing {
@@ -269,17 +344,21 @@ export class RegistrarAnswers implements FleetAnswers {
   }
 
   #warnOfSecondKeys(fleet: number, records: Records): Records {
-    for (const kind of ["clone", "reenrolment"] as const) {
+    for (const kind of SECOND_KEYS) {
       let count = 0;
       for (const [index, record] of records)
         if ((record[kind] ?? record.secondHolder) && this.#standing(records, index)[kind]) count += 1;
-      const devices = `${count} ${count === 1 ? "device" : "devices"} of fleet ${fleet}`;
-      if (count > 0) this.#warnings.add(SECOND_KEY_WARNINGS[kind](devices));
+      this.#warnOfSecondKey(fleet, kind, count);
     }
     return records;
   }
 
-  async #ifAvailable(fleet: number, records: Promise<Records>): Promise<Records | undefined> {
+  #warnOfSecondKey(fleet: number, kind: (typeof SECOND_KEYS)[number], count: number): void {
+    const devices = `${count} ${count === 1 ? "device" : "devices"} of fleet ${fleet}`;
+    if (count > 0) this.#warnings.add(SECOND_KEY_WARNINGS[kind](devices));
+  }
+
+  async #ifAvailable<T>(fleet: number, records: Promise<T>): Promise<T | undefined> {
     try {
       return await records;
     } catch (error) {

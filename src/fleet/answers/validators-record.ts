@@ -6,7 +6,6 @@ import { type Served, type ServedHistory, earliestEnd } from "../../ca/core/comp
 import type { Clone } from "../../ca/record/clones.js";
 import { isEnrolment } from "../../ca/record/notes.js";
 import { isSecondHolder } from "../../ca/record/second-holder.js";
-import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
 import {
@@ -18,10 +17,11 @@ import {
 } from "../fleet-record.js";
 import type { RegistrarFolder } from "../registrar-folder.js";
 import type { CertificateEntry, IndexRange, RefusalEntry } from "./answers.js";
-import { type DeviceRecord, NO_RECORD } from "./device-state.js";
+import { type DeviceRecord, NO_RECORD, isDemand, refusedUpTo } from "./device-state.js";
 import { type FleetLedger, readFleetLedger } from "./fleet-ledger.js";
-import type { RecordSource } from "./registrar-answers.js";
-import { type ChainEnds, endByIssuer } from "./chain-ends.js";
+import type { KeptTallies } from "./kept-tallies.js";
+import type { CountedRecord, RecordSource } from "./registrar-answers.js";
+import { type ChainEnds, type Ending, endByIssuer } from "./chain-ends.js";
 import { rootServedUntil } from "./root-ends.js";
 
 export type OpenRecord = Pick<
@@ -31,6 +31,8 @@ export type OpenRecord = Pick<
 
 /** Maximum number of devices named in a warning. */
 const NAMED_DEVICES = 10;
+/** Number of a tally's devices whose certificates are objects at one time. */
+const DEVICES_AT_ONCE = 4_096;
 
 export class ValidatorsRecord implements RecordSource {
   readonly #ledger: FleetLedger;
@@ -108,6 +110,30 @@ export class ValidatorsRecord implements RecordSource {
     return devices;
   }
 
+  async count(fleet: number, tallies: KeptTallies, now: number): Promise<CountedRecord> {
+    const batches = (this.#ledger.fleets.find(({ fleetId }) => Number(fleetId) === fleet)?.batches ?? [])
+      .map(({ base, count }) => ({ from: Number(base), to: Number(base + count) }))
+      .toSorted((a, b) => a.from - b.from);
+    const record = this.#records.get(fleet) as OpenRecord;
+    const tally = await tallies.read(fleet, { record, batches, now, onPart: (part) => void this.#items(part) });
+    const doubtful = tally.all("doubtful", now);
+    if (doubtful.length > 0) this.#warnings.set(`unconfirmed ${fleet} `, notCounted(doubtful));
+    const longest = this.#ledger.longestFromPeriod(fleet);
+    return {
+      tally,
+      eachNewest: async ({ from, to }, visit) => {
+        for (let first = from; first < to; first += DEVICES_AT_ONCE) {
+          const all: (Ending | undefined)[] = [];
+          for (let index = first; index < Math.min(to, first + DEVICES_AT_ONCE); index++) all.push(tally.newest(index));
+          const chainEndOf = await this.#chainEnds(all.filter((one) => one !== undefined));
+          all.forEach((one, i) =>
+            visit(first + i, one ? { notBefore: one.notBefore, expires: endOf(one, longest, chainEndOf(one)) } : null),
+          );
+        }
+      },
+    };
+  }
+
   /** Returns the index of the device that got a certificate, in any of the fleets. */
   async deviceOf(serial: Uint8Array): Promise<number | undefined> {
     for (const record of this.#records.values()) {
@@ -126,7 +152,7 @@ export class ValidatorsRecord implements RecordSource {
   }
 
   /** Returns a function for the earliest end of the CAs above each of these certificates. */
-  async #chainEnds(certificates: readonly IssuedCertificate[]): Promise<(one: IssuedCertificate) => number> {
+  async #chainEnds(certificates: readonly Ending[]): Promise<(one: Ending) => number> {
     const ends = this.#ends;
     if (ends === undefined) return () => Infinity;
     const chain = certificates.some(({ hasTwin }) => hasTwin) ? await (this.#chain ??= ends.issuerChain()) : undefined;
@@ -147,10 +173,7 @@ export class ValidatorsRecord implements RecordSource {
   }
 
   /** Returns the earlier roots that any of these certificates outlasts. */
-  async #earlierRoots(
-    certificates: readonly IssuedCertificate[],
-    { earlierRoots = [], now }: ChainEnds,
-  ): Promise<Served[]> {
+  async #earlierRoots(certificates: readonly Ending[], { earlierRoots = [], now }: ChainEnds): Promise<Served[]> {
     const served: Served[] = [];
     for (const notAfter of earlierRoots) {
       const after = Math.max(notAfter + 1, now);
@@ -177,13 +200,8 @@ export class ValidatorsRecord implements RecordSource {
   }
 }
 
-/**
- * Whether a refusal is only the first step of an attested request: an agent learns of the policy from it, and asks
- * again. The refusal has a member's time, and the certificate the device's.
- */
-function isMetDemand({ code, way, time }: DeviceRefusal, newest: CertificateEntry | undefined): boolean {
-  const isFollowed = newest !== undefined && time <= newest.notBefore + CLOCK_SKEW_SECONDS;
-  return code === "attestation-needed" && way === "own" && isFollowed;
+function isMetDemand(one: DeviceRefusal, newest: CertificateEntry | undefined): boolean {
+  return isDemand(one) && newest !== undefined && newest.notBefore > refusedUpTo(one);
 }
 
 function notCounted(devices: readonly number[]): string {
@@ -193,12 +211,12 @@ function notCounted(devices: readonly number[]): string {
 }
 
 /** @param longest seconds from the start of a period until all its certificates have ended */
-function entryOf(
-  { serial, way, notBefore, expires, twinEnd = Infinity }: IssuedCertificate,
-  longest: number,
-  chainEnd: number,
-): CertificateEntry {
-  return { serial, kind: way, notBefore, expires: Math.min(expires ?? notBefore + longest, twinEnd, chainEnd) };
+function endOf({ notBefore, expires, twinEnd = Infinity }: Ending, longest: number, chainEnd: number): number {
+  return Math.min(expires ?? notBefore + longest, twinEnd, chainEnd);
+}
+
+function entryOf(one: IssuedCertificate, longest: number, chainEnd: number): CertificateEntry {
+  return { serial: one.serial, kind: one.way, notBefore: one.notBefore, expires: endOf(one, longest, chainEnd) };
 }
 
 function originOf({ details, forwardedBy }: IssuedCertificate): Pick<CertificateEntry, "enrolledBy" | "forwardedBy"> {

@@ -27,8 +27,8 @@ describe("a failed reading of a registrar's metrics", () => {
         const { status } = await fetch(`http://127.0.0.1:${port}/health`).finally(() => stopping.abort());
         pauses.push({ seconds: milliseconds / 1000, status });
       }
-      // A registrar without a mesh cannot be read.
-      const registrar = { folder: { path: "." } };
+      // A registrar whose mesh has no ledger cannot be read.
+      const registrar = { folder: { path: "." }, mesh: { meshId: new Uint8Array(32) } };
       const daemon = { context: { globals: {}, print() {} }, registrar, gauges: new FleetMetrics() };
       const task = metricsTask(`127.0.0.1:${port}`, interval, { ...systemClock, sleep });
       await task({ ...daemon, signal: stopping.signal } as unknown as RegistrarDaemon);

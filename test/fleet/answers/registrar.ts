@@ -8,6 +8,7 @@ import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { openDeviceFinder } from "../../../src/fleet/answers/device-finder.js";
 import { FleetLedger } from "../../../src/fleet/answers/fleet-ledger.js";
+import { KeptTallies } from "../../../src/fleet/answers/kept-tallies.js";
 import { RegistrarAnswers } from "../../../src/fleet/answers/registrar-answers.js";
 import { ValidatorsRecord } from "../../../src/fleet/answers/validators-record.js";
 import { provisionBatch } from "../../../src/fleet/factory.js";
@@ -151,6 +152,7 @@ export async function answersOf(path: string, world: World = {}): Promise<Regist
     now: NOW,
     ledger,
     record,
+    tallies: new KeptTallies(path, TEST_MESH.meshId, "command"),
     finder: await openDeviceFinder(
       path,
       (serial) => record.deviceOf(serial),

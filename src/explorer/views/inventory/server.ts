@@ -63,7 +63,7 @@ async function answered<T>({ registrar }: ViewContext, work: (answers: FleetAnsw
 
 const basisOf = (answers: FleetAnswers): Basis => ({ asOf: answers.now, warnings: answers.warnings() });
 
-/** Caches the device counts for each view of the registrar's data, because counting reads every device. */
+/** Caches the device counts for each view of the registrar's data, because counting passes over every device. */
 const inventories = new WeakMap<FleetAnswers, Promise<Inventory>>();
 
 /** Caches the last requested parts of the picture, for the same reason. */
@@ -92,9 +92,7 @@ async function inventoryOf(answers: FleetAnswers): Promise<Inventory> {
     if (!isKnown && !ON_LEDGER.has(name)) return null;
     if (states !== undefined) return sum(fleets.flatMap((fleet) => states.map((state) => fleet.states[state])));
     if (filter.cloned === true) return sum(fleets.map(({ cloned }) => cloned));
-    let found = 0;
-    for await (const _ of answers.devices(filter)) found++;
-    return found;
+    return sum(await Promise.all(fleets.map(async ({ fleet }) => (await answers.countRefused(fleet)) ?? 0)));
   };
   const counts = await Promise.all(
     Object.entries(FILTERS).map(async ([name, filter]) => [name, await countOf(name, filter)]),
@@ -111,8 +109,10 @@ async function pageOf(answers: FleetAnswers, query: Query): Promise<Page<Invento
     search: query.text("q"),
     from: query.cursor,
   };
+  // Without the counts, the search for a rare state would read the record of every device.
+  if (state !== undefined) await keptInventory(answers);
   const items: InventoryLine[] = [];
-  for await (const device of answers.devices(filter)) {
+  for await (const device of answers.firstDevices(filter, limit + 1)) {
     if (items.length === limit) return { items, next: device.index };
     items.push(device);
   }

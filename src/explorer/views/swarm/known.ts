@@ -28,7 +28,9 @@ async function knownDevices(answers: FleetAnswers, { runs }: FoldedCluster, own:
   for (const fleet of new Set(runs.map(({ fleetId }) => fleetId).filter((fleetId) => own.has(fleetId)))) {
     const ofFleet = runs.filter(({ fleetId }) => fleetId === fleet);
     const end = Math.max(...ofFleet.map(({ index, count }) => index + count));
-    for await (const device of answers.devices({ fleet, from: ofFleet[0]?.index })) {
+    // The loop ends at the device after the last one.
+    const expected = ofFleet.reduce((sum, { count }) => sum + count, 1);
+    for await (const device of answers.firstDevices({ fleet, from: ofFleet[0]?.index }, expected)) {
       const { index, state, lastIssued } = device;
       if (index >= end) break;
       const name = device.name ?? device.serialNumber;
