@@ -17,6 +17,7 @@
  * `npm run soak -- --alerts plain`: Prometheus watches a new mesh for two hours. `p256` adds that issuer.
  * `npm run soak -- --floods`: floods of a consortium's ledger by a reader and by a voting node (test/chain/flood).
  * `npm run soak -- --registrar`: a generated client as a factory line, and schemathesis (test/e2e/registrar-api.soak.ts).
+ * `npm run soak -- --districts`: the page "Districts" with two meshes and a gateway, in a container.
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
 import { spawnSync } from "node:child_process";
@@ -51,6 +52,7 @@ const options = {
   floods: { type: "boolean" },
   npm: { type: "boolean" },
   registrar: { type: "boolean" },
+  districts: { type: "boolean" },
 };
 const {
   upgrade,
@@ -64,6 +66,7 @@ const {
   floods,
   npm,
   registrar,
+  districts,
   ...values
 } = parseArgs({
   options,
@@ -82,6 +85,7 @@ else if (packages) runTests("test/deploy/packages.soak.ts");
 else if (rebuild) runTests("test/deploy/rebuild.soak.ts");
 else if (npm) runTests("test/package/advice.soak.ts");
 else if (registrar) registrarApi();
+else if (districts) runTests("test/deploy/districts.soak.ts");
 else if (upgrade !== undefined) await upgrades(upgrade);
 else if (values.contracts !== undefined) model("contracts", "test/contracts/system/system.test.ts", "SYSTEM");
 else if (values.issuance !== undefined) model("issuance", "test/ca/node/model/model.test.ts", "ISSUANCE");
@@ -124,6 +128,7 @@ async function consortiumLife(version) {
       floods,
       npm,
       registrar,
+      districts,
     }).find(([, value]) => value !== undefined) ?? [];
   if (other !== undefined) refuse(`--consortium excludes --${other}`);
   if (version !== "current" && version !== "0.4.0")

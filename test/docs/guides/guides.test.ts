@@ -8,6 +8,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { type ByHand, follow } from "./follow.js";
 import {
   AFTER_A_THEFT,
+  DISTRICTS,
   IN_PRODUCTION,
   MOVING_IN,
   ON_FOUNDED_MESH,
@@ -18,7 +19,16 @@ import {
 import { stepsOf } from "./steps.js";
 import { Terminal } from "./terminal.js";
 
-const PAGES = [TUTORIAL, ...ON_ONE_MACHINE, ...ON_FOUNDED_MESH, MOVING_IN, PROFILES, IN_PRODUCTION, AFTER_A_THEFT];
+const PAGES = [
+  TUTORIAL,
+  ...ON_ONE_MACHINE,
+  ...ON_FOUNDED_MESH,
+  MOVING_IN,
+  PROFILES,
+  IN_PRODUCTION,
+  AFTER_A_THEFT,
+  DISTRICTS,
+];
 /** test/docs/pages.test.ts gives the commands of these to the program's parser. */
 const MOST_BLOCKS_NOT_RUN = 4;
 const text = (page: string): string => readFileSync(page, "utf8");

@@ -37,5 +37,8 @@ export const FROM_STEP_CA = "From step-ca";
 /** Followed by test/e2e/profiles.test.ts, which gives the certificates to the real programs. */
 export const PROFILES = "docs/other-software/profiles.md";
 
+/** Followed with two meshes, under systemd, by test/deploy/districts.soak.ts. */
+export const DISTRICTS = "docs/options/districts.md";
+
 /** This section needs a mesh of an older version, and is followed by test/e2e/upgrade-guide.soak.ts instead. */
 export const ON_STORED_UP = { page: "docs/operate/upgrade.md", section: "The mesh of `up`" } as const;
