@@ -238,10 +238,11 @@ describe("two districts under one company root, with a gateway for both", functi
   it("refuses all of south's devices, and none of north's, once south's list has expired", async () => {
     const late = (await endOfList("south")) + 1_000;
     await eventually("north's list lasts longer", async () => (await endOfList("north")) > late || undefined);
-    // This form stops nginx's clock at that time.
+    // This form stops nginx's clock at that time. nginx may then outlast a SIGTERM.
     const time = new Date(late).toISOString().slice(0, 19).replace("T", " ");
     await machine.run(`systemctl stop nginx
-      systemd-run -q --unit late faketime --exclude-monotonic -f '${time}' nginx -g 'daemon off;'`);
+      systemd-run -q --collect --unit late -p KillSignal=SIGKILL \
+        faketime --exclude-monotonic -f '${time}' nginx -g 'daemon off;'`);
     await untilAnswer("north", 3, "served north/lamp-SN-003");
     expect(await call("south", 3)).to.contain(REFUSED);
     await machine.run("systemctl stop late; systemctl start nginx");
