@@ -70,6 +70,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
   const est = await EstService.open({
     ...issuing,
     coverage: inheritance,
+    log: host.log,
     witnessed,
     folder,
     files,
@@ -81,7 +82,8 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
       return RELEASES[release].datesTransfers;
     },
   });
-  atEnd(() => est.close());
+  // Replication uses the database of codes, so it has to know of the shutdown before that closes.
+  atEnd(async () => void (await Promise.all([replication.close(), est.close()])));
   const records = await AcmeRecords.open({
     ...issuing,
     folder: await folder.folder("acme"),

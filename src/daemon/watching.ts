@@ -42,7 +42,8 @@ export function watchMember(parts: Parts, { folder, signal, onBroken, ...common 
       async disk() {
         await tryDisk(folder);
         // Report a failed store only after the disk check has passed, because a restart would fail on a full disk.
-        const failure = stores.issued.store.failure ?? parts.committee.votes.failure;
+        const failure =
+          stores.issued.store.failure ?? parts.ca.est.database.store.failure ?? parts.committee.votes.failure;
         if (failure !== undefined) onBroken(failure);
       },
       async ledger() {

@@ -85,6 +85,7 @@ export const TRIED = {
   "joint-shard-routes": { since: "0.6.0", what: "the routes for joint shards", refusals: [NO_ROUTE] },
   "record-digests": { since: "0.7.0", what: "digests of a record of certificates", refusals: ["malformed", NO_ROUTE] },
   "settings-routes": { since: "0.7.0", what: "the routes for fleets' settings", refusals: [NO_ROUTE] },
+  "record-changes": { since: "0.7.0", what: "the list of newly stored codes and uses", refusals: [NO_ROUTE] },
   "stored-pages": { since: "0.7.0", what: "the route that returns a registrar's pages", refusals: [NO_ROUTE] },
 } as const satisfies Record<string, TriedRow>;
 

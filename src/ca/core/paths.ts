@@ -59,6 +59,7 @@ export const CA_PATH = {
   crlReport: "/v1/crl-report",
   /** Replication of records between validators (`replication.ts`). */
   replicationSummary: "/v1/replication",
+  replicationChanges: "/v1/replication/changes",
   replicationListing: "/v1/replication/listing",
   replicationRecords: "/v1/replication/records",
   frostResult: "/v1/frost/result",

@@ -1,6 +1,6 @@
 /** Messages with which a validator reads the records of another validator (docs/protocol/replication.md). */
-import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
-import { boolean, bytes, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
+import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { type Reader, boolean, bytes, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
 
 /** Length in bytes of a record's id, and of a digest over ids and ranks. */
 export const ID_LENGTH = 16;
@@ -49,6 +49,25 @@ export interface ListingEntry {
   readonly rank: Rank;
 }
 
+/** The position before all records of any validator. */
+export const FIRST_POSITION: Uint8Array = new Uint8Array(ID_LENGTH);
+
+export interface ChangesRequest {
+  readonly kind: string;
+  /** A position from an earlier answer of the same validator, or `FIRST_POSITION`. */
+  readonly after: Uint8Array;
+}
+
+/** One page of records, in the order in which the validator stored them. */
+export interface RecordChanges {
+  readonly entries: readonly ListingEntry[];
+  /** The end of this page, 16 bytes that only their validator interprets. */
+  readonly position: Uint8Array;
+  readonly isLast: boolean;
+  /** False if records are left out, because they have ended or lost their authority. */
+  readonly isWhole: boolean;
+}
+
 export interface FetchRequest {
   readonly kind: string;
   readonly ids: readonly Uint8Array[];
@@ -94,10 +113,13 @@ export function decodeListingRequest(encoded: Uint8Array): ListingRequest {
   return readListingRequest(decodeCbor(encoded, "listingRequest", SHORT), "listingRequest");
 }
 
-const readListing = list(tuple({ id: readId, first: uint(), second: uint() }), 0, REPLICATION_LIMITS.entriesPerPage);
+const readEntries = list(tuple({ id: readId, first: uint(), second: uint() }), 0, REPLICATION_LIMITS.entriesPerPage);
+const readListing: Reader<readonly ListingEntry[]> = (value, field) =>
+  readEntries(value, field).map(({ id, first, second }) => ({ id, rank: [first, second] }));
+const listingValue = (entries: readonly ListingEntry[]): CborValue => entries.map(({ id, rank }) => [id, ...rank]);
 
 export function encodeRecordListing(entries: readonly ListingEntry[]): Uint8Array {
-  return encodeCbor(entries.map(({ id, rank }) => [id, ...rank]));
+  return encodeCbor(listingValue(entries));
 }
 
 /**
@@ -105,8 +127,29 @@ export function encodeRecordListing(entries: readonly ListingEntry[]): Uint8Arra
  * @throws Refusal `malformed`
  */
 export function decodeRecordListing(encoded: Uint8Array): readonly ListingEntry[] {
-  const entries = readListing(decodeCbor(encoded, "recordListing", LONG), "recordListing");
-  return entries.map(({ id, first, second }) => ({ id, rank: [first, second] }));
+  return readListing(decodeCbor(encoded, "recordListing", LONG), "recordListing");
+}
+
+const readChangesRequest = tuple<ChangesRequest>({ kind: readName, after: readId });
+
+export function encodeChangesRequest({ kind, after }: ChangesRequest): Uint8Array {
+  return encodeCbor([kind, after]);
+}
+
+/** Decodes a CBOR-encoded `ChangesRequest`. @throws Refusal `malformed` */
+export function decodeChangesRequest(encoded: Uint8Array): ChangesRequest {
+  return readChangesRequest(decodeCbor(encoded, "changesRequest", SHORT), "changesRequest");
+}
+
+const readChanges = tuple<RecordChanges>({ entries: readListing, position: readId, isLast: boolean, isWhole: boolean });
+
+export function encodeRecordChanges({ entries, position, isLast, isWhole }: RecordChanges): Uint8Array {
+  return encodeCbor([listingValue(entries), position, isLast, isWhole]);
+}
+
+/** Decodes a CBOR-encoded `RecordChanges`. @throws Refusal `malformed` */
+export function decodeRecordChanges(encoded: Uint8Array): RecordChanges {
+  return readChanges(decodeCbor(encoded, "recordChanges", LONG), "recordChanges");
 }
 
 const readFetchRequest = tuple<FetchRequest>({ kind: readName, ids: list(readId, 1, REPLICATION_LIMITS.idsPerFetch) });

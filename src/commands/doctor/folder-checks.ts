@@ -158,7 +158,13 @@ async function checkDatabase(file: string): Promise<Finding[]> {
     const damage = await damageOfDatabase(join(copy, name));
     return damage === undefined
       ? []
-      : [problem("files", `the database ${file} is damaged: ${damage}`, name === "issued.sqlite" ? REBUILD : RESTORE)];
+      : [
+          problem(
+            "files",
+            `the database ${file} is damaged: ${damage}`,
+            /^(issued|codes)\.sqlite$/.test(name) ? REBUILD : RESTORE,
+          ),
+        ];
   } finally {
     await rm(copy, { recursive: true, force: true });
   }

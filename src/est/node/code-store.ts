@@ -1,6 +1,8 @@
 /**
  * The one-time codes that registrars have issued (docs/protocol/est.md, section 3). `code-uses.ts` has their uses.
  */
+import { dirname } from "node:path";
+
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -10,10 +12,9 @@ import { type ErasingOptions, erasureTime } from "../../base/runtime/witnessed-t
 import { statementDigest } from "../../base/statements/eip712.js";
 import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
-import { type MeshContext, type SignerCheck, expectOfRegistrar, signerCheck } from "../../committee/node/published.js";
+import { type MeshContext, expectOfRegistrar, signerCheck } from "../../committee/node/published.js";
 import {
   type EnrolmentCode,
-  type EnrolmentCodes,
   MAXIMUM_CODES,
   MAXIMUM_CODE_LIFETIME,
   decodeEnrolmentCodes,
@@ -21,8 +22,10 @@ import {
   hashOfCodeList,
 } from "../../ca/core/enrolment-codes.js";
 import { firstBootEnd } from "../../ca/core/first-boot.js";
-import { filePerRecord } from "../../ca/node/replication/record-files.js";
-import { type RecordKind, RecordStore, outdated } from "../../ca/node/replication/record-store.js";
+import type { RecordDatabase } from "../../ca/node/replication/record-database.js";
+import { outdated } from "../../ca/node/replication/replicated-store.js";
+import { type TableKind, TableStore } from "../../ca/node/replication/table-store.js";
+import { CodeIndex, type CodeList, type ListFacts, type ListedCode } from "./code-index.js";
 import { OlderCodes } from "./compat/older-codes.js";
 
 /** A device has at most this many valid codes: those that expire last. */
@@ -35,21 +38,8 @@ export interface OpenCode extends EnrolmentCode {
   readonly expiry: number;
 }
 
-/** A signed list of codes, as uploaded by a registrar. */
-interface CodeList extends EnrolmentCodes {
-  readonly key: string;
-  readonly digest: Uint8Array;
-  readonly digestSince: (since: number) => Uint8Array;
-  readonly isOfRegistrar: SignerCheck;
-}
-
-interface ListedCode {
-  readonly code: EnrolmentCode;
-  readonly list: CodeList;
-}
-
 /** Sorts uploads by descending expiry. The digest breaks ties, so that all validators get the same order. */
-const latestFirst = (a: CodeList, b: CodeList): number => b.expiry - a.expiry || Buffer.compare(a.digest, b.digest);
+const latestFirst = (a: ListFacts, b: ListFacts): number => b.expiry - a.expiry || Buffer.compare(a.digest, b.digest);
 
 /**
  * Whether a first-boot code has expired or was cancelled. Anyone who finds such a code can enrol their own key, so a
@@ -72,47 +62,56 @@ function tooManyCodes({ expiry, fleetId }: CodeList, code: EnrolmentCode | undef
 }
 
 export interface CodeStoreOptions extends ErasingOptions {
-  readonly folder: string;
+  readonly database: RecordDatabase;
   readonly context: MeshContext;
   readonly projection: Projection;
   readonly nowSeconds: () => number;
 }
 
 export class CodeStore {
-  readonly store: RecordStore<CodeList>;
-  readonly #older: OlderCodes<CodeList>;
+  readonly store: TableStore<CodeList>;
+  /** Called in the transaction that deletes or replaces an upload before its expiry. */
+  onDisplaced: ((codes: readonly EnrolmentCode[]) => void) | undefined;
+  readonly #older: OlderCodes;
+  readonly #index: CodeIndex;
   readonly #options: CodeStoreOptions;
-  /** Each device's codes, sorted by `latestFirst`. */
-  readonly #byDevice = new Map<number, readonly ListedCode[]>();
-  readonly #countByFleet = new Map<number, number>();
 
   private constructor(options: CodeStoreOptions) {
-    this.#options = options;
-    const kind: RecordKind<CodeList> = {
+    const { database, projection, nowSeconds } = (this.#options = options);
+    this.#index = new CodeIndex(database.store, (row) => this.store.atRow(row));
+    const kind: TableKind<CodeList> = {
       name: "codes",
       decode: (encoded) => this.#decode(encoded),
       keyOf: ({ key }) => key,
       rankOf: ({ expiry }) => [expiry, 0],
       check: (list, tolerance) => this.#check(list, tolerance),
-      isInForce: ({ isOfRegistrar }) => isOfRegistrar(options.projection),
+      isInForce: ({ isOfRegistrar }) => isOfRegistrar(projection),
+      isRowInForce: (row) => this.#index.listAt(row).isOfRegistrar(projection),
       hasEnded: (list, time) => list.expiry <= time || this.#isDisplaced(list),
+      dueAt: ({ expiry }) => expiry,
       withRoom: (lists) => lists.filter((list) => !this.#isDisplaced(list) && this.#hasRoom(list)),
+      inserted: (row, list) => {
+        this.#index.add(row, list);
+        const crowded = list.codes
+          .map(({ index }) => this.#index.rowsOf(index))
+          .filter((rows) => rows.length > CODES_PER_DEVICE);
+        for (const rival of new Set(crowded.flat())) this.store.markDue(this.#index.listAt(rival).key);
+      },
+      deleted: (row, list) => {
+        this.#index.remove(row, list);
+        if (list.expiry > nowSeconds()) this.onDisplaced?.(list.codes);
+      },
     };
-    this.store = new RecordStore(kind, filePerRecord(options.folder, ".code-list.cbor"));
-    this.#older = new OlderCodes(kind, options.folder);
-    for (const store of [this.store, this.#older.store]) {
-      store.onChange((added, removed) => {
-        if (removed !== undefined) this.#remove(removed);
-        if (added !== undefined) this.#add(added);
-      });
-    }
+    this.store = new TableStore(kind, database, ".code-list.cbor");
+    this.#older = new OlderCodes(kind, dirname(database.path));
   }
 
-  /** Loads the one-time codes from disk. @throws SwarmkeepError `record-damaged` */
+  /** Opens the one-time codes, and migrates the files of earlier versions. @throws SwarmkeepError `record-damaged` */
   static async open(options: CodeStoreOptions): Promise<CodeStore> {
     const book = new CodeStore(options);
+    await book.#index.create();
+    await book.store.open();
     await book.#older.load(erasureTime(options, options.nowSeconds()));
-    await book.store.load();
     return book;
   }
 
@@ -168,8 +167,9 @@ export class CodeStore {
     if (listed !== undefined) await this.#older.replicate(listed.list.key, this.store, this.#options.nowSeconds());
   }
 
+  /** Returns a device's codes, sorted by `latestFirst`. */
   #codesOf(index: number): readonly ListedCode[] {
-    return this.#byDevice.get(index) ?? [];
+    return [...this.#index.codesOf(index), ...this.#older.codesOf(index)].sort((a, b) => latestFirst(a.list, b.list));
   }
 
   /** Returns a device's codes that its current registrar has signed, up to the limit. */
@@ -204,29 +204,8 @@ export class CodeStore {
     const { projection } = this.#options;
     const batches = projection.fleets.get(BigInt(fleetId))?.batches ?? [];
     const room = batches.reduce((sum, { count }) => sum + 2 * CODES_PER_DEVICE * Number(count), MAXIMUM_CODES);
-    if ((this.#countByFleet.get(fleetId) ?? 0) < room) return true;
-    const own = this.store.all().filter(({ record }) => record.fleetId === fleetId && record.isOfRegistrar(projection));
-    return own.reduce((sum, { record }) => sum + record.codes.length, 0) < room;
-  }
-
-  #add(list: CodeList): void {
-    this.#countByFleet.set(list.fleetId, (this.#countByFleet.get(list.fleetId) ?? 0) + list.codes.length);
-    for (const code of list.codes) {
-      const all = [...this.#codesOf(code.index), { code, list }];
-      this.#byDevice.set(
-        code.index,
-        all.sort((a, b) => latestFirst(a.list, b.list)),
-      );
-    }
-  }
-
-  #remove(list: CodeList): void {
-    this.#countByFleet.set(list.fleetId, (this.#countByFleet.get(list.fleetId) ?? 0) - list.codes.length);
-    for (const { index } of list.codes) {
-      const others = this.#codesOf(index).filter((listed) => listed.list !== list);
-      if (others.length === 0) this.#byDevice.delete(index);
-      else this.#byDevice.set(index, others);
-    }
+    if (this.#index.countOf(fleetId) < room) return true;
+    return this.#index.countInForce(fleetId, projection) < room;
   }
 
   #decode(encoded: Uint8Array): CodeList {

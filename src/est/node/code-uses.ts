@@ -13,17 +13,18 @@ import { MAXIMUM_CODE_LIFETIME, hashOfCode } from "../../ca/core/enrolment-codes
 import { isForAnyKey } from "../../ca/core/first-boot.js";
 import type { ApprovedEstRequest } from "../core/est-issuance.js";
 import type { IssuedStore } from "../../ca/node/issuing/issued-store.js";
-import { filePerRecord } from "../../ca/node/replication/record-files.js";
-import { type RecordKind, RecordStore, lowestFirst } from "../../ca/node/replication/record-store.js";
+import type { RecordDatabase } from "../../ca/node/replication/record-database.js";
+import { lowestFirst } from "../../ca/node/replication/replicated-store.js";
 import type { Replicating } from "../../ca/node/replication/replication.js";
+import { type TableKind, TableStore } from "../../ca/node/replication/table-store.js";
 import type { CodeStore, OpenCode } from "./code-store.js";
 
 /** Seconds for which the next committee accepts the same request, whose signing the handover may have interrupted. */
 export const HANDOVER_RETRY_SECONDS = 60;
 
 export interface CodeUsesOptions {
-  readonly folder: string;
-  readonly codes: Pick<CodeStore, "expiryOf" | "replicateUsed">;
+  readonly database: RecordDatabase;
+  readonly codes: Pick<CodeStore, "expiryOf" | "replicateUsed" | "onDisplaced">;
   readonly replication: Pick<Replicating, "term">;
   /** When the validator's folder was last restored, in seconds since 1970. Its `UseStore` may lack earlier uses. */
   readonly restoredAt: number | undefined;
@@ -33,17 +34,17 @@ export interface CodeUsesOptions {
 
 type Using = Pick<ApprovedEstRequest<OpenCode>, "code" | "identity" | "fields">;
 
-const keyOf = ({ index, characters }: CodeUse | OpenCode): string =>
-  `${index}-${bytesToHex(hashOfCode(characters).subarray(0, 16))}`;
+const keyOfHash = (index: number, codeHash: Uint8Array): string => `${index}-${bytesToHex(codeHash.subarray(0, 16))}`;
+const keyOf = ({ index, characters }: CodeUse | OpenCode): string => keyOfHash(index, hashOfCode(characters));
 
 export class CodeUses {
-  readonly store: RecordStore<CodeUse>;
+  readonly store: TableStore<CodeUse>;
   readonly #options: CodeUsesOptions;
 
   private constructor(options: CodeUsesOptions) {
     this.#options = options;
-    const { folder, codes } = options;
-    const kind: RecordKind<CodeUse> = {
+    const { database, codes } = options;
+    const kind: TableKind<CodeUse> = {
       name: "code-uses",
       decode: decodeCodeUse,
       keyOf,
@@ -53,14 +54,18 @@ export class CodeUses {
         if (codes.expiryOf(use) === 0) throw malformed("codeUse", `names no code of device ${use.index}`);
       },
       hasEnded: (use, time) => codes.expiryOf(use) <= time,
+      dueAt: (use) => codes.expiryOf(use),
     };
-    this.store = new RecordStore(kind, filePerRecord(folder, ".code-use.cbor"));
+    this.store = new TableStore(kind, database, ".code-use.cbor");
   }
 
-  /** Loads the records of used codes from disk. @throws SwarmkeepError `record-damaged` */
+  /** Opens the records of used codes, and migrates the files of earlier versions. @throws SwarmkeepError `record-damaged` */
   static async open(options: CodeUsesOptions): Promise<CodeUses> {
     const uses = new CodeUses(options);
-    await uses.store.load();
+    await uses.store.open();
+    options.codes.onDisplaced = (codes) => {
+      for (const { index, codeHash } of codes) uses.store.markDue(keyOfHash(index, codeHash));
+    };
     return uses;
   }
 

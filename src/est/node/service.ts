@@ -29,6 +29,7 @@ import type { X509Files } from "../../ca/node/revocation/x509-files.js";
 import type { IssuerName } from "../../ca/core/issuer-name.js";
 import type { TwinOffer, TwinSource } from "../../issuer/node/twins/twin-source.js";
 import { RECORD_PATHS } from "../../ca/node/replication/carrying.js";
+import { type RecordDatabase, openRecordDatabase } from "../../ca/node/replication/record-database.js";
 import { CodeStore } from "./code-store.js";
 import { CodeUses } from "./code-uses.js";
 import { type EnrollingOptions, EstEnrolment, estTopic } from "./enrolling.js";
@@ -82,6 +83,7 @@ export interface EstServiceOptions
   /** DER. */
   readonly rootCertificate: Uint8Array;
   readonly roots?: RootStore;
+  readonly log?: Logger;
 }
 
 export interface EstListening {
@@ -103,6 +105,8 @@ export interface EstListening {
 type Twins = Pick<TwinOffer, "source"> & Readonly<Record<Exclude<IssuerLabel, "ed25519">, Enrol>>;
 
 export class EstService {
+  /** The database of codes and their uses. */
+  readonly database: RecordDatabase;
   readonly codes: CodeStore;
   readonly firstBoot: ReturnType<typeof firstBootCodes>;
   readonly hostNames: EnrollingOptions["hostNames"];
@@ -123,7 +127,8 @@ export class EstService {
   readonly enrol: Enrol = (...request) => this.#enrolment.enrol(...request);
   #twins: Twins | undefined;
 
-  private constructor(options: EnrollingOptions & EstServiceOptions & Pick<EstService, "settings">) {
+  private constructor(options: EnrollingOptions & EstServiceOptions & Pick<EstService, "settings" | "database">) {
+    this.database = options.database;
     this.settings = options.settings;
     this.codes = options.codes;
     this.firstBoot = firstBootCodes(options);
@@ -139,9 +144,19 @@ export class EstService {
   }
 
   static async open(options: EstServiceOptions): Promise<EstService> {
+    const database = await openRecordDatabase(options.folder.path, RECORD_PATHS.codes, options.log);
+    try {
+      return await EstService.#open(options, database);
+    } catch (error) {
+      await database.store.close();
+      throw error;
+    }
+  }
+
+  static async #open(options: EstServiceOptions, database: RecordDatabase): Promise<EstService> {
     const { folder, context, replication, nowSeconds } = options;
     const ledger = { context, projection: options.signingStatus.projection, nowSeconds };
-    const ofCodes = { ...ledger, folder: await folder.folder(RECORD_PATHS.codes) };
+    const ofCodes = { ...ledger, database };
     const ofRules = { ...ledger, folder: await folder.folder(RECORD_PATHS.rules) };
     const tightened = await TightenedFleets.open({ ...options, ...ofRules });
     const firstBootBatches = await FirstBootBatches.open({ ...ofRules, tightened });
@@ -173,6 +188,7 @@ export class EstService {
     const proofs = rememberingValid(options.checks.device);
     return new EstService({
       ...options,
+      database,
       codes,
       codeUses,
       uses,
@@ -290,5 +306,6 @@ export class EstService {
 
   async close(): Promise<void> {
     for (const server of this.#servers.values()) await server.close();
+    await this.database.store.close();
   }
 }

@@ -16,7 +16,8 @@ import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";
 import type { UploadOptions } from "../../ca/node/names/batch-uploads.js";
 import { expectFleetOnLedger, isFleetOnLedger } from "../../ca/node/names/fleet-on-ledger.js";
 import { filePerRecord } from "../../ca/node/replication/record-files.js";
-import { type RecordKind, RecordStore } from "../../ca/node/replication/record-store.js";
+import { RecordStore } from "../../ca/node/replication/record-store.js";
+import type { RecordKind } from "../../ca/node/replication/replicated-store.js";
 import { encodePartialAnswer } from "../../committee/core/api.js";
 import { type CalledRoute, expectOfRegistrar } from "../../committee/node/published.js";
 

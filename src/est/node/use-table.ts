@@ -6,6 +6,8 @@ export const USES_SCHEMA = [
   `CREATE TABLE IF NOT EXISTS uses (what BLOB PRIMARY KEY, request BLOB NOT NULL, at INTEGER NOT NULL,
     until INTEGER NOT NULL, period INTEGER, k INTEGER, notBefore INTEGER) WITHOUT ROWID`,
   "CREATE INDEX IF NOT EXISTS uses_by_end ON uses (until)",
+  // Empty except after an upgrade. It spares `dropRequestUses` a scan of the table at each start.
+  "CREATE INDEX IF NOT EXISTS uses_of_requests ON uses (until) WHERE what = request",
 ];
 
 export interface Use {

@@ -29,7 +29,8 @@ import { ISSUER_HEADER } from "../../ca/core/issuer-name.js";
 import { decodeRequest } from "../../ca/core/request.js";
 import { fleetIssuersListing } from "./compat/choice-listing.js";
 import { listFile } from "../../ca/node/replication/record-files.js";
-import { type RecordKind, RecordStore } from "../../ca/node/replication/record-store.js";
+import { RecordStore } from "../../ca/node/replication/record-store.js";
+import type { RecordKind } from "../../ca/node/replication/replicated-store.js";
 
 /** Maximum number of fleets for which one registrar can store a choice, so that it cannot fill the whole store. */
 export const MAXIMUM_OF_REGISTRAR = 250;

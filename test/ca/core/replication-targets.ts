@@ -21,6 +21,13 @@ export const replicationTargets: readonly FuzzTarget[] = [
     after: id,
   }),
   target(messages.decodeRecordListing, messages.encodeRecordListing, [{ id, rank: [1, 2 ** 53 - 1] }]),
+  target(messages.decodeChangesRequest, messages.encodeChangesRequest, { kind: "codes", after: id }),
+  target(messages.decodeRecordChanges, messages.encodeRecordChanges, {
+    entries: [{ id, rank: [1, 2 ** 53 - 1] }],
+    position: id,
+    isLast: true,
+    isWhole: false,
+  }),
   target(messages.decodeFetchRequest, messages.encodeFetchRequest, { kind: "serials", ids: [id, id] }),
   target(messages.decodeFetchedRecords, messages.encodeFetchedRecords, [filled(70), null]),
   target(decodeCodeUse, encodeCodeUse, { index: 5, characters: "abcde-fghjk", request: filled(32), term: 3, time: 9 }),

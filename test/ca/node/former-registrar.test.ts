@@ -14,7 +14,7 @@ import { preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
 import { expectCredential, grantOf, isOfFormerRegistrar } from "../../../src/acme/node/grants.js";
 import { AccountStore } from "../../../src/acme/node/records/account-store.js";
 import type { History } from "../../../src/acme/node/records/account-history.js";
-import { CodeStore } from "../../../src/est/node/code-store.js";
+import type { CodeStore } from "../../../src/est/node/code-store.js";
 import { RuleStore } from "../../../src/ca/node/names/rule-store.js";
 import { FleetIssuers } from "../../../src/issuer/node/fleet-issuers.js";
 import { PskStore } from "../../../src/ca/node/issuing/psk-store.js";
@@ -24,6 +24,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { codeOf } from "../../errors.js";
 import { NOW, checks, p256Holder } from "../core/fixtures.js";
 import { binding } from "../../acme/node/acme-mesh.js";
+import { closeCodes, openCodes } from "../../est/node/code-stores.js";
 import { BASE, FLEET, codesMessage, context, hostNamesMessage, registrar } from "../../est/node/est-world.js";
 
 const [thief, heir] = ["11", "22"].map((byte) => new Wallet(`0x${byte.repeat(32)}`)) as [Wallet, Wallet];
@@ -41,11 +42,12 @@ describe("data of a fleet's former registrar", () => {
     registerFleet(projection, { fleetId: FLEET, base: BASE, count: 4, registrar: thief.address });
     [status, folder] = [new SigningStatus(projection), await scratchFolder()];
   });
+  afterEach(closeCodes);
   after(removeScratchFolders);
 
   it("ignores a former registrar's enrolment codes, also after a restart", async () => {
     const { key } = p256Holder("device");
-    const book = await CodeStore.open({ folder, context, projection, nowSeconds: () => NOW });
+    const book = await openCodes(folder, projection);
     for (const name of ["a", "b", "c", "d"]) {
       const codes = [BASE, BASE + 1].map((index) => [index, name, key] as const);
       await book.take(codesMessage(codes, { by: thief, expiry: NOW + 9_000 }));
@@ -56,10 +58,7 @@ describe("data of a fleet's former registrar", () => {
     expect(valid(book)).to.deep.equal([]);
     transfer();
     await book.take(codesMessage([[BASE, "own", key]], { by: heir }));
-    expect([
-      valid(book),
-      valid(await CodeStore.open({ folder, context, projection, nowSeconds: () => NOW })),
-    ]).to.deep.equal([["own"], ["own"]]);
+    expect([valid(book), valid(await openCodes(folder, projection))]).to.deep.equal([["own"], ["own"]]);
   });
 
   it("ignores a former registrar's channel keys, whatever their expiry", async () => {
@@ -116,7 +115,7 @@ describe("data of a fleet's former registrar", () => {
 
   it("takes no earlier code or ACME credential of an account to which the fleet has returned", async () => {
     const { key } = p256Holder("device");
-    const book = await CodeStore.open({ folder, context, projection, nowSeconds: () => NOW });
+    const book = await openCodes(folder, projection);
     const ofAcme = { context, projection, now: NOW, signatures: checks.device };
     const issue = async (name: string, since?: number) => {
       const [codes, { credential }] = [

@@ -28,7 +28,7 @@ import { SqliteStore } from "../../../src/base/runtime/sqlite-store.js";
 import { createMetrics } from "../../../src/base/runtime/metrics.js";
 import { X509_OID } from "../../../src/base/statements/x509.js";
 import { RuleStore } from "../../../src/ca/node/names/rule-store.js";
-import { CodeStore } from "../../../src/est/node/code-store.js";
+import type { CodeStore } from "../../../src/est/node/code-store.js";
 import { estRoutes } from "../../../src/est/node/routes.js";
 import { UseStore } from "../../../src/est/node/use-store.js";
 import { madeCompanyChain } from "../../ca/core/company/made-company.js";
@@ -39,6 +39,7 @@ import { run, withTool } from "../../tools.js";
 import { readVectorBytes, withVectors } from "../../vectors.js";
 import { flipSignature } from "../../ca/core/x509/csr-fixture.js";
 import { CERTMONGER_CSR } from "../../ca/core/certmonger-csr.js";
+import { closeCodes, openCodes, recordsOf } from "./code-stores.js";
 import { BASE, type EstWorld, codesMessage, context, estWorld, hostNamesMessage, plainRequest } from "./est-world.js";
 import { codeOf } from "../../errors.js";
 import { KEY_ADVICE } from "../../../src/base/encoding/certified-key.js";
@@ -539,6 +540,7 @@ const bookOptions = ({ signingStatus: { projection } }: EstWorld, folder: string
 });
 
 describe("one-time codes at a validator", () => {
+  afterEach(closeCodes);
   let world: EstWorld;
   before(async () => void (world = await estWorld(holders)));
   after(async () => {
@@ -547,7 +549,7 @@ describe("one-time codes at a validator", () => {
   });
 
   it("are accepted from the fleet's registrar, for its devices, for at most 30 days", async () => {
-    const book = await CodeStore.open(bookOptions(world, await scratchFolder()));
+    const book = await openCodes(await scratchFolder(), world.signingStatus.projection);
     const take = (...message: Parameters<typeof codesMessage>) => codeOf(book.take(codesMessage(...message)));
     const code = [BASE, "a", first.key] as const;
     expect(await take([code], { expiry: NOW })).to.equal("bad-expiry");
@@ -567,21 +569,21 @@ describe("one-time codes at a validator", () => {
 
   it("are kept after a restart, and deleted from disk when they have expired; of each device the newest four are valid", async () => {
     const folder = await scratchFolder();
-    const book = await CodeStore.open(bookOptions(world, folder));
+    const book = await openCodes(folder, world.signingStatus.projection);
     const names = ["one", "two", "three", "four", "five"];
     for (const [i, name] of names.entries()) {
       await book.take(codesMessage([[BASE, name, first.key]], { expiry: NOW + 600 + i }));
     }
     const open = (one: CodeStore): string[] => names.filter((name) => one.find(BASE, name, NOW) !== undefined);
     expect(open(book)).to.deep.equal(names.slice(1));
-    expect(open(await CodeStore.open(bookOptions(world, folder)))).to.have.length(4);
-    await book.store.sweep(NOW + 603);
-    expect(open(await CodeStore.open(bookOptions(world, folder)))).to.deep.equal(["five"]);
-    expect(await readdir(folder)).to.have.length(1);
+    const again = await openCodes(folder, world.signingStatus.projection);
+    expect(open(again)).to.have.length(4);
+    await again.store.sweep(NOW + 603);
+    expect([open(again), recordsOf(again.store).length]).to.deep.equal([["five"], 1]);
   });
 
   it("refuses enrolment codes once the fleet's storage limit is reached", async () => {
-    const book = await CodeStore.open(bookOptions(world, await scratchFolder()));
+    const book = await openCodes(await scratchFolder(), world.signingStatus.projection);
     const send = (i: number) =>
       book.take(
         codesMessage(
@@ -598,18 +600,18 @@ describe("one-time codes at a validator", () => {
 
   it("are deleted from disk when newer ones replaced them, and do not replace newer ones when they are sent again", async () => {
     const folder = await scratchFolder();
-    const book = await CodeStore.open(bookOptions(world, folder));
+    const book = await openCodes(folder, world.signingStatus.projection);
     const names = Array.from({ length: 8 }, (_, i) => `code ${i}`);
     const send = (i: number) =>
       book.take(codesMessage([[BASE, names[i] as string, first.key]], { expiry: NOW + 600 + i }));
     for (const [i] of names.entries()) await send(i);
     await book.store.sweep(NOW);
-    expect(await readdir(folder)).to.have.length(4);
+    expect(recordsOf(book.store)).to.have.length(4);
     for (let i = 0; i < 4; i++) expect(await codeOf(send(i))).to.equal("too-many-codes");
-    expect(await readdir(folder)).to.have.length(4);
-    for (const one of [book, await CodeStore.open(bookOptions(world, folder))]) {
-      expect(names.filter((name) => one.find(BASE, name, NOW) !== undefined)).to.deep.equal(names.slice(4));
-    }
+    expect(recordsOf(book.store)).to.have.length(4);
+    const open = (one: CodeStore): string[] => names.filter((name) => one.find(BASE, name, NOW) !== undefined);
+    expect(open(book)).to.deep.equal(names.slice(4));
+    expect(open(await openCodes(folder, world.signingStatus.projection))).to.deep.equal(names.slice(4));
   });
 });
 

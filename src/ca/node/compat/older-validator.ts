@@ -12,6 +12,7 @@ import type { RecordSummary } from "../../core/replication.js";
 import { MAXIMUM_REVOKED_LENGTH } from "../../core/revoked-certificates.js";
 import type { Ask, Intake } from "../replication/reading.js";
 import { splitRecordList } from "../replication/record-files.js";
+import { RecordStore } from "../replication/record-store.js";
 
 /** The longest answer is the list of revoked certificates. */
 export const OLDER_ANSWER_BYTES = MAXIMUM_REVOKED_LENGTH;
@@ -78,7 +79,9 @@ export class OlderValidator {
       }
       // An older validator that has no issuer chain or root CRL yet never asks for one, so the request carries this
       // validator's version.
-      if (document !== undefined) await intake.take(await askIfPresent(document, intake.store.all()[0]?.encoded));
+      if (document !== undefined && intake.store instanceof RecordStore) {
+        await intake.take(await askIfPresent(document, intake.store.all()[0]?.encoded));
+      }
       const parts = Math.max(1, Math.ceil(rules.length / RULES_PER_READING));
       const first = (this.#readings % parts) * RULES_PER_READING;
       for (const path of rules.slice(first, first + RULES_PER_READING)) await intake.take(await askIfPresent(path));

@@ -27,7 +27,8 @@ import {
   signerCheck,
 } from "../../../committee/node/published.js";
 import { filePerRecord } from "../replication/record-files.js";
-import { type RecordKind, RecordStore } from "../replication/record-store.js";
+import { RecordStore } from "../replication/record-store.js";
+import type { RecordKind } from "../replication/replicated-store.js";
 
 type Signed = Pick<HostNameRule, "fleetId" | "issued" | "signature">;
 

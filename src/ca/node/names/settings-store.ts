@@ -26,7 +26,8 @@ import {
 import { CA_PATH } from "../../core/paths.js";
 import type { IssuingOptions } from "../issuing/issuing.js";
 import { filePerRecord } from "../replication/record-files.js";
-import { type RecordKind, RecordStore } from "../replication/record-store.js";
+import { RecordStore } from "../replication/record-store.js";
+import type { RecordKind } from "../replication/replicated-store.js";
 import type { UploadOptions } from "./batch-uploads.js";
 import { expectFleetOnLedger, isFleetOnLedger } from "./fleet-on-ledger.js";
 

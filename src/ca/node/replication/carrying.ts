@@ -6,14 +6,15 @@
  */
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
-import { readdir, rm } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { copyFile, lstat, open, readdir, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
 
-import { makeFolder, readLimited, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { makeFolder, readLimited, syncFolder, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { fileError, systemCode } from "../../../base/runtime/errors.js";
 import { inParallel } from "../../../base/runtime/in-parallel.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { MAXIMUM_REVOKED_LENGTH } from "../../core/revoked-certificates.js";
-import type { RecordStore } from "./record-store.js";
+import type { ReplicatedStore } from "./replicated-store.js";
 
 /** This folder contains one subfolder for each restore since the validator last ran. */
 const CARRIED = "carried-records";
@@ -37,10 +38,11 @@ export const RECORD_PATHS = {
  */
 export async function carryRecords(from: string, to: string): Promise<void> {
   for (const source of [from, ...(await carriedIn(from).catch(() => []))]) {
-    const target = join(to, CARRIED, randomUUID());
+    const target = newCarriedFolder(to);
     for (const name of Object.values(RECORD_PATHS)) {
       const inner = await readdir(join(source, name)).catch(() => [""]);
       await inParallel(inner, FILES_AT_ONCE, async (file) => {
+        if (/\.sqlite(-wal)?$/.test(file)) return copyDatabase(join(source, name, file), join(target, name, file));
         const content = await readLimited(join(source, name, file), MAXIMUM_REVOKED_LENGTH).catch(() => undefined);
         if (content === undefined) return;
         await makeFolder(dirname(join(target, name, file)));
@@ -50,6 +52,23 @@ export async function carryRecords(from: string, to: string): Promise<void> {
   }
 }
 
+/** Returns the path for a further copy of a validator's records. Its existence makes the validator count as restored. */
+export const newCarriedFolder = (folder: string): string => join(folder, CARRIED, randomUUID());
+
+async function copyDatabase(from: string, to: string): Promise<void> {
+  await makeFolder(dirname(to));
+  try {
+    if (!(await lstat(from)).isFile()) return;
+    await copyFile(from, to);
+  } catch (error) {
+    if (["ENOSPC", "EDQUOT"].includes(systemCode(error) ?? "")) throw fileError(to, error);
+    return;
+  }
+  const copy = await open(to, "r+");
+  await copy.sync().finally(() => copy.close());
+  await syncFolder(dirname(to));
+}
+
 /**
  * Merges carried records into the stores, and then deletes the copies.
  * @param now seconds since 1970
@@ -57,30 +76,25 @@ export async function carryRecords(from: string, to: string): Promise<void> {
  */
 export async function mergeCarried(
   folder: string,
-  stores: readonly RecordStore<unknown>[],
+  stores: readonly ReplicatedStore<unknown>[],
   now: number,
 ): Promise<number> {
   const copies = await carriedIn(folder);
   let rejected = 0;
   for (const store of stores) {
-    const records: Uint8Array[][] = [];
     for (const copy of copies) {
-      for (const file of await store.files.list(join(copy, basename(store.files.path))).catch(() => [])) {
-        await store.files.read(file).then(
-          (content) => records.push(content),
-          () => rejected++,
-        );
+      for await (const records of store.readCopy(copy)) {
+        const present = (records ?? []).filter((encoded) => !isFromFuture(store, encoded, now));
+        rejected += (records?.length ?? 1) - present.length + (await store.merge(present, now, "own")).invalid;
       }
     }
-    const present = records.flat().filter((encoded) => !isFromFuture(store, encoded, now));
-    rejected += records.flat().length - present.length + (await store.merge(present, now, "own")).invalid;
   }
   await rm(join(folder, CARRIED), { recursive: true, force: true });
   return rejected;
 }
 
 /** Detects records dated in the future. They are dropped, since a restore is how a mesh recovers from a fast clock. */
-function isFromFuture({ kind }: RecordStore<unknown>, encoded: Uint8Array, now: number): boolean {
+function isFromFuture({ kind }: ReplicatedStore<unknown>, encoded: Uint8Array, now: number): boolean {
   try {
     return (kind.beginsAt?.(kind.decode(encoded)) ?? 0) > now + CLOCK_SKEW_SECONDS;
   } catch {

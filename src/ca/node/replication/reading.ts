@@ -5,21 +5,26 @@ import { randomInt } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { ifSupported } from "../../../base/compat/peer.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { expectAscending } from "../../../base/encoding/reader.js";
 import { Pace } from "../../../base/runtime/pace.js";
 import { CA_PATH } from "../../core/paths.js";
 import {
   type FetchedRecords,
+  GROUP_COUNT,
   type ListingEntry,
   REPLICATION_LIMITS,
   type RecordSummary,
   decodeFetchedRecords,
+  decodeRecordChanges,
   decodeRecordListing,
+  encodeChangesRequest,
   encodeFetchRequest,
   encodeListingRequest,
 } from "../../core/replication.js";
-import type { RecordStore } from "./record-store.js";
+import type { ReplicatedStore } from "./replicated-store.js";
+import { TableStore } from "./table-store.js";
 
 /**
  * Useless records must not abort a sync, since an honest validator can have many that are declined here. Instead the
@@ -27,6 +32,8 @@ import type { RecordStore } from "./record-store.js";
  */
 const REST_FACTOR = 19;
 const RECORDS_AT_ONCE = 256;
+/** The assumed cost of comparing one page of a listing with a database. */
+const PAGE_MILLISECONDS = 10;
 /** Timeout for syncing one kind. The next sync resumes, since stored records are not fetched again. */
 const KIND_MILLISECONDS = 120_000;
 
@@ -35,7 +42,7 @@ export type Ask = (path: string, body?: Uint8Array) => Promise<Uint8Array>;
 
 /** Merges one validator's records into a store, and limits the work that the validator can cause in vain. */
 export class Intake {
-  readonly store: RecordStore<unknown>;
+  readonly store: ReplicatedStore<unknown>;
   /** Whether all records so far were valid. */
   isClean = true;
   stored = 0;
@@ -44,7 +51,7 @@ export class Intake {
   #free: number;
 
   constructor(
-    store: RecordStore<unknown>,
+    store: ReplicatedStore<unknown>,
     nowSeconds: () => number,
     rest: (milliseconds: number) => Promise<void>,
     freeMilliseconds = 0,
@@ -67,34 +74,88 @@ export class Intake {
       this.stored += stored;
       this.isClean &&= invalid === 0;
       // A request that gains nothing costs about a millisecond.
-      const wasted = wastedMilliseconds + Number(stored === 0);
-      this.#free -= wasted;
-      if (this.#free < 0) await this.#rest(REST_FACTOR * wasted);
+      await this.waste(wastedMilliseconds + Number(stored === 0));
     }
+  }
+
+  /** Notes time that the other validator has wasted, and pauses if it is too much. */
+  async waste(milliseconds: number): Promise<void> {
+    this.#free -= milliseconds;
+    if (this.#free < 0) await this.#rest(REST_FACTOR * milliseconds);
   }
 }
 
 /**
  * Resolves when every valid record that the summary covers is on disk. A kind that fails does not keep the others back.
+ * @param account of the other validator. Without it, no progress is remembered, and all kinds are compared by groups.
  * @throws the first error of a request or of `Intake`
  */
-export async function readRecords(ask: Ask, { kinds }: RecordSummary, intakes: readonly Intake[]): Promise<void> {
+export async function readRecords(
+  ask: Ask,
+  { kinds }: RecordSummary,
+  intakes: readonly Intake[],
+  account?: string,
+): Promise<void> {
   const errors: unknown[] = [];
   for (const intake of intakes) {
     const theirs = kinds.find(({ name }) => name === intake.store.kind.name);
     if (theirs === undefined || equalBytes(theirs.digest, intake.store.digest())) continue;
     const deadline = AbortSignal.timeout(KIND_MILLISECONDS);
     const inTime: Ask = (path, body) => (deadline.aborted ? Promise.reject(deadline.reason) : ask(path, body));
-    await readKind(inTime, intake).catch((error: unknown) => errors.push(error));
+    const { store } = intake;
+    try {
+      const hasChanges = store instanceof TableStore && account !== undefined;
+      const reading = hasChanges ? readChanges(inTime, intake, store, account, theirs.digest) : undefined;
+      if (!(reading && (await ifSupported("record-changes", reading)))) await readGroups(inTime, intake);
+    } catch (error) {
+      errors.push(error);
+    }
   }
   if (errors.length > 0) throw errors[0];
 }
 
-async function readKind(ask: Ask, intake: Intake): Promise<void> {
+/**
+ * Reads the records that the other validator has stored since the last reading. If that reading left a record out, the
+ * part from there on is then read again: the record may have become valid. New records come first, so that none waits
+ * behind records that stay invalid.
+ * @param latest the other validator's position, from its summary
+ */
+async function readChanges(
+  ask: Ask,
+  intake: Intake,
+  store: TableStore<unknown>,
+  account: string,
+  latest: Uint8Array,
+): Promise<true> {
+  let progress = store.progressAt(account);
+  const readFrom = async (start: Uint8Array): Promise<void> => {
+    for (let [after, listed, isLast] = [start, 0, false]; !isLast; listed += REPLICATION_LIMITS.entriesPerPage) {
+      // A dishonest validator could repeat known records for ever.
+      if (listed > store.inserted) await intake.waste(PAGE_MILLISECONDS);
+      const request = encodeChangesRequest({ kind: store.kind.name, after });
+      const page = decodeRecordChanges(await ask(CA_PATH.replicationChanges, request));
+      const isSettled = (await fetchWanted(ask, intake, page.entries)) && page.isWhole;
+      const next = (position: Uint8Array): Uint8Array => (equalBytes(position, after) ? page.position : position);
+      progress = {
+        read: page.isLast ? page.position : next(progress.read),
+        settled: isSettled ? next(progress.settled) : progress.settled,
+      };
+      await store.noteProgress(account, progress);
+      [after, isLast] = [page.position, page.isLast];
+    }
+  };
+  const { read, settled } = progress;
+  if (!equalBytes(read, latest)) await readFrom(read);
+  if (!equalBytes(read, settled)) await readFrom(settled);
+  return true;
+}
+
+async function readGroups(ask: Ask, intake: Intake): Promise<void> {
   const { store } = intake;
   let after: Uint8Array | null = null;
   do {
-    const request = encodeListingRequest({ kind: store.kind.name, digests: store.groupDigests(), after });
+    const digests = Buffer.concat(await new Pace("urgent").collect(groupDigestsOf(store)));
+    const request = encodeListingRequest({ kind: store.kind.name, digests, after });
     const page = decodeRecordListing(await ask(CA_PATH.replicationListing, request));
     // Require ascending IDs, or a dishonest validator could list the same records for ever.
     const ids = [after ?? new Uint8Array(), ...page.map(({ id }) => id)];
@@ -105,23 +166,32 @@ async function readKind(ask: Ask, intake: Intake): Promise<void> {
     await fetchWanted(ask, intake, page);
     after = page[REPLICATION_LIMITS.entriesPerPage - 1]?.id ?? null;
   } while (after !== null);
+  await store.flush();
 }
 
-async function fetchWanted(ask: Ask, intake: Intake, page: readonly ListingEntry[]): Promise<void> {
+function* groupDigestsOf(store: ReplicatedStore<unknown>): Iterable<Uint8Array> {
+  for (let number = 0; number < GROUP_COUNT; number++) yield store.groupDigest(number);
+}
+
+/** @returns whether the store now has all records of the page */
+async function fetchWanted(ask: Ask, intake: Intake, page: readonly ListingEntry[]): Promise<boolean> {
   const { store } = intake;
   const pace = new Pace("urgent");
   // A new validator syncs with all members at once. Random starting points spread the downloads across them.
   const start = page.length > REPLICATION_LIMITS.idsPerFetch ? randomInt(page.length) : 0;
-  const ids: Uint8Array[] = [];
+  const wanted: ListingEntry[] = [];
+  const isWanted = ({ id, rank }: ListingEntry): boolean => store.wants(bytesToHex(id), rank);
+  let hasAll = true;
   async function fetch(): Promise<void> {
-    const request = encodeFetchRequest({ kind: store.kind.name, ids });
+    const request = encodeFetchRequest({ kind: store.kind.name, ids: wanted.map(({ id }) => id) });
     const records = decodeFetchedRecords(await ask(CA_PATH.replicationRecords, request));
-    ids.splice(0, records.length);
     await intake.take(records);
+    if (wanted.splice(0, records.length).some(isWanted)) hasAll = false;
   }
-  for (const { id, rank } of [...page.slice(start), ...page.slice(0, start)]) {
-    if (store.wants(bytesToHex(id), rank)) ids.push(id);
-    await (ids.length === REPLICATION_LIMITS.idsPerFetch ? fetch() : pace.step());
+  for (const entry of [...page.slice(start), ...page.slice(0, start)]) {
+    if (isWanted(entry)) wanted.push(entry);
+    await (wanted.length === REPLICATION_LIMITS.idsPerFetch ? fetch() : pace.step());
   }
-  while (ids.length > 0) await fetch();
+  while (wanted.length > 0) await fetch();
+  return hasAll;
 }

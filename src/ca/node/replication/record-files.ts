@@ -10,6 +10,8 @@ import { inParallel } from "../../../base/runtime/in-parallel.js";
 import { REPLICATION_LIMITS } from "../../core/replication.js";
 
 const FILES_AT_ONCE = 16;
+/** A slice of records that are read or written together ends at either limit. */
+export const SLICE = { records: 256, bytes: 1 << 18 } as const;
 
 /** New records by key; undefined deletes the record of a key. */
 export type Changes = ReadonlyMap<string, Uint8Array | undefined>;
@@ -28,7 +30,7 @@ export interface RecordFiles {
   write(changes: Changes, all: () => Uint8Array[]): Promise<void>;
 }
 
-const readWhole = async (file: string): Promise<Uint8Array[]> => [
+export const readWhole = async (file: string): Promise<Uint8Array[]> => [
   await readLimited(file, REPLICATION_LIMITS.recordBytes),
 ];
 const ifPresent = async (path: string): Promise<string[]> => (existsSync(path) ? [path] : []);
@@ -79,4 +81,24 @@ export function singleFile(path: string): RecordFiles {
     read: readWhole,
     write: (_changes, all) => writeAtomically(path, Buffer.concat(all()), PUBLIC_FILE),
   };
+}
+
+/** Reads the records of files in slices, and yields undefined for each file that cannot be read. */
+export async function* readLeniently(
+  paths: Iterable<string> | AsyncIterable<string>,
+  read: RecordFiles["read"],
+): AsyncIterable<Uint8Array[] | undefined> {
+  let [slice, bytes]: [Uint8Array[], number] = [[], 0];
+  for await (const path of paths) {
+    const records = await read(path).catch(() => undefined);
+    if (records === undefined) yield undefined;
+    for (const record of records ?? []) {
+      slice.push(record);
+      bytes += record.length;
+    }
+    if (slice.length < SLICE.records && bytes < SLICE.bytes) continue;
+    yield slice;
+    [slice, bytes] = [[], 0];
+  }
+  yield slice;
 }

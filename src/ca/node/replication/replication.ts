@@ -20,7 +20,7 @@ import { freshnessSeconds } from "../../../base/statements/mesh-times.js";
 import type { CalledRoute, Peers } from "../../../committee/node/published.js";
 import { hasCarried, mergeCarried } from "./carrying.js";
 import { CatchUp, type TermMembers } from "./catch-up.js";
-import type { RecordStore } from "./record-store.js";
+import type { ReplicatedStore } from "./replicated-store.js";
 import { replicationRoutes } from "./serving.js";
 import { Source } from "./source.js";
 
@@ -74,7 +74,7 @@ export type Replicating = Pick<
 
 export class Replication {
   readonly #options: ReplicationOptions;
-  readonly #stores: RecordStore<unknown>[] = [];
+  readonly #stores: ReplicatedStore<unknown>[] = [];
   /** Work on this validator's own files, which `close` waits for. */
   readonly #disk = new WorkQueue();
   #term = 0;
@@ -99,7 +99,7 @@ export class Replication {
     this.#options = options;
     this.#readyTerm = Number(term);
     this.#restoredAt = lastRestore;
-    this.#isRestored = lastRestore !== Number(knownRestore) || hasCarried(options.folder);
+    this.#isRestored = lastRestore !== Number(knownRestore);
   }
 
   static async open(options: ReplicationOptions): Promise<Replication> {
@@ -110,7 +110,7 @@ export class Replication {
   /**
    * Adds stores, before the first term. They are read in this order, so a record may refer to one of an earlier store.
    */
-  add(...stores: readonly RecordStore<unknown>[]): void {
+  add(...stores: readonly ReplicatedStore<unknown>[]): void {
     this.#stores.push(...stores);
   }
 
@@ -143,6 +143,8 @@ export class Replication {
     setMaxListeners(0, signal);
     const terms = termsUpTo(start.office, projection);
     const [current, previous] = terms as [TermMembers, TermMembers?];
+    // Checked here, since a store that finds its database damaged sets it aside after `open`.
+    this.#isRestored ||= hasCarried(this.#options.folder);
     const [isMember, isRestored] = [current.accounts.includes(own), this.#isRestored];
     this.#term = current.number;
     this.#recentTerms = terms.slice(0, 2);
@@ -245,7 +247,9 @@ export class Replication {
       .run(async () => {
         for (const store of this.#stores) await store.sweep(time);
       })
-      .catch((error: unknown) => log.warn({ error }, "expired records were not deleted"));
+      .catch((error: unknown) => {
+        if (!this.#stop.signal.aborted) log.warn({ error }, "expired records were not deleted");
+      });
   }
 
   /** Resolves when the readings and writes that are in progress have ended. */
@@ -272,6 +276,11 @@ export class Replication {
     const { folder, projection, clock, log } = this.#options;
     const term = this.#term;
     if (hasCarried(folder)) {
+      // The merge deletes the only sign of a lost database. A time that does not match keeps it across a restart.
+      await this.#onDisk(
+        () => writeAtomically(join(folder, READY_FILE), `${this.#readyTerm} ${this.#restoredAt + 1}\n`),
+        signal,
+      );
       const rejected = await this.#onDisk(() => mergeCarried(folder, this.#stores, seconds(clock)), signal);
       log[rejected === 0 ? "info" : "warn"]({ rejected }, "records of the folder before the restore were merged");
     }

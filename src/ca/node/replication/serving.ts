@@ -1,5 +1,5 @@
 /** The routes on which other validators read this validator's records. `reading.ts` is their client. */
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { malformed } from "../../../base/encoding/refusal.js";
@@ -14,20 +14,23 @@ import {
   type ListingRequest,
   REPLICATION_LIMITS,
   type RecordSummary,
+  decodeChangesRequest,
   decodeFetchRequest,
   decodeListingRequest,
   encodeFetchedRecords,
+  encodeRecordChanges,
   encodeRecordListing,
   encodeRecordSummary,
 } from "../../core/replication.js";
-import { type RecordStore, groupOf } from "./record-store.js";
+import { type ReplicatedStore, groupOf } from "./replicated-store.js";
+import { TableStore } from "./table-store.js";
 
 export function replicationRoutes(
-  stores: readonly RecordStore<unknown>[],
+  stores: readonly ReplicatedStore<unknown>[],
   state: () => Omit<RecordSummary, "kinds">,
   nowSeconds: () => number,
 ): CalledRoute[] {
-  function storeOf(name: string): RecordStore<unknown> {
+  function storeOf(name: string): ReplicatedStore<unknown> {
     const store = stores.find(({ kind }) => kind.name === name);
     if (store === undefined) throw malformed("kind", `is ${name}, which this validator's summary does not name`);
     return store;
@@ -53,6 +56,17 @@ export function replicationRoutes(
     },
     {
       method: "POST",
+      path: CA_PATH.replicationChanges,
+      bodyBytes,
+      async handle({ body }) {
+        const { kind, after } = decodeChangesRequest(body);
+        const store = storeOf(kind);
+        if (!(store instanceof TableStore)) throw malformed("kind", `is ${kind}, which is listed only by groups`);
+        return { body: encodeRecordChanges(await store.changesAfter(after, nowSeconds())) };
+      },
+    },
+    {
+      method: "POST",
       path: CA_PATH.replicationRecords,
       bodyBytes,
       handle({ body }) {
@@ -68,7 +82,7 @@ export function replicationRoutes(
  * digest differs from the reader's are listed.
  */
 async function listingOf(
-  store: RecordStore<unknown>,
+  store: ReplicatedStore<unknown>,
   { digests, after }: ListingRequest,
   now: number,
 ): Promise<ListingEntry[]> {
@@ -77,11 +91,11 @@ async function listingOf(
   // Yield regularly: the first access to a record after a restart recovers its signer, which takes milliseconds.
   const pace = new Pace("urgent");
   for (let number = after === null ? 0 : groupOf(last); number < GROUP_COUNT; number++) {
-    const { entries, digest } = store.group(number);
-    if (equalBytes(digest, digests.subarray(number * ID_LENGTH, (number + 1) * ID_LENGTH))) continue;
-    for (const { id } of entries.filter((entry) => entry.id > last)) {
-      const found = store.findId(id);
-      if (found && !store.kind.hasEnded?.(found.record, now)) page.push({ id: hexToBytes(id), rank: found.rank });
+    const theirs = digests.subarray(number * ID_LENGTH, (number + 1) * ID_LENGTH);
+    await pace.step();
+    if (equalBytes(store.groupDigest(number), theirs)) continue;
+    for (const entry of store.listGroup(number, last, now)) {
+      if (entry !== undefined) page.push(entry);
       if (page.length === REPLICATION_LIMITS.entriesPerPage) return page;
       await pace.step();
     }
@@ -89,7 +103,7 @@ async function listingOf(
   return page;
 }
 
-function recordsOf(store: RecordStore<unknown>, ids: readonly Uint8Array[]): FetchedRecords {
+function recordsOf(store: ReplicatedStore<unknown>, ids: readonly Uint8Array[]): FetchedRecords {
   const records: (Uint8Array | null)[] = [];
   let length = 0;
   for (const id of ids) {

@@ -13,7 +13,7 @@ import { CA_PATH } from "../../core/paths.js";
 import { REPLICATION_LIMITS, type RecordSummary, decodeRecordSummary } from "../../core/replication.js";
 import { OLDER_ANSWER_BYTES, OlderValidator, assumedSummary } from "../compat/older-validator.js";
 import { type Ask, Intake, readRecords } from "./reading.js";
-import type { RecordStore } from "./record-store.js";
+import type { ReplicatedStore } from "./replicated-store.js";
 
 const MILLISECONDS = {
   firstRetry: 100,
@@ -31,7 +31,7 @@ export interface SourceOptions {
   readonly peers: Peers;
   /** The validator's number in `peers`. */
   readonly seat: number;
-  readonly stores: readonly RecordStore<unknown>[];
+  readonly stores: readonly ReplicatedStore<unknown>[];
   readonly projection: Pick<Projection, "fleets">;
   /** The number of the term that the reader follows. */
   readonly term: number;
@@ -139,7 +139,7 @@ export class Source {
       this.summary = assumedSummary(term);
       return isWhole && intakes.every(({ isClean }) => isClean);
     }
-    await readRecords(ask, summary, intakes);
+    await readRecords(ask, summary, intakes, this.#options.account);
     // A validator that still follows an earlier term may acknowledge further records for that term.
     if (summary.term < term) return false;
     this.summary = summary;

@@ -19,7 +19,8 @@ import {
 } from "../../core/revoked-certificates.js";
 import { revokedListing } from "../compat/record-listings.js";
 import { listFile } from "../replication/record-files.js";
-import { type RecordKind, RecordStore, isDamaged, lowestFirst } from "../replication/record-store.js";
+import { RecordStore } from "../replication/record-store.js";
+import { type RecordKind, isDamaged, lowestFirst } from "../replication/replicated-store.js";
 import { type Fleets, surplusOf } from "./revoked-room.js";
 
 /** Seconds for which a record is retained after it expires, since CRLs use the lagging time of the finalised block. */

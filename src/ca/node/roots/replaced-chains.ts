@@ -12,7 +12,8 @@ import {
 } from "../../core/company/company-history.js";
 import type { DocumentKind } from "../../core/roots/document-kinds.js";
 import { listFile } from "../replication/record-files.js";
-import { RecordStore, lowestFirst } from "../replication/record-store.js";
+import { RecordStore } from "../replication/record-store.js";
+import { lowestFirst } from "../replication/replicated-store.js";
 import type { Admission } from "./root-document.js";
 
 export interface ReplacedChains {

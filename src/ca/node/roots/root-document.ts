@@ -12,7 +12,8 @@ import { type DocumentKind, type Signed, orderOf, signerOf } from "../../core/ro
 import { type Rank, outranks } from "../../core/replication.js";
 import { documentFor } from "../compat/first-root.js";
 import { singleFile } from "../replication/record-files.js";
-import { type RecordKind, RecordStore, isDamaged } from "../replication/record-store.js";
+import { RecordStore } from "../replication/record-store.js";
+import { type RecordKind, isDamaged } from "../replication/replicated-store.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { ifValid } from "../../client/roots/ledger-roots.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";

@@ -120,6 +120,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
 
   // Replicated records.
   "GET /v1/replication": VALIDATOR,
+  "POST /v1/replication/changes": VALIDATOR,
   "POST /v1/replication/listing": VALIDATOR,
   "POST /v1/replication/records": VALIDATOR,
 

@@ -37,7 +37,7 @@ export async function migrateUses(store: SqliteStore, earlier: string): Promise<
 
 /** Deletes the records of requests, which versions up to 0.4.0 kept beside their claims. The claims replace them. */
 export async function dropRequestUses(store: SqliteStore): Promise<void> {
-  await store.write(() => store.statement("DELETE FROM uses WHERE what = request").run());
+  await store.write(() => store.statement("DELETE FROM uses INDEXED BY uses_of_requests WHERE what = request").run());
 }
 
 async function copyDatabase(store: SqliteStore, path: string): Promise<void> {

@@ -18,7 +18,6 @@ import { neededAuthority } from "../../../../src/ca/node/issuing/authority.js";
 import { Inheritance } from "../../../../src/ca/node/issuing/inheritance.js";
 import { signedRoute } from "../../../../src/ca/node/issuing/late-repeats.js";
 import { recordRoute } from "../../../../src/ca/node/record/routes.js";
-import type { RecordStore } from "../../../../src/ca/node/replication/record-store.js";
 import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import type { CalledRoute, FrostTopic } from "../../../../src/committee/node/published.js";
 import { FleetRecord } from "../../../../src/fleet/fleet-record.js";
@@ -37,7 +36,6 @@ export const QUORUM = quorumOf(4);
 export class IssuingMesh extends RecordMesh {
   readonly ledger = new ModelLedger(this.world);
   /** The replicated stores of each validator. */
-  readonly stores = new Map<number, RecordStore<unknown>[]>();
   readonly #inheritances = new Map<number, Inheritance>();
   #since = 0;
   #serverCertificate: { readonly encoded: Uint8Array; readonly renewAt: number } | undefined;
@@ -47,14 +45,11 @@ export class IssuingMesh extends RecordMesh {
     return new IssuingMesh(await estWorld([holder]), await scratchFolder());
   }
 
-  protected override furtherParts(number: number, { issued, replication, connect }: BasicParts): FurtherParts {
+  protected override furtherParts(number: number, { issued, connect }: BasicParts): FurtherParts {
     const common = { ...this.world.issuing, issued, account: accountOf(number), clock: this.clock, log: silentLogger };
     const [path, timeOf] = [join(this.pathOf(number), "inherited"), async (block: number) => this.ledger.timeOf(block)];
     const inheritance = new Inheritance({ ...common, connect, timeOf, meshId, path, certificateMilliseconds: () => 0 });
     this.#inheritances.set(number, inheritance);
-    const [stores, add] = [[] as RecordStore<unknown>[], replication.add.bind(replication)];
-    this.stores.set(number, stores);
-    replication.add = (...added) => (stores.push(...added), add(...added));
     const handover: CalledRoute = {
       method: "POST",
       path: CA_PATH.records,
@@ -97,10 +92,7 @@ export class IssuingMesh extends RecordMesh {
   }
 
   override async stop(...numbers: readonly number[]): Promise<void> {
-    for (const number of numbers) {
-      this.#inheritances.get(number)?.close();
-      await this.at(number).est.close();
-    }
+    for (const number of numbers) this.#inheritances.get(number)?.close();
     await super.stop(...numbers);
   }
 

@@ -13,7 +13,7 @@ import {
   decodeFrostCommitRequest,
   encodeFrostCommitRequest,
 } from "../../../../src/committee/core/member-messages.js";
-import { type CodeUse, encodeCodeUse } from "../../../../src/est/core/code-use.js";
+import { encodeCodeUse } from "../../../../src/est/core/code-use.js";
 import { type EstRequest, decodeEstRequest, encodeEstRequest } from "../../../../src/est/core/est-request.js";
 import { codeOf } from "../../../errors.js";
 import { plainRequest } from "../../../est/node/est-world.js";
@@ -22,6 +22,7 @@ import { ask } from "./devices.js";
 import { type EstMessage, clientKey, postEst } from "./est-client.js";
 import { checkCertificate } from "./invariants.js";
 import { GRACE_SECONDS } from "./ledger.js";
+import { recordsOf } from "../../../est/node/code-stores.js";
 import type { Device, Run, Step } from "./state.js";
 
 const ADDRESS = "127.0.0.2";
@@ -86,9 +87,9 @@ function spentCredential(
 
 /** Offers the others every record of a used code with other values in the fields that nobody has signed. */
 export async function forgeUses(run: Run): Promise<void> {
-  const usesAt = (member: number) => run.mesh.stores.get(member)?.find(({ kind }) => kind.name === "code-uses");
+  const usesAt = (member: number) => run.mesh.running.get(member)?.uses;
   const request = requestIdentity(decodeCertificateRequest(OWN_REQUEST));
-  const uses = run.honest.flatMap((member) => usesAt(member)?.all() ?? []).map(({ record }) => record as CodeUse);
+  const uses = run.honest.flatMap((member) => usesAt(member) ?? []).flatMap(recordsOf);
   const forged = uses.map((use) => encodeCodeUse({ ...use, request, time: use.time - 1 }));
   const merged = await usesAt(run.dishonest)?.merge(forged, run.now);
   if (merged === undefined) throw new Error("validators have no store of used codes");

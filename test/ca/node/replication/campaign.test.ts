@@ -30,6 +30,13 @@ const LIES: readonly ((call: Call) => Promise<Uint8Array>)[] = [
   async function forges({ path, answer }) {
     const honest = await answer();
     if (path === CA_PATH.replicationSummary) return honest;
+    if (path === CA_PATH.replicationChanges) {
+      const page = messages.decodeRecordChanges(honest);
+      return messages.encodeRecordChanges({
+        ...page,
+        entries: page.entries.map(({ id }) => ({ id, rank: [2 ** 53 - 1, 0] })),
+      });
+    }
     if (path === CA_PATH.replicationListing) {
       return messages.encodeRecordListing(
         messages.decodeRecordListing(honest).map(({ id }) => ({ id, rank: [2 ** 53 - 1, 0] })),

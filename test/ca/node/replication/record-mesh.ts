@@ -28,6 +28,9 @@ import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import type { IssuingOptions } from "../../../../src/ca/node/issuing/issuing.js";
 import { RECORD_PATHS } from "../../../../src/ca/node/replication/carrying.js";
 import { Replication } from "../../../../src/ca/node/replication/replication.js";
+import type { ReplicatedStore } from "../../../../src/ca/node/replication/replicated-store.js";
+import type { TableStore } from "../../../../src/ca/node/replication/table-store.js";
+import type { CodeUse } from "../../../../src/est/core/code-use.js";
 import { RevokedStore } from "../../../../src/ca/node/revocation/revoked-store.js";
 import { backUp } from "../../../../src/commands/folders/backup.js";
 import { restore } from "../../../../src/commands/folders/restore.js";
@@ -127,6 +130,8 @@ export class RecordMesh {
       clock,
       log,
     });
+    const [stores, add] = [[] as ReplicatedStore<unknown>[], replication.add.bind(replication)];
+    replication.add = (...added) => (stores.push(...added), add(...added));
     const further = this.furtherParts?.(number, { issued, replication, connect });
     const devices = new TokenBuckets({ perSecond: 99, burst: 999 });
     const issuing = { ...world.issuing, issued, replication, devices, ...further?.issuing };
@@ -164,6 +169,7 @@ export class RecordMesh {
       issued,
       replication,
       est,
+      uses: stores.find(({ kind }) => kind.name === "code-uses") as TableStore<CodeUse>,
       revoked,
       issuers,
       chain: chainPart.chain,
@@ -227,9 +233,9 @@ export class RecordMesh {
   }
 
   async stop(...numbers: readonly number[]): Promise<void> {
-    for (const { number, replication, issued, folder } of numbers.map((one) => this.at(one))) {
+    for (const { number, replication, est, issued, folder } of numbers.map((one) => this.at(one))) {
       this.running.delete(number);
-      for (const part of [replication, issued, folder]) await part.close();
+      for (const part of [replication, est, issued, folder]) await part.close();
     }
   }
 

@@ -1,7 +1,7 @@
 /** Records in single situations: handovers, restores, and validators of an older version. */
 import { existsSync } from "node:fs";
-import { readdir, rename, rm, symlink, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { mkdir, readdir, rm, symlink, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 
 import { expect } from "chai";
 import { Wallet } from "ethers";
@@ -9,11 +9,12 @@ import { Wallet } from "ethers";
 import { takeLock } from "../../../../src/base/runtime/lock.js";
 import { encodeCodeUse } from "../../../../src/est/core/code-use.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
-import { HANDOVER_RETRY_SECONDS } from "../../../../src/est/node/code-uses.js";
+import { CodeUses, HANDOVER_RETRY_SECONDS } from "../../../../src/est/node/code-uses.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
 import { NOW } from "../../core/fixtures.js";
-import { BASE, FLEET, hostNamesMessage, plainRequest } from "../../../est/node/est-world.js";
+import { closeCodes, databaseOf, openCodes, recordsOf } from "../../../est/node/code-stores.js";
+import { BASE, FLEET, codesMessage, hostNamesMessage, plainRequest } from "../../../est/node/est-world.js";
 import { KIND_NAMES, type TestRecord, acknowledged, codeFor, judge, missing } from "./record-kinds.js";
 import { RecordMesh, away, holder } from "./record-mesh.js";
 import { withoutDiskSynchronisation } from "../../../savings.js";
@@ -48,6 +49,7 @@ describe("replication of records", () => {
       await mesh.pass(60);
       expect(await missing(mesh, records)).to.deep.equal([]);
       expect(await missing(mesh, records, [5])).to.deep.equal([]);
+      await mesh.pass(60);
       const asked: number[] = [];
       mesh.network = ({ from, to, answer }) => (from === 1 && asked.push(to), answer());
       await mesh.pass(60, 60);
@@ -78,14 +80,14 @@ describe("replication of records", () => {
 
     it("deletes codes and their uses only when both the clock and the ledger are past their expiry", async () => {
       await oneOfEach([1], ["use"]);
-      const filesAfter = async (blockTime: number) => {
+      const storedAfter = async (blockTime: number) => {
         mesh.at(1).replication.sweep(blockTime);
         await mesh.pass(0);
-        return (await readdir(join(mesh.pathOf(1), "codes"))).length;
+        return recordsOf(mesh.at(1).est.codes.store).length + recordsOf(mesh.at(1).uses).length;
       };
-      expect(await filesAfter(2 * NOW)).to.equal(2);
+      expect(await storedAfter(2 * NOW)).to.equal(2);
       await mesh.pass(8 * 86_400);
-      expect([await filesAfter(NOW + 600), await filesAfter(mesh.world.now)]).to.deep.equal([2, 0]);
+      expect([await storedAfter(NOW + 600), await storedAfter(mesh.world.now)]).to.deep.equal([2, 0]);
     });
   });
 
@@ -203,6 +205,72 @@ describe("replication of records", () => {
       expect(await enrol(1, "with another code")).to.equal("done");
     });
 
+    for (const [what, harm] of [
+      ["damaged", (path: string) => writeFile(path, Buffer.alloc(8_192, 1))],
+      ["deleted", (path: string) => rm(dirname(path), { recursive: true })],
+    ] as const) {
+      it(`stays used at a later member whose database of codes was ${what}`, async () => {
+        const used = await acknowledged(mesh, "use", 1, [1, 2, 3]);
+        await mesh.rotate(SECOND);
+        const { path } = mesh.at(5).est.database;
+        await mesh.stop(5);
+        await harm(path);
+        cutOff(...FIRST, ...SECOND);
+        await mesh.follow(5);
+        await mesh.stop(5);
+        await mesh.follow(5);
+        expect(readyOf(), "also after a further restart").to.deep.equal([6, 7, 8]);
+        cutOff();
+        await mesh.pass(2, 2);
+        expect([readyOf(), await missing(mesh, [used], [5])]).to.deep.equal([SECOND, []]);
+      });
+    }
+
+    it("migrates the files of Swarmkeep 0.6.0, also if the first attempt ends halfway", async () => {
+      await mesh.stop(1);
+      const folder = join(mesh.pathOf(1), "codes");
+      await rm(folder, { recursive: true });
+      await rm(`${folder}.created`);
+      await mkdir(folder);
+      const indexes = [BASE + 1, BASE + 2];
+      const files = indexes.flatMap((index) => {
+        const use = { index, characters: `code ${index}`, request: new Uint8Array(32), term: 0, time: NOW - 600 };
+        return [
+          [`${index}.code-list.cbor`, codeFor(index)],
+          [`${index}.code-use.cbor`, encodeCodeUse(use)],
+        ] as const;
+      });
+      for (const [name, content] of files) await writeFile(join(folder, name), content);
+      await writeFile(join(folder, "damaged.code-use.cbor"), "damaged");
+      const { projection } = mesh.world.signingStatus;
+      const codes = await openCodes(mesh.pathOf(1), projection);
+      const opening = CodeUses.open({ database: databaseOf(mesh.pathOf(1)), codes } as never);
+      expect(await codeOf(opening).finally(closeCodes)).to.equal("record-damaged");
+      await rm(join(folder, "damaged.code-use.cbor"));
+      // A power failure can bring deleted files back.
+      await writeFile(join(folder, files[0]?.[0] as string), files[0]?.[1] as Uint8Array);
+      cutOff(...FIRST);
+      await mesh.follow(1);
+      for (const index of indexes) expect(await codeOf(judge(mesh, mesh.at(1), index))).to.equal("code-used");
+      expect((await readdir(folder)).filter((name) => name.endsWith(".cbor"))).to.deep.equal([]);
+      expect(recordsOf(mesh.at(1).est.codes.store)).to.have.length(2);
+    });
+
+    it("deletes the use of a code that four later ones have displaced, and keeps that of an extended code", async () => {
+      const { est, uses } = mesh.at(1);
+      const upload = (index: number, name: string, days: number) =>
+        est.codes.take(codesMessage([[index, name, holder.key]], { expiry: NOW + days * 86_400 }));
+      await upload(BASE + 1, `code ${BASE + 1}`, 7);
+      for (const index of [BASE, BASE + 1]) await (await judge(mesh, mesh.at(1), index)).claim?.();
+      for (const name of ["a", "b", "c", "d"]) await upload(BASE, name, 20);
+      await upload(BASE + 1, `code ${BASE + 1}`, 9);
+      const usedAt = async (days: number) => {
+        for (const store of [est.codes.store, uses]) await store.sweep(NOW + days * 86_400);
+        return recordsOf(uses).map(({ index }) => index - BASE);
+      };
+      expect([await usedAt(0), await usedAt(8), await usedAt(9)]).to.deep.equal([[1], [1], []]);
+    });
+
     it("lets the next committee finish a request that the handover interrupted", async () => {
       await (await judge(mesh, mesh.at(1), BASE)).claim?.();
       await mesh.rotate(SECOND);
@@ -224,7 +292,7 @@ describe("replication of records", () => {
         await mesh.pass(60);
       };
       await plant(4, "a guess", 0);
-      expect(await readdir(join(mesh.pathOf(1), "codes"))).to.have.length(1);
+      expect(recordsOf(mesh.at(1).uses)).to.deep.equal([]);
       expect(await enrol(1, "a")).to.equal("done");
       await plant(4, `code ${BASE}`, 99);
       await mesh.rotate(SECOND);
@@ -232,11 +300,12 @@ describe("replication of records", () => {
     });
 
     it("keeps codes of Swarmkeep 0.3.0 valid, and hands one on only with the record of its use", async () => {
-      await oneOfEach(FIRST, ["code"]);
       await mesh.stop(...FIRST);
       for (const folder of FIRST.map((number) => join(mesh.pathOf(number), "codes"))) {
-        for (const name of await readdir(folder))
-          await rename(join(folder, name), join(folder, name.replace(".code-list.", ".codes.")));
+        await rm(folder, { recursive: true });
+        await rm(`${folder}.created`);
+        await mkdir(folder);
+        for (const index of [BASE, BASE + 2]) await writeFile(join(folder, `${index}.codes.cbor`), codeFor(index));
       }
       await mesh.follow(...FIRST);
       expect(await enrol(1, "a")).to.equal("done");

@@ -1,0 +1,59 @@
+/** Opens the database of some `TableStore`s, and replaces it if it is damaged or has disappeared. */
+import { existsSync } from "node:fs";
+import { rename } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+
+import { makeFolder, syncFolder, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import type { Logger } from "../../../base/runtime/log.js";
+import { SqliteStore, isDamage } from "../../../base/runtime/sqlite-store.js";
+import { hasContent } from "../compat/issued-journal.js";
+import { newCarriedFolder } from "./carrying.js";
+
+/** `table-store.ts` explains both tables. */
+const SCHEMA = `CREATE TABLE IF NOT EXISTS runs (kind TEXT NOT NULL, run BLOB NOT NULL, last INTEGER);
+  CREATE TABLE IF NOT EXISTS progress (kind TEXT, account TEXT, read BLOB NOT NULL, settled BLOB NOT NULL,
+    PRIMARY KEY (kind, account)) WITHOUT ROWID`;
+
+export interface RecordDatabase {
+  readonly store: SqliteStore;
+  readonly path: string;
+}
+
+/**
+ * A damaged database is treated like the folder that a restore replaces: the validator verifies and merges what can
+ * still be read, and counts as restored until it has read the other members.
+ * @param root the validator's data folder
+ * @param name one of `RECORD_PATHS`
+ * @throws SwarmkeepError for faults other than damage, such as a full disk
+ */
+export async function openRecordDatabase(root: string, name: string, log?: Logger): Promise<RecordDatabase> {
+  const path = join(root, name, `${name}.sqlite`);
+  // This file tells a lost database from one that an earlier version never had.
+  const created = join(root, `${name}.created`);
+  await makeFolder(dirname(path));
+  let store = existsSync(created) && !hasContent(path) ? "it is missing or empty" : await openChecked(path);
+  if (typeof store === "string") {
+    log?.error({ path }, `the database of ${name} is rebuilt from the other members: ${store}`);
+    const aside = join(newCarriedFolder(root), name);
+    await makeFolder(aside);
+    for (const file of [`${path}-wal`, path].filter(existsSync)) await rename(file, join(aside, basename(file)));
+    await syncFolder(aside);
+    store = await SqliteStore.open(path, SCHEMA);
+  }
+  if (!existsSync(created)) await writeAtomically(created, "");
+  return { store, path };
+}
+
+/** Returns the opened database, or a description of its damage. */
+async function openChecked(path: string): Promise<SqliteStore | string> {
+  let store: SqliteStore | undefined;
+  try {
+    store = await SqliteStore.open(path, SCHEMA);
+    store.expectIntact();
+    return store;
+  } catch (error) {
+    await store?.close().catch(() => undefined);
+    if (isDamage(error)) return (error as Error).message;
+    throw error;
+  }
+}

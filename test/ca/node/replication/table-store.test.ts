@@ -1,0 +1,173 @@
+/** Records in a database: what a reading, a start and a sweep cost, and which records a reader must not miss. */
+import { cp, readdir, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+
+import { expect } from "chai";
+
+import { NO_ROUTE } from "../../../../src/base/compat/capabilities.js";
+import { malformed } from "../../../../src/base/encoding/refusal.js";
+import { refused } from "../../../../src/base/statements/errors.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
+import * as messages from "../../../../src/ca/core/replication.js";
+import { migrateFiles } from "../../../../src/ca/node/compat/record-folder.js";
+import { type Ask, Intake, readRecords } from "../../../../src/ca/node/replication/reading.js";
+import { openRecordDatabase } from "../../../../src/ca/node/replication/record-database.js";
+import { RecordStore } from "../../../../src/ca/node/replication/record-store.js";
+import type { ReplicatedStore } from "../../../../src/ca/node/replication/replicated-store.js";
+import { replicationRoutes } from "../../../../src/ca/node/replication/serving.js";
+import { type TableKind, TableStore } from "../../../../src/ca/node/replication/table-store.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { codeOf } from "../../../errors.js";
+import { withoutDiskSynchronisation } from "../../../savings.js";
+import { callRoute } from "../four-members.js";
+
+type Store = ReplicatedStore<string[]>;
+
+/** More than a page of a listing. */
+const MANY = 1_100;
+const note = (key: number | string, rank = 1, end = 9) => Buffer.from(`${key} ${rank} ${end}`);
+const notes = (length: number) => Array.from({ length }, (_, key) => note(key));
+
+describe("replicated records in a database", () => {
+  const closing = new Map<string, () => Promise<void>>();
+  let [decoded, rested, refusedKey] = [0, 0, ""];
+  withoutDiskSynchronisation();
+  afterEach(async () => {
+    for (const close of closing.values()) await close();
+    closing.clear();
+    refusedKey = "";
+  });
+  after(removeScratchFolders);
+
+  /** A record is the text "key rank end". */
+  const kind: TableKind<string[]> = {
+    name: "notes",
+    decode: (encoded) => (decoded++, Buffer.from(encoded).toString().split(" ")),
+    keyOf: ([key = ""]) => key,
+    rankOf: ([, rank]) => [Number(rank), 2 ** 53 - 1],
+    check([key]) {
+      if (key === refusedKey) throw malformed("note", "is not valid yet");
+    },
+    hasEnded: ([, , end], time) => Number(end) <= time,
+    dueAt: ([, , end]) => Number(end),
+  };
+
+  async function open(given?: string) {
+    const folder = given ?? (await scratchFolder());
+    await closing.get(folder)?.();
+    const database = await openRecordDatabase(folder, "notes");
+    closing.set(folder, () => database.store.close());
+    const store = new TableStore(kind, database, ".note");
+    await store.open();
+    return Object.assign(store, { folder, database });
+  }
+
+  function serving(store: Store, now = 0): Ask {
+    const state = () => ({ term: 1, readyTerm: 1, isRestored: false });
+    const routes = replicationRoutes([store], state, () => now);
+    return (path, body) => callRoute(routes, body ? "POST" : "GET", path, body);
+  }
+
+  /** Returns the length of each answer after the summary. */
+  async function read(own: Store, source: Ask): Promise<number[]> {
+    const answers: number[] = [];
+    const ask: Ask = (path, body) => source(path, body).then((answer) => (answers.push(answer.length), answer));
+    const summary = messages.decodeRecordSummary(await source(CA_PATH.replicationSummary));
+    const rest = async () => void rested++;
+    await readRecords(ask, summary, [new Intake(own, () => 0, rest, 5)], "other");
+    return answers;
+  }
+
+  it("exchanges only the new records, also after both validators have restarted", async () => {
+    let [own, other] = [await open(), await open()];
+    await other.put(notes(MANY));
+    await read(own, serving(other));
+    expect([own.inserted, await read(own, serving(other))]).to.deep.equal([MANY, []]);
+    await other.put([note(7, 2), note("new")]);
+    decoded = 0;
+    [own, other] = [await open(own.folder), await open(other.folder)];
+    const answers = await read(own, serving(other));
+    expect([own.find("7")?.rank[0], own.find("new")?.rank[0], answers.length]).to.deep.equal([2, 1, 2]);
+    expect(Math.max(decoded, ...answers)).to.be.below(100);
+  });
+
+  it("misses nothing that a validator stores after it has gone back to a copy of its database", async () => {
+    const [own, other, copy] = [await open(), await open(), await scratchFolder()];
+    await other.put([note("a")]);
+    await cp(other.folder, copy, { recursive: true });
+    await other.put([note("b"), note("c")]);
+    await read(own, serving(other));
+    const [restored, empty] = [await open(copy), await open()];
+    await restored.put([note("d"), note("e")]);
+    await empty.put([note("f")]);
+    for (const source of [restored, empty]) await read(own, serving(source));
+    expect([..."abcdef"].filter((key) => own.find(key) === undefined)).to.deep.equal([]);
+  });
+
+  it("returns to a record that was invalid or left out, and meanwhile gets new ones", async () => {
+    const [own, other] = [await open(), await open()];
+    await other.put([note("early"), ...notes(MANY)]);
+    refusedKey = "early";
+    await read(own, serving(other));
+    await other.put([note("new"), note("short", 1, 5)]);
+    // The other validator's clock is ahead.
+    await read(own, serving(other, 5));
+    const found = () => ["new", "early", "short"].filter((key) => own.find(key) !== undefined);
+    expect(found()).to.deep.equal(["new"]);
+    refusedKey = "";
+    await read(own, serving(other, 5));
+    expect(found()).to.deep.equal(["new", "early"]);
+    await read(own, serving(other));
+    expect([found().length, await read(own, serving(other))]).to.deep.equal([3, []]);
+  });
+
+  it("compares groups with a validator of Swarmkeep 0.6.0, in both directions", async () => {
+    const files = { path: "", list: async () => [], read: async () => [], write: async () => undefined };
+    const [own, older] = [await open(), new RecordStore(kind, files)];
+    const ofOlder: Ask = (path, body) =>
+      path === CA_PATH.replicationChanges ? Promise.reject(refused(NO_ROUTE, "", "")) : serving(older)(path, body);
+    await own.put(notes(MANY));
+    await read(older, serving(own));
+    await older.put([note(7, 2), note("new")]);
+    await read(own, ofOlder);
+    expect([older.size, own.find("7")?.rank[0], own.find("new")?.rank[0]]).to.deep.equal([MANY + 1, 2, 1]);
+    expect([await read(own, ofOlder), await read(older, serving(own))], "empty listings").to.deep.equal([[1], [1]]);
+    const request = messages.encodeChangesRequest({ kind: "notes", after: messages.FIRST_POSITION });
+    expect(await codeOf(serving(older)(CA_PATH.replicationChanges, request))).to.equal("malformed");
+  });
+
+  it("pauses if a validator lists more pages than there are records", async () => {
+    const [own, other] = [await open(), await open()];
+    let pages = 0;
+    const page = { entries: [], position: other.digest(), isWhole: true };
+    rested = 0;
+    await read(own, async (path, body) =>
+      body ? messages.encodeRecordChanges({ ...page, isLast: ++pages === 10 }) : serving(other)(path),
+    );
+    expect(rested).to.equal(9);
+  });
+
+  it("examines only the records that are due in a sweep", async () => {
+    const own = await open();
+    await own.put([...notes(300), note("short", 1, 5)]);
+    decoded = 0;
+    await own.sweep(5);
+    expect([decoded, own.find("short"), own.find("0")?.key]).to.deep.equal([1, undefined, "0"]);
+    await own.sweep(9);
+    expect(notes(300).filter((_, key) => own.find(`${key}`))).to.deep.equal([]);
+  });
+
+  it("migrates files in slices, and deletes none whose record is not stored", async () => {
+    const own = await open();
+    const [folder, filler] = [dirname(own.database.path), ` ${"x".repeat(100_000)}`];
+    for (const [key, content] of notes(9).entries()) await writeFile(join(folder, `${key}.note`), content + filler);
+    const slices: number[] = [];
+    const write = async (entries: readonly unknown[]) => {
+      if (slices.push(entries.length) === 2) throw new Error("disk");
+    };
+    await migrateFiles(folder, ".note", "notes", { decode: kind.decode, write }).catch(String);
+    const left = async () => (await readdir(folder)).filter((name) => name.endsWith(".note")).length;
+    expect([slices, await left()]).to.deep.equal([[3, 3], 6]);
+    expect([(await open(own.folder)).inserted, await left()]).to.deep.equal([6, 0]);
+  });
+});
