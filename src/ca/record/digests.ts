@@ -3,7 +3,7 @@
  * them (docs/protocol/committee.md, section 2.8).
  */
 import { nativeSha256 } from "../../base/runtime/sha256.js";
-import { END_OF_INDEXES, type Entry, bytesOf, deviceOf, digits, hexOf } from "./entries.js";
+import { END_OF_INDEXES, type Entry, bytesOf, deviceOf, digits, hexOf, isHearsay, withoutWay } from "./entries.js";
 import type { DeviceRange, RecordPage } from "./pages.js";
 
 /** Devices in a group. A million then have 0.3 MB of digests, and a group's certificates of a day take under 30 kB. */
@@ -21,7 +21,9 @@ export const groupFrom = (index: number): number => Math.min(END_OF_INDEXES, gro
  */
 export function digestsOf(entries: readonly Entry[]): Entry[] {
   const groups = new Map<number, string>();
-  for (const entry of entries) {
+  for (const [i, entry] of entries.entries()) {
+    // Members differ for good in whether they vouch for a certificate that fewer than t have signed.
+    if (isHearsay(entry) && entries[i - 1]?.startsWith(withoutWay(entry))) continue;
     const group = groupOf(deviceOf(entry));
     groups.set(group, (groups.get(group) ?? "") + entry);
   }

@@ -18,8 +18,9 @@ import { hasContent, hasJournal } from "../compat/issued-journal.js";
  */
 export async function openOrReplaceStore(root: string, log: Logger): Promise<IssuedStore> {
   const folder = join(root, "issued");
-  const found = isGone(root, folder) ? "it is missing or empty" : await openChecked(folder);
-  if (typeof found !== "string") return withGapOfRestore(found, root);
+  const restored = (await restoredAt(root)) ?? 0;
+  const found = isGone(root, folder) ? "it is missing or empty" : await openChecked(folder, restored);
+  if (typeof found !== "string") return found;
 
   // The new folder is renamed into place only after it is marked as lost, so that a crash cannot leave an empty
   // database that looks complete.
@@ -38,18 +39,6 @@ export async function openOrReplaceStore(root: string, log: Logger): Promise<Iss
   return IssuedStore.open(folder);
 }
 
-/** Notes that a restored database lacks the certificates since its backup, until a later handover has copied them. */
-async function withGapOfRestore(issued: IssuedStore, root: string): Promise<IssuedStore> {
-  try {
-    const [restored, { through, begins }] = [(await restoredAt(root)) ?? 0, issued.state];
-    if (restored > Math.max(through, begins ?? 0)) await issued.remember({ begins: restored });
-    return issued;
-  } catch (error) {
-    await issued.close();
-    throw error;
-  }
-}
-
 /**
  * Returns whether this validator once recorded certificates, but now has neither the database nor a journal to migrate.
  * An empty database beside a journal is no loss: a full disk can interrupt the migration, which is then repeated.
@@ -59,13 +48,16 @@ function isGone(root: string, folder: string): boolean {
   return hadRecords && !hasJournal(folder) && !hasContent(join(folder, "issued.sqlite"));
 }
 
-/** Returns the opened store, or a description of its damage. */
-async function openChecked(folder: string): Promise<IssuedStore | string> {
+/** Returns the opened store, or a description of its damage. @param restored the time of the folder's last restore */
+async function openChecked(folder: string, restored: number): Promise<IssuedStore | string> {
   let opened: IssuedStore | undefined;
   try {
     await makeFolder(folder);
     opened = await IssuedStore.open(folder);
-    opened.store.expectIntact();
+    const isRestored = restored > Math.max(opened.state.through, opened.state.begins ?? 0);
+    opened.store.expectIntact(isRestored ? Infinity : undefined);
+    // A restored database lacks the certificates since its backup, until a later handover has copied them.
+    if (isRestored) await opened.remember({ begins: restored });
     return opened;
   } catch (error) {
     await opened?.close().catch(() => undefined);

@@ -114,14 +114,13 @@ export interface Filling {
   readonly later: readonly Office[];
 }
 
-/** The certificates that are compared by digests: those that a copy would read, or all. */
-export type ComparedSpan = "last term" | "all";
-
 /** The result of comparing one page of digests. */
 interface Compared {
   /** The devices whose certificates have to be copied. */
   readonly differing: readonly DeviceRange[];
   readonly end: number;
+  /** Whether a member has answered like a version without digests. */
+  readonly isAnyOutdated: boolean;
 }
 
 /** What a copy reads. */
@@ -231,56 +230,58 @@ export class Handover {
   }
 
   /** Returns whether n - f previous members answer with digests, and none runs a version without them. */
-  async canCompare(span: ComparedSpan): Promise<boolean> {
-    return (await this.#compare(span, 0)) !== undefined;
+  async canCompare(): Promise<boolean> {
+    return (await this.#compare(this.#since.certificates, 0))?.isAnyOutdated === false;
   }
 
-  /** Compares the digests of the first groups from a device on. @returns undefined unless `canCompare` holds */
-  async #compare(span: ComparedSpan, from: number): Promise<Compared | undefined> {
+  /** Compares the digests of the first groups from a device on. @returns undefined without those of n - f members */
+  async #compare(since: number, from: number): Promise<Compared | undefined> {
     const { office, before, own, account, patience, signal } = this.#options;
     if (own === undefined) return undefined;
     const { members, reader } = this.#committee(before);
     const { n, f } = quorumOf(before.committee.length);
-    const request = { ceremony: Number(office.ceremony), since: this.#startOf(span) };
+    const request = { ceremony: Number(office.ceremony), since };
     const self: RecordSource = { name: account, read: (part) => own({ ...request, ...part, table: "digests" }) };
     const sources = [self, ...members.map((member) => member.digests(request))];
     const waiting = { f, needed: n - f, patience, signal };
     const { end, reports, missing } = await reader.round(sources, { from, to: END_OF_INDEXES }, waiting);
     const mine = reports.find(({ name }) => name === account);
-    const isOutdated = [...missing.values()].some((error) => lacks("record-digests", error));
-    if (mine === undefined || reports.length < n - f || isOutdated) return undefined;
-    return { differing: differingGroups(mine, reports, f), end };
+    if (mine === undefined || reports.length < n - f) return undefined;
+    const isAnyOutdated = [...missing.values()].some((error) => lacks("record-digests", error));
+    return { differing: differingGroups(mine, reports, f), end, isAnyOutdated };
   }
 
-  #startOf(span: ComparedSpan): number {
-    return span === "all" ? 0 : this.#since.certificates;
-  }
-
-  /** Copies the newest certificates, and the others only where digests differ. Stops if digests become unavailable. */
-  async #takeDifferences(span: ComparedSpan): Promise<void> {
-    const { time, devicesFirst, signal } = this.#options;
-    const copy = (since: number, range: DeviceRange): Promise<void> =>
-      this.#copy({ table: "certificates", since }, range);
-    // These come first, while members still find them in their small table of recent entries.
-    await copy(comparedUntil(time), ALL_DEVICES);
-    while (this.reached.certificates < END_OF_INDEXES) {
+  /** Copies the certificates of the groups whose digests differ. @returns false if digests became unavailable */
+  async #takeDifferences(since: number, onPage?: (end: number) => void): Promise<boolean> {
+    const { devicesFirst, signal } = this.#options;
+    for (let at = 0; at < END_OF_INDEXES; onPage?.(at)) {
       await this.#pace.step();
-      await devicesFirst.beforePage(this.reached.certificates, signal);
-      const compared = await this.#compare(span, this.reached.certificates);
-      if (compared === undefined) return;
-      for (const range of compared.differing) await copy(this.#startOf(span), range);
-      this.reached.certificates = compared.end;
+      await devicesFirst.beforePage(at, signal);
+      const compared = await this.#compare(since, at);
+      if (compared === undefined) return false;
+      for (const range of compared.differing) await this.#copy({ table: "certificates", since }, range);
+      at = compared.end;
     }
+    return true;
+  }
+
+  /** Restores the lost certificates of all terms. @returns false if too few members answered */
+  async checkCertificates(): Promise<boolean> {
+    return (await this.#takeDifferences(0)) && !this.#lacksPrevious;
   }
 
   /**
    * Takes over the certificates, and notes how complete they are.
-   * @param compared the certificates that this member should have already
+   * @param compares whether to copy only the newest, and those of groups whose digests differ
    * @returns false if too few members reported them
    */
-  async takeOverCertificates(compared: ComparedSpan | undefined): Promise<boolean> {
+  async takeOverCertificates(compares: boolean): Promise<boolean> {
     const { issued, office, time, periodSeconds } = this.#options;
-    if (compared !== undefined) await this.#takeDifferences(compared);
+    if (compares) {
+      // The newest come first, while members still find them in their small table of recent entries.
+      await this.#copy({ table: "certificates", since: comparedUntil(time) }, ALL_DEVICES);
+      await this.#takeDifferences(this.#since.certificates, (end) => (this.reached.certificates = end));
+    }
     await this.takeOver("certificates");
     const { begins: own, through } = issued.state;
     // The copy began at `through`. It continues this member's record only if neither has a later gap.

@@ -33,11 +33,11 @@ import { type Slice, pageOfNamed } from "../record/entry-table.js";
 import { GroupDigests } from "../record/group-digests.js";
 import { DevicesFirst } from "./devices-first.js";
 import { keepFillingGaps } from "./gap-filling.js";
-import { type ComparedSpan, Handover, type HandoverOptions, type PreviousRecords, firstPeriodAt } from "./handover.js";
+import { Handover, type HandoverOptions, type PreviousRecords, firstPeriodAt } from "./handover.js";
 import type { IssuedStore } from "./issued-store.js";
 import { crlTimesOf, isBegunLongPeriod } from "./fleet-periods.js";
 import { Rebuilding, recordsLost, stillRebuilding } from "./rebuilding.js";
-import { CHECK_SECONDS, comparedUntil, hasSameMembers, isUnbroken } from "./same-members.js";
+import { CHECK_SECONDS, breakIn, comparedUntil, hasSameMembers } from "./same-members.js";
 import { keepWitnessing } from "./witnessing.js";
 
 const RETRY = 200;
@@ -352,7 +352,7 @@ export class Inheritance {
   }
 
   async #inherit(pending: Pending, before: Before, times: Times): Promise<void> {
-    const { issued, signingStatus, clock } = this.#options;
+    const { issued, signingStatus, clock, log } = this.#options;
     const { office, stop } = pending;
     // This validator's own records count as one report, unless another process has signed in its name. Wait until that
     // is known.
@@ -365,13 +365,18 @@ export class Inheritance {
     await removeReports(issued.store);
     pending.handover = handover;
     try {
-      const compared = await this.#comparedSpan(handover, pending, before.office);
+      const isSame = hasSameMembers(signingStatus.projection, office, before.office);
+      const compares = isSame && (await this.#mayCompare(handover, before.office));
+      const isCheckDue = isSame && (await this.#isCheckDue(pending));
       // Two terms of the same members are like one longer term: any two quorums share an honest signer with its claim.
-      if (compared === "last term" && this.#known === officeName(before.office)) await this.#write(office);
+      if (compares && !isCheckDue && this.#known === officeName(before.office)) await this.#write(office);
       const claims = this.#takeClaims(handover, pending, times.patience, signal);
       await Promise.race([claims, this.#whileClaimsComeFirst(handover, times.patience, signal)]);
-      await Promise.all([claims, this.#takeRecord(handover, compared)]);
-      if (compared === "all") await issued.remember({ checked: pending.time });
+      await Promise.all([claims, this.#takeRecord(handover, compares)]);
+      if (isCheckDue && (await handover.checkCertificates())) {
+        await issued.remember({ checked: pending.time });
+        log.info({}, "record of certificates checked");
+      }
     } finally {
       over.abort();
       handover.close();
@@ -381,19 +386,21 @@ export class Inheritance {
     if (this.#pending === pending) this.#pending = undefined;
   }
 
-  /** Returns the certificates that need only be compared; undefined if this member has to copy everything. */
-  async #comparedSpan(
-    handover: Handover,
-    { office, time }: Pending,
-    before: Office,
-  ): Promise<ComparedSpan | undefined> {
-    const { issued, signingStatus } = this.#options;
-    if (!hasSameMembers(signingStatus.projection, office, before) || !isUnbroken(issued.state, before))
-      return undefined;
+  /** Returns whether a handover to the same members can do without a full copy, and logs why not. */
+  async #mayCompare(handover: Handover, before: Office): Promise<boolean> {
+    const { issued, log } = this.#options;
+    const reason =
+      breakIn(issued.state, before) ??
+      ((await handover.canCompare()) ? undefined : "a member runs an earlier version, or too few have sent digests");
+    if (reason !== undefined) log.info({ reason }, "the members stay, but their records are copied in full");
+    return reason === undefined;
+  }
+
+  async #isCheckDue({ time }: Pending): Promise<boolean> {
+    const { issued } = this.#options;
     const { through, checked = through } = issued.state;
     if (issued.state.checked === undefined) await issued.remember({ checked });
-    const span = time - checked >= CHECK_SECONDS ? "all" : "last term";
-    return (await handover.canCompare(span)) ? span : undefined;
+    return time - checked >= CHECK_SECONDS;
   }
 
   /**
@@ -426,12 +433,12 @@ export class Inheritance {
     log.info({ slots: handover.taken.claims, offices: handover.offices }, "counters taken over");
   }
 
-  async #takeRecord(handover: Handover, compared: ComparedSpan | undefined): Promise<void> {
+  async #takeRecord(handover: Handover, compares: boolean): Promise<void> {
     const { log } = this.#options;
-    const isWhole = await handover.takeOverCertificates(compared);
+    const isWhole = await handover.takeOverCertificates(compares);
     if (!isWhole) log.warn({}, "too few previous members reported their certificates: the record may lack some");
     await handover.takeOver("refusals");
-    log.info({ certificates: handover.taken.certificates, compared }, "record of certificates taken over");
+    log.info({ certificates: handover.taken.certificates }, "record of certificates taken over");
   }
 
   async #write(office: Office): Promise<void> {

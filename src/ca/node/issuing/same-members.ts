@@ -28,12 +28,11 @@ export function hasSameMembers({ recoveries }: Projection, office: Office, befor
   );
 }
 
-/** Returns whether a member completed the handover to `before`, and has since had no restore, loss or gap. */
-export function isUnbroken(
-  { known, begins, through, gaps, isLost, lacksSerials }: IssuedState,
-  before: Office,
-): boolean {
-  const isRestored = begins === null || begins > through;
-  const hasGap = gaps.some(([, end]) => end >= through);
-  return known === officeName(before) && !isRestored && !hasGap && !isLost && !lacksSerials;
+/** Returns why a member's own record needs a full copy; undefined if it is unbroken since the handover to `before`. */
+export function breakIn(state: IssuedState, before: Office): string | undefined {
+  const { known, begins, through, gaps, isLost, lacksSerials } = state;
+  if (isLost || lacksSerials) return "the database is being rebuilt or migrated";
+  if (known !== officeName(before)) return "the previous handover was not completed";
+  if (begins === null || begins > through) return "the database was restored";
+  return gaps.some(([, end]) => end >= through) ? "the previous handover left a gap" : undefined;
 }

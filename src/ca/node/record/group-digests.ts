@@ -1,54 +1,60 @@
 /** Computes a member's digests of the certificates before a handover, once for all readers (`record/digests.ts`). */
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { digestsOf, groupFrom } from "../../record/digests.js";
-import { END_OF_INDEXES, ENTRY_BYTES, type Entry, deviceOf } from "../../record/entries.js";
-import { type DeviceRange, PAGE_BYTES } from "../../record/pages.js";
+import { END_OF_INDEXES, deviceOf } from "../../record/entries.js";
+import type { DeviceRange } from "../../record/pages.js";
 import type { CertificateLog } from "./certificate-log.js";
 import type { Slice } from "./entry-table.js";
 
-const PAGE_ENTRIES = Math.floor(PAGE_BYTES / ENTRY_BYTES.digests);
+/** Limits of the cache. Honest readers use two values of `since`, and a million devices have about 1,300 slices. */
+const CACHED = { spans: 4, slices: 8_192 } as const;
 
-/** The digests of all groups that begin at `from` or later, and before `end`. */
-interface Computed {
-  readonly since: number;
+/** The digests of the groups from the device `from` up to `end`. */
+interface Computed extends Slice {
   readonly from: number;
-  readonly entries: Entry[];
-  end: number;
 }
 
 export class GroupDigests {
   readonly #certificates: CertificateLog;
   readonly #until: number;
-  #computed: Computed | undefined;
+  /** Disjoint slices in ascending order, by `since`. */
+  readonly #cached = new BoundedMap<number, Computed[]>(CACHED.spans);
 
   /** @param until certificates from this time on are left out */
   constructor(certificates: CertificateLog, until: number) {
     [this.#certificates, this.#until] = [certificates, until];
   }
 
-  /** Returns the digests of the first groups that begin in a range. A call reads at most one slice of the table. */
+  /**
+   * Returns the digests of the first groups that begin in a range. A page covers one slice of the table, even if more
+   * are cached, since a reader has to compute its own digests up to the page's end without yielding.
+   */
   page({ from, to }: DeviceRange, since: number): Slice {
     const first = groupFrom(from);
     if (first >= to) return { entries: [], end: to };
-    let computed = this.#computed;
-    if (computed?.since !== since || first < computed.from || first > computed.end)
-      computed = this.#computed = { since, from: first, entries: [], end: first };
-    if (first === computed.end) this.#extend(computed);
-    const start = computed.entries.findLastIndex((entry) => deviceOf(entry) < first) + 1;
-    const next = computed.entries[start + PAGE_ENTRIES];
-    const end = Math.min(to, next === undefined ? computed.end : deviceOf(next));
-    return { entries: computed.entries.slice(start, start + PAGE_ENTRIES).filter((one) => deviceOf(one) < end), end };
+    const slice = this.#sliceWith(first, since);
+    const end = Math.min(to, slice.end);
+    return { entries: slice.entries.filter((entry) => deviceOf(entry) >= first && deviceOf(entry) < end), end };
   }
 
-  #extend(computed: Computed): void {
-    const read = (range: DeviceRange): Slice => this.#certificates.between(range, computed.since, this.#until);
-    const slice = read({ from: computed.end, to: END_OF_INDEXES });
-    const end = groupFrom(slice.end);
-    let entries = slice.entries;
-    for (let from = slice.end; from < end;) {
-      const rest = read({ from, to: end });
-      [entries, from] = [entries.concat(rest.entries), rest.end];
+  #sliceWith(group: number, since: number): Computed {
+    const slices = this.#cached.get(since) ?? [];
+    this.#cached.set(since, slices);
+    const position = slices.findLastIndex(({ from }) => from <= group);
+    const before = slices[position];
+    if (before !== undefined && group < before.end) return before;
+    const computed = this.#compute({ from: group, to: slices[position + 1]?.from ?? END_OF_INDEXES }, since);
+    if (slices.length < CACHED.slices) slices.splice(position + 1, 0, computed);
+    return computed;
+  }
+
+  /** Reads one slice of the table, and the rest of its last group. */
+  #compute({ from, to }: DeviceRange, since: number): Computed {
+    let { entries, end } = this.#certificates.between({ from, to }, since, this.#until);
+    for (const last = groupFrom(end); end < last;) {
+      const rest = this.#certificates.between({ from: end, to: last }, since, this.#until);
+      [entries, end] = [entries.concat(rest.entries), rest.end];
     }
-    computed.entries.push(...digestsOf(entries));
-    computed.end = end;
+    return { from, end, entries: digestsOf(entries) };
   }
 }

@@ -6,7 +6,7 @@ import { expect } from "chai";
 
 import { RemoteError } from "../../../../src/base/net/error-body.js";
 import { seconds } from "../../../../src/base/runtime/clock.js";
-import { CHECK_SECONDS } from "../../../../src/ca/node/issuing/same-members.js";
+import { CHECK_SECONDS, hasSameMembers } from "../../../../src/ca/node/issuing/same-members.js";
 import { entryOfFacts } from "../../../../src/ca/node/record/certificate-log.js";
 import { GroupDigests } from "../../../../src/ca/node/record/group-digests.js";
 import { GROUP_DEVICES, digestsOf } from "../../../../src/ca/record/digests.js";
@@ -61,6 +61,15 @@ async function lose(mesh: RecordMesh, number: number, index: number): Promise<vo
     );
 }
 
+function refuseDigests(mesh: RecordMesh): void {
+  const { answer } = mesh.at(4);
+  const refusal = { status: 400, kind: "usage", code: "malformed", advice: "Upgrade." } as const;
+  mesh.at(4).answer = (path, body, reader) =>
+    decodeHandoverRequest(body).table === "digests"
+      ? Promise.reject(new RemoteError("records.table is 3", refusal))
+      : answer(path, body, reader);
+}
+
 const has = (mesh: RecordMesh, number: number, entry: Entry): boolean => mesh.at(number).issued.certificates.has(entry);
 const NOTHING = { claims: 0, certificates: 0 };
 const isFull = ({ claims = 0, certificates = 0 }: Record<string, number> = {}): boolean =>
@@ -91,6 +100,44 @@ describe("a handover to the same members", () => {
     expect(received.slice(0, 3)).to.deep.equal([NOTHING, NOTHING, NOTHING]);
     expect(received[3]?.["certificates"]).to.be.within(1, 3 * (3 * GROUP_DEVICES + 1));
     expect([...FLEET, alone].filter((entry) => !has(mesh, 4, entry))).to.deep.equal([]);
+  });
+
+  for (const [n, f] of [
+    [4, 1],
+    [7, 2],
+  ] as const) {
+    it(`copies a request that only ${f + 1} of ${n} members have, but not again at the weekly check`, async () => {
+      const members = Array.from({ length: n }, (_, i) => i + 1);
+      const mesh = await RecordMesh.found(n);
+      await handOver(mesh, members);
+      for (const number of members.slice(0, f + 1)) await mesh.at(number).issued.certificates.store([entryOf(7)]);
+      skip(mesh, 700);
+      await handOver(mesh, members);
+      expect(members.filter((number) => !has(mesh, number, entryOf(7)))).to.deep.equal([]);
+      skip(mesh, CHECK_SECONDS);
+      expect(await handOver(mesh, members)).to.deep.equal(members.map(() => NOTHING));
+      expect(mesh.at(n).issued.state.checked).to.equal(seconds(mesh.clock));
+    });
+  }
+
+  it("restores an old certificate at the weekly check although one member refuses digests", async () => {
+    const mesh = await agedMesh();
+    skip(mesh, 4_000);
+    await handOver(mesh);
+    await lose(mesh, 1, 7);
+    refuseDigests(mesh);
+    skip(mesh, CHECK_SECONDS);
+    await handOver(mesh);
+    expect(has(mesh, 1, entryOf(7))).to.equal(true);
+  });
+
+  it("is not one to the members before a reversion", () => {
+    const [first, second] = [1n, 2n].map((ceremony) => ({ ceremony, generation: 1n, committee: ["a"] }) as never);
+    const projection = { recoveries: new Set() } as never;
+    expect([hasSameMembers(projection, second!, first!), hasSameMembers(projection, first!, second!)]).to.deep.equal([
+      true,
+      false,
+    ]);
   });
 
   it("copies nothing for the digests that one member invents, also while another is away", async () => {
@@ -146,14 +193,7 @@ describe("a handover to the same members", () => {
     "another process in its seat": (mesh) => Object.defineProperty(mesh.at(1).status, "isDisputed", { value: true }),
     "a recovery": (mesh) => mesh.recoveries.add(2n),
     "new keys": (mesh) => (mesh.generation = 2n),
-    "a member of a version without digests": (mesh) => {
-      const { answer } = mesh.at(4);
-      const refusal = { status: 400, kind: "usage", code: "malformed", advice: "Upgrade." } as const;
-      mesh.at(4).answer = (path, body, reader) =>
-        decodeHandoverRequest(body).table === "digests"
-          ? Promise.reject(new RemoteError("records.table is 3", refusal))
-          : answer(path, body, reader);
-    },
+    "a member of a version without digests": refuseDigests,
   };
   for (const [cause, prepare] of Object.entries(FULL_COPIES)) {
     it(`copies everything after ${cause}`, async () => {
@@ -182,10 +222,11 @@ describe("a member's digests", () => {
     const entries = Array.from({ length: 40_000 }, (_, i) => entryOf(11 * i));
     await issued.certificates.store([...entries, entryOf(5, NOW - 1), entryOf(6, NOW + 1)]);
     const digests = new GroupDigests(issued.certificates, NOW + 1);
-    for (const step of [END_OF_INDEXES, 100_001, END_OF_INDEXES]) {
+    for (const step of [50_001, END_OF_INDEXES]) {
       const read: Entry[] = [];
       for (let from = 0; from < 500_000;) {
         const page = digests.page({ from, to: Math.min(END_OF_INDEXES, from + step) }, NOW);
+        expect(page.entries.length, "groups of one slice, even if all are cached").to.be.below(1_000);
         read.push(...page.entries);
         from = page.end;
       }

@@ -4,11 +4,14 @@ import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { CHECK_SECONDS } from "../../../../src/ca/node/issuing/same-members.js";
 import { hexOf, serialOf } from "../../../../src/ca/record/entries.js";
 import { decodeHandoverRequest } from "../../../../src/ca/record/pages.js";
+import type { Call } from "../replication/record-mesh.js";
 import { wait } from "./mesh-steps.js";
 import { REPLAY_STEPS } from "./replays.js";
 import type { Run, Step } from "./state.js";
 
 const MALFORMED = { status: 400, kind: "usage", code: "malformed", advice: "Upgrade." } as const;
+
+const tableOf = ({ path, body }: Call) => (path === CA_PATH.records ? decodeHandoverRequest(body!).table : undefined);
 
 async function forget(run: Run, tables: readonly string[]): Promise<void> {
   const { store } = run.mesh.at(run.dishonest).issued;
@@ -27,7 +30,12 @@ const claimsAt = (run: Run, member: number): string[] =>
 async function stay(run: Run, copies = false): Promise<void> {
   const { mesh, dishonest, now } = run;
   const claims = run.honest.flatMap((member) => claimsAt(run, member));
-  await mesh.rotate(mesh.committee);
+  const { network } = mesh;
+  const copiers = new Set<number>();
+  mesh.network = (call) => (tableOf(call) === "claims" && copiers.add(call.from), network(call));
+  await mesh.rotate(mesh.committee).finally(() => (mesh.network = network));
+  for (const member of mesh.committee.filter((one) => !copies && mesh.at(one).issued.state.checked !== now))
+    run.check("truthful", !copiers.has(member), `member ${member} copies the claims without a reason`);
   const { issued } = mesh.at(dishonest);
   const isChecked = issued.state.checked === now && issued.state.through === now;
   run.note(`members ${mesh.committee.join()} stay in office${isChecked ? ", with the weekly check" : ""}`);
@@ -56,7 +64,9 @@ export const SAME_MEMBER_STEPS = {
   stay: (run) => stay(run),
   async week(run) {
     await wait(run, CHECK_SECONDS);
+    const { dishonest } = run;
     await stay(run);
+    run.check("listed", run.dishonest !== dishonest, "a week has passed without the check");
   },
   lose: (run) => forget(run, run.one([["claims"], ["certificates", "recent"], ["claims", "certificates", "recent"]])),
   /** The faulty member would sign each used serial again. */
@@ -76,7 +86,7 @@ export const SAME_MEMBER_STEPS = {
   async released(run) {
     const [{ network }, older] = [run.mesh, run.one(run.honest)];
     run.mesh.network = (call) =>
-      call.to === older && call.path === CA_PATH.records && decodeHandoverRequest(call.body!).table === "digests"
+      call.to === older && tableOf(call) === "digests"
         ? Promise.reject(new RemoteError("records.table is 3", MALFORMED))
         : network(call);
     await stay(run, true).finally(() => (run.mesh.network = network));
