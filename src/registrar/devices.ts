@@ -79,14 +79,12 @@ async function findInFolder(
     (indexes) => withLedger(registrar.mesh, (ledger) => revokedAlready(ledger, indexes)).catch(noneIfUnreachable),
     fleets,
   );
-  const [devices, warnings]: [FoundDevice[], string[]] = [[], []];
   // A confined request comes from a backend, which passes on any serial number, and shows nobody the device first.
   const isStrict = withinFleets !== undefined;
-  for (const name of names.map(checkedName)) {
-    const found = await finder.find(name, { batch, isStrict });
-    if (found.by === "index") warnings.push(...paddingWarnings(name, found.index));
-    devices.push(found);
-  }
+  const devices = await finder.findAll(names.map(checkedName), { batch, isStrict });
+  const warnings = devices.flatMap(({ by, index }, at) =>
+    by === "index" ? paddingWarnings(names[at] as DeviceName, index) : [],
+  );
   return { devices, warnings };
 }
 

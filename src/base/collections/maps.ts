@@ -1,12 +1,11 @@
 /** Helpers that build a map, or modify it in place. */
 
 /** Does the work of `Map.groupBy`, which Node 20 lacks. */
-export function groupedBy<T, Key>(all: readonly T[], keyOf: (one: T) => Key): Map<Key, T[]> {
+export function groupedBy<T, Key>(all: readonly T[], keyOf: (one: T, at: number) => Key): Map<Key, T[]> {
   const groups = new Map<Key, T[]>();
-  for (const one of all) {
-    const group = groups.get(keyOf(one)) ?? [];
-    group.push(one);
-    groups.set(keyOf(one), group);
+  for (const [at, one] of all.entries()) {
+    const key = keyOf(one, at);
+    if (groups.get(key)?.push(one) === undefined) groups.set(key, [one]);
   }
   return groups;
 }

@@ -7,9 +7,15 @@ import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quotedText, visibleText } from "../../base/statements/text.js";
-import { type Inventory, type InventoryDevice, MAXIMUM_MATCHES, openInventory } from "../inventory/inventory.js";
+import {
+  type Inventory,
+  type InventoryDevice,
+  type LabelMatch,
+  MAXIMUM_MATCHES,
+  openInventory,
+} from "../inventory/inventory.js";
 import { type LabelKind, isDigits } from "../inventory/label-kinds.js";
-import { LABELS, comparable } from "../inventory/labels.js";
+import { LABELS, type Label, comparable } from "../inventory/labels.js";
 import { predecessorsOf, successorBatch } from "../inventory/succession.js";
 import { storedSerials } from "../serial-file.js";
 import { MAXIMUM_INDEXES } from "../../ca/core/drl-tree.js";
@@ -57,6 +63,12 @@ export interface Search {
 /** A device that a text may mean, and the part of the text that fits it. */
 type Meaning = FoundDevice & { readonly text: string };
 
+/** The devices that the inventory has for the names of one request, by label and by index. */
+interface Candidates {
+  readonly labelled: ReadonlyMap<string, readonly LabelMatch[] | undefined>;
+  readonly indexed: ReadonlyMap<number, InventoryDevice>;
+}
+
 export class DeviceFinder {
   readonly inventory: Inventory;
   /** Whether any device has a serial number, MAC address or name. If not, digits can only be an index. */
@@ -86,14 +98,39 @@ export class DeviceFinder {
    * @param name a number is always an index
    * @throws SwarmkeepError `no-such-device`, `ambiguous-device`; errors of the two lookups
    */
-  async find(name: string | number, search: Search = {}): Promise<FoundDevice> {
+  async find(name: string | number, search?: Search): Promise<FoundDevice> {
+    return (await this.findAll([name], search))[0] as FoundDevice;
+  }
+
+  /** Works like `find` for each name, and looks them up together. @throws the error of the first wrong name */
+  async findAll(names: readonly (string | number)[], search: Search = {}): Promise<FoundDevice[]> {
+    const [texts, indexes, selection] = [new Set<string>(), [] as number[], { batch: search.batch }];
+    for (const name of names) {
+      const index = indexIn(name);
+      if (index !== undefined) indexes.push(index);
+      if (typeof name === "number" || !this.#hasLabels) continue;
+      const { only, text } = withoutPrefix(name);
+      if (only !== undefined) texts.add(name);
+      if (labelsFor(only).length > 0) texts.add(text);
+    }
+    const matches = await this.inventory.findAll([...texts], selection);
+    const candidates: Candidates = {
+      labelled: new Map([...texts].map((text, at) => [text, matches[at]])),
+      indexed: await this.inventory.devicesAt(indexes, selection),
+    };
+    const found: FoundDevice[] = [];
+    for (const name of names) found.push(await this.#choose(name, search, candidates));
+    return found;
+  }
+
+  async #choose(name: string | number, search: Search, candidates: Candidates): Promise<FoundDevice> {
     const { batch } = search;
-    if (typeof name === "number") return this.#at(name, "index", batch);
-    const { only, text } = withoutPrefix(name);
-    const labelled = await this.#labelled(text, batch, only);
+    const at = (index: number): FoundDevice => foundAt(index, "index", candidates.indexed.get(index), batch);
+    if (typeof name === "number") return at(name);
+    const [{ only, text }, number] = [withoutPrefix(name), indexIn(name)];
+    const labelled = labelledAs(text, candidates.labelled.get(text), only);
     const holders = await this.#holders(labelled, batch);
-    const isNumber = (only ?? "index") === "index" && isDigits(text) && Number(text) < MAXIMUM_INDEXES;
-    const indexed = isNumber ? await this.#at(Number(text), "index", batch) : undefined;
+    const indexed = number === undefined ? undefined : at(number);
 
     if (indexed !== undefined && only === undefined && holders.length === 0) {
       if (labelled[0] !== undefined && indexed.device === undefined)
@@ -107,7 +144,7 @@ export class DeviceFinder {
     const others = [...(isIndex ? [indexed] : []), ...certified];
     const found = [...without(others, holders), ...holders];
     // A label may itself begin with a prefix.
-    const whole = only === undefined ? [] : await this.#holders(await this.#labelled(name, batch), batch);
+    const whole = only === undefined ? [] : await this.#holders(labelledAs(name, candidates.labelled.get(name)), batch);
     const rivals = without(whole, found).map((one) => ({ ...one, text: name.trim() }));
     if (found.length > 1 || rivals.length > 0) {
       const meanings = [...found.map((one) => ({ ...one, text })), ...rivals];
@@ -117,23 +154,6 @@ export class DeviceFinder {
     throw labelled[0]
       ? notRegistered(text, labelled[0].device, this.inventory)
       : noSuchDevice(name, batch, this.fleets);
-  }
-
-  async #at(index: number, by: Reading, batch: string | undefined): Promise<FoundDevice> {
-    const device = await this.inventory.device(index, { batch });
-    return { index, by, device: isUsable(device, batch) ? device : undefined };
-  }
-
-  async #labelled(text: string, batch: string | undefined, only?: Reading) {
-    const labels = LABELS.filter((label) => (only ?? label) === label);
-    const matches = this.#hasLabels && labels.length > 0 ? await this.inventory.find(text, { batch }) : [];
-    return matches.flatMap(({ device }) => {
-      const by = labels.find((label) => {
-        const wanted = comparable(label, text);
-        return wanted !== undefined && wanted === comparable(label, device[label]);
-      });
-      return by === undefined ? [] : [{ index: device.index, by, device }];
-    });
   }
 
   /** Leaves out the devices that have passed the label on, and the revoked ones unless all are revoked. */
@@ -175,7 +195,7 @@ export class DeviceFinder {
     if (serial === undefined || (isLabel && (text.length < 30 || this.#certificateChecks-- <= 0))) return [];
     try {
       const index = await this.#ofCertificate(serial);
-      return index === undefined ? [] : [await this.#at(index, "cert", batch)];
+      return index === undefined ? [] : [foundAt(index, "cert", await this.inventory.device(index, { batch }), batch)];
     } catch (error) {
       if (!isLabel || !(error instanceof SwarmkeepError)) throw error;
       this.#certificateChecks = 0;
@@ -189,7 +209,7 @@ export class DeviceFinder {
     for (const { index, by, text } of meanings.slice(0, LISTED)) {
       const isAlone = meanings.filter((other) => other.by === by && other.text === text).length === 1;
       let spelling = isAlone ? `${by}:${text}` : `index:${index}`;
-      for (let zeros = ""; (await this.#labelled(spelling, batch)).length > 0; zeros += "0")
+      for (let zeros = ""; (await this.inventory.find(spelling, { batch })).length > 0; zeros += "0")
         spelling = `index:${zeros}${index}`;
       spellings.push(spelling);
     }
@@ -201,6 +221,34 @@ export class DeviceFinder {
 export function withoutPrefix(name: string): { readonly only: Reading | undefined; readonly text: string } {
   const [, only, text = name] = PREFIXED.exec(name.trim()) ?? [];
   return { only: only as Reading | undefined, text: text.trim() };
+}
+
+/** Returns the index that a name may be. */
+function indexIn(name: string | number): number | undefined {
+  if (typeof name === "number") return name;
+  const { only = "index", text } = withoutPrefix(name);
+  return only === "index" && isDigits(text) && Number(text) < MAXIMUM_INDEXES ? Number(text) : undefined;
+}
+
+const labelsFor = (only: Reading | undefined): Label[] => LABELS.filter((label) => (only ?? label) === label);
+
+function labelledAs(text: string, matches: readonly LabelMatch[] = [], only?: Reading) {
+  return matches.flatMap(({ device }) => {
+    const by = labelsFor(only).find((label) => {
+      const wanted = comparable(label, text);
+      return wanted !== undefined && wanted === comparable(label, device[label]);
+    });
+    return by === undefined ? [] : [{ index: device.index, by, device }];
+  });
+}
+
+function foundAt(
+  index: number,
+  by: Reading,
+  device: InventoryDevice | undefined,
+  batch: string | undefined,
+): FoundDevice {
+  return { index, by, device: isUsable(device, batch) ? device : undefined };
 }
 
 const isUsable = (device: InventoryDevice | undefined, batch: string | undefined): boolean =>

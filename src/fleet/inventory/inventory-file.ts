@@ -22,6 +22,8 @@ export const BLOCK_ROWS = 256;
 const FORMAT = 1;
 /** Maximum decompressed size of a block or the summary: 256 rows of maximum length, with every character escaped. */
 const MAXIMUM_PART = 128 << 20;
+/** A binary search takes about as long as reading this many labels in sequence. */
+const LABELS_PER_SEARCH = 20_000;
 
 /** Serial number, MAC address, name, and the other cells. A missing value is empty. */
 export type InventoryRow = readonly string[];
@@ -97,8 +99,8 @@ export interface InventoryFile {
   readonly columns: readonly string[];
   /** Returns the rows from position `block * BLOCK_ROWS`. */
   rows(block: number): Promise<readonly InventoryRow[]>;
-  /** Yields the positions, ascending, whose label has the same hash as this comparable value. */
-  candidates(label: Label, value: string): AsyncIterable<number>;
+  /** Returns the positions of the rows that have a label with each of these hashes, ascending. */
+  candidates(hashes: ReadonlySet<number>): Promise<Map<number, number[]>>;
   /** Returns `hashOf` of every label. */
   labelHashes(): Promise<Uint32Array>;
   close(): Promise<void>;
@@ -148,28 +150,39 @@ async function opened(handle: FileHandle, path: string, count: number): Promise<
   if (summary.count !== count) throw damaged(path, `it has ${summary.count} rows for ${count} devices`);
   const { columns, ends, labels } = summary;
   const search = ends.at(-1) ?? 0;
-  const entry = (at: number): Promise<Buffer> => bytes(search + 8 * at, search + 8 * at + 8);
+  const entries = (from: number, to: number): Promise<Buffer> => bytes(search + 8 * from, search + 8 * to);
+  const firstFrom = async (hash: number): Promise<number> => {
+    let low = 0;
+    for (let high = labels; low < high;) {
+      const middle = (low + high) >>> 1;
+      if ((await entries(middle, middle + 1)).readUInt32BE() < hash) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  };
   return {
     columns,
     rows: (block) => part(ROWS, ends[block - 1] ?? 0, ends[block] ?? -1),
-    async *candidates(label, value) {
-      const hash = hashOf(label, value);
-      let low = 0;
-      for (let high = labels; low < high;) {
-        const middle = (low + high) >>> 1;
-        if ((await entry(middle)).readUInt32BE() < hash) low = middle + 1;
-        else high = middle;
+    async candidates(hashes) {
+      const ranges: [number, number][] = [];
+      if (hashes.size * LABELS_PER_SEARCH > labels) ranges.push([0, labels]);
+      else for (const hash of hashes) ranges.push([await firstFrom(hash), await firstFrom(hash + 1)]);
+      const found = new Map<number, number[]>();
+      for (const [from, to] of ranges) {
+        const read = await entries(from, to);
+        for (let at = 0; at < to - from; at++) {
+          const hash = read.readUInt32BE(8 * at);
+          if (!hashes.has(hash)) continue;
+          const position = read.readUInt32BE(8 * at + 4);
+          if (position >= count) throw damaged(path, `its label ${from + at} belongs to no device`);
+          if (found.get(hash)?.push(position) === undefined) found.set(hash, [position]);
+        }
       }
-      for (; low < labels; low++) {
-        const found = await entry(low);
-        if (found.readUInt32BE() !== hash) return;
-        if (found.readUInt32BE(4) >= count) throw damaged(path, `its label ${low} belongs to no device`);
-        yield found.readUInt32BE(4);
-      }
+      return found;
     },
     async labelHashes() {
-      const entries = await bytes(search, search + 8 * labels);
-      return Uint32Array.from({ length: labels }, (_, at) => entries.readUInt32BE(8 * at));
+      const all = await entries(0, labels);
+      return Uint32Array.from({ length: labels }, (_, at) => all.readUInt32BE(8 * at));
     },
     close: () => handle.close(),
   };

@@ -5,6 +5,7 @@
  */
 import { join } from "node:path";
 
+import { groupedBy } from "../../base/collections/maps.js";
 import type { DeviceKey } from "../../base/encoding/cose-key.js";
 import { type BatchFacts, type BatchFolder, decodeRecord } from "../batch-folder.js";
 import { type SerialNumbers, storedSerials } from "../serial-file.js";
@@ -12,6 +13,7 @@ import { BLOCK_ROWS, INVENTORY_FILE, type InventoryFile, hashOf, openInventoryFi
 import { type KnownBatch, knownBatches } from "./known-batches.js";
 import { type LabelKind, addKinds, kindsOfBatch } from "./label-kinds.js";
 import { LABELS, type Label, comparable } from "./labels.js";
+import { visitRows } from "./stored-rows.js";
 
 export interface InventoryDevice {
   /** The index may change until the batch is registered. */
@@ -63,18 +65,33 @@ export interface Inventory {
    * Returns the device with an index. Prefers a registered batch, since unregistered ones may claim the same indexes.
    */
   device(index: number, selection?: BatchSelection): Promise<InventoryDevice | undefined>;
+  /** Works like `device` for many indexes, and reads no block twice. */
+  devicesAt(indexes: readonly number[], selection?: BatchSelection): Promise<Map<number, InventoryDevice>>;
   /**
    * Returns up to `MAXIMUM_MATCHES` devices with this whole text as a label, each once: by serial number, MAC, then
    * name.
    */
   find(text: string, selection?: BatchSelection): Promise<LabelMatch[]>;
+  /** Works like `find` for each text, with one pass over the batches for each of `labels`. */
+  findAll(texts: readonly string[], selection?: BatchSelection, labels?: readonly Label[]): Promise<LabelMatch[][]>;
+  /** Passes each device that has a serial number, in the order of `devices`, which takes several times as long. */
+  visitSerials(selection: BatchSelection, visit: (index: number, serial: string) => void): Promise<void>;
   /** Returns the kinds of labels in the batches, and among the registered serial numbers of their fleets. */
   labelKinds(selection?: BatchSelection): Promise<ReadonlySet<LabelKind>>;
 }
 
 export const MAXIMUM_MATCHES = 100;
+const NO_SERIALS: SerialNumbers = new Map();
 
 type Batch = InventoryBatch & KnownBatch;
+
+/** The values of one label that a search asks for. */
+interface Wanted {
+  readonly by: Label;
+  /** By the value in the form of `comparable`: the matches of each text that has it. */
+  readonly matches: ReadonlyMap<string | undefined, readonly LabelMatch[][]>;
+  readonly hashes: ReadonlySet<number>;
+}
 
 /**
  * @param path the registrar's data folder
@@ -114,9 +131,9 @@ class FolderInventory implements Inventory {
       const file = await fileOf(batch.folder);
       try {
         for (let at = Math.max(0, (selection.from ?? 0) - batch.facts.base); at < batch.facts.count;) {
-          const devices = await this.#read(batch, file, at, BLOCK_ROWS - (at % BLOCK_ROWS));
-          at += devices.length;
-          yield* devices;
+          const length = Math.min(BLOCK_ROWS - (at % BLOCK_ROWS), batch.facts.count - at);
+          const positions = Array.from({ length }, () => at++);
+          yield* await this.#read(batch, file, positions);
         }
       } finally {
         await file?.close();
@@ -124,31 +141,61 @@ class FolderInventory implements Inventory {
     }
   }
 
-  async device(index: number, selection: BatchSelection = {}): Promise<InventoryDevice | undefined> {
-    const batch = this.#selected(selection).find((one) => contains(one, index));
-    if (batch === undefined) return undefined;
-    const file = await fileOf(batch.folder);
-    return (await this.#read(batch, file, index - batch.facts.base, 1).finally(() => file?.close()))[0];
+  async device(index: number, selection?: BatchSelection): Promise<InventoryDevice | undefined> {
+    return (await this.devicesAt([index], selection)).get(index);
   }
 
-  async find(text: string, selection: BatchSelection = {}): Promise<LabelMatch[]> {
-    const matches: LabelMatch[] = [];
-    for (const by of LABELS) {
-      const value = comparable(by, text);
-      if (value === undefined) continue;
-      const hash = hashOf(by, value);
-      for (const batch of this.#selected(selection)) {
-        const sent = by === "serial" ? await this.#indexesOfRegistered(batch, value) : [];
-        const indexes = sent.filter((index) => contains(batch, index));
-        if (indexes.length === 0 && batch.labelHashes?.includes(hash) === false) continue;
-        for await (const device of this.#labelled(batch, by, value, indexes)) {
-          if (matches.some(({ device: { batch: name, index } }) => name === device.batch && index === device.index))
-            continue;
-          if (matches.push({ device, by }) === MAXIMUM_MATCHES) return matches;
-        }
+  async devicesAt(indexes: readonly number[], selection: BatchSelection = {}): Promise<Map<number, InventoryDevice>> {
+    const [batches, devices] = [this.#selected(selection), new Map<number, InventoryDevice>()];
+    for (const [batch, own] of groupedBy(indexes, (index) => batches.find((one) => contains(one, index)))) {
+      if (batch === undefined) continue;
+      const file = await fileOf(batch.folder);
+      try {
+        for (const positions of inBlocks(own.map((index) => index - batch.facts.base)))
+          for (const device of await this.#read(batch, file, positions)) devices.set(device.index, device);
+      } finally {
+        await file?.close();
       }
     }
-    return matches;
+    return devices;
+  }
+
+  async find(text: string, selection?: BatchSelection): Promise<LabelMatch[]> {
+    return (await this.findAll([text], selection))[0] as LabelMatch[];
+  }
+
+  async findAll(
+    texts: readonly string[],
+    selection: BatchSelection = {},
+    labels: readonly Label[] = LABELS,
+  ): Promise<LabelMatch[][]> {
+    const all = texts.map((): LabelMatch[] => []);
+    for (const by of labels) {
+      const matches = groupedBy(all, (_, at) => comparable(by, texts[at]));
+      matches.delete(undefined);
+      if (matches.size === 0) continue;
+      const hashes = new Set([...matches.keys()].map((value) => hashOf(by, value as string)));
+      const sent = new Map<SerialNumbers, readonly number[]>();
+      for (const batch of this.#selected(selection)) {
+        const serials = by === "serial" ? await this.#registered(batch) : NO_SERIALS;
+        const indexes = sent.get(serials) ?? this.#holdersIn(serials, [...matches.keys()]);
+        sent.set(serials, indexes);
+        const positions = indexes.filter((index) => contains(batch, index)).map((index) => index - batch.facts.base);
+        if (positions.length === 0 && batch.labelHashes?.some((hash) => hashes.has(hash)) === false) continue;
+        await this.#search(batch, { by, matches, hashes }, positions);
+      }
+    }
+    return all;
+  }
+
+  async visitSerials(selection: BatchSelection, visit: (index: number, serial: string) => void): Promise<void> {
+    for (const batch of this.#selected(selection)) {
+      const registered = await this.#registered(batch);
+      await visitRows(batch.folder, ({ index, cells }) => {
+        const serial = registered.get(index) ?? cells[0];
+        if (serial) visit(index, serial);
+      });
+    }
   }
 
   async labelKinds(selection: BatchSelection = {}): Promise<ReadonlySet<LabelKind>> {
@@ -161,18 +208,24 @@ class FolderInventory implements Inventory {
     return kinds;
   }
 
-  /** @param indexes devices that have the label because it was sent to validators */
-  async *#labelled(
-    batch: Batch,
-    by: Label,
-    value: string,
-    indexes: readonly number[],
-  ): AsyncGenerator<InventoryDevice> {
+  /**
+   * Adds the matches in a batch.
+   * @param sent the positions of devices that have a wanted label because it was sent to validators
+   */
+  async #search(batch: Batch, { by, matches, hashes }: Wanted, sent: readonly number[]): Promise<void> {
     const file = await fileOf(batch.folder);
     try {
-      for (const index of indexes) yield* await this.#read(batch, file, index - batch.facts.base, 1);
-      for await (const position of file?.candidates(by, value) ?? []) {
-        yield* (await this.#read(batch, file, position, 1)).filter((device) => comparable(by, device[by]) === value);
+      // A name may be that of a million devices. The margin is for those whose label only has the same hash.
+      const listed = [...((await file?.candidates(hashes))?.values() ?? [])].flatMap((positions) =>
+        positions.slice(0, 2 * MAXIMUM_MATCHES),
+      );
+      for (const positions of inBlocks([...sent, ...listed])) {
+        for (const device of await this.#read(batch, file, positions)) {
+          const isSame = ({ device: other }: LabelMatch): boolean =>
+            other.batch === device.batch && other.index === device.index;
+          for (const own of matches.get(comparable(by, device[by])) ?? [])
+            if (own.length < MAXIMUM_MATCHES && !own.some(isSame)) own.push({ device, by });
+        }
       }
     } finally {
       await file?.close();
@@ -187,7 +240,7 @@ class FolderInventory implements Inventory {
   }
 
   async #registered({ facts: { registered } }: Batch): Promise<SerialNumbers> {
-    if (registered === undefined) return new Map();
+    if (registered === undefined) return NO_SERIALS;
     const serials =
       this.#serials.get(registered.fleetId) ?? (await storedSerials(this.#path, registered.fleetId)).serials;
     this.#serials.set(registered.fleetId, serials);
@@ -195,8 +248,7 @@ class FolderInventory implements Inventory {
   }
 
   /** Finds devices by a serial number that was sent to validators. Within a fleet, all but one of them are revoked. */
-  async #indexesOfRegistered(batch: Batch, value: string): Promise<readonly number[]> {
-    const serials = await this.#registered(batch);
+  #holdersIn(serials: SerialNumbers, values: readonly (string | undefined)[]): readonly number[] {
     if (serials.size === 0) return [];
     let indexes = this.#indexes.get(serials);
     if (indexes === undefined) {
@@ -206,19 +258,19 @@ class FolderInventory implements Inventory {
         indexes.set(label, [...(indexes.get(label) ?? []), index]);
       }
     }
-    return indexes.get(value) ?? [];
+    return values.flatMap((value) => indexes.get(value) ?? []);
   }
 
-  /** Returns up to `count` devices of one block. */
-  async #read(batch: Batch, file: InventoryFile | undefined, from: number, count: number): Promise<InventoryDevice[]> {
-    const length = Math.min(count, batch.facts.count - from);
-    const records = await batch.folder.someRecords(from, length);
+  /** @param positions within one block, ascending */
+  async #read(batch: Batch, file: InventoryFile | undefined, positions: readonly number[]): Promise<InventoryDevice[]> {
+    const [from, last] = [positions[0] as number, positions.at(-1) as number];
+    const records = await batch.folder.someRecords(from, last - from + 1);
     const rows = await file?.rows(Math.floor(from / BLOCK_ROWS));
     const registered = await this.#registered(batch);
-    return Array.from({ length }, (_, i) => {
-      const index = batch.facts.base + from + i;
-      const { key, joinMethod } = decodeRecord(records, i);
-      const [serial, mac, name, ...cells] = rows?.[(from % BLOCK_ROWS) + i] ?? [];
+    return positions.map((position) => {
+      const index = batch.facts.base + position;
+      const { key, joinMethod } = decodeRecord(records, position - from);
+      const [serial, mac, name, ...cells] = rows?.[position % BLOCK_ROWS] ?? [];
       const columns = Object.create(null) as Record<string, string>;
       file?.columns.forEach((heading, column) => (columns[heading] = cells[column] ?? ""));
       return {
@@ -234,6 +286,12 @@ class FolderInventory implements Inventory {
       };
     });
   }
+}
+
+/** Sorts positions, and groups them by their block. */
+function inBlocks(positions: readonly number[]): Iterable<readonly number[]> {
+  const sorted = [...new Set(positions)].sort((one, other) => one - other);
+  return groupedBy(sorted, (position) => Math.floor(position / BLOCK_ROWS)).values();
 }
 
 function contains({ facts: { base, count } }: Batch, index: number): boolean {

@@ -15,11 +15,9 @@ export async function refuseDuplicates(
   fleetId: number,
   entries: readonly Entry[],
 ): Promise<void> {
-  const holders: number[][] = [];
-  for (const { row } of entries) {
-    const matches = await inventory.find(cleanCell(row.serialNumber), { fleetId });
-    holders.push(matches.filter(({ by }) => by === "serial").map(({ device }) => device.index));
-  }
+  const serials = entries.map(({ row }) => cleanCell(row.serialNumber));
+  const matches = await inventory.findAll(serials, { fleetId }, ["serial"]);
+  const holders = matches.map((own) => own.map(({ device }) => device.index));
   const named = [...new Set(holders.flat())];
   const revoked = new Set(named.length === 0 ? [] : await revokedAlready(ledger, named));
   const seen = new Set<string>();

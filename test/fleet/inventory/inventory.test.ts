@@ -1,14 +1,16 @@
-import { readFile, writeFile } from "node:fs/promises";
+import { open, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
+import { openDeviceFinder } from "../../../src/fleet/answers/device-finder.js";
 import type { BatchFolder } from "../../../src/fleet/batch-folder.js";
 import { provisionBatch } from "../../../src/fleet/factory.js";
 import { matchInventory } from "../../../src/fleet/inventory/batch-import.js";
 import { importInventory } from "../../../src/fleet/inventory/import.js";
+import { InventoryWriter, hashOf, openInventoryFile } from "../../../src/fleet/inventory/inventory-file.js";
 import { type InventoryDevice, openInventory } from "../../../src/fleet/inventory/inventory.js";
 import { saveInventory } from "../../../src/fleet/inventory/stored-rows.js";
 import { createRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
@@ -19,6 +21,7 @@ import { PASSPHRASE, swarmkeep } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { codeOf, errorOf } from "../../errors.js";
 import { ed25519Holder } from "../../ca/core/fixtures.js";
+import { Replacements } from "../../savings.js";
 import { DIGITS, KEYS, sourceOf } from "./lists.js";
 
 /** More than two blocks of the file. */
@@ -107,6 +110,44 @@ describe("the inventory of a registrar", () => {
     expect(await find("hall  5")).to.deep.equal(["name 266", "name 267"]);
     expect(await find("SN-8")).to.deep.equal(["serial 264", "name 263"]);
     for (const text of ["SN-08", "256", ""]) expect(await find(text), text).to.deep.equal([]);
+  });
+
+  it("finds hundreds of scattered names and indexes with a few readings of each file", async () => {
+    const finder = await openDeviceFinder(
+      folder,
+      async () => undefined,
+      async () => [],
+    );
+    const positions = Array.from({ length: 300 }, (_, i) => 20 + ((i * 263) % 500));
+    const names = positions.map((at, i) => [`SN-${at}`, `serial:sn-${at}`, `index:${256 + at}`][i % 3] as string);
+    const handle = await open(lamps.file("batch.json"));
+    const [prototype, { read }, { replace, restore }] = [Object.getPrototypeOf(handle), handle, new Replacements()];
+    await handle.close();
+    let reads = 0;
+    replace(prototype, "read", function (this: unknown, ...given: unknown[]) {
+      reads++;
+      return Reflect.apply(read, this, given);
+    });
+    const found = await finder.findAll(names).finally(restore);
+    expect(found.map(({ device }) => device?.serial)).to.deep.equal(positions.map((at) => `SN-${at}`));
+    expect(reads).to.be.within(1, 40);
+  });
+
+  it("finds single labels in a file that is too large to be read as a whole", async () => {
+    const [writer, count, path] = [new InventoryWriter(), 21_000, join(await scratchFolder(), "inventory.bin")];
+    for (let at = 0; at < count; at++) writer.add([`sn-${at}`, "", at % 7_000 === 1 ? "twin" : ""]);
+    await writeFile(path, writer.finish([]));
+    const file = (await openInventoryFile(path, count))!;
+    const positions = async (label: "serial" | "name", value: string) => [
+      ...(await file.candidates(new Set([hashOf(label, value)]))).values(),
+    ];
+    const found = [
+      await positions("serial", "sn-20999"),
+      await positions("name", "twin"),
+      await positions("name", "x"),
+    ];
+    await file.close();
+    expect(found).to.deep.equal([[[20_999]], [[1, 7_001, 14_001]], []]);
   });
 
   it("prefers registered serial numbers, also in batches without a list", async () => {
