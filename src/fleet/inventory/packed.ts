@@ -64,17 +64,24 @@ export class PackedKeys {
 const WORDS = 4;
 /** Tables that grow separately, so that growth needs little spare memory. */
 const TABLES = 64;
+/** Size of the filter that spares most absent values their SHA-256, as when a short list is compared with a fleet. */
+const FILTER_BITS = 20;
 
 /** Maps values to numbers by their hashes, with open addressing. */
 export class NumbersByValue {
   readonly #tables = Array.from({ length: TABLES }, () => ({ words: new Uint32Array(8 * WORDS), count: 0 }));
+  readonly #filter = new Uint8Array(2 ** FILTER_BITS / 8);
 
   get(kind: string, value: string | Uint8Array): number | undefined {
+    const bit = filterBitOf(value);
+    if (((this.#filter[bit >>> 3] as number) & (1 << (bit & 7))) === 0) return undefined;
     return this.#find(kind, value, undefined);
   }
 
   /** Returns the number already stored for a value. For a new value, stores `number` and returns undefined. */
   claim(kind: string, value: string | Uint8Array, number: number): number | undefined {
+    const bit = filterBitOf(value);
+    this.#filter[bit >>> 3] = (this.#filter[bit >>> 3] as number) | (1 << (bit & 7));
     return this.#find(kind, value, number);
   }
 
@@ -90,6 +97,14 @@ export class NumbersByValue {
     if (++table.count > (0.8 * table.words.length) / WORDS) table.words = doubled(table.words);
     return undefined;
   }
+}
+
+/** FNV-1a. A kind has either texts or bytes as its values. */
+function filterBitOf(value: string | Uint8Array): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < value.length; at++)
+    hash = Math.imul(hash ^ (typeof value === "string" ? value.charCodeAt(at) : (value[at] as number)), 0x01000193);
+  return hash >>> (32 - FILTER_BITS);
 }
 
 function slotOf(words: Uint32Array, entry: ArrayLike<number>): number {

@@ -2,6 +2,7 @@
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { BatchFacts } from "../../fleet/batch-folder.js";
 import { type Inventory, type InventoryDevice, openInventory } from "../../fleet/inventory/inventory.js";
+import type { ReturningList } from "../../fleet/inventory/returning-list.js";
 import { serialKey } from "./plan.js";
 
 export interface NamedFleet {
@@ -30,11 +31,15 @@ export async function nameOfFleet(folder: string, fleetId: number): Promise<stri
   return batches.find(({ name, facts }) => facts.fleetName === name && facts.registered?.fleetId === fleetId)?.name;
 }
 
-/** Returns the fleet's devices by `serialKey`. A replaced device gives way to its successor, which has a higher index. */
-export async function devicesBySerial({ inventory, fleetId }: NamedFleet): Promise<Map<string, InventoryDevice>> {
-  const devices = new Map<string, InventoryDevice>();
-  if (fleetId === undefined) return devices;
-  for await (const device of inventory.devices({ fleetId }))
-    if (device.serial !== undefined) devices.set(serialKey(device.serial), device);
-  return devices;
+/**
+ * Returns the device of each row of a list; undefined for a new one. A replaced device gives way to its successor,
+ * which has a higher index.
+ */
+export async function devicesOfRows(
+  { inventory, fleetId }: NamedFleet,
+  rows: ReturningList,
+): Promise<(InventoryDevice | undefined)[]> {
+  if (fleetId === undefined) return [];
+  const serials = Array.from({ length: rows.length }, (_, position) => serialKey(rows.row(position).cells[0] ?? ""));
+  return (await inventory.findAll(serials, { fleetId }, ["serial"])).map((matches) => matches.at(-1)?.device);
 }

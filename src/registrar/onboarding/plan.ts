@@ -23,6 +23,7 @@ import { conflict, expectWhole } from "../requests.js";
 
 /** A result has all its tokens in memory. The name leaves room for the number of a batch. */
 export const ONBOARD_LIMITS = { devices: 50_000, name: 56 } as const;
+const COUNT = "the number of devices in one list";
 const NO_SERIAL = `needs a serial number of one line, with at most ${TOKEN_LIMITS.serialNumber} characters`;
 
 export interface OnboardPlan {
@@ -109,5 +110,16 @@ async function readDevices(request: OnboardRequest, rows: ReturningList): Promis
 }
 
 function expectCount(count: number): void {
-  expectWhole(count, "the number of devices in one list", ONBOARD_LIMITS.devices, 1);
+  if (count > ONBOARD_LIMITS.devices) {
+    throw new SwarmkeepError(
+      `the list has more than ${ONBOARD_LIMITS.devices} devices, which is the limit for one call`,
+      {
+        kind: "usage",
+        code: "bad-number",
+        advice: "Split the list, and add each part to the same fleet. A list need not repeat the earlier devices.",
+        details: { field: COUNT },
+      },
+    );
+  }
+  expectWhole(count, COUNT, ONBOARD_LIMITS.devices, 1);
 }

@@ -18,8 +18,8 @@ import type { Connection } from "../connections.js";
 import { findProfile } from "../profiles/keeping.js";
 import { type Candidate, expectUsable, reviewProfile } from "../profiles/review.js";
 import type { RegistrarSession } from "../session.js";
-import { type NamedFleet, devicesBySerial } from "./named-fleet.js";
-import { type OnboardPlan, serialKey } from "./plan.js";
+import { type NamedFleet, devicesOfRows } from "./named-fleet.js";
+import type { OnboardPlan } from "./plan.js";
 import { lifetimeOf, scopeOf } from "./terms.js";
 
 /** Stands in for the scope of a registrar that has no grant yet. */
@@ -83,7 +83,7 @@ async function listedDevices(
   fleet: NamedFleet,
   profile: CertificateProfile,
 ): Promise<(Candidate & { readonly isChanged: boolean })[]> {
-  const [known, { first }, columns] = [await devicesBySerial(fleet), fleet, columnsOf(profile)];
+  const [known, { first }, columns] = [await devicesOfRows(fleet, rows), fleet, columnsOf(profile)];
   const terms = {
     scope: await scopeOf(ledger, account, request, first).catch((error: unknown) =>
       request.dryRun === true && error instanceof SwarmkeepError && error.code === "no-grant"
@@ -97,7 +97,7 @@ async function listedDevices(
   let next = await nextBase(ledger);
   return Array.from({ length: rows.length }, (_, position) => {
     const row = rows.row(position);
-    const stored = known.get(serialKey(row.cells[0] ?? ""));
+    const stored = known[position];
     const isKept = stored !== undefined && request.update !== true;
     const device = isKept ? stored : withCells(stored ?? { ...BLANK, index: next++ }, rows.headings, row.cells);
     const isChanged = stored === undefined || textOf(stored) !== textOf(device);

@@ -13,8 +13,8 @@ import { openBatch } from "../batches.js";
 import { findDevices } from "../devices.js";
 import { type DeviceName, conflict } from "../requests.js";
 import type { Issuing } from "./issuing.js";
-import { devicesBySerial, namedFleet } from "./named-fleet.js";
-import { ONBOARD_LIMITS, type OnboardPlan } from "./plan.js";
+import { type NamedFleet, devicesOfRows, namedFleet } from "./named-fleet.js";
+import { ONBOARD_LIMITS, type OnboardPlan, serialKey } from "./plan.js";
 import { isStranded, readStanding } from "./stranded.js";
 import { type StoredToken, readTokens } from "./token-store.js";
 
@@ -38,12 +38,14 @@ export async function selectDevices(
   const { registrar, folder } = issuing.turn;
   const named = await namedDevices(issuing, typeof reissue === "object" ? reissue : []);
   const chosen = new Map(named);
-  for (const [serial, device] of await devicesBySerial(await namedFleet(folder, name)))
-    if (rows.length > 0 ? rows.withLabel("serial", serial) !== undefined : reissue === true)
-      chosen.set(device.index, device);
+  const fleet = await namedFleet(folder, name);
+  for (const device of reissue === true && rows.length === 0
+    ? await wholeFleet(fleet)
+    : await devicesOfRows(fleet, rows))
+    if (device !== undefined) chosen.set(device.index, device);
   if (chosen.size > ONBOARD_LIMITS.devices)
     throw conflict(
-      `${chosen.size} devices exceed the limit of ${ONBOARD_LIMITS.devices}`,
+      `the chosen devices exceed the limit of ${ONBOARD_LIMITS.devices} for one call`,
       "Give a part of them with --inventory.",
     );
   const revoked = new Set(await revokedAlready(issuing.connection.ledger, [...chosen.keys()]));
@@ -86,6 +88,16 @@ export async function selectDevices(
     ...about(without, "devices from another command or registrar get a token only with --reissue"),
   ];
   return { batches, warnings };
+}
+
+/** Leaves out the devices that have a successor, and stops at the first one above the limit. */
+async function wholeFleet({ inventory, fleetId }: NamedFleet): Promise<InventoryDevice[]> {
+  const devices = new Map<string, InventoryDevice>();
+  for await (const device of inventory.devices({ fleetId })) {
+    if (device.serial !== undefined) devices.set(serialKey(device.serial), device);
+    if (devices.size > ONBOARD_LIMITS.devices) break;
+  }
+  return [...devices.values()];
 }
 
 async function namedDevices(
