@@ -129,6 +129,23 @@ export function decodeCbor(bytes: Uint8Array, name: string, limits: CborLimits =
 }
 
 /**
+ * Returns the first values within nested arrays, in their order, from the beginning of an item. Returns undefined if
+ * these bytes have fewer, or are malformed.
+ */
+export function leadingScalars(bytes: Uint8Array, count: number): unknown[] | undefined {
+  const [tokenizer, values] = [new StrictTokenizer(bytes, DEFAULT_LIMITS), [] as unknown[]];
+  try {
+    while (values.length < count) {
+      const { type, value } = tokenizer.next();
+      if (SCALAR_TYPES.has(type)) values.push(value);
+    }
+    return values;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
  * Unlike cborg's decoder, it refuses malformed text and keeps U+FEFF at the beginning, so that different bytes never
  * give the same text.
  */

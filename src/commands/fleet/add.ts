@@ -29,7 +29,7 @@ import { warn } from "./named-devices.js";
 import { PROFILE, profileNamed } from "./profile-file.js";
 import { describeReview, notedLabel } from "./profile-text.js";
 import { classOption, lastingNameOption } from "./provision.js";
-import { readTokenTable } from "./token-file.js";
+import { checkTokenFile } from "./token-file.js";
 import { updateTokenTable } from "./token-table.js";
 
 interface AddOptions extends ListFlags {
@@ -89,11 +89,11 @@ async function add(context: CommandContext, options: AddOptions, name = ""): Pro
   await withSession(context, async (session) => {
     const { meshId } = session.registrar.mesh;
     // Before the registration, so that a mistyped name does not create a second fleet.
-    await readTokenTable(out, { meshId, fleetId: (await namedFleet(session.folder, name)).fleetId });
+    const file = await checkTokenFile(out, { meshId, fleetId: (await namedFleet(session.folder, name)).fleetId });
     const result = await onboardPlanned(session, plan);
     const { fleet, added, updated, changes, changedCells, tokens, missed } = result;
     for (const warning of result.warnings) warn(context, warning);
-    const { isWritten, count } = await updateTokenTable(context, session, out, fleet, tokens);
+    const { isWritten, count } = await updateTokenTable(context, session, file, fleet, tokens);
     const isUpdate = options.update === true;
     if (changedCells > 0 && !isUpdate) warn(context, "the list has changed cells, which only --update stores");
     const fresh = tokens.filter(({ isNew }) => isNew);

@@ -21,7 +21,7 @@ import { type CommandContext, action, readInput } from "../../terminal/command.j
 import { withSession } from "../shared/sessions.js";
 import { YES } from "../shared/terminal.js";
 import { DEVICE, confirmDevices, warn } from "./named-devices.js";
-import { readTokenTable } from "./token-file.js";
+import { checkTokenFile } from "./token-file.js";
 import { updateTokenTable } from "./token-table.js";
 
 interface ReplaceOptions extends Pick<ReplaceRequest, "key" | "credential" | "reason"> {
@@ -129,10 +129,10 @@ async function tokenWriter(
 ) {
   if (name === undefined)
     throw conflict(`--out writes a join token, but \`fleet add\` has not created fleet ${fleetId}`, "Leave it out.");
-  await readTokenTable(out, { meshId: session.registrar.mesh.meshId, fleetId });
+  const file = await checkTokenFile(out, { meshId: session.registrar.mesh.meshId, fleetId });
   return async (index: number, tokenLifetimeSeconds: number | undefined): Promise<number | null> => {
     const { tokens } = await onboard(session, { name, reissue: [index], tokenLifetimeSeconds });
-    await updateTokenTable(context, session, out, fleetId, tokens);
+    await updateTokenTable(context, session, file, fleetId, tokens);
     return tokens[0]?.expires ?? null;
   };
 }

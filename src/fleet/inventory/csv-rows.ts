@@ -47,6 +47,11 @@ type Texts = AsyncIterable<string> | Iterable<string>;
 
 /** Calls `visit` for each row that has a value. @param texts with LF as the line end */
 export async function readCsvRows(texts: Texts, dialect: Dialect, visit: (row: Row) => void): Promise<void> {
+  for await (const step of stepsOfCsv(texts, dialect, visit)) void step;
+}
+
+/** Works like `readCsvRows`, and pauses after each piece of text. */
+export async function* stepsOfCsv(texts: Texts, dialect: Dialect, visit: (row: Row) => void): AsyncGenerator<void> {
   let line = 1;
   const parser = new Parser({
     ...dialect,
@@ -81,9 +86,9 @@ export async function readCsvRows(texts: Texts, dialect: Dialect, visit: (row: R
       unended = text.includes("\n") ? 0 : unended + text.length;
       if (unended > 2 * MAXIMUM_ROW_LENGTH)
         throw new ListProblem(`line ${line} has more than ${MAXIMUM_ROW_LENGTH} characters`);
-      await feed(text);
+      yield await feed(text);
     }
-    await feed();
+    yield await feed();
   } catch (error) {
     if (!(error instanceof CsvError)) throw error;
     const length = error.code === "CSV_MAX_RECORD_SIZE" ? `has more than ${MAXIMUM_ROW_LENGTH} characters, or ` : "";
@@ -91,7 +96,7 @@ export async function readCsvRows(texts: Texts, dialect: Dialect, visit: (row: R
   }
 }
 
-function cellOf(text: string): string {
+export function cellOf(text: string): string {
   // Unwrap ="0123", which spreadsheets use for digits as text, and quotes that the parser leaves if a space follows.
   const enclosed = /^="([^"]*)"\s*$|^"([^"]*)"\s+$/.exec(text);
   return cleanCell((enclosed?.[1] ?? enclosed?.[2] ?? text).replaceAll(FOLD, "\n"));

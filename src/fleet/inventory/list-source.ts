@@ -66,13 +66,13 @@ async function sizeOfFile(path: string): Promise<number> {
 
 export const SPLIT = "Split the list into several batches, or remove columns.";
 
-export async function* piecesOf({ path, content }: ListSource): AsyncGenerator<Uint8Array> {
+export async function* piecesOf({ path, content }: ListSource, length = PIECE): AsyncGenerator<Uint8Array> {
   if (content !== undefined) {
-    for (let at = 0; at < content.length; at += PIECE) yield content.subarray(at, at + PIECE);
+    for (let at = 0; at < content.length; at += length) yield content.subarray(at, at + length);
     return;
   }
   try {
-    yield* createReadStream(path, { highWaterMark: PIECE });
+    yield* createReadStream(path, { highWaterMark: length });
   } catch (error) {
     throw fileError(path, error);
   }

@@ -1,6 +1,6 @@
 /** `onboard` and `fleet add` on a ledger in this process. Stubs stand in for the validators. */
 import { generateKeyPairSync } from "node:crypto";
-import { readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { appendFile, readFile, rename, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -21,10 +21,11 @@ import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js"
 import { JOIN_METHOD } from "../../../src/base/statements/cose.js";
 import { refused } from "../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
-import { decodeJoinToken } from "../../../src/ca/client/provisioning/join-token.js";
+import { decodeJoinToken, encodeJoinToken } from "../../../src/ca/client/provisioning/join-token.js";
 import type { Validators } from "../../../src/ca/client/swarm-signature.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { checkFleetScopes } from "../../../src/commands/doctor/fleet-scopes.js";
+import { TOKEN_FILE_LIMITS } from "../../../src/commands/fleet/token-file.js";
 import { policyOf } from "../../../src/fleet/fleet-policy.js";
 import { openInventory } from "../../../src/fleet/inventory/inventory.js";
 import { createRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
@@ -360,6 +361,52 @@ describe("adding devices with join tokens", () => {
     ]);
     await add("serial\n0081\n");
     expect(await readFile(out, "utf8")).to.contain(`"8949","0082","${one}"\r\n,"0081","${two}"`);
+  });
+
+  it("checks every row of a file of tokens that it has written itself, before it registers a device", async () => {
+    const { add, out } = await adding("checked");
+    const long = "ü".repeat(250);
+    await add(`serial\nC-1\n${long}\n`);
+    const [one = "", two = ""] = (await readFile(out, "utf8")).match(/skjoin1_[\w.]+/g)!;
+    const fileWith = (last: string) =>
+      `\ufeff"serial","token","note"\r\n"C-1","${one}","""ö"",\nok"\r\n${`"${long}","${two}",\r\n`.repeat(300)}${last}\r\n`;
+    const [token, before] = [decodeJoinToken(one), await nonce()];
+    const foreign = encodeJoinToken({ ...token, provisioning: { ...token.provisioning, meshId: new Uint8Array(32) } });
+    for (const [cell, problem] of [
+      [`${one.slice(0, 400)}x${one.slice(400)}`, "no valid join token in line 304"],
+      [`${one} sent`, "other text than a join token"],
+      [foreign, "a join token of another fleet"],
+    ]) {
+      await writeFile(out, fileWith(`"C-1","${cell}",`));
+      expect((await add("serial\nC-2\n")).stderr).to.contain(problem);
+    }
+    expect(await nonce()).to.equal(before);
+    for (const [at, serial] of ["C-1", "C-7"].entries()) {
+      await writeFile(out, fileWith(`"${serial}","${one}",`));
+      const { stdout, stderr } = await add("serial\nC-2\n");
+      expect([stdout.includes("303 in"), stderr.includes("corrected the row")]).to.deep.equal([true, at === 1]);
+      const [kept, added] = (await readFile(out, "utf8")).split('"C-2",');
+      expect([kept, decodeJoinToken(added!).serialNumber]).to.deep.equal([fileWith(`"C-1","${one}",`), "C-2"]);
+    }
+  });
+
+  it("extends a file of tokens beyond 256 MiB, and names the next step at the limits of file and list", async () => {
+    const { add, out } = await adding("large");
+    await add("serial\nG-1\n");
+    const notes = Buffer.from(`,,"${"n".repeat(60_000)}"\r\n`.repeat(100));
+    for (let size = 0; size <= 2 ** 28; size += notes.length) await appendFile(out, notes);
+    const { stdout, stderr } = await add("serial\nG-2\n");
+    expect(stdout, stderr).to.contain("1 new, 2 in");
+    expect((await stat(out)).size).to.be.above(2 ** 28);
+    const before = await nonce();
+    await truncate(out, TOKEN_FILE_LIMITS.bytes + 1);
+    expect((await add("serial\nG-3\n")).stderr)
+      .to.contain("file-too-large")
+      .and.to.contain("Give a new file with --out");
+    await rm(out);
+    const devices = Array.from({ length: 50_001 }, () => ({ serialNumber: "G-3" }));
+    expect((await errorOf(onboard(session, { name: "large", devices }))).advice).to.contain("Split the list");
+    expect(await nonce()).to.equal(before);
   });
 
   it("warns of fleets whose scope contains another's, when devices are added and in the checks of doctor", async () => {

@@ -17,9 +17,9 @@ import { enrolmentValue, readEnrolment } from "../../core/request.js";
 import type { Provisioning } from "./provisioning.js";
 
 /** Lets scanners for leaked secrets recognise a token. The digit is the format. */
-const PREFIX = "skjoin1_";
+export const PREFIX = "skjoin1_";
 const TOKENS = /skjoin1_[\w.]*/g;
-const CHECK_DIGITS = 8;
+export const CHECK_DIGITS = 8;
 export const TOKEN_LIMITS = { characters: 12_000, addresses: 24, serialNumber: 256 } as const;
 
 export interface JoinToken {
@@ -38,8 +38,14 @@ export function isTokenSerial(serial: string): boolean {
 
 const checkDigits = (body: string): string => bytesToHex(sha256(utf8ToBytes(body))).slice(0, CHECK_DIGITS);
 
+/** Without hyphens, a search for a serial number such as `SN-1` never matches another device's token. */
+export const toTokenText = (content: Uint8Array): string =>
+  Buffer.from(content).toString("base64url").replaceAll("-", ".");
+export const fromTokenText = (written: string): Uint8Array => Buffer.from(written.replaceAll(".", "-"), "base64url");
+
 export function encodeJoinToken({ serialNumber, issued, code, provisioning: own }: JoinToken): string {
   const { generation, keys, former } = own.groupKeys;
+  // token-outline.ts reads some of these fields by their position.
   const content = encodeCbor([
     serialNumber,
     issued,
@@ -62,8 +68,7 @@ export function encodeJoinToken({ serialNumber, issued, code, provisioning: own 
     [keys.bls, keys.ed25519],
     former ? [[former.keys.bls, former.keys.ed25519], former.since] : null,
   ]);
-  // Without hyphens, a search for a serial number such as `SN-1` never matches another device's token.
-  const body = PREFIX + Buffer.from(content).toString("base64url").replaceAll("-", ".");
+  const body = PREFIX + toTokenText(content);
   return body + checkDigits(body);
 }
 
@@ -133,7 +138,7 @@ export function decodeJoinToken(given: string): JoinToken {
     });
   }
   try {
-    return decodeTokenContent(new Uint8Array(Buffer.from(body.slice(PREFIX.length).replaceAll(".", "-"), "base64url")));
+    return decodeTokenContent(new Uint8Array(fromTokenText(body.slice(PREFIX.length))));
   } catch (error) {
     throw error instanceof Refusal ? badToken("its content is malformed") : error;
   }
