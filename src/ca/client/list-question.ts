@@ -6,6 +6,9 @@ import { SINCE, applyListChanges, listName, splitList } from "../core/x509/list-
 /** Throws a Refusal for a list that is invalid, expired, or older than one that the client has seen. */
 export type Verify = (list: Uint8Array) => unknown;
 
+/** A client asks with the same list until it has changed, and a name takes a hash of the whole list. */
+const names = new WeakMap<Uint8Array, string>();
+
 /** Asks for the changes since `known`, and for the whole list if the server does not have them. */
 export function listQuestion(
   path: string,
@@ -16,7 +19,9 @@ export function listQuestion(
   return async (get) => {
     if (known === undefined) return verified(await get(path));
     const parts = splitList(known);
-    const answer = await get(`${path}?${SINCE}=${listName(parts, nativeSha256)}`);
+    const name = names.get(known) ?? listName(parts, nativeSha256);
+    names.set(known, name);
+    const answer = await get(`${path}?${SINCE}=${name}`);
     // Static mirrors and older validators ignore `since`, and send the whole CRL in DER.
     if (answer[0] === DER.sequence) return verified(answer);
     if (answer.length === 0) return verified(known);

@@ -18,6 +18,7 @@ import { type X509Certificate, decodeX509Certificate } from "../../base/encoding
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
+import { CachedRead } from "../../base/runtime/file-stamp.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { KEY_TYPE } from "../../base/statements/cose.js";
 import { decodeText } from "../../base/statements/text.js";
@@ -42,6 +43,7 @@ import { followCompany } from "./x509-files.js";
 import { type ChainAsking, DeviceChain } from "./device-chain.js";
 import type { DatedData } from "../store.js";
 import { IssuerLists } from "../revocation/issuer-lists.js";
+import { VerifiedLists } from "../revocation/verified-lists.js";
 import { announcing } from "../../base/compat/peer.js";
 import { issuerToSend, rootsAt } from "../../ca/core/roots/overlap.js";
 
@@ -90,12 +92,27 @@ const certificatesPem = (all: readonly Uint8Array[]): string => all.map((one) =>
 const crlsPem = (all: readonly { encoded: Uint8Array }[]): string =>
   all.map(({ encoded }) => pem("X509 CRL", encoded)).join("");
 
+/** Returns a `crlsPem` that encodes the lists only if they differ from those of its last call. */
+function cachedCrlsPem(): typeof crlsPem {
+  let last: { readonly all: Parameters<typeof crlsPem>[0]; readonly text: string } = { all: [], text: "" };
+  return (all) => {
+    const isSame =
+      all.length === last.all.length &&
+      all.every(({ encoded }, i) => Buffer.compare(encoded, last.all[i]?.encoded as Uint8Array) === 0);
+    last = { all, text: isSame ? last.text : crlsPem(all) };
+    return last.text;
+  };
+}
+
 export class DeviceTwins {
   readonly #context: IssuanceContext;
   readonly #chain: DeviceChain;
   /** Calls are sequential, so that one certificate gets one twin, and an older file is never written last. */
   readonly #calls = new WorkQueue();
   readonly #lists: IssuerLists;
+  readonly #crlsOnDisk: CachedRead<StoredCrl[] | undefined>;
+  readonly #verified = new VerifiedLists<ReturnType<typeof verifyCrlTwin>["original"]>();
+  readonly #crlsPem = cachedCrlsPem();
   /**
    * Set if an issuer's CRL could not be fetched. The issuer may have left the issuer chain, which is then fetched
    * again.
@@ -108,6 +125,8 @@ export class DeviceTwins {
   constructor(context: IssuanceContext) {
     this.#context = context;
     this.#lists = new IssuerLists(context);
+    const read = (all: readonly Uint8Array[]) => all.map((encoded) => ({ ...decodeCrlTwin(encoded), encoded }));
+    this.#crlsOnDisk = new CachedRead([context.store.folder.file(CRLS_FILE)], () => this.#stored(CRLS_FILE, read));
     this.#chain = new DeviceChain(context, (chain) => this.#lists.confirm(chain));
   }
 
@@ -136,7 +155,7 @@ export class DeviceTwins {
       this.#isWarnedOfKey = twin.key.type === KEY_TYPE.ed25519;
       // Ignore a failure, so that the new CRLs still take effect. The next call tries again.
       await followCompany(this.#context, signal).catch(() => signal?.throwIfAborted());
-      return filesOf(this.#context, { twin, issuer }, chain, usable, crls);
+      return filesOf(this.#context, { twin, issuer }, chain, usable, crls, this.#crlsPem);
     });
   }
 
@@ -150,7 +169,14 @@ export class DeviceTwins {
     const chain = await this.#chain.stored();
     if (own === undefined || chain === undefined) return undefined;
     const usable = usableIssuers(chain, mesh.trust.generation, Math.max(seconds(clock), own.twin.notBefore));
-    return filesOf(this.#context, own, chain, usable, crl === false ? undefined : await this.#storedCrls());
+    return filesOf(
+      this.#context,
+      own,
+      chain,
+      usable,
+      crl === false ? undefined : await this.#storedCrls(),
+      this.#crlsPem,
+    );
   }
 
   /** Returns the stored CRLs and issuer chain with their dates. */
@@ -169,8 +195,7 @@ export class DeviceTwins {
   }
 
   async #storedCrls(): Promise<StoredCrl[]> {
-    const read = (all: readonly Uint8Array[]) => all.map((encoded) => ({ ...decodeCrlTwin(encoded), encoded }));
-    return this.#unstoredCrls ?? (await this.#stored(CRLS_FILE, read)) ?? [];
+    return this.#unstoredCrls ?? (await this.#crlsOnDisk.get()) ?? [];
   }
 
   /** Keeps one twin for each certificate and issuer: NSS refuses two certificates with the same issuer and serial. */
@@ -256,10 +281,11 @@ export class DeviceTwins {
     this.#lacksList = failures.length > 0;
     if (crls.length === 0 && stored.length === 0 && failures.length > 0) throw failures[0] as SwarmkeepError;
     for (const failure of failures) asking.onWarning(failure);
-    const isStored = (crl: StoredCrl): boolean => stored.some(({ encoded }) => equalBytes(encoded, crl.encoded));
+    const isStored = (crl: StoredCrl): boolean =>
+      stored.includes(crl) || stored.some(({ encoded }) => equalBytes(encoded, crl.encoded));
     if (this.#unstoredCrls === undefined && crls.every(isStored)) return crls;
     try {
-      await this.#store(CRLS_FILE, crlsPem(crls));
+      await this.#store(CRLS_FILE, crlsPem(crls)).finally(() => this.#crlsOnDisk.forget());
       this.#unstoredCrls = undefined;
     } catch (error) {
       this.#unstoredCrls = crls;
@@ -275,14 +301,18 @@ export class DeviceTwins {
   ): Promise<StoredCrl> {
     const { mesh, clock, checks } = this.#context;
     const verify = (encoded: Uint8Array): void => {
-      const trust = { issuers: [issuer], authority: meshAuthority(mesh.trust), groupKey: mesh.trust.keys.ed25519 };
-      const { thisUpdate, base } = verifyCrlTwin(encoded, trust, seconds(clock), checks.device).original;
+      const now = seconds(clock);
+      const { thisUpdate, base } = this.#verified.remember(encoded, [mesh.trust, issuer], now, () => {
+        const trust = { issuers: [issuer], authority: meshAuthority(mesh.trust), groupKey: mesh.trust.keys.ed25519 };
+        return verifyCrlTwin(encoded, trust, now, checks.device).original;
+      });
       if (base !== undefined) throw new Refusal("wrong-kind", `the list contains only the changes since list ${base}`);
       if (known === undefined || thisUpdate >= known.thisUpdate) return;
       const seen = `that of ${when(known.thisUpdate)}, which was seen before`;
       throw new Refusal("head-rollback", `the revocation list of ${when(thisUpdate)} is older than ${seen}`);
     };
     const encoded = await this.#lists.newest(issuer.number, known?.encoded, verify, signal);
+    if (encoded === known?.encoded) return known;
     const found = decodeCrlTwin(encoded);
     // Keep the first CRL of a head. Another one may lack the revocation of a single certificate, or differ only in its
     // signature, and each changed file makes servers reload.
@@ -319,6 +349,7 @@ async function filesOf(
   chain: IssuerChain,
   usable: readonly CertifiedIssuer[],
   crls: readonly StoredCrl[] | undefined,
+  encode: typeof crlsPem,
 ): Promise<TwinFiles> {
   const now = Math.max(seconds(clock), twin.notBefore);
   const sent = issuerToSend(issuer, chain.overlap, twin.notAfter);
@@ -330,7 +361,7 @@ async function filesOf(
     chain: certificatesPem([twin.encoded, sent]) + (await pemAbove(store, sent, now)),
     ca: certificatesPem([...usable.filter(hasCrl).map((each) => each.certificate.encoded), ...roots]),
     root: certificatesPem(roots),
-    crl: crls === undefined ? "" : crlsPem([...crls, ...rootCrlsAt(chain, now)]),
+    crl: crls === undefined ? "" : encode([...crls, ...rootCrlsAt(chain, now)]),
     crlEnds: (crls ?? []).map(({ nextUpdate }) => nextUpdate),
   };
 }

@@ -10,6 +10,8 @@ const PATIENCE_MILLISECONDS = { least: 750, most: 1_500 } as const;
 const MAXIMUM_REST_SECONDS = { usual: 60, overloaded: 300 } as const;
 /** Probability of using a slow or failed member as the spare, to find out whether it has recovered. */
 const SECOND_CHANCE = 0.25;
+/** A response time is stored again once it has changed by this factor and this time, to spare flash memory. */
+const NOTEWORTHY = { factor: 2, milliseconds: 100 } as const;
 
 export interface MemberTimesOptions {
   /** Scope of the device. */
@@ -23,6 +25,7 @@ export interface MemberTimesOptions {
 export class MemberTimes {
   readonly #options: MemberTimesOptions;
   readonly #latencies: Map<number, number>;
+  #stored: ReadonlyMap<number, number>;
   /** End of each member's Retry-After, in milliseconds since 1970, by account. */
   readonly #busyUntil = new Map<string, number>();
   /** End of each member's Retry-After for issuance only, after a full queue. Heads and revocations are not delayed. */
@@ -31,10 +34,22 @@ export class MemberTimes {
   constructor(options: MemberTimesOptions) {
     this.#options = options;
     this.#latencies = new Map(options.latencies);
+    this.#stored = options.latencies;
   }
 
   get latencies(): ReadonlyMap<number, number> {
     return this.#latencies;
+  }
+
+  /** Returns the response times if they differ much from the stored ones, and then takes them as stored. */
+  takeChanged(): ReadonlyMap<number, number> | undefined {
+    const hasChanged = [...this.#latencies].some(([seat, time]) => {
+      const stored = this.#stored.get(seat);
+      if (stored === undefined) return true;
+      const [less, more] = [Math.min(stored, time), Math.max(stored, time)];
+      return more > Math.max(NOTEWORTHY.factor * less, less + NOTEWORTHY.milliseconds);
+    });
+    return hasChanged ? (this.#stored = new Map(this.#latencies)) : undefined;
   }
 
   /** Members with an endpoint, the nearest first. */

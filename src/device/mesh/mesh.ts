@@ -555,7 +555,8 @@ export class Mesh {
       throw error;
     } finally {
       // A full disk must not discard the answer, which may be a revocation. Latencies only save time after a restart.
-      await store.saveLatencies(this.#times.latencies).catch(() => undefined);
+      const latencies = this.#times.takeChanged();
+      if (latencies !== undefined) await store.saveLatencies(latencies).catch(() => undefined);
       if (!this.#certifiedStored) await this.#storeCertified().catch((error) => this.#options.onUnstored?.(error));
     }
   }

@@ -21,6 +21,7 @@ import { when } from "../../base/statements/time.js";
 import type { IssuanceContext } from "../certificates/issuance.js";
 import { checkedGrace } from "../../ca/core/grace.js";
 import type { RollbackMarks } from "./rollback-marks.js";
+import { VerifiedLists } from "./verified-lists.js";
 
 /** The list of a large mesh has several megabytes. */
 export const CRL_LIMITS = { maximumAnswerBytes: MAXIMUM_CRL_LENGTH, timeoutMilliseconds: 60_000 } as const;
@@ -74,10 +75,14 @@ export function revocationReaders(
   marks: Pick<RollbackMarks, "heads" | "newestCrl">,
 ): RevocationReaders {
   const { newestCrl } = marks;
+  const lists = new VerifiedLists<ReturnType<typeof verifyCrl>>();
   const verified = (list: Uint8Array): ReturnType<typeof verifyCrl> => {
-    const { meshId, keys } = mesh.trust;
-    const group = { authority: meshAuthority({ meshId, keys, crlUrl: undefined }), groupKey: keys.ed25519 };
-    return verifyCrl(list, group, seconds(clock), checks.device);
+    const [{ trust }, now] = [mesh, seconds(clock)];
+    return lists.remember(list, [trust], now, () => {
+      const { meshId, keys } = trust;
+      const group = { authority: meshAuthority({ meshId, keys, crlUrl: undefined }), groupKey: keys.ed25519 };
+      return verifyCrl(list, group, now, checks.device);
+    });
   };
   return {
     head(body) {

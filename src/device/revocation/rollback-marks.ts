@@ -5,8 +5,10 @@
 import { rm } from "node:fs/promises";
 
 import { syncFolder } from "../../base/runtime/atomic-file.js";
+import { CachedRead } from "../../base/runtime/file-stamp.js";
 import type { HighMark } from "../../base/runtime/high-mark.js";
 import type { HeadMemory } from "../../ca/core/head-memory.js";
+import { splitList } from "../../ca/core/x509/list-changes.js";
 import type { DeviceStore } from "../store.js";
 import { forgetHeads, joinHeadMemories, verifierHeadFile } from "./head-file.js";
 import { CRL_FILES, keepCrl, storedCrl } from "./stored-crl.js";
@@ -16,6 +18,7 @@ export class RollbackMarks {
   readonly #store: DeviceStore;
   readonly #formerHeads: string;
   readonly #onUnstored: (error: unknown) => void;
+  readonly #storedCrl: CachedRead<Uint8Array | undefined>;
   #heads: HeadMemory;
   #unstoredCrl: Uint8Array | undefined;
 
@@ -25,6 +28,10 @@ export class RollbackMarks {
     this.#store = store;
     this.#formerHeads = store.folder.file(verifierHeadFile(store.provisioning.meshId));
     this.#heads = this.#open();
+    this.#storedCrl = new CachedRead(
+      CRL_FILES.map((name) => store.folder.file(name)),
+      () => storedCrl(store),
+    );
   }
 
   /** Another object after each call of `forget`. */
@@ -38,8 +45,10 @@ export class RollbackMarks {
   }
 
   /** Returns the last CRL, also if it has expired, unless it is dated before `newestSeen`. */
-  async crl(newestSeen?: number): Promise<Uint8Array | undefined> {
-    return this.#unstoredCrl ?? storedCrl(this.#store, newestSeen);
+  async crl(newestSeen = 0): Promise<Uint8Array | undefined> {
+    if (this.#unstoredCrl !== undefined) return this.#unstoredCrl;
+    const list = await this.#storedCrl.get();
+    return list && splitList(list).issued >= newestSeen ? list : undefined;
   }
 
   /**
@@ -49,7 +58,7 @@ export class RollbackMarks {
   async keepCrl(list: Uint8Array, issued: number): Promise<boolean> {
     const heads = this.#heads;
     // Store the CRL before raising the mark. Otherwise a crash in between would make the stored CRL unusable.
-    const unstored = await keepCrl(this.#store, list).catch((error: unknown) => (this.#onUnstored(error), list));
+    const unstored = await this.#storeCrl(list).catch((error: unknown) => (this.#onUnstored(error), list));
     if (heads !== this.#heads) return false;
     this.#unstoredCrl = unstored ?? undefined;
     await this.newestCrl.raise(issued).catch(this.#onUnstored);
@@ -65,6 +74,11 @@ export class RollbackMarks {
     await this.newestCrl.reset();
     for (const name of [...CRL_FILES, "proof.cbor"]) await rm(folder.file(name), { force: true });
     await syncFolder(folder.path);
+  }
+
+  async #storeCrl(list: Uint8Array): Promise<void> {
+    if (list === (await this.#storedCrl.get().catch(() => undefined))) return;
+    await keepCrl(this.#store, list).finally(() => this.#storedCrl.forget());
   }
 
   #open(): HeadMemory {

@@ -2,12 +2,12 @@
  * Serves the times of a TLS folder's certificate and CRL to Prometheus; deploy/monitoring/alerts.yml has their alerts. They
  * are timestamps, so that a rule can go on counting when the agent is dead.
  */
-import { stat } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { HttpListener } from "../../base/net/http-listener.js";
 import { type Health, startSideServer } from "../../base/net/side-server.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { CachedRead } from "../../base/runtime/file-stamp.js";
 import { withFreeSpace } from "../../base/runtime/free-space.js";
 import { METRICS_TYPE, gauge } from "../../base/runtime/metric-text.js";
 import { type DatedFile, type Validity, datedFiles, readValidities } from "./file-validity.js";
@@ -32,14 +32,11 @@ function firstToEnd(times: readonly Validity[]): Validity {
 
 /** Returns a function that reads a file's times, and parses the file only after a change: a CRL can have megabytes. */
 function timesOf(folder: string, name: DatedFile): () => Promise<Validity> {
-  let known: { readonly version: string; readonly times: Promise<Validity[]> } | undefined;
+  const cached = new CachedRead([join(folder, name)], () => readValidities(folder, name));
   return async () => {
-    const file = await stat(join(folder, name)).catch(() => undefined);
-    const version = [file?.ino, file?.size, file?.ctimeMs].join();
-    if (known?.version !== version) known = { version, times: readValidities(folder, name) };
-    const times = await known.times;
+    const times = await cached.get();
     // The cause of a failed read may pass.
-    if (times.length === 0) known = undefined;
+    if (times.length === 0) cached.forget();
     return firstToEnd(times);
   };
 }

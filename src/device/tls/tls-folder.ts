@@ -31,6 +31,7 @@ import {
   writeAtomically,
 } from "../../base/runtime/atomic-file.js";
 import { accessOf, isKept } from "../../base/runtime/file-access.js";
+import { stampOf } from "../../base/runtime/file-stamp.js";
 import { type Clock, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import type { Agent } from "../agent.js";
@@ -255,6 +256,21 @@ export async function writeMaterial(options: TlsFolderOptions, partial: PartialT
   await applyChanges(options, changes, obsolete);
   await grantCustody(options, chain);
   return [...changes.keys()];
+}
+
+/** Returns a `writeMaterial` that opens no file while the material and the folder are as they were at its last call. */
+function folderWriter(options: TlsFolderOptions): (material: PartialTlsMaterial) => Promise<TlsFileName[]> {
+  const paths = Object.keys(MODES).map((name) => join(options.folder, name));
+  let last: readonly unknown[] = [];
+  return async (material) => {
+    const { chain, ca, crl, root, key } = material;
+    const state = [stampOf(paths), chain, ca, crl, root, key === undefined];
+    if (state.every((part, i) => part === last[i])) return grantCustody(options, chain).then(() => []);
+    last = [];
+    const written = await writeMaterial(options, material);
+    if (written.length === 0) last = state;
+    return written;
+  };
 }
 
 /** A token that cannot sign only causes a warning, so that the hook still runs for the other files. */
@@ -499,6 +515,7 @@ async function keepFolder(
     options.onWarning?.(warning);
   };
   const settled = { ...options, onWarning };
+  const write = folderWriter(settled);
   let wasListed = false;
   /** Seconds until the next check of the device's standing, after a renewal has interrupted the pause. */
   let left = 0;
@@ -548,7 +565,7 @@ async function keepFolder(
       followRole(material);
       if (material.isListed && !wasListed) options.onWarning?.(listedWarning(options));
       wasListed = material.isListed;
-      const written = await writeMaterial(settled, material);
+      const written = await write(material);
       const files = [...new Set([...restored.splice(0), ...written])];
       crlEnds = material.crlEnds;
       if (files.length > 0) onEvent({ event: "written", files });

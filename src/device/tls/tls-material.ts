@@ -169,19 +169,41 @@ async function materialOf(
       if (isReplaced && error instanceof SwarmkeepError && error.code === "key-missing") return { key: undefined };
       throw error;
     });
-    return { ...twins, ...own, isListed: parsePem(twins.crl).some(({ der }) => lists(der, certificate)) };
+    return { ...twins, ...own, isListed: twinsList(agent, twins.crl, files.chain, certificate) };
   }
   if (files.ca === files.certificate) source.onWarning?.(noAuthority());
   // Found by the chain's own certificate: during a renewal, the compact certificate may already have another key.
   const own = await exported(keystore, expectDeviceKey(decodeDeviceCertificate(certificate).key));
-  return {
-    ...own,
-    chain: files.chain,
-    ca: files.ca,
-    crl: list === undefined ? "" : pem("X509 CRL", list),
-    crlEnds: list === undefined ? [] : [readCrlFrame(list).nextUpdate],
-    isListed: list !== undefined && lists(list, certificate),
+  const listed =
+    list === undefined ? { crl: "", crlEnds: [], isListed: false } : listPart(list, files.chain, certificate);
+  return { ...own, chain: files.chain, ca: files.ca, ...listed };
+}
+
+type ListPart = Pick<PartialTlsMaterial, "crl" | "crlEnds" | "isListed">;
+/** The agent returns the same array until its list changes. */
+const listParts = new WeakMap<Uint8Array, { readonly chain: string; readonly part: ListPart }>();
+
+function listPart(list: Uint8Array, chain: string, certificate: Uint8Array): ListPart {
+  const known = listParts.get(list);
+  if (known?.chain === chain) return known.part;
+  const part = {
+    crl: pem("X509 CRL", list),
+    crlEnds: [readCrlFrame(list).nextUpdate],
+    isListed: lists(list, certificate),
   };
+  listParts.set(list, { chain, part });
+  return part;
+}
+
+const twinListings = new WeakMap<Agent, { readonly crl: string; readonly chain: string; readonly isListed: boolean }>();
+
+/** Returns whether a list of the P-256 issuer names the certificate, and decodes the lists only after a change. */
+function twinsList(agent: Agent, crl: string, chain: string, certificate: Uint8Array): boolean {
+  const known = twinListings.get(agent);
+  if (known?.crl === crl && known.chain === chain) return known.isListed;
+  const isListed = parsePem(crl).some(({ der }) => lists(der, certificate));
+  twinListings.set(agent, { crl, chain, isListed });
+  return isListed;
 }
 
 /**

@@ -25,7 +25,7 @@ export function describeOutage(times: MeshTimes): string[] {
           `outage       without validators and chain, devices authenticate each other for ${durationText(budget)}, except in the day after a re-key`,
           ...(lag > 0
             ? [
-                `             devices of the profile client do so for ${durationText(60 * Math.floor((budget - lag) / 60))}, and learn of a revoked server hours late`,
+                `             devices of the profile client do so for ${durationText(3_600 * Math.floor((budget - lag) / 3_600))}, and learn of a revoked server hours late`,
               ]
             : []),
           `             certificates of \`fleet add\` last ${durationText(lifetimeForBudget(times))} by default`,

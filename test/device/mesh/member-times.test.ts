@@ -26,6 +26,19 @@ describe("members contacted first by a device", () => {
     expect(seats(times.order(members))).to.deep.equal([2, 3, 4, 5, 6, 7, 1]);
   });
 
+  it("stores response times again only after a large change", () => {
+    const times = timesWith(() => 0.5);
+    const isStored = (milliseconds: number): boolean => (times.answered(first, milliseconds), !!times.takeChanged());
+    expect([10, 110, 200, 390, Infinity, Infinity].map(isStored)).to.deep.equal([
+      true,
+      false,
+      true,
+      false,
+      true,
+      false,
+    ]);
+  });
+
   it("tries a lower-ranked member as the spare now and then, since it may have recovered", () => {
     const order = timesWith(() => 0.5).order(members);
     expect(seats(timesWith(() => 0.5).withSecondChance(order, 4))).to.deep.equal([1, 2, 3, 4, 5, 6, 7]);
