@@ -49,12 +49,12 @@ describe("following the revocation list by role", () => {
   after(endSavings);
   after(removeScratchFolders);
 
-  it("asks one member for a client's standing and list, eight times a day, and holds no request", async () => {
+  it("asks one member for a client's standing and list, every three hours, and holds no request", async () => {
     await run("client", 30 * HOUR);
-    await pass(24 * HOUR);
+    await pass(12 * HOUR);
     const counts = requests();
     expect(counts.map(([proofs]) => proofs)).to.deep.equal(counts.map(([, asked]) => asked));
-    expect(counts.reduce((sum, [proofs]) => sum + proofs, 0)).to.equal(8);
+    expect(counts.reduce((sum, [proofs]) => sum + proofs, 0)).to.equal(4);
     expect(counts.filter(([proofs]) => proofs > 0).length, "members take turns").to.be.at.least(3);
     expect([all.held, all.problems]).to.deep.equal([0, []]);
   });
@@ -94,6 +94,15 @@ describe("following the revocation list by role", () => {
       expect([isCurrent(), all.held]).to.deep.equal([true, 2]);
     });
   }
+
+  it("follows the lists of the P-256 issuer at the same pace", async () => {
+    await all.issuer.publish([1]);
+    await run("client", 5 * HOUR, { issuer: "p256" });
+    await pass(1_200);
+    expect(lists()).to.equal(0);
+    await pass(600);
+    expect([lists() > 0, all.held, all.problems]).to.deep.equal([true, 0, []]);
+  });
 
   it("keeps a client's --interval", async () => {
     await run("client", 30 * HOUR, { interval: "1m" });
