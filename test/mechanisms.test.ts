@@ -127,6 +127,7 @@ const RULES: readonly Rule[] = [
       "device/certificates/device-twins.ts": OWN_PEM,
       "device/certificates/x509-files.ts": OWN_PEM,
       "device/run-once.ts": OWN_PEM,
+      "device/tls/client-checks.ts": OWN_PEM,
       "device/tls/file-validity.ts": OWN_PEM,
       "device/tls/tls-list.ts": OWN_PEM,
       "device/tls/tls-material.ts": OWN_PEM,
