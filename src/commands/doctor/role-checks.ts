@@ -66,12 +66,17 @@ export async function checkRole({ path, role }: Examined): Promise<readonly Find
   if (role === "validator") findings.push(...(await attempt("files", () => checkValidator(path, user !== undefined))));
   if (role === "holder") findings.push(...(await attempt("files", () => checkHolder(path, user !== undefined))));
   if (role === "registrar") findings.push(...(await attempt("device-keys", () => checkRegistrar(path))));
+  if (role === "registrar") findings.push(...(await attempt("disk", () => checkAudit(path))));
   if (role === "keys") findings.push(...(await attempt("files", () => checkCustodians(path))));
   return findings;
 }
 
 async function checkRegistrar(path: string): Promise<Finding[]> {
   return (await loaded("doctor", () => import("./delivered-keys.js"))).checkDeliveredKeys(path);
+}
+
+async function checkAudit(path: string): Promise<Finding[]> {
+  return (await loaded("doctor", () => import("./audit-size.js"))).checkAuditSize(path);
 }
 
 async function checkRoot(path: string): Promise<Finding[]> {

@@ -4,6 +4,7 @@ import type { Collection } from "./collection.js";
 import { collectIssuances } from "./issuances.js";
 import { collectListings, firstBlockOf } from "./listings.js";
 import type { AuditFolder } from "./orders.js";
+import { noteGrowth } from "./size.js";
 import type { AuditSources, AuditedFleet } from "./sources.js";
 import { AuditStore, type Progress } from "./store.js";
 
@@ -50,6 +51,7 @@ export async function collectAudit(
   // A gap or a code matters for as long as a certificate from it would be kept.
   const ordersBefore = cutoff - MAXIMUM_CODE_LIFETIME - longestLifetime(sources.fleets);
   while (await withStore((store) => store.forget(cutoff, ordersBefore, DELETED_PER_TURN))) signal.throwIfAborted();
+  await withStore((store) => noteGrowth(folder, store));
 }
 
 const longestLifetime = (fleets: readonly AuditedFleet[]): number =>

@@ -37,6 +37,19 @@ export type Certified = {
   readonly names: readonly string[] | null;
 };
 
+/** @param id distinguishes and orders the entries of one device in one second */
+export type StoredEntry = AuditEntry & { readonly id: string; readonly device: number };
+
+export const issuanceId = (serial: string, key: string | null): string => `c${serial}${key?.slice(0, 16) ?? ""}`;
+
+export interface AuditFilter {
+  readonly fleet?: number | undefined;
+  readonly devices?: readonly number[] | undefined;
+  /** Entries from `since` until before `until`, in seconds since 1970. */
+  readonly since?: number | undefined;
+  readonly until?: number | undefined;
+}
+
 /** The fields that an entry may lack. */
 export const BLANK = {
   orderedBy: null,

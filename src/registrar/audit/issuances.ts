@@ -5,8 +5,8 @@ import { RECORD_KEPT } from "../../ca/record/entries.js";
 import type { RevocationNote } from "../../ca/record/notes.js";
 import { type IssuedCertificate, OVERLAP_SECONDS } from "../../fleet/fleet-record.js";
 import type { Collection } from "./collection.js";
-import { type AuditGap, BLANK } from "./entries.js";
-import type { AuditStore, Progress, StoredEntry } from "./store.js";
+import { type AuditGap, BLANK, type StoredEntry, issuanceId } from "./entries.js";
+import type { AuditStore, Progress } from "./store.js";
 
 /**
  * Seconds between two readings of all that the members keep. They find certificates that a late repeat has completed,
@@ -49,7 +49,7 @@ function issuanceOf(store: AuditStore, one: IssuedCertificate, fleet: number, la
   const { index: device, serial, key = null, notBefore: time, expires = null, way: protocol, details } = one;
   const entry = {
     ...BLANK,
-    id: `c${serial}${key?.slice(0, 16) ?? ""}`,
+    id: issuanceId(serial, key),
     type: "issuance",
     time,
     fleet,

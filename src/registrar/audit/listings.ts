@@ -9,9 +9,9 @@ import { bitsOf, entriesOf } from "../../ledger/bitmap.js";
 import type { LedgerEvent, LedgerEventNamed } from "../../ledger/events.js";
 import { isJoint } from "../../shards/core/joint/settings.js";
 import type { Collection } from "./collection.js";
-import { type AuditGap, BLANK } from "./entries.js";
+import { type AuditGap, BLANK, type StoredEntry } from "./entries.js";
 import { rotationReference } from "./orders.js";
-import { type AuditStore, NO_DEVICE, type Progress, type StoredEntry } from "./store.js";
+import { type AuditStore, NO_DEVICE, type Progress } from "./store.js";
 
 const TYPES = {
   Revoked: "revocation",

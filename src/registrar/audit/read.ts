@@ -1,7 +1,7 @@
 /** Reads the audit record for an export. */
-import type { AuditEntry, AuditGap } from "./entries.js";
+import type { AuditEntry, AuditFilter, AuditGap, StoredEntry } from "./entries.js";
 import type { AuditFolder } from "./orders.js";
-import { type AuditFilter, AuditStore, NO_DEVICE, type StoredEntry, collectedUntil } from "./store.js";
+import { AuditStore, NO_DEVICE, collectedUntil } from "./store.js";
 
 const PAGE_ENTRIES = 5_000;
 /** A collection that is older is reported as a gap. Finality takes up to a quarter of an hour on public chains. */

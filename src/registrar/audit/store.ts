@@ -1,7 +1,7 @@
 /**
  * The database of the audit record, `audit/audit.sqlite`. Only one process can have it open, so the daemon and commands
  * open it for a page at a time, under the lock of its folder. Every write can be repeated, so a collection that was
- * interrupted, or runs twice, loses and doubles nothing.
+ * interrupted, or runs twice, loses and doubles nothing. The table `entries` has all that `PackedIssuances` lacks.
  */
 import { makeFolder } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -9,8 +9,9 @@ import { failpoint } from "../../base/runtime/failpoint.js";
 import { takeLock, whileLocked } from "../../base/runtime/lock.js";
 import { SqliteStore, isBeingCopied } from "../../base/runtime/sqlite-store.js";
 import type { Value } from "../../base/runtime/sqlite.js";
-import type { AuditEntry, AuditGap, Certified } from "./entries.js";
+import type { AuditFilter, AuditGap, Certified, StoredEntry } from "./entries.js";
 import { type AuditFolder, type Order, takeOrders } from "./orders.js";
+import { PackedIssuances, isPackable } from "./packed-issuances.js";
 
 export const DEFAULT_RETENTION_SECONDS = 400 * 86_400;
 /** Longer than a backup can postpone a turn. */
@@ -42,7 +43,8 @@ const SCHEMA = `CREATE TABLE IF NOT EXISTS entries (id, ${columns(FIELDS)});
   CREATE INDEX IF NOT EXISTS byAge ON orders (time) WHERE action != 'acme-credential';
   CREATE TABLE IF NOT EXISTS gaps (fleet, reason, time, until);
   CREATE TABLE IF NOT EXISTS progress (fleet PRIMARY KEY, certificates, swept, block, blockTime);
-  CREATE TABLE IF NOT EXISTS settings (name PRIMARY KEY, value)`;
+  CREATE TABLE IF NOT EXISTS settings (name PRIMARY KEY, value);
+  ${PackedIssuances.SCHEMA}`;
 
 const INSERT = `INSERT INTO entries VALUES (?${",?".repeat(FIELDS.length)}) ON CONFLICT DO UPDATE
   SET isConfirmed = max(isConfirmed, excluded.isConfirmed),
@@ -50,8 +52,6 @@ const INSERT = `INSERT INTO entries VALUES (?${",?".repeat(FIELDS.length)}) ON C
   WHERE excluded.isConfirmed > isConfirmed
     OR ${COMPLETED.map((name) => `(${name} IS NULL AND excluded.${name} IS NOT NULL)`).join(" OR ")}`;
 
-/** @param id distinguishes and orders the entries of one device in one second */
-export type StoredEntry = AuditEntry & { readonly id: string; readonly device: number };
 /** The stored device of an entry that has none, since SQL neither compares nor deduplicates nulls. */
 export const NO_DEVICE = -1;
 
@@ -70,23 +70,23 @@ export interface Progress {
 /** Returns the time until which a fleet has been collected. */
 export const collectedUntil = ({ certificates, blockTime }: Progress): number => Math.min(certificates, blockTime);
 
-export interface AuditFilter {
-  readonly fleet?: number | undefined;
-  readonly devices?: readonly number[] | undefined;
-  /** Entries from `since` until before `until`, in seconds since 1970. */
-  readonly since?: number | undefined;
-  readonly until?: number | undefined;
-}
-
 type Row = Record<string, Value>;
 
 const listOf = (names: Value | undefined): string[] | null => (typeof names === "string" ? names.split(" ") : null);
 
+const entryOf = (row: Row): StoredEntry =>
+  ({ ...row, isConfirmed: row["isConfirmed"] === 1, names: listOf(row["names"]) }) as unknown as StoredEntry;
+
+const inOrder = (a: StoredEntry, b: StoredEntry): number =>
+  a.time - b.time || a.device - b.device || Number(a.id > b.id) - Number(a.id < b.id);
+
 export class AuditStore {
   readonly #store: SqliteStore;
+  readonly #packed: PackedIssuances;
 
   private constructor(store: SqliteStore) {
     this.#store = store;
+    this.#packed = new PackedIssuances(store);
   }
 
   /**
@@ -146,10 +146,14 @@ export class AuditStore {
 
   /** Returns the content of a device's last certificate until a time, or of that with a serial. */
   certified(device: number, time: number, serial: string | null = null): Certified | undefined {
-    const sql = `SELECT ${columns(CERTIFIED)} FROM entries WHERE device = ? AND time <= ? AND type = 'issuance'
+    const sql = `SELECT * FROM entries WHERE device = ? AND time <= ? AND type = 'issuance'
       AND (certificate = ? OR ? IS NULL AND isConfirmed) ORDER BY time DESC LIMIT 1`;
-    const [row] = this.#all(sql, device, time, serial, serial);
-    return row && ({ ...row, names: listOf(row["names"]) } as unknown as Certified);
+    const whole = this.#all(sql, device, time, serial, serial).map(entryOf);
+    const last = whole
+      .concat(this.#packed.last(device, time, serial) ?? [])
+      .sort(inOrder)
+      .at(-1);
+    return last && (Object.fromEntries(CERTIFIED.map((name) => [name, last[name]])) as Certified);
   }
 
   /** Returns whether a revocation or a hold repeats one that is in force at its time. */
@@ -167,14 +171,37 @@ export class AuditStore {
     const insert = (item: T): void => {
       const entry = entryOf(item);
       if (entry === undefined || Math.max(entry.time, entry.expires ?? 0) < cutoff) return;
-      const row = { ...entry, isConfirmed: Number(entry.isConfirmed), names: entry.names?.join(" ") ?? null };
-      this.#run(INSERT, entry.id, ...FIELDS.map((name) => row[name]));
+      this.#add(entry);
     };
     const slices = Array.from({ length: Math.ceil(items.length / ROWS_PER_WRITE) }, (_, i) =>
       items.slice(i * ROWS_PER_WRITE, (i + 1) * ROWS_PER_WRITE),
     );
     await Promise.all(slices.map((slice) => this.#store.write(() => slice.forEach(insert))));
     failpoint("audit.entries-stored");
+  }
+
+  #add(entry: StoredEntry): void {
+    const packed = entry.type === "issuance" ? this.#packed.at(entry) : undefined;
+    if (packed?.id === entry.id) {
+      if (!COMPLETED.some((name) => packed[name] === null && entry[name] !== null)) return;
+      // This is rare, so the entry moves to the table that can complete it.
+      this.#packed.remove(packed);
+      this.#addWhole(packed);
+    } else if (packed === undefined && isPackable(entry)) {
+      const sql = "SELECT 1 FROM entries WHERE time = ? AND device = ? AND id = ?";
+      if (this.#all(sql, entry.time, entry.device, entry.id).length === 0) return this.#packed.add(entry);
+    }
+    this.#addWhole(entry);
+  }
+
+  #addWhole(entry: StoredEntry): void {
+    const row = { ...entry, isConfirmed: Number(entry.isConfirmed), names: entry.names?.join(" ") ?? null };
+    this.#run(INSERT, entry.id, ...FIELDS.map((name) => row[name]));
+  }
+
+  /** See `PackedIssuances`. */
+  unsharedPart(): number {
+    return this.#packed.unsharedPart();
   }
 
   progress(): Progress[] {
@@ -218,11 +245,16 @@ export class AuditStore {
     const selection = devices ? `INDEXED BY byDevice WHERE device IN (${devices.map(() => "?").join()}) AND` : "WHERE";
     const sql = `SELECT * FROM entries ${selection} (time, device, id) > (?, ?, ?) AND time < ?
       AND (? IS NULL OR fleet = ?) ORDER BY time, device, id LIMIT ?`;
-    const start = [...(devices ?? []), after?.time ?? since, after?.device ?? NO_DEVICE, after?.id ?? ""];
-    return this.#all(sql, ...start, until, fleet, fleet, limit).map(
-      (row) =>
-        ({ ...row, isConfirmed: row["isConfirmed"] === 1, names: listOf(row["names"]) }) as unknown as StoredEntry,
-    );
+    const from = { time: after?.time ?? since, device: after?.device ?? NO_DEVICE };
+    const start = [...(devices ?? []), from.time, from.device, after?.id ?? ""];
+    const whole = this.#all(sql, ...start, until, fleet, fleet, limit).map(entryOf);
+    // Without this end, each page of a fleet that has no packed issuances would search all of them.
+    const end = Math.min(until, (whole[limit - 1]?.time ?? Infinity) + 1);
+    // The first packed issuance may be `after` itself.
+    const all = [...whole, ...this.#packed.page({ ...filter, until: end }, from, limit + 1)].sort(inOrder);
+    // This also drops the copy that a program up to 0.6.0 makes of a packed issuance.
+    const isNew = (entry: StoredEntry, before = after): boolean => before === undefined || inOrder(before, entry) < 0;
+    return all.filter((entry, i) => isNew(entry) && isNew(entry, all[i - 1])).slice(0, limit);
   }
 
   /** Seconds for which an entry is kept after its time, or after the end of its certificate. */
@@ -236,7 +268,7 @@ export class AuditStore {
   }
 
   /**
-   * Deletes up to `limit` entries and as many orders. A credential's accounts last for ever, and so does its order.
+   * Deletes up to `limit` rows of each table. A credential's accounts last for ever, and so does its order.
    * @param cutoff entries that have ended before this time are deleted
    * @param ordersBefore the same for orders and gaps
    * @returns whether more may be left
@@ -248,7 +280,12 @@ export class AuditStore {
       (SELECT ${key} FROM orders WHERE time < ? AND action != 'acme-credential' LIMIT ?)`;
     return this.#store.write(() => {
       this.#run("DELETE FROM gaps WHERE until < ?", ordersBefore);
-      return Math.max(this.#run(entries, cutoff, limit), this.#run(orders, ordersBefore, limit)) === limit;
+      const deleted = [
+        this.#run(entries, cutoff, limit),
+        this.#packed.forget(cutoff, limit),
+        this.#run(orders, ordersBefore, limit),
+      ];
+      return deleted.includes(limit);
     });
   }
 }

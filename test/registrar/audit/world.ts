@@ -8,11 +8,10 @@ import { revocationEntries } from "../../../src/ca/core/revocation.js";
 import { digits, hexOf } from "../../../src/ca/record/entries.js";
 import type { LedgerEvent } from "../../../src/ledger/events.js";
 import { collectAudit } from "../../../src/registrar/audit/collect.js";
-import type { AuditEntry, AuditGap } from "../../../src/registrar/audit/entries.js";
+import type { AuditEntry, AuditFilter, AuditGap } from "../../../src/registrar/audit/entries.js";
 import { type AuditFolder, noteOrder } from "../../../src/registrar/audit/orders.js";
 import { auditEntries, auditGaps } from "../../../src/registrar/audit/read.js";
 import type { AuditSources } from "../../../src/registrar/audit/sources.js";
-import type { AuditFilter } from "../../../src/registrar/audit/store.js";
 import { NOW, POLICY, REGISTRAR, type RecordMesh } from "../../ca/node/record/record-mesh.js";
 
 export const folderAt = (path: string): AuditFolder => ({ file: (...names) => join(path, ...names) });
