@@ -4,15 +4,26 @@
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
+import * as v from "../../base/encoding/schema.js";
 import type { SqliteStore } from "../../base/runtime/sqlite-store.js";
 import type { Value } from "../../base/runtime/sqlite.js";
 import { type AuditFilter, type StoredEntry, issuanceId } from "./entries.js";
 
 /** The fields in `contents.fields`, as a JSON list in this order. */
 const SHARED = [
-  ...(["orderedBy", "proof", "protocol", "key", "scope", "commonName", "serialNumber", "names"] as const),
-  ...(["reason", "account"] as const),
-];
+  "orderedBy",
+  "proof",
+  "protocol",
+  "key",
+  "scope",
+  "commonName",
+  "serialNumber",
+  "names",
+  "reason",
+  "account",
+] as const;
+const TEXT = v.nullable(v.string());
+const FIELDS = v.tuple([TEXT, TEXT, TEXT, TEXT, TEXT, TEXT, TEXT, v.nullable(v.strings), TEXT, TEXT]);
 /** Number of a device's newest contents that an issuance may share. An EST client has one for each forwarder. */
 const COMPARED_CONTENTS = 8;
 /** Number of the newest issuances from which `unsharedPart` is estimated. */
@@ -34,7 +45,11 @@ interface Row {
 type Place = Pick<StoredEntry, "time" | "device">;
 
 function entryOf({ time, device, lifetime, serial, fleet, fields }: Row): StoredEntry {
-  const [orderedBy, proof, protocol, key, scope, commonName, serialNumber, names, reason, account] = JSON.parse(fields);
+  const [orderedBy, proof, protocol, key, scope, commonName, serialNumber, names, reason, account] = v.readJson(
+    FIELDS,
+    fields,
+    v.damagedFile("audit/audit.sqlite"),
+  );
   const certificate = bytesToHex(serial);
   // The order is that of an export's fields.
   return {
@@ -96,18 +111,27 @@ export class PackedIssuances {
     const newest = this.#all<{ number: number; isSame: number }>(
       `SELECT number, fleet = ? AND fields = ? AS isSame FROM contents WHERE device = ?
         ORDER BY number DESC LIMIT ${COMPARED_CONTENTS}`,
-      ...[fleet, fields, device],
+      fleet,
+      fields,
+      device,
     );
     const number = newest.find(({ isSame }) => isSame === 1)?.number ?? (newest[0]?.number ?? -1) + 1;
     // Node binds every number as a float, which takes eight bytes.
     const whole = "CAST(? AS INTEGER)";
     this.#all(
       `INSERT INTO contents VALUES (${whole}, ${whole}, 1, ${whole}, ?) ON CONFLICT DO UPDATE SET uses = uses + 1`,
-      ...[device, number, fleet, fields],
+      device,
+      number,
+      fleet,
+      fields,
     );
     this.#all(
       `INSERT INTO issuances VALUES (${whole}, ${whole}, ${whole}, ?, ${whole})`,
-      ...[time, device, (expires as number) - time, hexToBytes(certificate as string), number],
+      time,
+      device,
+      (expires as number) - time,
+      hexToBytes(certificate as string),
+      number,
     );
   }
 

@@ -8,7 +8,7 @@ import type { AuditFolder } from "./orders.js";
 import { type AuditStore, DEFAULT_RETENTION_SECONDS } from "./store.js";
 
 /** Measured bytes in the database, with indexes and the free room in pages. */
-export const AUDIT_BYTES = { issuance: 62, content: 400 } as const;
+export const AUDIT_BYTES = { issuance: 62, content: 320 } as const;
 /** The mean part of a lifetime after which an agent renews (`renewalTime`). */
 const RENEWED_AFTER = 2 / 3 - 0.05;
 

@@ -252,7 +252,7 @@ export class AuditStore {
     const end = Math.min(until, (whole[limit - 1]?.time ?? Infinity) + 1);
     // The first packed issuance may be `after` itself.
     const all = [...whole, ...this.#packed.page({ ...filter, until: end }, from, limit + 1)].sort(inOrder);
-    // This also drops the copy that a program up to 0.6.0 makes of a packed issuance.
+    // This also drops the copy that an earlier version makes of a packed issuance.
     const isNew = (entry: StoredEntry, before = after): boolean => before === undefined || inOrder(before, entry) < 0;
     return all.filter((entry, i) => isNew(entry) && isNew(entry, all[i - 1])).slice(0, limit);
   }

@@ -21,9 +21,20 @@ function renewal(device: number, age: number, changes: Partial<StoredEntry> = {}
   const names = [`${device}.abcdefghijklmnop.swarmkeep.internal`, "city.grp.abcdefghijklmnop.swarmkeep.internal"];
   return {
     ...BLANK,
-    ...{ id: issuanceId(certificate as string, key), type: "issuance", time: NOW + age, fleet: 1, device },
-    ...{ orderedBy: "device", proof: "certificate", protocol: "own", certificate, expires: NOW + age + HOUR, key },
-    ...{ scope: "grp:city", commonName: names[0] as string, names },
+    id: issuanceId(certificate as string, key),
+    type: "issuance",
+    time: NOW + age,
+    fleet: 1,
+    device,
+    orderedBy: "device",
+    proof: "certificate",
+    protocol: "own",
+    certificate,
+    expires: NOW + age + HOUR,
+    key,
+    scope: "grp:city",
+    commonName: names[0] as string,
+    names,
     ...changes,
   };
 }
@@ -135,6 +146,6 @@ describe("the compact form of the audit record", () => {
       await store.setRetention(200 * DAY);
       await noteGrowth(folder, store);
     });
-    expect((await check(7))[0]?.message).to.contain("about 20 MB with a retention of 200d, but only 7 MB are free");
+    expect((await check(7))[0]?.message).to.contain("about 17 MB with a retention of 200d, but only 7 MB are free");
   });
 });
