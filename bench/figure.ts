@@ -47,6 +47,8 @@ export interface GasRow {
 export interface OffchainRow extends Omit<GasRow, "gas"> {
   readonly value: number;
   readonly unit: string;
+  /** The model of the processor that has measured it. Older rows have none. */
+  readonly processor?: string;
 }
 
 type Goal = Pick<Figure | GasRow, "goal" | "atLeast">;

@@ -53,7 +53,7 @@ const PARTS_SHOWN = [
 ];
 
 const INTRODUCTION = `This page lists the results of the benchmarks. Each row links to its [method](#methods), and names the version
-that was in development when it was measured. Rows are not measured again for each version. [Further
+that was in development when it was measured, with the processor if that was recorded. Rows are not measured again for each version. [Further
 measurements](measurements.md) has the values that have no row, [capacity](capacity.md) what to plan, and
 [costs](costs.md) the totals.
 
@@ -77,7 +77,7 @@ export function figuresPage(gas: readonly GasRow[], offchain: readonly OffchainR
       `${number(row.value)} ${row.unit}`,
       meetsGoal(row, row.value) ? goal(row) : `${goal(row)}: ${reasonForMiss(row.operation) ?? ""}`,
       elsewhere(row),
-      row.version,
+      row.processor === undefined ? row.version : `${row.version}, on ${row.processor}`,
       methodLink(row.operation),
     ]);
     return `## ${title}\n\n${table(["figure", "value", "goal", "best published elsewhere", "version", "method"], cells)}`;

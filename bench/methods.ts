@@ -22,7 +22,7 @@ function localParameters(): string {
 }
 
 export const COMMON_SETTINGS = `Every benchmark runs on one Linux machine with two shared x86-64 cores and Node 22, over loopback. The processor
-is an Intel Xeon at 2 GHz or an AMD EPYC, and the results do not record which. From 0.5.0 on, a fleet's day and
+is an Intel Xeon at 2 GHz or an AMD EPYC, and rows before 0.7.0 do not record which. From 0.5.0 on, a fleet's day and
 the ratios to Vault ran on the Xeon. Since times depend on the machine, most are
 given as a ratio to a baseline that takes turns with them in the same run.
 
@@ -192,7 +192,7 @@ small: the longest pause can exceed its goal, and so can the memory on a machine
   },
   {
     title: "Handover under load",
-    operations: /^handover(OverSteady|Seconds)/,
+    operations: /^handover(ToNewOverSteady|Seconds)/,
     text: `In a local mesh of four, three validators get a day's records: three certificates of 12 hours for each device,
 each with one further row. The quota is 8, which leaves each device a serial that needs no fresh proof. After
 600 enrolments, devices with P-256 keys arrive at a fixed rate, however long earlier ones take, and follow

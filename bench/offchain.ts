@@ -29,7 +29,7 @@ import { fleetTraffic } from "./offchain/fleetTraffic.js";
 import { wireTraffic } from "./offchain/wireTraffic.js";
 import { floodedValidatorCpuPercent } from "./offchain/floodedValidatorCpuPercent.js";
 import { frostSignMilliseconds5of7 } from "./offchain/frostSignMilliseconds5of7.js";
-import { handoverOverSteady } from "./offchain/handoverOverSteady.js";
+import { handoverToNewOverSteady } from "./offchain/handoverToNewOverSteady.js";
 import { agentInstalledMegabytes, validatorInstalledMegabytes } from "./offchain/installedMegabytes.js";
 import { idleValidator } from "./offchain/idleValidator.js";
 import { inventoryMegabytes1M } from "./offchain/inventoryMegabytes1M.js";
@@ -137,7 +137,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   consortiumIdleKilobytesPerSecond,
   jointShardCoresAt1M,
   ...recordsAt1M,
-  ...handoverOverSteady,
+  ...handoverToNewOverSteady,
   ...start5Years,
   floodedValidatorCpuPercent,
 ];

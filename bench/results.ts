@@ -1,5 +1,6 @@
 /** The committed results in bench/results/*.json, one row for each figure in the order of gas.ts and offchain.ts. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { cpus } from "node:os";
 
 import { packageVersion } from "../src/base/runtime/version.js";
 import type { Figure, GasRow, OffchainFigure, OffchainRow } from "./figure.js";
@@ -30,7 +31,8 @@ export function storeGas(figure: Figure, gas: number): void {
 export function storeOffchain(figure: OffchainFigure, measured: number): void {
   const { operation, unit } = figure;
   const value = Number(measured.toPrecision(4));
-  store<OffchainRow>(OFFCHAIN_FILE, OFFCHAIN, { operation, value, unit, ...common(figure) });
+  const processor = cpus()[0]?.model.replaceAll(/\s+/g, " ").trim() ?? "unknown";
+  store<OffchainRow>(OFFCHAIN_FILE, OFFCHAIN, { operation, value, unit, ...common(figure), processor });
 }
 
 /** Replaces one row, and keeps those of figures that were not measured. */

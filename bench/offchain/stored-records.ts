@@ -11,6 +11,7 @@ import { validatorFolder } from "../../src/local/validator-folders.js";
 import { startValidatorProcess } from "../../src/local/validator-process.js";
 
 const DAY = 86_400;
+export const VALIDATORS = [1, 2, 3, 4];
 /** Certificates of 12 hours are renewed three times a day; every second device has both forms. */
 const RENEWALS = 3;
 /**
@@ -31,7 +32,7 @@ export async function stopValidators({ running }: LocalMesh): Promise<void> {
 export async function startValidators(local: LocalMesh): Promise<void> {
   const { workspace, running } = local;
   await Promise.all(
-    [1, 2, 3, 4].map(async (number) => {
+    VALIDATORS.map(async (number) => {
       const started = await startValidatorProcess({
         name: `validator ${number}`,
         dataFolder: validatorFolder(workspace, number),
@@ -79,7 +80,7 @@ export async function storeDay(local: LocalMesh, devices: number, period: number
   await fill(issuedOf(local, 1), devices, period, hasNotes);
   for (const number of [2, 3])
     await copyFile(join(issuedOf(local, 1), "issued.sqlite"), join(issuedOf(local, number), "issued.sqlite"));
-  for (const number of [1, 2, 3, 4]) {
+  for (const number of VALIDATORS) {
     // Simulate a day in office, so that the next handover requests that day's certificates, and members do not
     // compare them with each other before.
     const book = await IssuedStore.open(issuedOf(local, number));
