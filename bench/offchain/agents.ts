@@ -11,7 +11,7 @@ import { initDevice, loadChecks } from "../../src/device/open.js";
 import type { LocalMesh } from "../../src/local/local-mesh.js";
 import type { ProvisionedDevice } from "./provisioned-devices.js";
 
-function transportFrom(localAddress: string): Transport {
+export function transportFrom(localAddress: string): Transport {
   return (endpoint, trust, credentials) =>
     createClient({
       endpoint: Object.assign(parseEndpoint(endpoint), { localAddress }),
