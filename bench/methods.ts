@@ -345,8 +345,10 @@ regular checks.`,
     title: "Flash writes",
     operations: /^agentFlash/,
     text: `The loop of \`device run\` follows the list routes of four validators through a simulated day. The list has every
-possible serial of 10,000 devices, gains one device every ten minutes, and is valid for 30 minutes. The
-enrolment and the first list are counted; \`crl.pem\` and the file system's own data are not.`,
+possible serial of 10,000 devices, gains one device every ten minutes, and is valid for 30 minutes. For the
+client, the same entries are in a list of a mesh with an outage budget of 30 hours. Both the data folder and the TLS folder
+with \`crl.pem\` count, since the shipped unit has both below \`/var/lib\`. The enrolment and the first list are counted;
+renewals and the file system's own data are not.`,
   },
   {
     title: "Idle validator",

@@ -130,7 +130,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   ...defaultFleet,
   ...fleetTraffic,
   ...wireTraffic,
-  agentFlashMegabytesPerDay,
+  ...agentFlashMegabytesPerDay,
   ...idleValidator,
   ...ledgerTraffic,
   ...upIdle,

@@ -1,4 +1,4 @@
-/** What a verifying device writes to its data folder in a day (docs/design/figures.md). */
+/** What a verifying device writes to flash in a day, with both folders there as in the shipped unit (docs/design/figures.md). */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 
@@ -17,7 +17,7 @@ const POLICY = { maximumLifetime: 86_400, quota: 4 };
 const { headLifetimeSeconds, certificatePeriodSeconds } = PUBLIC_PARAMETERS;
 
 /** @param heads the number of lists in a trial, which counts only the time that they cover */
-async function measure(heads?: number): Promise<number> {
+async function measure(isClient: boolean, heads?: number): Promise<number> {
   const listed: ListedDevice[] = [];
   /** Each list has one more device. */
   function entriesAt(now: number): CrlEntry[] {
@@ -27,23 +27,35 @@ async function measure(heads?: number): Promise<number> {
     return [...crlEntries(meshId, listed, now, times, undefined, nativeSha256)];
   }
   const modified = new Map<string, bigint>();
-  let blocks = 0;
-  function inspect(folder: string): void {
-    for (const name of readdirSync(folder, { recursive: true, encoding: "utf8" })) {
-      const file = statSync(join(folder, name), { bigint: true });
-      if (file.isFile() && modified.get(name) !== file.mtimeNs) blocks += Math.ceil(Number(file.size) / BLOCK_BYTES);
-      modified.set(name, file.mtimeNs);
+  const blocks = { data: 0, tls: 0 };
+  function inspect(folders: readonly string[]): void {
+    for (const [i, folder] of folders.entries()) {
+      for (const name of readdirSync(folder, { recursive: true, encoding: "utf8" })) {
+        const path = join(folder, name);
+        const file = statSync(path, { bigint: true });
+        if (file.isFile() && modified.get(path) !== file.mtimeNs)
+          blocks[i === 0 ? "data" : "tls"] += Math.ceil(Number(file.size) / BLOCK_BYTES);
+        modified.set(path, file.mtimeNs);
+      }
     }
   }
-  await verifierDay({ heads, entriesAt, inspect });
-  return (blocks * BLOCK_BYTES) / 1e6;
+  await verifierDay({ heads, entriesAt, isClient, inspect });
+  console.error(`blocks by folder: ${JSON.stringify(blocks)}`);
+  return ((blocks.data + blocks.tls) * BLOCK_BYTES) / 1e6;
 }
 
-export const agentFlashMegabytesPerDay: OffchainFigure = {
-  operation: "agentFlashMegabytesPerDay",
-  unit: "MB that `device run` writes to its data folder on its first day, in blocks of 4 KiB, with 1 % of a million devices revoked",
-  goal: 10,
-  best: undefined,
-  source: undefined,
-  measure,
-};
+function figure(operation: string, profile: "peer" | "client"): OffchainFigure {
+  return {
+    operation,
+    unit: `MB that \`device run\` writes to its data folder and TLS folder on the first day of a ${profile}, in blocks of 4 KiB, with 1 % of a million devices revoked`,
+    goal: 10,
+    best: undefined,
+    source: undefined,
+    measure: (heads?: number) => measure(profile === "client", heads),
+  };
+}
+
+export const agentFlashMegabytesPerDay = [
+  figure("agentFlashMegabytesPerDay", "peer"),
+  figure("agentFlashMegabytesPerDayOfClient", "client"),
+];
