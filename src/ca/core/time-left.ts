@@ -2,6 +2,7 @@
 import { DEADLINES, type Deadline, type DeadlineSubject } from "../../base/statements/deadlines.js";
 import { clientLagSeconds } from "../../base/statements/mesh-times.js";
 import { timeLeftText, when } from "../../base/statements/time.js";
+import { endText, failingText } from "./failure-text.js";
 import { RENEWAL_DIVISOR } from "./outage-budget.js";
 import { SERVED_NAMES, type ServedEnd, isServed } from "./served-end.js";
 
@@ -9,10 +10,15 @@ import { SERVED_NAMES, type ServedEnd, isServed } from "./served-end.js";
 const isOfChain = (subject: DeadlineSubject): boolean =>
   subject === "device-certificate" || subject === "root" || isServed(subject);
 
+/** The lists that clients fetch only every few hours. */
+const LAGGING: ReadonlySet<FirstFailure["subject"]> = new Set(["revocation-head", "crl", "p256-crl"]);
+
 type HeadTimes = Readonly<Record<"issued" | "expires", number>>;
 export type FleetLifetime = Readonly<Record<"fleetId" | "lifetime", number>>;
 export type FirstFailure = Pick<Deadline, "name" | "ends"> & {
   readonly subject: DeadlineSubject | ServedEnd["subject"];
+  /** Set if `ends` is that of the oldest copies of a list that clients may have. The list itself ends later. */
+  readonly onlyClients?: true;
 };
 
 export interface FailureSources {
@@ -34,12 +40,7 @@ export function firstFailure(sources: FailureSources): FirstFailure | undefined 
   const renewedUntil = isSigning ? now : head.issued;
   const lag = sources.isOwnList === true ? 0 : clientLagSeconds(head);
   const all: FirstFailure[] = [
-    // The ledger does not have the fleets' profiles, so any mesh may have clients.
-    {
-      subject: "revocation-head",
-      name: lag > 0 ? "the oldest revocation lists of clients" : "the revocation list",
-      ends: head.expires - lag,
-    },
+    { subject: "revocation-head", name: "the revocation list", ends: head.expires },
     ...fleets.map(({ fleetId, lifetime }): FirstFailure => ({
       subject: "device-certificate",
       name: `the oldest certificates of fleet ${fleetId}`,
@@ -50,13 +51,23 @@ export function firstFailure(sources: FailureSources): FirstFailure | undefined 
       .map(({ subject, ends }) => ({ subject, name: DEADLINES[subject].name, ends })),
     ...(servedEnd ? [{ ...servedEnd, name: SERVED_NAMES[servedEnd.subject] }] : []),
   ];
+  const certain = earliest(all);
+  if (lag === 0 || certain.ends <= now) return certain;
+  // The ledger does not have the fleets' profiles, so any mesh may have clients.
+  return earliest(
+    all.map((one) => (LAGGING.has(one.subject) ? { ...one, ends: one.ends - lag, onlyClients: true } : one)),
+  );
+}
+
+function earliest(all: readonly FirstFailure[]): FirstFailure {
   return all.reduce((first, one) => (one.ends < first.ends ? one : first));
 }
 
-export function describeFailure({ name, ends }: FirstFailure, now: number): string {
+export function describeFailure(first: FirstFailure, now: number): string {
+  const { ends } = first;
   return now < ends
-    ? `${timeLeftText(ends - now)} until devices fail if nothing more is signed, at the end of ${name} (${when(ends)})`
-    : `devices have been failing since the end of ${name} (${when(ends)})`;
+    ? `${timeLeftText(ends - now)} until devices fail if nothing more is signed, at ${endText(first)} (${when(ends)})`
+    : `${failingText(first)} (${when(ends)})`;
 }
 
 interface LedgerFleet {

@@ -24,9 +24,24 @@ describe("the time until devices fail", () => {
 
   it("leaves clients four fifths of an outage budget of five hours or more", () => {
     const under = (budget: number) => first({ head: { issued: 0, expires: 1_801 + budget } });
-    expect(under(108_000)).to.include({ name: "the oldest revocation lists of clients", ends: 1_801 + 86_400 });
+    expect(under(108_000)).to.include({ name: "the revocation list", ends: 1_801 + 86_400 });
     expect(first({ head: { issued: 0, expires: 109_801 }, isOwnList: true })).to.include({ ends: 109_801 });
     expect(under(17_990)).to.include({ name: "the revocation list", ends: 1_801 + 17_990 });
+  });
+
+  it("counts the clients' lag for a CRL that is older than the head, but not for a chain", () => {
+    const ends = (subject: "crl" | "p256-crl" | "p256-issuer") =>
+      first({ head: { issued: 0, expires: 109_801 }, servedEnd: { subject, ends: 80_000 } })?.ends;
+    expect([ends("crl"), ends("p256-crl"), ends("p256-issuer")]).to.deep.equal([58_400, 58_400, 80_000]);
+  });
+
+  it("says only that clients may be failing, until something has ended for all devices", () => {
+    const text = (now: number, more: Partial<FailureSources> = {}): string =>
+      describeFailure(first({ head: { issued: 0, expires: 109_801 }, now, ...more })!, now);
+    expect(text(88_200)).to.match(/until devices fail .* clients' oldest copies of the revocation list/);
+    expect(text(88_201)).to.match(/^clients may be failing since/);
+    expect(text(109_801)).to.match(/^devices have been failing since the end of the revocation list/);
+    expect(text(90_000, { deadlines: [{ subject: "root-crl", ends: 90_000 }] })).to.match(/^devices have been failing/);
   });
 
   it("ignores grants, an issuer that is being added, and fleets without devices", () => {

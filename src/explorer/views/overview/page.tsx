@@ -28,6 +28,7 @@ import type { Health, Level, Overview } from "./view.js";
 import { useOverdue } from "../inventory/parts.js";
 import { SwarmPicture } from "../swarm/picture.js";
 import { timeLeftText } from "../../../base/statements/time.js";
+import { endText, failingText } from "../../../ca/core/failure-text.js";
 
 export function Page(): JSX.Element {
   const overview = useData<Overview>("/overview", "blocks");
@@ -310,20 +311,16 @@ function State({ overdue }: { overdue: number }): JSX.Element {
   );
 }
 
-function TimeLeft({ name, ends }: NonNullable<Health["timeLeft"]>): JSX.Element {
-  const left = ends - now.value;
+function TimeLeft(first: NonNullable<Health["timeLeft"]>): JSX.Element {
+  const left = first.ends - now.value;
   return left > 0 ? (
     <Tile
       title="Time left"
       value={timeLeftText(left)}
-      note={`if nothing more is signed: devices fail at the end of ${name}`}
+      note={`if nothing more is signed: devices fail at ${endText(first)}`}
     />
   ) : (
-    <Tile
-      title="Time left"
-      value={<span class="late">none</span>}
-      note={`devices have been failing since the end of ${name}`}
-    />
+    <Tile title="Time left" value={<span class="late">none</span>} note={failingText(first)} />
   );
 }
 
