@@ -167,6 +167,11 @@ export function freshnessOfList({ issued, expires }: { readonly issued: number; 
   return Math.min(lifetime, markOf(lifetime)?.freshness ?? lifetime);
 }
 
+/** Returns whether half of a list's freshness limit is over. A newer list usually exists by then. */
+export function isListOverdue(list: Parameters<typeof freshnessOfList>[0], now: number): boolean {
+  return now >= list.issued + freshnessOfList(list) / 2;
+}
+
 /** Returns whether a list is meant to be used through an outage. */
 export function hasOutageBudget(list: Parameters<typeof freshnessOfList>[0]): boolean {
   return freshnessOfList(list) < list.expires - list.issued;

@@ -4,7 +4,7 @@
  * While a watch waits for changes, a check makes no request of its own.
  */
 import { type Clock, seconds } from "../../base/runtime/clock.js";
-import { freshnessOfList } from "../../base/statements/mesh-times.js";
+import { freshnessOfList, isListOverdue } from "../../base/statements/mesh-times.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import { splitList } from "../../ca/core/x509/list-changes.js";
 import { GatherError } from "../../committee/core/gather.js";
@@ -48,6 +48,8 @@ export class ListSource {
   /** The times of the last attempt at a confirmation and of the last success, in seconds since 1970. */
   #attempted = -Infinity;
   #confirmed = -Infinity;
+  /** The issue time of the last list that a rare check has tried to confirm. */
+  #doubted: number | undefined;
   #watch: ListWatch | undefined;
 
   constructor(
@@ -121,6 +123,12 @@ export class ListSource {
     // A rare check has just asked a member for news, and can bear a list that is some minutes old.
     const isEnough = isConfirmed || rare !== undefined;
     if ((isEnough && !this.#isOverdue(list)) || !this.#needsConfirmation(list, isMirrored)) return list;
+    if (rare !== undefined && !isMirrored) {
+      // The check is repeated while the list is overdue, and members take turns. One request each is then enough.
+      const { issued } = splitList(list);
+      if (issued === this.#doubted) return list;
+      this.#doubted = issued;
+    }
     const { generation } = this.#mesh.trust;
     const confirmed = await this.#confirm(list, verify, signal);
     if (this.#mesh.trust.generation === generation) return confirmed;
@@ -166,12 +174,8 @@ export class ListSource {
     return this.#isOverdue(list) || Math.abs(now - this.#confirmed) >= MIRROR_SECONDS;
   }
 
-  /**
-   * Whether half of a CRL's freshness limit is over. A newer CRL usually exists by then.
-   */
   #isOverdue(list: Uint8Array): boolean {
-    const parts = splitList(list);
-    return seconds(this.#clock) >= parts.issued + freshnessOfList(parts) / 2;
+    return isListOverdue(splitList(list), seconds(this.#clock));
   }
 
   /** Returns the newest list of f + 1 members, or of as many as answer in time. */

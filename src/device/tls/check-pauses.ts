@@ -59,6 +59,7 @@ export async function storedState(agent: Agent): Promise<StoredState> {
 
 /**
  * Sleeps for `seconds`, but only while `storedState` returns `state`, and until the agent is about to ask for news.
+ * @param repair called every half minute; ends the sleep by returning false
  * @returns the seconds that are left if only a renewal has ended the sleep, which needs no check; otherwise 0
  * @throws the signal's reason
  */
@@ -66,6 +67,7 @@ export async function sleepWhileUnchanged(
   { agent, clock }: { readonly agent: Agent; readonly clock: Clock },
   state: StoredState,
   seconds: number,
+  repair: () => Promise<boolean>,
   signal: AbortSignal,
 ): Promise<number> {
   const start = agent.now();
@@ -78,6 +80,7 @@ export async function sleepWhileUnchanged(
     const { certificate, anchors } = await storedState(agent);
     if ((start < lead && lead <= agent.now()) || anchors !== state.anchors) return 0;
     if (certificate !== state.certificate) return Math.max(left, 0);
+    if (left > 0 && !(await repair())) return 0;
   }
   return 0;
 }

@@ -1,6 +1,6 @@
 /** The schedule of a TLS client that fetches the revocation list with its regular checks (docs/protocol/agent.md). */
 import { parsePem } from "../../base/encoding/pem.js";
-import { clientLagSeconds } from "../../base/statements/mesh-times.js";
+import { clientLagSeconds, isListOverdue } from "../../base/statements/mesh-times.js";
 import { quorumOf } from "../../base/statements/quorum.js";
 import { splitList } from "../../ca/core/x509/list-changes.js";
 import { profilePartsOf } from "../../ca/core/x509/profile-parts.js";
@@ -24,11 +24,19 @@ export function lagOf({ chain, crl }: Pick<PartialTlsMaterial, "chain" | "crl">)
   return list === undefined ? 0 : clientLagSeconds(splitList(list.der));
 }
 
+/** Returns whether even the newest list of the swarm is overdue. That of a former P-256 issuer may stay so for good. */
+export function hasOverdueList({ crl, crlEnds }: Pick<PartialTlsMaterial, "crl" | "crlEnds">, now: number): boolean {
+  // The root's lists come last, and have no entry in `crlEnds`.
+  return parsePem(crl)
+    .slice(0, crlEnds.length)
+    .every(({ der }) => isListOverdue(splitList(der), now));
+}
+
 export interface ClientCheck {
   /** The result of `lagOf`. */
   readonly lag: number;
   readonly crlEnds: readonly number[];
-  /** The number of consecutive checks that have failed. */
+  /** The number of consecutive checks that have failed, or have left an overdue list. */
   readonly failures: number;
   /** Whether this is the first success since the start or a failure, which a whole fleet can have at the same time. */
   readonly isFirst: boolean;

@@ -57,7 +57,7 @@ import { pem } from "../../base/encoding/pem.js";
 import { isRetiredAuthority } from "../certificates/x509-files.js";
 import { HookRuns } from "./hook-runs.js";
 import { pauseSeconds, quietSeconds, sleepUntilNews, sleepWhileUnchanged, storedState } from "./check-pauses.js";
-import { clientPause, lagOf } from "./client-checks.js";
+import { clientPause, hasOverdueList, lagOf } from "./client-checks.js";
 
 export const MODES = {
   "tls.key": PRIVATE_FILE,
@@ -554,22 +554,39 @@ async function keepFolder(
       news.abort();
     }
   };
+  const update = async (material: PartialTlsMaterial): Promise<TlsFileName[]> => {
+    const written = await write(material);
+    const files = [...new Set([...restored.splice(0), ...written])];
+    if (files.length > 0) onEvent({ event: "written", files });
+    return files;
+  };
+  /** A client's material, if its last check has written it. */
+  let kept: PartialTlsMaterial | undefined;
+  /** Restores a client's files between two checks, without a request. Returns false if that or the hook fails. */
+  const repair = async (): Promise<boolean> => {
+    if (kept === undefined) return true;
+    const files = await update(kept).catch(onFailed);
+    if (files === undefined) return false;
+    if (files.length === 0) return true;
+    hasFailed = false;
+    hookRuns.afterCheck(files);
+    await hookRuns.settled();
+    return !hasFailed;
+  };
   if (mayWait) startWatch();
   let isFirst = true;
   while (!signal.aborted) {
     news = new AbortController();
     const state = options.crl === false || lag > 0 || isFirst ? await storedState(agent) : undefined;
-    hasFailed = false;
+    [hasFailed, kept] = [false, undefined];
     try {
       const material = await newestMaterial({ ...settled, checksStanding: lag > 0 }, signal, onFailed, left > 0);
       followRole(material);
       if (material.isListed && !wasListed) options.onWarning?.(listedWarning(options));
       wasListed = material.isListed;
-      const written = await write(material);
-      const files = [...new Set([...restored.splice(0), ...written])];
+      hookRuns.afterCheck(await update(material));
       crlEnds = material.crlEnds;
-      if (files.length > 0) onEvent({ event: "written", files });
-      hookRuns.afterCheck(files);
+      if (lag > 0) kept = material;
     } catch (error) {
       if (signal.aborted) break;
       onFailed(error);
@@ -578,7 +595,8 @@ async function keepFolder(
     const isRare = options.crl === false || lag > 0;
     // The next check is then hours away unless the hook fails.
     if (isRare) await hookRuns.settled();
-    failures = hasFailed ? failures + 1 : 0;
+    const isOverdue = kept !== undefined && hasOverdueList(kept, agent.now());
+    failures = hasFailed || isOverdue ? failures + 1 : 0;
     // The jitter keeps the devices of a fleet from sending their requests at the same time.
     const jitter = 0.75 + random() / 2;
     const standing = left > 0 && failures === 0 ? left : quietSeconds(intervalSeconds, failures) * jitter;
@@ -587,7 +605,7 @@ async function keepFolder(
     const paused =
       state === undefined || !isRare
         ? sleepUntilNews(clock, pauseSeconds(intervalSeconds, crlEnds, agent.now()) * jitter, news, signal)
-        : sleepWhileUnchanged({ agent, clock }, state, quiet, signal);
+        : sleepWhileUnchanged({ agent, clock }, state, quiet, repair, signal);
     left = (await paused.catch(() => undefined)) ?? 0;
   }
   await hookRuns.settled();

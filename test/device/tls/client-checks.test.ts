@@ -1,12 +1,13 @@
 /** A device of the profile `client` fetches the list with its regular checks, and the others wait for it. */
-import { readFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { pem } from "../../../src/base/encoding/pem.js";
+import { parsePem, pem } from "../../../src/base/encoding/pem.js";
 import { withOutageBudget } from "../../../src/base/statements/mesh-times.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
+import { splitList } from "../../../src/ca/core/x509/list-changes.js";
 import { type FileOptions, fileSettings } from "../../../src/commands/device/file-options.js";
 import { PUBLIC_PARAMETERS } from "../../../src/committee/client/parameters.js";
 import { clientPause } from "../../../src/device/tls/client-checks.js";
@@ -19,6 +20,7 @@ const HOUR = 3_600;
 describe("following the revocation list by role", () => {
   let all: ListServers;
   const isCurrent = (): boolean => readFileSync(join(all.folder, "crl.pem"), "utf8") === pem("X509 CRL", all.list);
+  const issued = (): number => splitList(parsePem(readFileSync(join(all.folder, "crl.pem"), "utf8"))[0]!.der).issued;
   /** Returns for each validator the requests for proofs and for lists since the last call. */
   const requests = (): [proofs: number, lists: number][] =>
     all.servers.map(({ asked }, i) => [
@@ -27,11 +29,16 @@ describe("following the revocation list by role", () => {
     ]);
   const lists = (): number => requests().reduce((sum, [, count]) => sum + count, 0);
 
-  async function run(profile: "client" | "server" | "peer", budget: number, flags: FileOptions = {}): Promise<void> {
+  async function run(
+    profile: "client" | "server" | "peer",
+    budget: number,
+    flags: FileOptions = {},
+    hook?: string,
+  ): Promise<void> {
     if (budget > 0) all.lifetimeSeconds = withOutageBudget(PUBLIC_PARAMETERS, budget).headLifetimeSeconds;
     all.setProfile(profile);
     await all.publish();
-    await all.run(await fileSettings(flags));
+    await all.run({ ...(await fileSettings(flags)), hook });
     await all.pass(1);
     requests();
   }
@@ -80,6 +87,37 @@ describe("following the revocation list by role", () => {
     expect(all.servers[0]!.asked).not.to.have.length(0);
   });
 
+  it("restores a deleted file within half a minute, without a request, and runs the hook", async () => {
+    await run("client", 30 * HOUR, {}, 'echo "$SWARMKEEP_CHANGED" > "$SWARMKEEP_FOLDER/changed"');
+    for (const name of ["crl.pem", "tls.crt", "tls.key", "ca.crt"]) {
+      const path = join(all.folder, name);
+      const content = readFileSync(path, "utf8");
+      rmSync(path);
+      await all.pass(30, 30);
+      expect(readFileSync(path, "utf8")).to.equal(content);
+      expect(readFileSync(join(all.folder, "changed"), "utf8").trim()).to.equal(name);
+    }
+    expect([requests().flat().filter(Boolean), all.problems]).to.deep.equal([[], []]);
+  });
+
+  it("repeats a check that leaves an overdue list, at one member and ever more rarely", async () => {
+    await run("client", 30 * HOUR);
+    while (lists() === 0) await all.pass(600, 600);
+    // The pauses are 30, 60, 120, 240, 480, 900 and 900 s.
+    await all.pass(2_730, 30);
+    expect(lists()).to.equal(7);
+    all.servers[0]!.withholds = true;
+    for (let retry = 0; retry < 2; retry++) {
+      await all.pass(870, 870);
+      await all.publish();
+      await all.pass(30, 30);
+    }
+    expect(all.now - issued()).to.be.below(1_000);
+    requests();
+    await pass(HOUR);
+    expect([lists(), all.problems]).to.deep.equal([0, []]);
+  });
+
   for (const [name, profile, budget, flags] of [
     ["a server", "server", 30 * HOUR, {}],
     ["a peer", "peer", 30 * HOUR, {}],
@@ -98,9 +136,11 @@ describe("following the revocation list by role", () => {
   it("follows the lists of the P-256 issuer at the same pace", async () => {
     await all.issuer.publish([1]);
     await run("client", 5 * HOUR, { issuer: "p256" });
+    const first = issued();
     await pass(1_200);
-    expect(lists()).to.equal(0);
+    expect([lists(), issued()]).to.deep.equal([0, first]);
     await pass(600);
+    expect(issued()).to.equal(splitList(all.list).issued).and.be.above(first);
     expect([lists() > 0, all.held, all.problems]).to.deep.equal([true, 0, []]);
   });
 
