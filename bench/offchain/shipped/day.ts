@@ -22,6 +22,9 @@ export const sumOf = (...terms: readonly (readonly [times: number, cost: Cost])[
 
 export const medianOf = (costs: readonly Cost[]): Cost => each((i) => median(costs.map((cost) => cost[i] as number)));
 
+/** Spreads a cost over the validators. Clients choose them at random, which evens out in a day but not in a sample. */
+export const evenly = (cost: Cost): Cost => each(() => cost.reduce((sum, time) => sum + time) / cost.length);
+
 /** Returns all processor time that the validators use while `work` runs. */
 export async function costOf(local: LocalMesh, work: () => Promise<unknown>): Promise<Cost> {
   const now = (): Promise<Cost> => Promise.all(pidsOf(local).map(processorTime));

@@ -4,7 +4,7 @@ import { eachServersTime } from "../processor-time.js";
 import { note } from "../progress.js";
 import { type Device, checkAsClient, withEach } from "./agents.js";
 import { revokeDevices } from "./commands.js";
-import { type Cost, medianOf, sumOf } from "./day.js";
+import { type Cost, evenly, medianOf, sumOf } from "./day.js";
 import type { Gateways } from "./gateways.js";
 import { LONGEST_SECONDS, pidsOf } from "./mesh.js";
 
@@ -19,6 +19,11 @@ export async function sampler(local: LocalMesh): Promise<Sample> {
     note(`${name}: ${cost.map((time) => time.toFixed(2)).join(", ")} ms`);
     return cost;
   };
+}
+
+/** Returns the cost of one regular check, of which each client makes one. */
+export async function sampleChecks(sample: Sample, name: string, clients: readonly Device[]): Promise<Cost> {
+  return evenly(await sample(name, clients.length, () => withEach(clients, checkAsClient)));
 }
 
 export interface ListRounds {
@@ -45,7 +50,7 @@ export async function sampleLists(
       await until(local.running, "all gateways have the list", LONGEST_SECONDS, async () => gateways.allHave(isListed));
     };
     lists.push(await sample("a list", 1, distribute));
-    checks.push(await sample("a check", clients.length, () => withEach(clients, checkAsClient)));
+    checks.push(await sampleChecks(sample, "a check", clients));
   }
   return { list: medianOf(lists), check: medianOf(checks) };
 }

@@ -4,7 +4,7 @@ import type { LocalMesh } from "../../../src/local/local-mesh.js";
 import { note } from "../progress.js";
 import { REVOKED_EVERY, fetched, listsDevice, onePercentOf, peakMegabytes } from "../revoked-million.js";
 import { newestPeriodOf } from "./aged-records.js";
-import { checkAsClient, checkSeconds, devicesOf, joinAll, withEach } from "./agents.js";
+import { checkSeconds, devicesOf, joinAll, withEach } from "./agents.js";
 import { GATEWAYS, addDevices, revokeDevices, serialNumbers, tokensOf } from "./commands.js";
 import { type Activity, busiestCores, sumOf } from "./day.js";
 import { Gateways } from "./gateways.js";
@@ -21,13 +21,14 @@ import {
 } from "./monitoring.js";
 import { type Devices, addPlant, renewalSeconds } from "./plant.js";
 import { renewThroughHandover } from "./renewals.js";
-import { type ListRounds, sampleLists, sampler } from "./samples.js";
+import { type ListRounds, sampleChecks, sampleLists, sampler } from "./samples.js";
 import { SAMPLE, measureWholePasses } from "./whole-passes.js";
 
 /** Sizes of the samples. The steady load lasts for a round of the registrar, and the agents' quota for minutes more. */
 const FULL = { agents: 900, clients: 200, gateways: 100, rounds: 5, warmUpSeconds: 30, steadySeconds: 300 };
 const TRIAL = { agents: 180, clients: 40, gateways: 10, rounds: 3, warmUpSeconds: 0, steadySeconds: 30 };
 const SCRAPES = 20;
+const WARM_UP_CHECKS = 5;
 /** Assumed: somebody opens the explorer's list of devices every hour. */
 const DEVICE_LISTS_A_DAY = 24;
 
@@ -81,7 +82,9 @@ async function measureOn(
   const clients = agents.splice(0, sizes.clients);
   const servers = await devicesOf(local, await tokensOf(local, GATEWAYS));
   await joinAll([...servers, ...clients]);
-  const firstList = await sample("a first list", clients.length, () => withEach(clients, checkAsClient));
+  const firstList = await sampleChecks(sample, "a first list", clients);
+  // The validators of a million have long compiled this code.
+  for (let turn = 0; turn < WARM_UP_CHECKS; turn++) await sampleChecks(sample, "warming up", clients);
   const gateways = new Gateways();
   try {
     await gateways.start(servers);
@@ -93,7 +96,7 @@ async function measureOn(
     void keepScraping(local, registrar);
     const perSecond = MILLION / renewalSeconds(first);
     const { steadySecond, handover, ...rows } = await renewThroughHandover(local, agents, { ...sizes, perSecond });
-    const firstCheck = await sample("a check in a new term", clients.length, () => withEach(clients, checkAsClient));
+    const firstCheck = await sampleChecks(sample, "a check in a new term", clients);
     const rest = sumOf([1, steadySecond], [-perSecond, renewal], [-1 / SCRAPE_SECONDS, scrape]);
     const scale = MILLION / size;
     const counted: Activity[] = [
