@@ -15,6 +15,7 @@ import {
   GROUP_COUNT,
   type ListingEntry,
   REPLICATION_LIMITS,
+  type RecordChanges,
   type RecordSummary,
   decodeFetchedRecords,
   decodeRecordChanges,
@@ -34,6 +35,8 @@ const REST_FACTOR = 19;
 const RECORDS_AT_ONCE = 256;
 /** The assumed cost of comparing one page of a listing with a database. */
 const PAGE_MILLISECONDS = 10;
+/** Limits on unsettled pages: how many are remembered for a validator, and how many a reading repeats without gain. */
+const UNSETTLED_PAGES = { kept: 4_096, inVain: 8 } as const;
 /** Timeout for syncing one kind. The next sync resumes, since stored records are not fetched again. */
 const KIND_MILLISECONDS = 120_000;
 
@@ -115,9 +118,9 @@ export async function readRecords(
 }
 
 /**
- * Reads the records that the other validator has stored since the last reading. If that reading left a record out, the
- * part from there on is then read again: the record may have become valid. New records come first, so that none waits
- * behind records that stay invalid.
+ * Reads the records that the other validator has stored since the last reading, and then the pages of which earlier
+ * readings left a record out: it may have become valid. New records come first, so that none waits behind records that
+ * stay invalid.
  * @param latest the other validator's position, from its summary
  */
 async function readChanges(
@@ -127,26 +130,35 @@ async function readChanges(
   account: string,
   latest: Uint8Array,
 ): Promise<true> {
-  let progress = store.progressAt(account);
-  const readFrom = async (start: Uint8Array): Promise<void> => {
-    for (let [after, listed, isLast] = [start, 0, false]; !isLast; listed += REPLICATION_LIMITS.entriesPerPage) {
-      // A dishonest validator could repeat known records for ever.
-      if (listed > store.inserted) await intake.waste(PAGE_MILLISECONDS);
-      const request = encodeChangesRequest({ kind: store.kind.name, after });
-      const page = decodeRecordChanges(await ask(CA_PATH.replicationChanges, request));
-      const isSettled = (await fetchWanted(ask, intake, page.entries)) && page.isWhole;
-      const next = (position: Uint8Array): Uint8Array => (equalBytes(position, after) ? page.position : position);
-      progress = {
-        read: page.isLast ? page.position : next(progress.read),
-        settled: isSettled ? next(progress.settled) : progress.settled,
-      };
-      await store.noteProgress(account, progress);
-      [after, isLast] = [page.position, page.isLast];
-    }
+  const { entriesPerPage } = REPLICATION_LIMITS;
+  let { read, listed, unsettled } = store.progressAt(account);
+  const earlier = unsettled;
+  const readPage = async (after: Uint8Array): Promise<RecordChanges & { isSettled: boolean }> => {
+    const request = encodeChangesRequest({ kind: store.kind.name, after });
+    const page = decodeRecordChanges(await ask(CA_PATH.replicationChanges, request));
+    return { ...page, isSettled: (await fetchWanted(ask, intake, page.entries)) && page.isWhole };
   };
-  const { read, settled } = progress;
-  if (!equalBytes(read, latest)) await readFrom(read);
-  if (!equalBytes(read, settled)) await readFrom(settled);
+
+  for (let isLast = equalBytes(read, latest); !isLast;) {
+    const page = await readPage(read);
+    if (!page.isSettled) unsettled = [read, ...unsettled].slice(0, UNSETTLED_PAGES.kept);
+    if (!page.isLast) listed = Math.min(listed, store.inserted) + entriesPerPage;
+    [read, isLast] = [page.position, page.isLast];
+    await store.noteProgress(account, { read, listed, unsettled });
+    // A dishonest validator could repeat known records for ever.
+    if (!isLast && listed > store.inserted) await intake.waste(PAGE_MILLISECONDS);
+  }
+
+  let inVain = 0;
+  for (const after of earlier) {
+    const { stored } = intake;
+    const { isSettled } = await readPage(after);
+    unsettled = [...unsettled.filter((other) => other !== after), ...(isSettled ? [] : [after])];
+    await store.noteProgress(account, { read, listed, unsettled });
+    if (isSettled || intake.stored > stored) continue;
+    await intake.waste(PAGE_MILLISECONDS);
+    if (++inVain === UNSETTLED_PAGES.inVain) break;
+  }
   return true;
 }
 

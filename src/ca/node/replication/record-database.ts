@@ -11,8 +11,8 @@ import { newCarriedFolder } from "./carrying.js";
 
 /** `table-store.ts` explains both tables. */
 const SCHEMA = `CREATE TABLE IF NOT EXISTS runs (kind TEXT NOT NULL, run BLOB NOT NULL, last INTEGER);
-  CREATE TABLE IF NOT EXISTS progress (kind TEXT, account TEXT, read BLOB NOT NULL, settled BLOB NOT NULL,
-    PRIMARY KEY (kind, account)) WITHOUT ROWID`;
+  CREATE TABLE IF NOT EXISTS readings (kind TEXT, account TEXT, read BLOB NOT NULL, listed INTEGER NOT NULL,
+    unsettled BLOB NOT NULL, PRIMARY KEY (kind, account)) WITHOUT ROWID`;
 
 export interface RecordDatabase {
   readonly store: SqliteStore;

@@ -47,10 +47,13 @@ export interface TableKind<T> extends Omit<RecordKind<T>, "surplusOf"> {
   deleted?(row: number, record: T): void;
 }
 
-/** The positions up to which another validator was read, and up to which all its records were stored here. */
+/** How far another validator was read. */
 export interface Progress {
   readonly read: Uint8Array;
-  readonly settled: Uint8Array;
+  /** The number of rows in the full pages that it has listed, up to a page more than were ever inserted here. */
+  readonly listed: number;
+  /** The positions before the pages of which a record is missing here, in the order in which they are repeated. */
+  readonly unsettled: readonly Uint8Array[];
 }
 
 interface RankedRow {
@@ -159,16 +162,18 @@ export class TableStore<T> extends ReplicatedStore<T> {
   }
 
   progressAt(account: string): Progress {
-    const select = this.#sql("SELECT read, settled FROM progress WHERE kind = ? AND account = ?");
-    const known = select.get(this.kind.name, account) as Progress | undefined;
-    return known ?? { read: FIRST_POSITION, settled: FIRST_POSITION };
+    const select = this.#sql("SELECT read, listed, unsettled FROM readings WHERE kind = ? AND account = ?");
+    const known = select.get(this.kind.name, account) as (Progress & { unsettled: Uint8Array }) | undefined;
+    if (known === undefined) return { read: FIRST_POSITION, listed: 0, unsettled: [] };
+    const positionAt = (_: unknown, i: number): Uint8Array => known.unsettled.slice(i * ID_LENGTH, (i + 1) * ID_LENGTH);
+    return { ...known, unsettled: Array.from({ length: known.unsettled.length / ID_LENGTH }, positionAt) };
   }
 
   /** Resolves when the progress is on disk, and with it all records that the store shows. */
-  async noteProgress(account: string, { read, settled }: Progress): Promise<void> {
-    await this.#database.store.write(() =>
-      this.#sql("INSERT OR REPLACE INTO progress VALUES (?, ?, ?, ?)").run(this.kind.name, account, read, settled),
-    );
+  async noteProgress(account: string, { read, listed, unsettled }: Progress): Promise<void> {
+    // `node:sqlite` can bind an empty array as null.
+    const insert = this.#sql("INSERT OR REPLACE INTO readings VALUES (?, ?, ?, ?, coalesce(?, x''))");
+    await this.#database.store.write(() => insert.run(this.kind.name, account, read, listed, Buffer.concat(unsettled)));
   }
 
   groupDigest(number: number): Uint8Array {

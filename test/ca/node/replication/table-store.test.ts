@@ -147,6 +147,43 @@ describe("replicated records in a database", () => {
     expect(rested).to.equal(9);
   });
 
+  it("repeats only the page of a record that stays invalid, and pauses for it", async () => {
+    const [own, other] = [await open(), await open()];
+    await other.put([note("early"), ...notes(2 * MANY)]);
+    refusedKey = "early";
+    await read(own, serving(other));
+    rested = 0;
+    expect(await read(own, serving(other)), "a page and a record").to.have.length(2);
+    expect(rested).to.be.above(0);
+  });
+
+  it("limits the pages that a validator can make it repeat, and takes them in turn", async () => {
+    const [own, other] = [await open(), await open()];
+    await own.put(notes(MANY));
+    const asked: number[] = [];
+    const dishonest: Ask = async (path, body) => {
+      if (body === undefined) return serving(other)(path);
+      const page = messages.decodeChangesRequest(body).after[0] as number;
+      asked.push(page);
+      const position = page === 11 ? other.digest() : new Uint8Array(16).fill(page + 1);
+      return messages.encodeRecordChanges({ entries: [], position, isWhole: false, isLast: page === 11 });
+    };
+    for (let i = 0; i < 3; i++) await read(own, dishonest);
+    expect(asked.slice(12)).to.deep.equal([11, 10, 9, 8, 7, 6, 5, 4, 3, 2, 1, 0, 11, 10, 9, 8]);
+  });
+
+  it("pauses if a validator lists the same records in every reading", async () => {
+    const [own, other] = [await open(), await open()];
+    await own.put(notes(MANY));
+    let pages = 0;
+    const page = { entries: [], position: messages.FIRST_POSITION, isWhole: true };
+    const dishonest: Ask = async (path, body) =>
+      body ? messages.encodeRecordChanges({ ...page, isLast: ++pages % 2 === 0 }) : serving(other)(path);
+    rested = 0;
+    for (let i = 0; i < 3; i++) await read(own, dishonest);
+    expect(rested).to.equal(2);
+  });
+
   it("examines only the records that are due in a sweep", async () => {
     const own = await open();
     await own.put([...notes(300), note("short", 1, 5)]);
