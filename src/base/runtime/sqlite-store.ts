@@ -7,7 +7,7 @@
  * a commit, the database after a checkpoint, and the emptied log before it is used again. Nothing is written meanwhile.
  * The lock of the data folder ensures that only one process uses the files.
  */
-import { existsSync, fstatSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { appendFileSync, fstatSync, rmSync, statSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -27,8 +27,11 @@ export const COPYING_SUFFIX = ".copying";
 const POSTPONED = { bytes: 256 << 20, milliseconds: 600_000 } as const;
 /** Size up to which the integrity check, which blocks the process, takes no longer than the rest of a start. */
 const ALWAYS_CHECKED_BYTES = 64 << 20;
-/** A file with the database's name and this suffix says that a statement has found damage. */
-const SUSPECT_SUFFIX = ".suspect";
+/**
+ * A file with the database's name and this suffix demands the integrity check. If it is not empty, the owner has found
+ * damage that this check cannot see.
+ */
+export const SUSPECT_SUFFIX = ".suspect";
 const CACHE_KILOBYTES = 8_192;
 /** Milliseconds of writes after which a transaction ends, so that the event loop can turn. */
 const TRANSACTION_MILLISECONDS = 10;
@@ -105,7 +108,9 @@ export class SqliteStore {
    */
   expectIntact(alwaysCheckedBytes = ALWAYS_CHECKED_BYTES): void {
     const suspect = (this.#suspect = this.#path + SUSPECT_SUFFIX);
-    if (fstatSync(this.#file.fd).size > alwaysCheckedBytes && !existsSync(suspect)) return;
+    const marker = statSync(suspect, { throwIfNoEntry: false });
+    if (fstatSync(this.#file.fd).size > alwaysCheckedBytes && marker === undefined) return;
+    if (marker?.size) throw failed(this.#path, `database disk image is malformed: a row has invalid content`);
     const { integrity_check: result } = this.statement("PRAGMA integrity_check(1)").get() as {
       integrity_check: string;
     };
@@ -123,10 +128,17 @@ export class SqliteStore {
     }
   }
 
-  #noteDamage(error: unknown): void {
+  /** Treats invalid content like a malformed page: writes fail, and so does `expectIntact` at the next start. */
+  damaged(problem: string): SwarmkeepError {
+    const error = `database disk image is malformed: ${problem}`;
+    this.#noteDamage(error, `${problem}\n`);
+    return failed(this.#path, error);
+  }
+
+  #noteDamage(error: unknown, note = ""): void {
     this.#failure ??= failed(this.#path, error);
     try {
-      if (this.#suspect !== undefined) writeFileSync(this.#suspect, "", { mode: PRIVATE_FILE });
+      if (this.#suspect !== undefined) appendFileSync(this.#suspect, note, { mode: PRIVATE_FILE });
     } catch {
       // The next statement that reads the damaged page tries again, also after a restart.
     }

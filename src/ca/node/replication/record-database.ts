@@ -1,11 +1,11 @@
 /** Opens the database of some `TableStore`s, and replaces it if it is damaged or has disappeared. */
 import { existsSync } from "node:fs";
-import { rename } from "node:fs/promises";
+import { rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
 import { makeFolder, syncFolder, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { Logger } from "../../../base/runtime/log.js";
-import { SqliteStore, isDamage } from "../../../base/runtime/sqlite-store.js";
+import { SUSPECT_SUFFIX, SqliteStore, isDamage } from "../../../base/runtime/sqlite-store.js";
 import { hasContent } from "../compat/issued-journal.js";
 import { newCarriedFolder } from "./carrying.js";
 
@@ -38,7 +38,10 @@ export async function openRecordDatabase(root: string, name: string, log?: Logge
     await makeFolder(aside);
     for (const file of [`${path}-wal`, path].filter(existsSync)) await rename(file, join(aside, basename(file)));
     await syncFolder(aside);
+    await rm(path + SUSPECT_SUFFIX, { force: true });
     store = await SqliteStore.open(path, SCHEMA);
+    // Only a store that was checked notes later damage for the next start.
+    store.expectIntact();
   }
   if (!existsSync(created)) await writeAtomically(created, "");
   return { store, path };

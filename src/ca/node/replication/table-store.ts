@@ -291,7 +291,15 @@ export class TableStore<T> extends ReplicatedStore<T> {
   }
 
   #storedAt(row: number): Stored<T> {
-    return this.decode((this.#sql("SELECT encoded FROM $ WHERE row = ?").get(row) as { encoded: Uint8Array }).encoded);
+    const select = this.#sql("SELECT lower(hex(id)) AS id, encoded FROM $ WHERE row = ?");
+    const { id, encoded } = select.get(row) as { id: string; encoded: Uint8Array };
+    try {
+      const entry = this.decode(encoded);
+      if (entry.id === id) return entry;
+    } catch {
+      // The record was valid when it was stored.
+    }
+    throw this.#database.store.damaged(`row ${row} of ${this.kind.name} has invalid content`);
   }
 
   #positionOf(row: number): Uint8Array {

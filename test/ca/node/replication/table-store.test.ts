@@ -10,6 +10,7 @@ import { refused } from "../../../../src/base/statements/errors.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import * as messages from "../../../../src/ca/core/replication.js";
 import { migrateFiles } from "../../../../src/ca/node/compat/record-folder.js";
+import { hasCarried } from "../../../../src/ca/node/replication/carrying.js";
 import { type Ask, Intake, readRecords } from "../../../../src/ca/node/replication/reading.js";
 import { openRecordDatabase } from "../../../../src/ca/node/replication/record-database.js";
 import { RecordStore } from "../../../../src/ca/node/replication/record-store.js";
@@ -42,7 +43,11 @@ describe("replicated records in a database", () => {
   /** A record is the text "key rank end". */
   const kind: TableKind<string[]> = {
     name: "notes",
-    decode: (encoded) => (decoded++, Buffer.from(encoded).toString().split(" ")),
+    decode(encoded) {
+      decoded++;
+      if (encoded.length < 5) throw malformed("note", "is too short");
+      return Buffer.from(encoded).toString().split(" ");
+    },
     keyOf: ([key = ""]) => key,
     rankOf: ([, rank]) => [Number(rank), 2 ** 53 - 1],
     check([key]) {
@@ -192,6 +197,20 @@ describe("replicated records in a database", () => {
     expect([decoded, own.find("short"), own.find("0")?.key]).to.deep.equal([1, undefined, "0"]);
     await own.sweep(9);
     expect(notes(300).filter((_, key) => own.find(`${key}`))).to.deep.equal([]);
+  });
+
+  it("sets its database aside at the next start once it has met a damaged row", async () => {
+    let own = await open();
+    for (const content of ["zeroblob(5)", "x'00'"]) {
+      await own.put([note("a")]);
+      const { store } = own.database;
+      await store.write(() => store.statement(`UPDATE notes SET encoded = ${content}`).run());
+      expect([await codeOf(own.sweep(9)), store.failure?.code]).to.deep.equal(["database-failed", "database-failed"]);
+      own = await open(own.folder);
+      expect([own.inserted, hasCarried(own.folder)]).to.deep.equal([0, true]);
+    }
+    await own.put([note("a")]);
+    expect((await open(own.folder)).inserted).to.equal(1);
   });
 
   it("migrates files in slices, and deletes none whose record is not stored", async () => {
