@@ -38,6 +38,14 @@ const EARLIER_TERMS = 8;
  * File with the last term for which this validator fetched all earlier records, and the time of the preceding restore.
  */
 const READY_FILE = "records-term";
+/**
+ * Added to that time. Swarmkeep 0.6.0 cannot read the database of codes. After a downgrade it finds a time that does not
+ * match, and so counts as restored.
+ */
+const DATABASE_MARK = 1e14;
+
+const writeReady = (folder: string, term: number, restore: number): Promise<void> =>
+  writeAtomically(join(folder, READY_FILE), `${term} ${DATABASE_MARK + restore}\n`);
 
 export interface ReplicationOptions {
   /** The path of the validator's data folder. */
@@ -94,17 +102,20 @@ export class Replication {
   #unfinished: CatchUp | undefined;
   #swept = -Infinity;
 
-  private constructor(options: ReplicationOptions, stored: string, lastRestore: number) {
-    const [, term = 0, knownRestore = 0] = /^(\d{1,15}) (\d{1,15})\n$/.exec(stored) ?? [];
+  private constructor(options: ReplicationOptions, term: number, knownRestore: number, lastRestore: number) {
     this.#options = options;
-    this.#readyTerm = Number(term);
+    this.#readyTerm = term;
     this.#restoredAt = lastRestore;
-    this.#isRestored = lastRestore !== Number(knownRestore);
+    this.#isRestored = lastRestore !== knownRestore;
   }
 
   static async open(options: ReplicationOptions): Promise<Replication> {
-    const stored = await readIfPresent(join(options.folder, READY_FILE), 64);
-    return new Replication(options, Buffer.from(stored ?? []).toString(), (await restoredAt(options.folder)) ?? 0);
+    const { folder } = options;
+    const stored = Buffer.from((await readIfPresent(join(folder, READY_FILE), 64)) ?? []).toString();
+    const [term = 0, time = DATABASE_MARK] = /^(\d{1,15}) (\d{1,15})\n$/.exec(stored)?.slice(1).map(Number) ?? [];
+    // The stores are opened later, so the mark is on disk before they migrate a file.
+    if (time < DATABASE_MARK) await writeReady(folder, term, time);
+    return new Replication(options, term, time % DATABASE_MARK, (await restoredAt(folder)) ?? 0);
   }
 
   /**
@@ -277,10 +288,7 @@ export class Replication {
     const term = this.#term;
     if (hasCarried(folder)) {
       // The merge deletes the only sign of a lost database. A time that does not match keeps it across a restart.
-      await this.#onDisk(
-        () => writeAtomically(join(folder, READY_FILE), `${this.#readyTerm} ${this.#restoredAt + 1}\n`),
-        signal,
-      );
+      await this.#onDisk(() => writeReady(folder, this.#readyTerm, this.#restoredAt + 1), signal);
       const rejected = await this.#onDisk(() => mergeCarried(folder, this.#stores, seconds(clock)), signal);
       log[rejected === 0 ? "info" : "warn"]({ rejected }, "records of the folder before the restore were merged");
     }
@@ -301,7 +309,7 @@ export class Replication {
       this.#release();
     }
     await waited;
-    await this.#onDisk(() => writeAtomically(join(folder, READY_FILE), `${term} ${this.#restoredAt}\n`), signal);
+    await this.#onDisk(() => writeReady(folder, term, this.#restoredAt), signal);
     [this.#readyTerm, this.#isRestored] = [term, false];
     signal.throwIfAborted();
     this.#release();

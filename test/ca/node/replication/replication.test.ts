@@ -1,6 +1,6 @@
 /** Records in single situations: handovers, restores, and validators of an older version. */
 import { existsSync } from "node:fs";
-import { mkdir, readdir, rm, symlink, writeFile } from "node:fs/promises";
+import { mkdir, readFile, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { expect } from "chai";
@@ -225,6 +225,19 @@ describe("replication of records", () => {
         expect([readyOf(), await missing(mesh, [used], [5])]).to.deep.equal([SECOND, []]);
       });
     }
+
+    it("counts as restored after a downgrade to Swarmkeep 0.6.0, but not after an upgrade from it", async () => {
+      const path = join(mesh.pathOf(1), "records-term");
+      // 0.6.0 counts as restored unless the second number is the time of the last restore.
+      const unknownRestore = /^1 [1-9]\d{0,14}\n$/;
+      expect(await readFile(path, "utf8")).to.match(unknownRestore);
+      await mesh.stop(1);
+      await writeFile(path, "1 0\n");
+      cutOff(...FIRST);
+      await mesh.follow(1);
+      expect(readyOf()).to.include(1);
+      expect(await readFile(path, "utf8")).to.match(unknownRestore);
+    });
 
     it("migrates the files of Swarmkeep 0.6.0, also if the first attempt ends halfway", async () => {
       await mesh.stop(1);
