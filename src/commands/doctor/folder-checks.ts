@@ -12,6 +12,7 @@ import { checkJournal } from "../../base/runtime/journal.js";
 import { expectResealed } from "../../base/runtime/resealed.js";
 import { expectSealedForm, openSealer } from "../../base/runtime/sealed-file.js";
 import { damageOfDatabase } from "../../base/runtime/sqlite.js";
+import { SUSPECT_SUFFIX } from "../../base/runtime/sqlite-store.js";
 import { parseJsonObject } from "../../base/statements/json.js";
 import { isDeviceVolume } from "../../base/runtime/volumes.js";
 import { shellWord } from "../../base/statements/shell.js";
@@ -29,7 +30,6 @@ const FREE_INODES = 1_000;
 const MAXIMUM_DATABASE_BYTES = 256n << 20n;
 const MAXIMUM_SEALED_BYTES = 256 * MEGABYTE;
 const MAXIMUM_FINDINGS = 10;
-const REBUILD = "Restart the validator: it sets this file aside, and rebuilds it from the other members.";
 const RESTORE = "Restore it from a backup: `swarmkeep restore` into a new folder has the file.";
 
 /** Files that name a path outside the folder, and their field. */
@@ -150,6 +150,10 @@ async function checkFile(file: string, { name, path, stats }: Found): Promise<Fi
   });
 }
 
+/** Without the marker, a start does not check a large database. */
+const rebuildAdvice = (file: string): string =>
+  `Run \`touch ${shellWord(file + SUSPECT_SUFFIX)}\` as the folder's owner. Restart the validator: it sets the database aside, and rebuilds it from the other members.`;
+
 async function checkDatabase(file: string): Promise<Finding[]> {
   const [copy, name] = [await mkdtemp(join(tmpdir(), "swarmkeep-doctor-")), basename(file)];
   try {
@@ -162,7 +166,7 @@ async function checkDatabase(file: string): Promise<Finding[]> {
           problem(
             "files",
             `the database ${file} is damaged: ${damage}`,
-            /^(issued|codes)\.sqlite$/.test(name) ? REBUILD : RESTORE,
+            /^(issued|codes)\.sqlite$/.test(name) ? rebuildAdvice(file) : RESTORE,
           ),
         ];
   } finally {

@@ -3,7 +3,8 @@ import { existsSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
-import { makeFolder, syncFolder, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { makeFolder, readIfPresent, syncFolder, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { restoredAt } from "../../../base/runtime/data-folder.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { SUSPECT_SUFFIX, SqliteStore, isDamage } from "../../../base/runtime/sqlite-store.js";
 import { hasContent } from "../compat/issued-journal.js";
@@ -28,10 +29,13 @@ export interface RecordDatabase {
  */
 export async function openRecordDatabase(root: string, name: string, log?: Logger): Promise<RecordDatabase> {
   const path = join(root, name, `${name}.sqlite`);
-  // This file tells a lost database from one that an earlier version never had.
+  // This file tells a lost database from one that an earlier version never had. It has the time of the last restore
+  // after which the whole database was checked.
   const created = join(root, `${name}.created`);
+  const [noted, restored] = [await readIfPresent(created, 64), `${(await restoredAt(root)) ?? ""}`];
+  const isRestored = Buffer.from(noted ?? []).toString() !== restored;
   await makeFolder(dirname(path));
-  let store = existsSync(created) && !hasContent(path) ? "it is missing or empty" : await openChecked(path);
+  let store = noted !== undefined && !hasContent(path) ? "it is missing or empty" : await openChecked(path, isRestored);
   if (typeof store === "string") {
     log?.error({ path }, `the database of ${name} is rebuilt from the other members: ${store}`);
     const aside = join(newCarriedFolder(root), name);
@@ -43,16 +47,16 @@ export async function openRecordDatabase(root: string, name: string, log?: Logge
     // Only a store that was checked notes later damage for the next start.
     store.expectIntact();
   }
-  if (!existsSync(created)) await writeAtomically(created, "");
+  if (noted === undefined || isRestored) await writeAtomically(created, restored);
   return { store, path };
 }
 
 /** Returns the opened database, or a description of its damage. */
-async function openChecked(path: string): Promise<SqliteStore | string> {
+async function openChecked(path: string, isRestored: boolean): Promise<SqliteStore | string> {
   let store: SqliteStore | undefined;
   try {
     store = await SqliteStore.open(path, SCHEMA);
-    store.expectIntact();
+    store.expectIntact(isRestored ? Infinity : undefined);
     return store;
   } catch (error) {
     await store?.close().catch(() => undefined);

@@ -1,11 +1,12 @@
 /** Records in a database: what a reading, a start and a sweep cost, and which records a reader must not miss. */
-import { cp, readdir, writeFile } from "node:fs/promises";
+import { cp, readdir, truncate, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { expect } from "chai";
 
 import { NO_ROUTE } from "../../../../src/base/compat/capabilities.js";
 import { malformed } from "../../../../src/base/encoding/refusal.js";
+import { markAsRestored } from "../../../../src/base/runtime/data-folder.js";
 import { refused } from "../../../../src/base/statements/errors.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import * as messages from "../../../../src/ca/core/replication.js";
@@ -212,6 +213,24 @@ describe("replicated records in a database", () => {
     await own.put([note("a")]);
     expect((await open(own.folder)).inserted).to.equal(1);
   });
+
+  for (const [when, cause] of [
+    ["after a restore", (folder: string) => markAsRestored(folder, 1)],
+    ["on doctor's advice", (folder: string) => writeFile(join(folder, "notes", "notes.sqlite.suspect"), "")],
+  ] as const) {
+    it(`checks a large database ${when}`, async () => {
+      const { folder, database } = await open();
+      const run = (sql: string) => database.store.write(() => database.store.statement(sql).run());
+      await run("CREATE TABLE other (value CHECK (value > 0))");
+      await run("PRAGMA ignore_check_constraints = ON");
+      await run("INSERT INTO other VALUES (0)");
+      await database.store.close();
+      await truncate(database.path, 65 << 20);
+      await cause(folder);
+      await open(folder);
+      expect(hasCarried(folder)).to.equal(true);
+    });
+  }
 
   it("migrates files in slices, and deletes none whose record is not stored", async () => {
     const own = await open();
