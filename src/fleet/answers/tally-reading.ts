@@ -7,6 +7,8 @@ import { Tally, sizeOf } from "./tally.js";
 
 /** A request for one device costs a member about as much as this many devices in a reading of all. */
 const DEVICES_PER_REQUEST = 100;
+/** A single member can invent unconfirmed entries, so they cause at most this many requests in a reading. */
+const UNCONFIRMED_REQUESTS = 10;
 const HOUR = 3_600;
 
 export interface TallyReading {
@@ -54,25 +56,34 @@ async function continued(reading: TallyReading, earlier: Tally): Promise<Tally |
   if (added !== undefined) await reader.devices({ from: added.from });
   const since = Math.min(progress.read, now) - OVERLAP_SECONDS;
   if (!(await reader.changes(since))) return undefined;
+  const isDoubted = progress.isDoubted || reader.hasSkipped;
   if (reader.isPartial) {
-    tally.progress = { ...progress, read: now, partial: progress.partial ?? since };
+    tally.progress = { ...progress, read: now, partial: progress.partial ?? since, isDoubted };
     return tally;
   }
   // The pause keeps a member that fails only in long readings from causing one after another.
-  if ((progress.isDoubted || reader.begins !== progress.begins) && now >= progress.swept + HOUR) return undefined;
+  if ((isDoubted || reader.begins !== progress.begins) && now >= progress.swept + HOUR) return undefined;
   // A certificate is unconfirmed while one of its t signers is away, so that time is read again, once.
   if (progress.partial !== null && !(await reader.changes(progress.partial))) return undefined;
-  tally.progress = { ...progress, read: now, partial: null, isDoubted: progress.isDoubted || reader.isPartial };
+  tally.progress = {
+    ...progress,
+    read: now,
+    partial: null,
+    isDoubted: isDoubted || reader.hasSkipped || reader.isPartial,
+  };
   return tally;
 }
 
 class Reader {
   /** Whether a member was missing from any answer. */
   isPartial = false;
+  /** Whether the history of a device with an unconfirmed entry was left unread. */
+  hasSkipped = false;
   begins = 0;
   readonly #reading: TallyReading;
   readonly #tally: Tally;
   #requestsLeft: number;
+  #unconfirmedLeft = UNCONFIRMED_REQUESTS;
 
   constructor(reading: TallyReading, tally: Tally) {
     [this.#reading, this.#tally] = [reading, tally];
@@ -92,7 +103,14 @@ class Reader {
       const items = this.#itemsOf(part);
       // This comes first: once the tally has a renewal, a repeated reading would no longer find it irregular.
       const irregular = items.filter((one, i) => this.#isIrregular(one, items[i - 1]));
-      if (!(await this.#singly(irregular, (range) => this.#certificates(range)))) return false;
+      if (
+        !(await this.#singly(
+          irregular,
+          (one) => !one.isUnconfirmed,
+          (range) => this.#certificates(range),
+        ))
+      )
+        return false;
       for (const one of items) {
         tally.addCertificate(one);
         if (one.isReenrolment) tally.addReenrolment(one);
@@ -102,7 +120,15 @@ class Reader {
       const items = this.#itemsOf(part);
       for (const one of items) tally.addRefusal(one);
       // Members find a second holder at different times, so the reports that confirm it may be older.
-      if (!(await this.#singly(items.filter(isSecondHolder), (range) => this.#refusals(range)))) return false;
+      const reports = items.filter(isSecondHolder);
+      if (
+        !(await this.#singly(
+          reports,
+          (one) => one.isConfirmed,
+          (range) => this.#refusals(range),
+        ))
+      )
+        return false;
     }
     return true;
   }
@@ -118,10 +144,19 @@ class Reader {
     return previous < notBefore && !renewsCertificateFrom(details, previous);
   }
 
-  async #singly(items: readonly { index: number }[], read: (range: IndexRange) => Promise<void>): Promise<boolean> {
-    const devices = new Set(items.map(({ index }) => index));
+  async #singly<Item extends { index: number }>(
+    items: readonly Item[],
+    isConfirmed: (item: Item) => boolean,
+    read: (range: IndexRange) => Promise<void>,
+  ): Promise<boolean> {
+    const devices = new Set(items.filter(isConfirmed).map(({ index }) => index));
     this.#requestsLeft -= devices.size;
     if (this.#requestsLeft < 0) return false;
+    for (const { index } of items) {
+      if (devices.has(index)) continue;
+      if (this.#unconfirmedLeft-- > 0) devices.add(index);
+      else this.hasSkipped = true;
+    }
     for (const from of devices) await read({ from, to: from + 1 });
     return true;
   }

@@ -48,7 +48,10 @@ export interface TallyProgress {
   readonly swept: number;
   /** The time from which entries were read while a member was missing; null if none were. */
   readonly partial: number | null;
-  /** Whether a member was missing from the last reading of all devices, or from the repeat of a partial reading. */
+  /**
+   * Whether a member was missing from the last reading of all devices, or from the repeat of a partial reading, or a
+   * later reading has skipped the history of a device.
+   */
   readonly isDoubted: boolean;
   /** `begins` of the members' record. */
   readonly begins: number;

@@ -144,6 +144,15 @@ describe("the counts of a large fleet", () => {
     expect(await counted()).to.deep.equal({ active: 2, cloned: 1 });
   });
 
+  it("read all devices at most hourly for the second holders that one member reports", async () => {
+    await counted(1);
+    for (let index = 0; index < 13; index++) await mesh.at(1).issued.refusals.add(secondHolderEntry(index, now()));
+    expect(await counted()).to.deep.equal({ refused: 13 });
+    await counted();
+    pass(HOUR);
+    await counted(1);
+  });
+
   it("include the certificates of a signer that was away, and those from an outage of all", async () => {
     await counted(1);
     await sign();
