@@ -72,6 +72,8 @@ export class CodeStore {
   readonly store: TableStore<CodeList>;
   /** Called in the transaction that deletes or replaces an upload before its expiry. */
   onDisplaced: ((codes: readonly EnrolmentCode[]) => void) | undefined;
+  /** Called in the transaction that stores a code for a device that already had one, which may be the same. */
+  onRepeated: ((code: EnrolmentCode) => void) | undefined;
   readonly #older: OlderCodes;
   readonly #index: CodeIndex;
   readonly #options: CodeStoreOptions;
@@ -90,12 +92,15 @@ export class CodeStore {
       hasEnded: (list, time) => list.expiry <= time || this.#isDisplaced(list),
       dueAt: ({ expiry }) => expiry,
       withRoom: (lists) => lists.filter((list) => !this.#isDisplaced(list) && this.#hasRoom(list)),
-      inserted: (row, list) => {
+      inserted: (row, list, isReplacement) => {
         this.#index.add(row, list);
-        const crowded = list.codes
-          .map(({ index }) => this.#index.rowsOf(index))
-          .filter((rows) => rows.length > CODES_PER_DEVICE);
-        for (const rival of new Set(crowded.flat())) this.store.markDue(this.#index.listAt(rival).key);
+        const crowded: number[] = [];
+        for (const code of list.codes) {
+          const rows = this.#index.rowsOf(code.index);
+          if (rows.length > CODES_PER_DEVICE) crowded.push(...rows);
+          if (rows.length > 1 || isReplacement) this.onRepeated?.(code);
+        }
+        for (const rival of new Set(crowded)) this.store.markDue(this.#index.listAt(rival).key);
       },
       deleted: (row, list) => {
         this.#index.remove(row, list);

@@ -24,7 +24,7 @@ export const HANDOVER_RETRY_SECONDS = 60;
 
 export interface CodeUsesOptions {
   readonly database: RecordDatabase;
-  readonly codes: Pick<CodeStore, "expiryOf" | "replicateUsed" | "onDisplaced">;
+  readonly codes: Pick<CodeStore, "expiryOf" | "replicateUsed" | "onDisplaced" | "onRepeated">;
   readonly replication: Pick<Replicating, "term">;
   /** When the validator's folder was last restored, in seconds since 1970. Its `UseStore` may lack earlier uses. */
   readonly restoredAt: number | undefined;
@@ -66,6 +66,8 @@ export class CodeUses {
     options.codes.onDisplaced = (codes) => {
       for (const { index, codeHash } of codes) uses.store.markDue(keyOfHash(index, codeHash));
     };
+    // A member that has missed the extension of a code deletes its use at the earlier expiry.
+    options.codes.onRepeated = ({ index, codeHash }) => uses.store.listAgain(keyOfHash(index, codeHash));
     return uses;
   }
 

@@ -43,7 +43,7 @@ export interface TableKind<T> extends Omit<RecordKind<T>, "surplusOf"> {
   /** Answers like `isInForce`, without decoding the record. A kind has both or neither. */
   isRowInForce?(row: number): boolean;
   /** Called within the transaction, as is `deleted`, so that the kind can keep further tables. */
-  inserted?(row: number, record: T): void;
+  inserted?(row: number, record: T, isReplacement: boolean): void;
   deleted?(row: number, record: T): void;
 }
 
@@ -143,6 +143,12 @@ export class TableStore<T> extends ReplicatedStore<T> {
   /** Lets the next sweep examine a record, if it exists. Only within a transaction. */
   markDue(key: string): void {
     this.#sql("UPDATE $ SET due = 0 WHERE id = ?").run(hexToBytes(idOf(key)));
+  }
+
+  /** Moves a record to the end, if it exists, so that all readers are offered it again. Only within a transaction. */
+  listAgain(key: string): void {
+    const own = this.#rowOf(idOf(key));
+    if (own !== undefined) this.#insert(this.#storedAt(own.row));
   }
 
   /** Lists the rows after a position. An unknown position stands for the first. */
@@ -260,7 +266,7 @@ export class TableStore<T> extends ReplicatedStore<T> {
     const insert = this.#sql("INSERT INTO $ (id, first, second, due, encoded) VALUES (?, ?, ?, ?, ?)");
     insert.run(hexToBytes(id), ...rank, this.kind.dueAt(record), encoded);
     this.#groupDigests.delete(groupOf(id));
-    this.kind.inserted?.(this.inserted, record);
+    this.kind.inserted?.(this.inserted, record, own !== undefined);
   }
 
   #delete(row: number, { id, record }: Stored<T>): void {

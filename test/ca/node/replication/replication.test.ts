@@ -284,6 +284,23 @@ describe("replication of records", () => {
       expect([await usedAt(0), await usedAt(8), await usedAt(9)]).to.deep.equal([[1], [1], []]);
     });
 
+    it("stays used at a member that has missed its extension and deleted its use", async () => {
+      const upload = (days: number) =>
+        mesh
+          .at(1)
+          .est.codes.take(codesMessage([[BASE + 1, `code ${BASE + 1}`, holder.key]], { expiry: NOW + days * 86_400 }));
+      const isUsed = () => recordsOf(mesh.at(2).uses).some(({ index }) => index === BASE + 1);
+      await upload(7);
+      await (await judge(mesh, mesh.at(1), BASE + 1)).claim?.();
+      await mesh.pass(180, 3);
+      expect(isUsed()).to.equal(true);
+      await upload(9);
+      for (const store of [mesh.at(2).est.codes.store, mesh.at(2).uses]) await store.sweep(NOW + 8 * 86_400);
+      expect(isUsed()).to.equal(false);
+      await mesh.pass(60);
+      expect(isUsed()).to.equal(true);
+    });
+
     it("lets the next committee finish a request that the handover interrupted", async () => {
       await (await judge(mesh, mesh.at(1), BASE)).claim?.();
       await mesh.rotate(SECOND);
