@@ -169,7 +169,8 @@ export class TableStore<T> extends ReplicatedStore<T> {
 
   progressAt(account: string): Progress {
     const select = this.#sql("SELECT read, listed, unsettled FROM readings WHERE kind = ? AND account = ?");
-    const known = select.get(this.kind.name, account) as (Progress & { unsettled: Uint8Array }) | undefined;
+    const known = select.get(this.kind.name, account) as
+      (Omit<Progress, "unsettled"> & { unsettled: Uint8Array }) | undefined;
     if (known === undefined) return { read: FIRST_POSITION, listed: 0, unsettled: [] };
     const positionAt = (_: unknown, i: number): Uint8Array => known.unsettled.slice(i * ID_LENGTH, (i + 1) * ID_LENGTH);
     return { ...known, unsettled: Array.from({ length: known.unsettled.length / ID_LENGTH }, positionAt) };
