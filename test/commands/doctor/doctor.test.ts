@@ -133,6 +133,7 @@ describe("swarmkeep doctor", () => {
     for (const text of [
       "identity.json is missing",
       "issued.sqlite is damaged",
+      "issued.sqlite.suspect",
       "member.json cannot",
       "sealed-file-damaged",
       "gone.so",
