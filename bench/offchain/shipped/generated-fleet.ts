@@ -35,7 +35,7 @@ export async function generateDevices(local: LocalMesh, first: Devices, count: n
   note(`${await storeAgedRecords(local, devices)} certificates are stored`);
   await asInOffice(local, 1);
   await storeJoins(local, devices);
-  note("their codes and uses are stored");
+  note("their uses are stored");
   await copyToOthers(local, ["issued", RECORD_PATHS.codes]);
   for (const number of VALIDATORS) await asInOffice(local, number);
   await startValidators(local);
