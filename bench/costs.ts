@@ -76,8 +76,7 @@ ${MONTH_ASSUMPTIONS}
 ${table(monthHead, month)}
 - **Machines.** A mesh needs at least four, one for each validator. The cores are interpolated between an idle member of seven and the busiest of four at a million devices.
   [Capacity](capacity.md) says what to plan, including the disk. Validators also need [endpoints of the chain](../operate/chains.md), which are not included.
-- **Memory.** The first value is that of an [idle validator](figures.md#idle-validator). The second is a [peak](figures.md#records-of-a-million-devices) at about half of the fleet's load,
-  with records that lack the rows for proofs and names. With those rows and the full load, the peak is [higher](measurements.md#handover-at-a-million-devices).
+- **Memory.** The first value is that of an [idle validator](figures.md#idle-validator). The second is the peak of a validator with a million devices, during a run that includes a handover.
 - **Traffic.** That of devices is scaled down from a million, so a small fleet with its shorter list takes less. It omits the headers of TCP and IP, and so the
   [probes of waiting connections](../devices/traffic.md#devices-that-verify-peers). The traffic between validators is not included.
 - **Gas.** It is for a committee of seven, with a daily rotation and \`postEvery\` auto. A [consortium](../options/consortium.md) pays no gas, but each site also runs a node of the ledger.

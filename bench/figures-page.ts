@@ -26,15 +26,13 @@ const HEADLINES: readonly (readonly [operation: string, words: string, unit: str
 
 /** A row belongs to the first part that matches its name. The page lists them in the order of `PARTS_SHOWN`. */
 const PARTS: readonly (readonly [title: string, operations: RegExp])[] = [
+  ["A million devices", /^(shipped|handoverOverSteady|addOne|revoke5000Over)/],
   ["Sealing", /^(seal|gcmSiv)/],
   ["Key shards", /shard|^rebuild/i],
   ["Custody", /custod|KeyDirectory|^anchorLogs/i],
   ["Attestation", /^(attest|verdicts|anonymous|presentationOnChain)|credential/i],
   ["Explorer", /^explorer/],
-  [
-    "Programs",
-    /^(firstStart|agent|fleetCores|validator|idle|ledger|upIdle|consortiumIdle|flooded|loopPause)|Unbundled|5Years/,
-  ],
+  ["Programs", /^(firstStart|agent|validator|idle|ledger|upIdle|consortiumIdle|flooded|loopPause)|Unbundled|5Years/],
   [
     "Certificates",
     /certificate|^(bundle|handover|proofSeconds|burst|overload|drl|crl|enrol|renew|issued|x509|est|acme|mutualTls|provision|registrar|inventory|p256Twin|revo|postHead|registerFleet)/i,
@@ -42,6 +40,7 @@ const PARTS: readonly (readonly [title: string, operations: RegExp])[] = [
   ["Committee", /./],
 ];
 const PARTS_SHOWN = [
+  "A million devices",
   "Certificates",
   "Key shards",
   "Sealing",
@@ -58,7 +57,7 @@ measurements](measurements.md) has the values that have no row, [capacity](capac
 [costs](costs.md) the totals.
 
 \`npm run bench\` generates the page from \`bench/results\`. \`npm run bench -- NAME...\` measures single rows; \`gas\`,
-\`offchain\` and \`growth\` are groups.`;
+\`offchain\`, \`growth\` and \`fleetAt1M\` are groups.`;
 
 /** Returns the text of docs/design/figures.md. */
 export function figuresPage(gas: readonly GasRow[], offchain: readonly OffchainRow[]): string {

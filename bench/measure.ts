@@ -3,9 +3,8 @@
  * <operation> [size]` prints the value.
  */
 import { OFFCHAIN } from "./offchain.js";
-import { fleetAt1M } from "./offchain/fleetAt1M.js";
 
 const [, , operation, size] = process.argv;
-const figure = [...OFFCHAIN, ...fleetAt1M].find((one) => one.operation === operation);
+const figure = OFFCHAIN.find((one) => one.operation === operation);
 if (figure === undefined) throw new Error(`unknown figure off the ledger: ${operation}`);
 process.stdout.write(`${JSON.stringify(await figure.measure(size === undefined ? undefined : Number(size)))}\n`);

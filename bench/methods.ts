@@ -57,7 +57,7 @@ Where many devices ask, each has its own address, so the limits for one address 
 export const METHODS: readonly Method[] = [
   {
     title: "Gas of fleets and revocations",
-    operations: /^(registerFleet1M|revoke\d|postHead|postCheckpoint)/,
+    operations: /^(registerFleet1M|revoke\d(?!\d*OverOne)|postHead|postCheckpoint)/,
     text: `The registered fleet has two scopes, a quota of 3, all join methods and a grace of one hour. A revocation
 includes the check of the swarm's signature, and writes each word of the list for the first time. The 256
 devices are in one word (dense) or in 256 words (scattered). A head or checkpoint follows an earlier one.`,
@@ -174,6 +174,56 @@ serial of two periods. The rows for 100,000 list the recorded certificates.`,
 and P-256 key in each row; its command runs against a local mesh of four, with the default cost of the
 passphrase. \`registrarDevicesPerSecond\` adds 1,000 devices to a fleet of \`--first-boot agent\` through the API of
 \`fleet run\`. That rate depends on the time to finality, so it does not hold on a public chain.`,
+  },
+  {
+    title: "A million devices as shipped",
+    operations: /^(shipped(Validator|Start|Handover)|handoverOverSteady)/,
+    text: `A local mesh of four has the parameters of the \`mesh create\` in [Go to production](../begin/production.md), on anvil
+with one block to finality. Validators, registrar and explorer run with the arguments and variables of their systemd
+units; the explorer also gets \`--registrar-data\`. The fleet has the profile \`client\`, and the lifetime and quota
+that \`fleet add\` chooses. 1% of it is revoked.
+
+1,100 devices and 100 gateways get tokens from \`fleet add\`, and join as real agents. The rest of the million is one
+further batch, whose state is generated: a code and its use from today for each device, and every certificate with its
+notes that validators keep, which is a lifetime and seven days. The validators are restarted with that state, and
+the registrar's audit record counts as collected.
+
+| row | measure |
+| --- | --- |
+| start | processor time until the validator's health says \`signs\`; the median of three starts, before and after the devices are added |
+| memory | peak resident size from that start to the end of the run, which has 1,200 real joins |
+| steady load | agents renew at the million's rate for 300 s, each on new connections. The gateways wait, the registrar makes a round, and all are scraped every 15 s |
+| served devices | the share with a certificate within 5 s, from the request for a handover until all members have the records, over that share in the steady load |
+| traffic of the handover | all packets on the loopback interface until 35 s later, less the median rate of the steady load. It needs an otherwise quiet machine |
+| cores | the sum of the activities below, for an ordinary day |
+
+| activity | sample | times a day |
+| --- | --- | --- |
+| the steady load, with idling and the members' comparison of records | 300 s | 288 |
+| a client's check, with the changes of the list since its last | median of five rounds of 200; 200 more after the handover | by the agent's schedule, for each device |
+| a revocation and its list, until all gateways have it | median of five | 144 |
+| the explorer's first page of devices | one | 24, assumed |
+| the handover | one | 1 |
+| the registrar's start, with its audit of all records; deleting old records | 20,000 devices on a mesh of their own, times 50 | 1 |
+
+The benchmark prints each activity's part. It also prints the cost of a million joins and their first lists, which
+**the row does not count**: they happen once, on a day without renewals. The nodes of a consortium's ledger, the P-256
+issuer and the weekly check of all records are not included either.`,
+  },
+  {
+    title: "A registrar's folder",
+    operations: /^shippedRegistrar/,
+    text: `In the mesh of [a million devices as shipped](#a-million-devices-as-shipped), \`fleet add\` registers 20,000 devices,
+and the registrar's unit collects their generated certificates. The audit record's bytes for each certificate are
+multiplied by the certificates that a million agents get within the retention. The rest of the folder, mostly sealed
+tokens, is scaled to a million. The file of \`--out\` is not included.`,
+  },
+  {
+    title: "Commands in a large fleet",
+    operations: /^(addOneOverEmpty|revoke5000OverOne)/,
+    text: `The commands of [Go to production](../begin/production.md) run as processes against a local mesh of four with that
+page's parameters. Each time is the command's own processor time, with its start and scrypt's default cost. The
+empty fleet is created by its command. Each time is the median of three runs, except that of the 5,000 revocations.`,
   },
   {
     title: "Records of a million devices",
@@ -306,9 +356,9 @@ lifetime, quota and period have their defaults. Phases take 60 s, and unbonding 
   },
   {
     title: "A fleet's day",
-    operations: /^(agent(Verifier)?MegabytesPerMonth|fleetCores)/,
+    operations: /^agent(Verifier)?MegabytesPerMonth/,
     text: `The day is calculated: the measured cost of each activity is multiplied by its frequency at the default
-settings, and the validators' idle time is added. It has one rotation, in which the members keep their seats,
+settings. It has one rotation, in which the members keep their seats,
 and one new revocation every ten minutes. Lists are taken to be valid for 30 minutes. Bytes count in both
 directions. The handover, the P-256 issuer, mirrors and the requests of revoked devices are not included.
 
@@ -319,13 +369,9 @@ their own standing, on new connections. One group checks again, and also fetches
 Twenty agents follow the list.
 
 The frequencies are counted while the agent's own loops run for 30 simulated days without a restart. For a
-verifying device, \`device run\` also waits through a simulated day, and loses its connections once. Holding a
-request is not counted as processor time.
+verifying device, \`device run\` also waits through a simulated day, and loses its connections once.
 
-Each cost, and the idle time, is the median of five rounds after a round of warm-up. A median leaves out rare work,
-such as a full garbage collection. The same method gave 0.65 cores for 0.5.0, with the SQL fix that it needs on Node 22.18.
-**The difference is within the noise:** both runs shared the machine with other work, and the cost of a renewal varied
-by half between rounds.`,
+Each cost is the median of five rounds after a round of warm-up.`,
   },
   {
     title: "Joint keys",

@@ -2,10 +2,6 @@
 
 export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] = [
   [
-    /^fleetCoresAt1M$/,
-    "a client has to hear from f + 1 members in six hours, which takes eight TLS handshakes a day. On the Xeon of this row, those and the renewals take about 0.6 cores together, and verifying devices under 0.1. The profile is flat",
-  ],
-  [
     /^agentFlash/,
     "TLS software reads only whole lists, so each new list replaces all of `crl.pem`, which has megabytes here. The data folder alone stays within the goal, so put the TLS folder in memory, as the drop-in `runtime-output.conf` does",
   ],

@@ -5,9 +5,9 @@ const DAYS = 30;
 const MILLION = 1_000_000;
 const FLEETS = [
   { devices: 1_000, memory: "validatorResidentMegabytes" },
-  { devices: MILLION, memory: "validatorMegabytesAt1M" },
+  { devices: MILLION, memory: "shippedValidatorMegabytes" },
 ] as const;
-/** As in `fleetCoresAt1M`. */
+/** Assumed share of the devices that wait for the revocation list. */
 const VERIFIER_SHARE = 0.01;
 /** Assumed share of the devices that are revoked in a month, each by a transaction of its own. */
 const REVOKED_SHARE = 0.001;
@@ -20,8 +20,8 @@ export interface MonthGas {
   readonly revocation: number;
 }
 
-export const MONTH_ASSUMPTIONS = `The table is calculated for ${DAYS} days at the default settings, except for the memory.
-${100 * VERIFIER_SHARE}% of the devices verify peers, and the others run with \`--no-crl\`.
+export const MONTH_ASSUMPTIONS = `The table is calculated for ${DAYS} days at the default settings. Cores and memory at a million are [those of "Go to production"](figures.md#a-million-devices-as-shipped).
+For the traffic, ${100 * VERIFIER_SHARE}% of the devices verify peers, and the others run with \`--no-crl\`.
 One fleet is registered, and ${100 * REVOKED_SHARE}% of the devices are revoked, one by one.`;
 
 /** Returns the lines of a table with one column for each size of fleet; the first line is its head. */
@@ -43,7 +43,7 @@ export function monthTable(
     ["devices", ({ devices }) => devices.toLocaleString("en-US")],
     [
       "cores of the busiest validator",
-      ({ devices }) => rounded(idleCores + ((row("fleetCoresAt1M") - idleCores) * devices) / MILLION),
+      ({ devices }) => rounded(idleCores + ((row("shippedValidatorCores") - idleCores) * devices) / MILLION),
     ],
     ["memory of a validator in a benchmark (see below), MB", ({ memory }) => rounded(row(memory))],
     ["traffic between all devices and the validators, GB", ({ devices }) => rounded((devices * deviceMegabytes) / 1e3)],

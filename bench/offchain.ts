@@ -25,6 +25,7 @@ import { explorerBlocksPerSecond, explorerEventsPerSecond } from "./offchain/exp
 import { commandsOverUnbundled } from "./offchain/commandsOverUnbundled.js";
 import { firstStartSeconds } from "./offchain/firstStartSeconds.js";
 import { agentFlashMegabytesPerDay } from "./offchain/agentFlashMegabytesPerDay.js";
+import { fleetAt1M } from "./offchain/fleetAt1M.js";
 import { fleetTraffic } from "./offchain/fleetTraffic.js";
 import { wireTraffic } from "./offchain/wireTraffic.js";
 import { floodedValidatorCpuPercent } from "./offchain/floodedValidatorCpuPercent.js";
@@ -136,6 +137,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   ...upIdle,
   consortiumIdleKilobytesPerSecond,
   jointShardCoresAt1M,
+  ...fleetAt1M,
   ...recordsAt1M,
   ...handoverToNewOverSteady,
   ...start5Years,

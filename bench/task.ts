@@ -1,5 +1,5 @@
 /**
- * `npm run bench [-- gas | offchain | growth | <operation>...]`: measures, stores the results, and prints them with
+ * `npm run bench [-- gas | offchain | growth | fleetAt1M | <operation>...]`: measures, stores the results, and prints them with
  * their goals.
  */
 import { execFile, spawnSync } from "node:child_process";
@@ -13,16 +13,24 @@ import { type Figure, type OffchainFigure, goalText, meetsGoal } from "./figure.
 import { GAS } from "./gas.js";
 import { reasonForMiss } from "./misses.js";
 import { OFFCHAIN } from "./offchain.js";
+import { fleetAt1M } from "./offchain/fleetAt1M.js";
 import { GAS_FILE, OFFCHAIN_FILE, readRows, storeGas, storeOffchain } from "./results.js";
 
 const MEASURE = fileURLToPath(new URL("../dist/bench/measure.js", import.meta.url));
 /** Figures that start a Hardhat network load its configuration, which imports TypeScript. */
 const TYPESCRIPT = new URL("../scripts/tooling/typescript.mjs", import.meta.url).href;
 
-export async function bench({ names }: { names: string[] }): Promise<void> {
+export async function bench({ names: given }: { names: string[] }): Promise<void> {
+  const names = given.flatMap((name) => (name === "fleetAt1M" ? fleetAt1M.map(({ operation }) => operation) : name));
   const wanted = ({ operation }: Figure, kind: string): boolean =>
     names.length === 0 || names.includes(kind) || names.includes(operation);
-  const known = new Set(["gas", "offchain", "growth", ...[...GAS, ...OFFCHAIN].map(({ operation }) => operation)]);
+  const known = new Set([
+    "gas",
+    "offchain",
+    "growth",
+    "fleetAt1M",
+    ...[...GAS, ...OFFCHAIN].map(({ operation }) => operation),
+  ]);
   const unknown = names.filter((name) => !known.has(name));
   if (unknown.length > 0) throw new Error(`unknown figure ${unknown.join(", ")}; available: ${[...known].join(", ")}`);
 
