@@ -200,7 +200,7 @@ the registrar's audit record counts as collected.
 | activity | sample | times a day |
 | --- | --- | --- |
 | the steady load, with idling and the members' comparison of records | 300 s | 288 |
-| a client's check, with the changes of the list since its last | median of five rounds of 200; 200 more after the handover | by the agent's schedule, for each device |
+| a client's check, with the changes of the list since its last | median of five rounds of 200 after 1,200 to warm up, and 200 after the handover; averaged over the validators | by the agent's schedule, for each device |
 | a revocation and its list, until all gateways have it | median of five | 144 |
 | the explorer's first page of devices | one | 24, assumed |
 | the handover | one | 1 |
