@@ -214,9 +214,9 @@ issuer and the weekly check of all records are not included either.`,
     title: "A registrar's folder",
     operations: /^shippedRegistrar/,
     text: `In the mesh of [a million devices as shipped](#a-million-devices-as-shipped), \`fleet add\` registers 20,000 devices,
-and the registrar's unit collects their generated certificates. The audit record's bytes for each certificate are
-multiplied by the certificates that a million agents get within the retention. The rest of the folder, mostly sealed
-tokens, is scaled to a million. The file of \`--out\` is not included.`,
+and the registrar's unit collects their generated certificates. 2,000 of those devices then renew with the same key
+for 800 simulated days, in a real audit record that deletes entries after 400. Its size and that of the rest of the folder,
+mostly sealed tokens, are scaled to a million. The file of \`--out\` is not included.`,
   },
   {
     title: "Commands in a large fleet",

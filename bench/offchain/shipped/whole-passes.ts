@@ -7,11 +7,12 @@ import { join } from "node:path";
 
 import { IssuedStore, SWEEP_SECONDS } from "../../../src/ca/node/issuing/issued-store.js";
 import type { LocalMesh } from "../../../src/local/local-mesh.js";
-import { DEFAULT_RETENTION_SECONDS } from "../../../src/registrar/audit/store.js";
+import { AuditStore } from "../../../src/registrar/audit/store.js";
 import { eachServersTime, timeOf } from "../processor-time.js";
 import { note } from "../progress.js";
 import { VALIDATORS, issuedOf, stopValidators } from "../stored-records.js";
 import { asInOffice, copyToOthers, storeAgedRecords } from "./aged-records.js";
+import { finalAuditBytesOfDevice } from "./audit-size.js";
 import { registrarOf } from "./commands.js";
 import { type Activity, sumOf } from "./day.js";
 import { DAY, MILLION, nowSeconds, pidsOf, startValidators, withShippedMesh } from "./mesh.js";
@@ -55,17 +56,23 @@ async function measureOn(local: LocalMesh, count: number): Promise<WholePasses> 
   await stopValidators(local);
   const deletions = await deletionsOfDay(local);
 
-  const audit = await bytesIn(join(registrarOf(local), "audit"));
-  const batches = (await bytesIn(registrarOf(local))) - audit;
-  const kept = (MILLION * (DEFAULT_RETENTION_SECONDS + devices.lifetime)) / renewalSeconds(devices);
-  note(`the registrar has ${(audit / certificates).toFixed(0)} bytes for each of ${Math.round(kept)} certificates`);
+  const registrar = registrarOf(local);
+  const batches = (await bytesIn(registrar)) - (await bytesIn(join(registrar, "audit")));
+  const collected = await AuditStore.use({ file: (...names) => join(registrar, ...names) }, (store) =>
+    store.page({ since: Math.round(devices.time - renewalSeconds(devices) / 2) }, undefined, count),
+  );
+  const renewals = collected.filter(({ type }) => type === "issuance");
+  const audit = await finalAuditBytesOfDevice(renewals, devices.lifetime);
+  note(
+    `the registrar has collected ${certificates} certificates, and will need ${audit.toFixed(0)} bytes for each device`,
+  );
   note(`and ${(batches / count).toFixed(0)} bytes for each device's row and token`);
   return {
     activities: [
       { name: "the registrar's first gauges, and its audit of all", cost: sumOf([scale, firstRound]), timesADay: 1 },
       { name: "a day's deletions of old records", cost: VALIDATORS.map(() => scale * deletions), timesADay: 1 },
     ],
-    shippedRegistrarGigabytes: ((audit / certificates) * kept + scale * batches) / 1e9,
+    shippedRegistrarGigabytes: (MILLION * audit + scale * batches) / 1e9,
   };
 }
 
