@@ -81,8 +81,8 @@ function insertReplicatedUses(database: Sqlite, { base, count, time }: Devices):
 
 /** Notes that each member's copy of this database has been read up to its last row, as `TableStore` does. */
 function noteAllRead(database: Sqlite, accounts: readonly Uint8Array[]): void {
-  const insert = database.prepare(`INSERT OR REPLACE INTO progress SELECT kind, ?, last, last FROM
-    (SELECT kind, unhex(hex(run) || printf('%012x', seq)) AS last
+  const insert = database.prepare(`INSERT OR REPLACE INTO readings SELECT kind, ?, last, seq, x'' FROM
+    (SELECT kind, seq, unhex(hex(run) || printf('%012x', seq)) AS last
       FROM runs JOIN sqlite_sequence ON name = replace(kind, '-', '_') WHERE runs.last IS NULL)`);
   for (const account of accounts) insert.run(toHex0x(account));
 }
