@@ -88,6 +88,8 @@ interface Pending {
   readonly lookedUp: BoundedMap<number, true>;
   /** Undefined until this validator has established whether its own records are complete. */
   handover?: Handover;
+  /** Whether the members stay and only compare their records, which meanwhile serve as they do within a term. */
+  compares?: boolean;
 }
 
 export class Inheritance {
@@ -240,7 +242,7 @@ export class Inheritance {
   get isCopying(): boolean {
     const { isLost, lacksSerials, known, begins } = this.#options.issued.state;
     if (isLost || lacksSerials || begins === null) return true;
-    const pending = this.#pending;
+    const pending = this.#awaited;
     return pending !== undefined && known !== officeName(pending.office) && begins < pending.time;
   }
 
@@ -248,7 +250,7 @@ export class Inheritance {
   get recordGaps(): readonly Gap[] {
     const { state } = this.#options.issued;
     if (state.isLost || state.lacksSerials || state.begins === null) return [[0, Infinity]];
-    return this.#pending === undefined ? gapsOf(state) : gapsUntil(this.#pending.time, state);
+    return this.#awaited === undefined ? gapsOf(state) : gapsUntil(this.#awaited.time, state);
   }
 
   /** The records that are being copied; undefined if there are none, or this member's own record is incomplete too. */
@@ -260,7 +262,12 @@ export class Inheritance {
   /** The index below which this validator has taken over the certificates of all devices. */
   get recordReaches(): number {
     if (this.#options.issued.state.lacksSerials || this.#options.issued.state.isLost) return 0;
-    return this.isPending ? (this.#pending?.handover?.reached.certificates ?? 0) : END_OF_INDEXES;
+    return this.#awaited === undefined ? END_OF_INDEXES : (this.#awaited.handover?.reached.certificates ?? 0);
+  }
+
+  /** The handover without which this member's record of certificates is incomplete. */
+  get #awaited(): Pending | undefined {
+    return this.#pending?.compares === true ? undefined : this.#pending;
   }
 
   /** Calls `answerRange` when it is the request's turn. */
@@ -367,6 +374,7 @@ export class Inheritance {
     try {
       const isSame = hasSameMembers(signingStatus.projection, office, before.office);
       const compares = isSame && (await this.#mayCompare(handover, before.office));
+      pending.compares = compares;
       const isCheckDue = isSame && (await this.#isCheckDue(pending));
       // Two terms of the same members are like one longer term: any two quorums share an honest signer with its claim.
       if (compares && !isCheckDue && this.#known === officeName(before.office)) await this.#write(office);

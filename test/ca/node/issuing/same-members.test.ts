@@ -131,6 +131,29 @@ describe("a handover to the same members", () => {
     expect(has(mesh, 1, entryOf(7))).to.equal(true);
   });
 
+  it("leaves the record usable for lists and registrars meanwhile, except at a member that has a gap", async () => {
+    const mesh = await agedMesh();
+    await mesh.at(1).issued.remember({ gaps: [[NOW - 100, NOW]] });
+    const copying = new Set<string>();
+    for (const member of ALL.map((number) => mesh.at(number))) {
+      const { answer } = member;
+      member.answer = (path, body, reader) => {
+        if (decodeHandoverRequest(body).table !== "certificates") return answer(path, body, reader);
+        copying.add(reader);
+        return new Promise(() => undefined);
+      };
+    }
+    await mesh.rotate(ALL);
+    await until(() => copying.size === ALL.length);
+    const stateOf = ({ isCopying, recordGaps, recordReaches } = mesh.at(2).inheritance) => [
+      isCopying,
+      recordGaps.length,
+      recordReaches,
+    ];
+    expect(stateOf()).to.deep.equal([false, 0, END_OF_INDEXES]);
+    expect(stateOf(mesh.at(1).inheritance)).to.deep.equal([true, 1, 0]);
+  });
+
   it("is not one to the members before a reversion", () => {
     const [first, second] = [1n, 2n].map((ceremony) => ({ ceremony, generation: 1n, committee: ["a"] }) as never);
     const projection = { recoveries: new Set() } as never;
