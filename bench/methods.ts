@@ -211,6 +211,13 @@ The benchmark prints each activity's part. It also prints the cost of a million 
 issuer and the weekly check of all records are not included either.`,
   },
   {
+    title: "The weekly check",
+    operations: /^weeklyCheck/,
+    text: `The validators of [a million devices as shipped](#a-million-devices-as-shipped) hand over without load, a week after their
+last check. Traffic is that of the loopback interface, from the request until all have logged the check's end. Every
+member has all claims of the current day, so both values grow with the time of day; these rows are of about 16:35 UTC.`,
+  },
+  {
     title: "A registrar's folder",
     operations: /^shippedRegistrar/,
     text: `In the mesh of [a million devices as shipped](#a-million-devices-as-shipped), \`fleet add\` registers 20,000 devices,
@@ -253,7 +260,7 @@ Epoch, period and unbonding have their defaults. Phases last 600 s, and probatio
 Heads last 600 s and are signed every minute, ten times as often as by default. The stored certificates have
 random keys, so from 0.6.0 on each signer also records and logs every request as a re-enrolment.
 
-The values are of one run on the EPYC. **The slower Xeon [probably misses the
+The values are of one run on the EPYC. **A slower processor [misses the
 goal](measurements.md#handover-at-a-million-devices).**`,
   },
   {
@@ -356,9 +363,9 @@ lifetime, quota and period have their defaults. Phases take 60 s, and unbonding 
   },
   {
     title: "A fleet's day",
-    operations: /^agent(Verifier)?MegabytesPerMonth/,
+    operations: /^(agent(Verifier)?MegabytesPerMonth|fleetCores)/,
     text: `The day is calculated: the measured cost of each activity is multiplied by its frequency at the default
-settings. It has one rotation, in which the members keep their seats,
+settings, and the validators' idle time is added. It has one rotation, in which the members keep their seats,
 and one new revocation every ten minutes. Lists are taken to be valid for 30 minutes. Bytes count in both
 directions. The handover, the P-256 issuer, mirrors and the requests of revoked devices are not included.
 
@@ -369,9 +376,13 @@ their own standing, on new connections. One group checks again, and also fetches
 Twenty agents follow the list.
 
 The frequencies are counted while the agent's own loops run for 30 simulated days without a restart. For a
-verifying device, \`device run\` also waits through a simulated day, and loses its connections once.
+verifying device, \`device run\` also waits through a simulated day, and loses its connections once. Holding a
+request is not counted as processor time.
 
-Each cost is the median of five rounds after a round of warm-up.`,
+Each cost, and the idle time, is the median of five rounds after a round of warm-up. A median leaves out rare work,
+such as a full garbage collection. The same method gave 0.65 cores for 0.5.0, with the SQL fix that it needs on Node 22.18.
+**The difference is within the noise:** both runs shared the machine with other work, and the cost of a renewal varied
+by half between rounds.`,
   },
   {
     title: "Joint keys",

@@ -2,6 +2,14 @@
 
 export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] = [
   [
+    /^fleetCoresAt1M$/,
+    "a client has to hear from f + 1 members in six hours, which takes eight TLS handshakes a day. On the Xeon of this row, those and the renewals take about 0.6 cores together, and verifying devices under 0.1. The profile is flat",
+  ],
+  [
+    /^shippedHandoverMegabytes$/,
+    "in this run, members probably also read the records of the 10,000 revoked devices ahead for the next CRL, which is 70 MB by calculation. They no longer do so, but the row has not been measured since",
+  ],
+  [
     /^agentFlash/,
     "TLS software reads only whole lists, so each new list replaces all of `crl.pem`, which has megabytes here. The data folder alone stays within the goal, so put the TLS folder in memory, as the drop-in `runtime-output.conf` does",
   ],

@@ -2,6 +2,7 @@
 import type { OffchainFigure } from "../figure.js";
 import { SERVED_GOAL, SERVED_MILLISECONDS } from "./arrivals.js";
 import { measureCommands } from "./shipped/fleet-commands.js";
+import { measureWeeklyCheck } from "./shipped/weekly-check.js";
 import { measureWholeFleet } from "./shipped/whole-fleet.js";
 import { measureWholePasses } from "./shipped/whole-passes.js";
 
@@ -36,6 +37,18 @@ const ROWS: readonly Omit<OffchainFigure, "best" | "source">[] = [
     goal: SERVED_GOAL,
     atLeast: true,
     measure: measureWholeFleet,
+  },
+  {
+    operation: "weeklyCheckMegabytes",
+    unit: "MB of traffic for their handover, if it includes the weekly check of all records",
+    goal: undefined,
+    measure: measureWeeklyCheck,
+  },
+  {
+    operation: "weeklyCheckProcessorSeconds",
+    unit: "s of processor time of the busiest validator for that handover",
+    goal: undefined,
+    measure: measureWeeklyCheck,
   },
   {
     operation: "shippedRegistrarGigabytes",

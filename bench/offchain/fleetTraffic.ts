@@ -1,6 +1,6 @@
 /**
  * The traffic of a fleet's day (docs/design/figures.md). Real agents perform each activity of `device run` against four
- * validators. Its bytes and requests are then multiplied by its frequency at the default settings.
+ * validators. Its bytes, requests and processor time are then multiplied by its frequency at the default settings.
  * The frequencies of a client's requests are counted while the agent's real loops run through simulated days.
  */
 import { setTimeout as sleep } from "node:timers/promises";
@@ -20,6 +20,7 @@ import { median } from "../ratio.js";
 import { installAgent } from "./agents.js";
 import { addressOf } from "./est-requests.js";
 import { withMesh } from "./local-mesh.js";
+import { eachServersTime, processorTime } from "./processor-time.js";
 import { REVOKED_EVERY, fetched, listsDevice, onePercentOf, revokeAll } from "./revoked-million.js";
 import { scatteredDevices } from "./scattered-devices.js";
 import { recordCertificates, startValidators, stopValidators } from "./stored-records.js";
@@ -31,10 +32,10 @@ const DAY = 86_400;
 const PERIOD = Math.floor(Date.now() / 1000 / DAY);
 const MILLION = 1_000_000;
 const AGENTS = 2_000;
-const VERIFIERS = 20;
+const VERIFIER_SHARE = 0.01;
 /** The defaults of `fleet provision` and `fleet register`. */
 const POLICY = { ...FLEET_POLICY, maximumLifetime: DAY, quota: 4 };
-const { certificatePeriodSeconds } = PUBLIC_PARAMETERS;
+const { headSeconds, certificatePeriodSeconds } = PUBLIC_PARAMETERS;
 const BLOCK_SECONDS = 12;
 const AT_ONCE = 4;
 const POLLS = 20;
@@ -50,6 +51,8 @@ type Open = () => Promise<Agent>;
 interface Cost {
   readonly bytes: number;
   readonly requests: number;
+  /** Processor time of each validator. */
+  readonly milliseconds: readonly number[];
 }
 
 /** Builds a cost by applying `combine` to each of its numbers. */
@@ -57,6 +60,7 @@ function combined(combine: (part: (cost: Cost) => number) => number): Cost {
   return {
     bytes: combine(({ bytes }) => bytes),
     requests: combine(({ requests }) => requests),
+    milliseconds: [0, 1, 2, 3].map((i) => combine(({ milliseconds }) => Math.max(0, milliseconds[i] as number))),
   };
 }
 
@@ -118,11 +122,22 @@ async function enrolledAgents(
   return agents;
 }
 
+async function idleSecond(pids: readonly number[]): Promise<Cost> {
+  const before = await Promise.all(pids.map(processorTime));
+  await sleep(1000 * BLOCK_SECONDS);
+  const after = await Promise.all(pids.map(processorTime));
+  return {
+    bytes: 0,
+    requests: 0,
+    milliseconds: after.map((time, i) => (time - (before[i] as number)) / BLOCK_SECONDS),
+  };
+}
+
 type CostOf = (name: string, times: number, work: () => Promise<unknown>) => Promise<Cost>;
 
 /** Measures one new list. @param revokeOne returns when the list has changed */
 async function listCosts(chosen: readonly Open[], costOf: CostOf, revokeOne: () => Promise<void>) {
-  await revokeOne();
+  const head = await costOf("signing a list", 1, revokeOne);
   const pollAnew = () => withEach(chosen, (agent) => agent.crl());
   const changed = await costOf("changed list, with a handshake", chosen.length, pollAnew);
   const check = await costOf("unchanged list, with a handshake", chosen.length, pollAnew);
@@ -133,7 +148,7 @@ async function listCosts(chosen: readonly Open[], costOf: CostOf, revokeOne: () 
     const unchanged = await costOf("unchanged list", POLLS * verifiers.length, async () => {
       for (let i = 0; i < POLLS; i++) await poll();
     });
-    return { changed, check, unchanged };
+    return { head, changed, check, unchanged };
   } finally {
     await Promise.all(verifiers.map((agent) => agent.close()));
   }
@@ -155,19 +170,22 @@ async function measureActivities(local: LocalMesh, count: number) {
   const meter = new TrafficMeter();
   let hasLeft = false;
   const agents = await enrolledAgents(local, count, (address) => leaving(meter.transportFrom(address), () => hasLeft));
+  // The validators have been restarted by now.
+  const pids = local.running.validators.map(({ pid }) => pid);
   // The date of an entry changes during its first minute on the list, so revocations are a minute apart.
   let settled = sleep(1000 * CLOCK_SKEW_SECONDS);
+  const timed = await eachServersTime(pids);
   const costOf: CostOf = async (name, times, work) => {
     [meter.bytes, meter.requests] = [0, 0];
-    await work();
-    const cost = sumOf([1 / times, { bytes: meter.bytes, requests: meter.requests }]);
+    const milliseconds = await timed(work);
+    const cost = sumOf([1 / times, { bytes: meter.bytes, requests: meter.requests, milliseconds }]);
     console.error(`${new Date().toISOString()} ${name}: ${JSON.stringify(cost)}`);
     return cost;
   };
   const groupOf = (number: number): Open[] => agents.filter((_, i) => i % GROUPS === number);
   const ofGroup = (number: number, name: string, work: (agent: Agent) => Promise<unknown>): Promise<Cost> =>
     costOf(name, groupOf(number).length, () => withEach(groupOf(number), work));
-  const chosen = groupOf(GROUPS - 1).slice(0, VERIFIERS);
+  const chosen = groupOf(GROUPS - 1).slice(0, VERIFIER_SHARE * AGENTS);
   await costOf("first list", chosen.length, () => withEach(chosen, (agent) => agent.crl()));
 
   const { standing, time, renewal, refresh, rotated, ...others } = await mediansOf(async (round) => {
@@ -180,12 +198,12 @@ async function measureActivities(local: LocalMesh, count: number) {
     hasLeft = true;
     const withBundle = await ofGroup(round, "own standing and a bundle", (agent) => agent.checkStanding());
     hasLeft = false;
-    await settled;
+    const [idle] = await Promise.all([idleSecond(pids), settled]);
     const ofLists = await listCosts(chosen, costOf, async () => {
       await revoke(local, REVOKED_IN_ROUND.slice(round, round + 1));
       if (round < ROUNDS) settled = sleep(1000 * CLOCK_SKEW_SECONDS);
     });
-    return { ...ofClients, rotated: withBundle, ...ofLists };
+    return { ...ofClients, rotated: withBundle, idle, ...ofLists };
   });
   const each: Record<RequestKind, Cost> = {
     standing,
@@ -211,24 +229,29 @@ async function dayOf(each: Record<RequestKind, Cost>, keepsFiles: boolean): Prom
 }
 
 async function measure(count = AGENTS): Promise<Record<string, number>> {
-  // Scheduled heads are rare here, so that a list changes only with a revocation.
+  // Scheduled heads are rare here, so that their work is not counted for the activity that they interrupt.
   const rare = { headSeconds: 3_000, headLifetimeSeconds: 3_600, unbondingSeconds: DAY };
   const parameters = { ...rare, certificatePeriodSeconds, phaseSeconds: 60 };
   const costs = await withMesh(parameters, (local) => measureActivities(local, count), 4);
+  const heads = DAY / headSeconds;
   const [client, common] = [await dayOf(costs.each, true), await dayOf(costs.each, false)];
   const { waits, checks, changes, lanes } = await verifierDay();
   const verifier = sumOf(
     [1, common],
     [waits - lanes, costs.unchanged],
-    [waits, { bytes: "&wait=270&brief".length, requests: 0 }],
+    [waits, { bytes: "&wait=270&brief".length, requests: 0, milliseconds: [0, 0, 0, 0] }],
     // Every request that is not a wait is counted with a handshake, although most of them need none.
     [checks + lanes, costs.check],
     [changes, sumOf([1, costs.changed], [-1, costs.check])],
   );
-  console.error(JSON.stringify({ client, verifier }));
+  const fleet = (share: number): Cost =>
+    sumOf([MILLION * (1 - share), client], [MILLION * share, verifier], [DAY, costs.idle], [heads, costs.head]);
+  const cores = ({ milliseconds }: Cost): number => Math.max(...milliseconds) / 1000 / DAY;
+  console.error(JSON.stringify({ client, verifier, idle: costs.idle, coresIfAllVerify: cores(fleet(1)) }));
   return {
     agentMegabytesPerMonth: (30 * client.bytes) / 1e6,
     agentVerifierMegabytesPerMonth: (30 * verifier.bytes) / 1e6,
+    fleetCoresAt1M: cores(fleet(VERIFIER_SHARE)),
   };
 }
 
@@ -243,6 +266,11 @@ export const fleetTraffic: readonly OffchainFigure[] = (
       "agentVerifierMegabytesPerMonth",
       "MB for `device run` with the list of a million devices, 1 % of them revoked",
       30,
+    ],
+    [
+      "fleetCoresAt1M",
+      "cores of the busiest of four validators for a million agents, 99 % of them with `--no-crl`; scaled from 2,000",
+      0.4,
     ],
   ] as const
 ).map(([operation, unit, goal]) => ({ operation, unit, goal, measure, best: undefined, source: undefined }));

@@ -36,16 +36,16 @@ export async function approveHandover(local: LocalMesh): Promise<() => Promise<u
 }
 
 /** Returns whether a member's log reports the end of its copy. The load's warnings rotate the log every few minutes. */
-async function hasLoggedCopy(local: LocalMesh, number: number): Promise<boolean> {
+async function hasLoggedCopy(local: LocalMesh, number: number, message: string): Promise<boolean> {
   for (const path of [logOf(local, number), `${logOf(local, number)}.1`]) {
     const log = await readIfPresent(path, LONGEST_LOG_BYTES);
-    if (log !== undefined && Buffer.from(log).includes(COPIED)) return true;
+    if (log !== undefined && Buffer.from(log).includes(message)) return true;
   }
   return false;
 }
 
 /** Resolves when all members have copied the previous committee's records. Prints how old their CRLs became. */
-export async function untilCopied(local: LocalMesh, maximumSeconds: number): Promise<void> {
+export async function untilCopied(local: LocalMesh, maximumSeconds: number, message = COPIED): Promise<void> {
   let oldest = 0;
   const copying = new Set(VALIDATORS);
   await until(local.running, "all members have copied the records", maximumSeconds, async () => {
@@ -55,7 +55,7 @@ export async function untilCopied(local: LocalMesh, maximumSeconds: number): Pro
       oldest = Math.max(oldest, (Date.now() - mtimeMs) / 1000);
     }
     for (const number of copying) {
-      if (!(await hasLoggedCopy(local, number))) continue;
+      if (!(await hasLoggedCopy(local, number, message))) continue;
       copying.delete(number);
       note(`validator ${number} has copied the records`);
     }

@@ -97,10 +97,10 @@ export async function copyToOthers({ workspace }: LocalMesh, folders: readonly s
 }
 
 /** Gives a stopped validator the state of a member that took office a day ago, and has run until now. */
-export async function asInOffice(local: LocalMesh, number: number): Promise<void> {
+export async function asInOffice(local: LocalMesh, number: number, checked = nowSeconds()): Promise<void> {
   const [issued, now] = [await IssuedStore.open(issuedOf(local, number)), nowSeconds()];
   const swept = { swept: now, sweptPeriod: Math.floor(now / DAY) - 1 };
   await issued
-    .remember({ ...swept, through: now - DAY, witnessed: now, recentFrom: now - 600 })
+    .remember({ ...swept, checked, through: now - DAY, witnessed: now, recentFrom: now - 600 })
     .finally(() => issued.close());
 }

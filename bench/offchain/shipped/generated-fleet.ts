@@ -8,7 +8,7 @@ import { note } from "../progress.js";
 import { VALIDATORS, stopValidators } from "../stored-records.js";
 import { asInOffice, copyToOthers, storeAgedRecords } from "./aged-records.js";
 import { storeJoins } from "./joined-codes.js";
-import { startValidator, startValidators, stopValidator, untilSigning } from "./mesh.js";
+import { nowSeconds, startValidator, startValidators, stopValidator, untilSigning } from "./mesh.js";
 import { type Devices, appendToPlant } from "./plant.js";
 
 const STARTS = 3;
@@ -26,8 +26,13 @@ export async function startTime(local: LocalMesh): Promise<number> {
   return median(times);
 }
 
-/** Appends `count` devices to the fleet, and restarts the validators with their joins and certificates. */
-export async function generateDevices(local: LocalMesh, first: Devices, count: number): Promise<Devices> {
+/** Appends `count` devices to the fleet, and restarts the validators with their joins and certificates. @param checked the time of their last weekly check */
+export async function generateDevices(
+  local: LocalMesh,
+  first: Devices,
+  count: number,
+  checked = nowSeconds(),
+): Promise<Devices> {
   const devices = { ...first, base: await nextBase(local.ledger), count };
   await appendToPlant(local, first, count);
   note(`${count} further devices are registered`);
@@ -37,7 +42,7 @@ export async function generateDevices(local: LocalMesh, first: Devices, count: n
   await storeJoins(local, devices);
   note("their uses are stored");
   await copyToOthers(local, ["issued", RECORD_PATHS.codes]);
-  for (const number of VALIDATORS) await asInOffice(local, number);
+  for (const number of VALIDATORS) await asInOffice(local, number, checked);
   await startValidators(local);
   note("all validators sign");
   return devices;

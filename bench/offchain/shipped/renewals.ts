@@ -36,7 +36,10 @@ async function loopbackBytes(): Promise<number> {
   return Number(/^\s*lo:\s*(\d+)/m.exec(await readFile("/proc/self/net/dev", "utf8"))?.[1]);
 }
 
-async function during(local: LocalMesh, work: () => Promise<unknown>) {
+export async function during(
+  local: LocalMesh,
+  work: () => Promise<unknown>,
+): Promise<{ readonly cost: Cost; readonly bytes: number; readonly seconds: number }> {
   const [begun, before] = [performance.now(), await loopbackBytes()];
   const cost = await costOf(local, work);
   return { cost, bytes: (await loopbackBytes()) - before, seconds: (performance.now() - begun) / 1000 };
