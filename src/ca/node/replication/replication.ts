@@ -39,7 +39,7 @@ const EARLIER_TERMS = 8;
  */
 const READY_FILE = "records-term";
 /**
- * Added to that time. Swarmkeep 0.6.0 cannot read the database of codes. After a downgrade it finds a time that does not
+ * Added to that time. After a downgrade, a version that cannot read the database of codes finds a time that does not
  * match, and so counts as restored.
  */
 const DATABASE_MARK = 1e14;
