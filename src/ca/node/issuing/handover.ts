@@ -2,7 +2,8 @@
  * Copies the previous committee's records to a new member (docs/protocol/committee.md, sections 2.5 and 2.7): first
  * the claims (each marks a serial as used for one certificate), then the certificates, then the log of refused
  * requests, each in order of device index. If a device requests a certificate before the copy has reached it, its
- * claims are fetched separately, so that large fleets do not delay issuance.
+ * claims are fetched separately, so that large fleets do not delay issuance. If the members stay, certificates are
+ * compared by digests, and only the differences are copied (section 2.8).
  */
 import { ZeroAddress } from "ethers";
 

@@ -2,7 +2,8 @@
  * Handover of records of issued certificates (docs/protocol/committee.md, section 2.5). For a period for which the
  * previous committee could sign, a new member signs nothing for a device until it knows the device's serials: it asks
  * all previous members, who answer once they have left office, and takes over the records that more than f of them
- * report. The entry that marks a serial as used is called a claim.
+ * report. The entry that marks a serial as used is called a claim. If the members stay, they keep their own claims
+ * instead (section 2.8).
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import type { Office } from "../../../ledger/projection.js";
