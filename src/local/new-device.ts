@@ -3,9 +3,8 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 
 import { hasDataFolder } from "../base/runtime/data-folder.js";
-import { SwarmkeepError, hasCode } from "../base/runtime/errors.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
 import { checkedScope, parseCount } from "../base/runtime/option-values.js";
-import { retry } from "../base/runtime/retry.js";
 import { register as deviceCommands } from "../commands/device/device.js";
 import { batchPath } from "../registrar/batches.js";
 import { register as fleetCommands } from "../commands/fleet/fleet.js";
@@ -28,9 +27,6 @@ import { withSharedRegistrar } from "../commands/shared/sessions.js";
 import { expectUndissolved } from "../committee/client/key-standing.js";
 import { withLedger } from "../committee/client/ledger.js";
 import { programWords } from "./program-words.js";
-
-/** Enough for a local chain. On a slower one, the user repeats the command. */
-const UNTIL_FINAL = { attempts: 30, milliseconds: 1_000 } as const;
 
 export interface NewDeviceOptions {
   readonly scope?: string;
@@ -87,12 +83,7 @@ export async function newDevice(
     });
     const { passphraseFile = named.passphraseFile } = globals;
     await writeContext({ name, folder, mesh: named.mesh, passphraseFile: passphraseFile && resolve(passphraseFile) });
-    // The registration is mined, but validators know the device only once that block is final.
-    const value = await retry(() => perform(device, deviceCommands, ["enroll"]), {
-      attempts: UNTIL_FINAL.attempts,
-      delayAfter: (error) => (hasCode(error, "unknown-device") ? UNTIL_FINAL.milliseconds : undefined),
-    });
-    return { detail: `in ${folder}`, value };
+    return { detail: `in ${folder}`, value: await perform(device, deviceCommands, ["enroll"]) };
   });
   caller.print(
     { context: name, folder, fleet: registered["fleet"], index: registered["base"], certificate },

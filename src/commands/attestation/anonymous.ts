@@ -13,7 +13,7 @@ import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { when } from "../../base/statements/time.js";
-import { withDevice } from "../device/device.js";
+import { withDevice } from "../device/with-device.js";
 import { withTrustOptions } from "../certificates/drl.js";
 import {
   type CommandContext,

@@ -34,7 +34,7 @@ import { registerEnforce } from "./enforce.js";
 import { registerFleetPolicy, registerLog } from "./ledger.js";
 import { registerPolicyFiles } from "./policy.js";
 import { registerTrial } from "./trial.js";
-import { withDevice } from "../device/device.js";
+import { withDevice } from "../device/with-device.js";
 import { withTrustOptions } from "../certificates/drl.js";
 import {
   type CommandContext,

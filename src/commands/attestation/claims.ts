@@ -11,7 +11,7 @@ import { writeOutput } from "../../base/runtime/output.js";
 import { parseCount } from "../../base/runtime/option-values.js";
 import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
-import { withDevice } from "../device/device.js";
+import { withDevice } from "../device/with-device.js";
 import { withTrustOptions } from "../certificates/drl.js";
 import { type CommandContext, action, describe, readInput } from "../../terminal/command.js";
 import { type TrustOptions, commandTrust, nowSeconds, readObject } from "../shared/trust.js";

@@ -16,7 +16,7 @@ import { sharedSigner } from "../../device/shared-signer.js";
 import { decodeCertificate } from "../../ca/core/certificate.js";
 import { MAXIMUM_CONTENT_LENGTH, decodeSignedMessage } from "../../ca/core/signed-message.js";
 import { verifyMessage } from "../../ca/core/verify-message.js";
-import { interruptible } from "../device/device.js";
+import { interruptible } from "../device/with-device.js";
 import { type DiscoverOptions, discoveryOf, withDiscoverOption } from "../device/nearby.js";
 import { withTrustOptions } from "./drl.js";
 import { fetchNewestProof } from "./fetch-proof.js";

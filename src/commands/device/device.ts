@@ -1,21 +1,17 @@
 /** `device` commands, for the owner of a device. The work is done in src/device/mesh. */
 import { join } from "node:path";
-
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
-
 import { decodeCertificate, type Certificate } from "../../ca/core/certificate.js";
 import { keepRunning } from "../../device/keep-running.js";
 import { runOnce } from "../../device/run-once.js";
 import { decodeCommitteeList } from "../../ca/core/committee-list.js";
 import { enrolmentAttribute, makeCertificateRequest } from "../../ca/core/x509/csr-proofs.js";
-import { isPem, parseSinglePem, pem } from "../../base/encoding/pem.js";
-import { REQUEST_LABELS } from "../../ca/core/x509/pkcs10.js";
+import { pem } from "../../base/encoding/pem.js";
 import { deviceName, meshLabel } from "../../base/encoding/x509/x509-names.js";
 import { decodeBundle } from "../../ca/core/bundle.js";
 import { CHALLENGE_LENGTH } from "../../ca/core/presentation.js";
 import { finalEnrolment } from "../../ca/client/provisioning/early-delivery.js";
-import { type OpenOptions, openDevice } from "../../device/open.js";
 import { keyTypeName } from "../../ca/client/provisioning/provisioning.js";
 import { jointFiles, readCopy, summaryOf } from "../../device/shards/joint/files.js";
 import { EXCLUSION_FILE, recordedExclusion } from "../../device/shards/shard-exclusion.js";
@@ -28,9 +24,8 @@ import { parseEndpoint } from "../../base/net/endpoint.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { limitYoungGeneration } from "../../base/runtime/memory.js";
-import { decodeText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
-import { LIFETIMES, parseCount, parseDuration, checkedScope } from "../../base/runtime/option-values.js";
+import { checkedScope } from "../../base/runtime/option-values.js";
 import { derOfPem, earlierChainEnd } from "../../device/certificates/x509-files.js";
 import { decodeDrlProof } from "../../ca/core/drl.js";
 import {
@@ -44,18 +39,14 @@ import {
   warningsOf,
 } from "../../terminal/command.js";
 import { describeCertificate, describeHead, describeX509 } from "../shared/describe-objects.js";
-import {
-  type EvidenceOptions,
-  evidenceSettings,
-  withEndorsementOption,
-  withEvidenceOptions,
-} from "../attestation/evidence-options.js";
-import { collectValidator, parseAlgorithm, parseKeyType, parseReason } from "../shared/options.js";
+import { collectValidator, parseReason } from "../shared/options.js";
 import { YES, confirmPermanent } from "../shared/terminal.js";
 import { commandTrust, fingerprintOption, nowSeconds, parseFingerprint, readObject } from "../shared/trust.js";
+import { registerCertificateCommands, report } from "./certificates.js";
+import { interruptible, withDevice } from "./with-device.js";
 import { registerCoap } from "./coap.js";
 import { type FileOptions, fileSettings, withFileOptions } from "./file-options.js";
-import { readPrivateKey, registerInit } from "./init.js";
+import { registerInit } from "./init.js";
 import { registerJoin } from "./join.js";
 import {
   type AnnounceOptions,
@@ -71,26 +62,6 @@ import { type WithShards, jointFields, registerShardCommands } from "../shards/d
 import { registerSealingCommands } from "../sealing/device.js";
 import type { SealingShards } from "../../device/sealing.js";
 import { type GraceOption, graceOf, graceOption } from "../certificates/grace-option.js";
-
-type Device = Awaited<ReturnType<typeof openDevice>>;
-
-interface CertificateOptions extends DiscoverOptions {
-  readonly alg?: string;
-  readonly lifetime?: string;
-  readonly scope?: string;
-  readonly newKey?: string;
-  readonly attempts?: string;
-  /** False if `--no-x509` is given. */
-  readonly x509?: boolean;
-  readonly name?: readonly string[];
-}
-
-interface EnrollOptions extends CertificateOptions, EvidenceOptions {
-  readonly bundle?: string;
-  readonly validator?: readonly string[];
-  readonly csr?: string;
-  readonly key?: string;
-}
 
 interface RecoverOptions extends DiscoverOptions {
   readonly fingerprint: string;
@@ -111,41 +82,11 @@ interface ProveOptions extends DiscoverOptions, GraceOption {
   readonly out?: string;
 }
 
-function withCertificateOptions(command: Command): Command {
-  return withDiscoverOption(command)
-    .option("--alg <name>", "the group key that signs the certificate: bls or ed25519")
-    .option(
-      "--lifetime <time>",
-      "lifetime of the certificate, such as 24h; by default taken from the provisioning file",
-    )
-    .option("--scope <scope>", "scope of the certificate; by default taken from the provisioning file")
-    .option("--new-key <type>", "generate a new key and certify it: ed25519 or p256")
-    .option(
-      "--name <name...>",
-      "additional DNS names of the X.509 certificate, below the device's own or of its fleet's patterns",
-    )
-    .option("--no-x509", "request the compact certificate only")
-    .option("--attempts <number>", "number of attempts to get a quorum of valid responses; by default 5");
-}
-
 export function register(group: Command): void {
   registerJoin(group, interruptible);
   registerInit(group);
   registerDiscover(group);
-
-  withEndorsementOption(withEvidenceOptions(withCertificateOptions(group.command("enroll"))))
-    .alias("enrol")
-    .description("request this device's certificate from the committee")
-    .option("--bundle <file>", "initial trust bundle")
-    .option("--validator <host:port>", "validator to ask for a bundle; can be repeated", collectValidator)
-    .option("--csr <file>", "certificate request (PKCS#10, PEM or DER) for the key to certify")
-    .option("--key <file>", "private key of the certificate request, PEM, if it is not the device's key")
-    .action(action(enroll));
-
-  withAnnounceOptions(withCertificateOptions(group.command("renew")))
-    .description("renew the certificate now; stop `device run` first")
-    .option("--watch", "keep renewing before expiry until stopped")
-    .action(action(renew));
+  registerCertificateCommands(group);
 
   withFileOptions(withAnnounceOptions(withDiscoverOption(group.command("run"))))
     .description(
@@ -231,79 +172,6 @@ export function register(group: Command): void {
     );
 }
 
-/** Opens the device in the data folder, and ends `work` on an interruption. */
-export async function withDevice(
-  context: CommandContext,
-  options: OpenOptions,
-  work: (device: Device, signal: AbortSignal) => Promise<void>,
-): Promise<void> {
-  const folder = context.dataFolder("device");
-  const device = await openDevice(folder, await context.passphrase(folder), {
-    ...options,
-    onWarning: warningsOf(context),
-  });
-  try {
-    await interruptible((signal) => work(device, signal));
-  } finally {
-    await device.agent.close();
-  }
-}
-
-/** Runs `work` with a signal that an interruption aborts. */
-export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  const controller = new AbortController();
-  const stop = (): void =>
-    controller.abort(
-      new SwarmkeepError("interrupted before completion", {
-        kind: "environment",
-        code: "stopped",
-        advice: "Run the same command again to continue.",
-      }),
-    );
-  process.once("SIGINT", stop).once("SIGTERM", stop);
-  try {
-    return await work(controller.signal);
-  } finally {
-    process.off("SIGINT", stop).off("SIGTERM", stop);
-  }
-}
-
-function certificateOptions({ alg, lifetime, scope, newKey, attempts, x509, name }: CertificateOptions) {
-  return {
-    // By default, X.509 is skipped for a fleet that is not eligible for it, unless `--name` was given.
-    ...(x509 === false && { x509 }),
-    ...(name !== undefined && { names: name }),
-    ...(alg !== undefined && { algorithm: parseAlgorithm(alg) }),
-    ...(lifetime !== undefined && { lifetimeSeconds: parseDuration(lifetime, "--lifetime", LIFETIMES) }),
-    ...(scope !== undefined && { scope: checkedScope(scope) }),
-    ...(newKey !== undefined && { newKey: parseKeyType(newKey) }),
-    ...(attempts !== undefined && { attempts: parseCount(attempts, "--attempts", 1_000) }),
-  };
-}
-
-async function enroll(context: CommandContext, options: EnrollOptions): Promise<void> {
-  const wanted = certificateOptions(options);
-  const csr = options.csr === undefined ? undefined : requestOf(await readInput(options.csr, 16_384));
-  const key = options.key === undefined ? undefined : await readPrivateKey(options.key);
-  const bundle = options.bundle === undefined ? undefined : await readObject(options.bundle);
-  const evidence = await evidenceSettings(options);
-  await withDevice(context, { evidence, ...discoveryOf(options) }, async ({ agent, keystore }, signal) => {
-    if (bundle !== undefined) await agent.adoptBundle(bundle);
-    if (key !== undefined) await keystore.add(key);
-    const validators = options.validator ?? [];
-    // An enrolment asks for a bundle only if the device has none.
-    if (validators.length > 0 && agent.trust?.committee !== undefined) await agent.refreshBundle(validators, signal);
-    const certificate = await agent.enrol({ ...wanted, ...(csr && { csr }), validators, signal });
-    // If members refuse the X.509 form, the certificate is issued without it; report that here.
-    const isWithout = options.x509 !== false && (await agent.tlsFiles()) === undefined;
-    report(
-      context,
-      certificate,
-      isWithout ? ", without X.509: its fleet is not eligible, or `swarmkeep mesh certify` is due" : "",
-    );
-  });
-}
-
 async function recover(context: CommandContext, options: RecoverOptions): Promise<void> {
   const certificate = parseFingerprint(options.fingerprint, "--fingerprint");
   const bundle = options.bundle === undefined ? undefined : await readObject(options.bundle);
@@ -322,29 +190,6 @@ async function recover(context: CommandContext, options: RecoverOptions): Promis
       ? `accepted     group keys of generation ${generation}`
       : `nothing newer than generation ${generation}`;
     context.print({ taken, generation }, text);
-  });
-}
-
-/** The DER of a request in DER or PEM. */
-function requestOf(content: Uint8Array): Uint8Array {
-  const text = decodeText(content);
-  return isPem(text) ? parseSinglePem(text, ...REQUEST_LABELS) : content;
-}
-
-async function renew(
-  context: CommandContext,
-  options: CertificateOptions & AnnounceOptions & { readonly watch?: boolean },
-): Promise<void> {
-  const wanted = certificateOptions(options);
-  const besideNeighbours = neighbourService(context, options, options.watch === true);
-  await withDevice(context, discoveryOf(options), async ({ agent }, signal) => {
-    if (options.watch !== true) return report(context, await agent.renew({ ...wanted, signal }));
-    await besideNeighbours(agent, () =>
-      agent.keepCertified(signal, (event) => {
-        if (event.event === "certified") report(context, event.certificate);
-        else process.stderr.write(renderError(asSwarmkeepError(event.error), context.globals.json === true));
-      }),
-    );
   });
 }
 
@@ -421,12 +266,6 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
       await server?.close();
     }
   });
-}
-
-function report(context: CommandContext, certificate: Certificate, more = ""): void {
-  const { index, scope, expires } = certificate;
-  const text = `device ${index} is certified for ${scope} until ${when(expires)}${more}`;
-  context.print(describeCertificate(certificate), text);
 }
 
 async function show(context: CommandContext, { offline }: { readonly offline?: boolean }): Promise<void> {
