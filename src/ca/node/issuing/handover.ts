@@ -7,7 +7,6 @@
  */
 import { ZeroAddress } from "ethers";
 
-import { lacks } from "../../../base/compat/peer.js";
 import type { Office, Projection } from "../../../ledger/projection.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
@@ -16,7 +15,6 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { type Quorum, quorumOf } from "../../../base/statements/quorum.js";
 import { type Peers, type SigningStatus, officeName, seatOf } from "../../../committee/node/published.js";
 import { isChainWhole } from "../../core/claims.js";
-import { differingGroups } from "../../record/digests.js";
 import {
   END_OF_INDEXES,
   type Entry,
@@ -46,6 +44,7 @@ import {
 import type { DeviceRange, HandoverRequest, RecordPage } from "../../record/pages.js";
 import { confirmedSecondHolders } from "../../record/second-holder.js";
 import { ALL_DEVICES } from "../record/entry-table.js";
+import { type Compared, compareDigests } from "./compare-digests.js";
 import { CopyGaps } from "./copy-gaps.js";
 import type { DevicesFirst } from "./devices-first.js";
 import type { IssuedStore, SerialRules } from "./issued-store.js";
@@ -113,15 +112,6 @@ export interface Filling {
   readonly gap: Gap;
   /** The committees after that one. */
   readonly later: readonly Office[];
-}
-
-/** The result of comparing one page of digests. */
-interface Compared {
-  /** The devices whose certificates have to be copied. */
-  readonly differing: readonly DeviceRange[];
-  readonly end: number;
-  /** Whether a member has answered like a version without digests. */
-  readonly isAnyOutdated: boolean;
 }
 
 /** What a copy reads. */
@@ -235,21 +225,9 @@ export class Handover {
     return (await this.#compare(this.#since.certificates, 0))?.isAnyOutdated === false;
   }
 
-  /** Compares the digests of the first groups from a device on. @returns undefined without those of n - f members */
   async #compare(since: number, from: number): Promise<Compared | undefined> {
-    const { office, before, own, account, patience, signal } = this.#options;
-    if (own === undefined) return undefined;
-    const { members, reader } = this.#committee(before);
-    const { n, f } = quorumOf(before.committee.length);
-    const request = { ceremony: Number(office.ceremony), since };
-    const self: RecordSource = { name: account, read: (part) => own({ ...request, ...part, table: "digests" }) };
-    const sources = [self, ...members.map((member) => member.digests(request))];
-    const waiting = { f, needed: n - f, patience, signal };
-    const { end, reports, missing } = await reader.round(sources, { from, to: END_OF_INDEXES }, waiting);
-    const mine = reports.find(({ name }) => name === account);
-    if (mine === undefined || reports.length < n - f) return undefined;
-    const isAnyOutdated = [...missing.values()].some((error) => lacks("record-digests", error));
-    return { differing: differingGroups(mine, reports, f), end, isAnyOutdated };
+    const { own, before } = this.#options;
+    return own && compareDigests({ ...this.#options, ...this.#committee(before), own }, since, from);
   }
 
   /** Copies the certificates of the groups whose digests differ. @returns false if digests became unavailable */
