@@ -100,6 +100,7 @@ export async function readRecords(
   account?: string,
 ): Promise<void> {
   const errors: unknown[] = [];
+  let lacksTable = false;
   for (const intake of intakes) {
     const theirs = kinds.find(({ name }) => name === intake.store.kind.name);
     if (theirs === undefined || equalBytes(theirs.digest, intake.store.digest())) continue;
@@ -108,10 +109,11 @@ export async function readRecords(
     const { store } = intake;
     try {
       const hasChanges = store instanceof TableStore && account !== undefined;
-      const reading = hasChanges ? readChanges(inTime, intake, store, account, theirs.digest) : undefined;
+      const reading = hasChanges ? readChanges(inTime, intake, store, account, theirs.digest, lacksTable) : undefined;
       if (!(reading && (await ifSupported("record-changes", reading)))) await readGroups(inTime, intake);
     } catch (error) {
       errors.push(error);
+      lacksTable ||= store instanceof TableStore;
     }
   }
   if (errors.length > 0) throw errors[0];
@@ -122,6 +124,8 @@ export async function readRecords(
  * readings left a record out: it may have become valid. New records come first, so that none waits behind records that
  * stay invalid.
  * @param latest the other validator's position, from its summary
+ * @param isRepeated whether the next reading has to cover the same pages. A use is judged by its code, so a reading of
+ *   the uses is not final while codes are missing
  */
 async function readChanges(
   ask: Ask,
@@ -129,10 +133,13 @@ async function readChanges(
   store: TableStore<unknown>,
   account: string,
   latest: Uint8Array,
+  isRepeated: boolean,
 ): Promise<true> {
   const { entriesPerPage } = REPLICATION_LIMITS;
-  let { read, listed, unsettled } = store.progressAt(account);
-  const earlier = unsettled;
+  const before = store.progressAt(account);
+  let { read, listed, unsettled } = before;
+  const noteProgress = (): Promise<void> =>
+    store.noteProgress(account, isRepeated ? { ...before, listed } : { read, listed, unsettled });
   const readPage = async (after: Uint8Array): Promise<RecordChanges & { isSettled: boolean }> => {
     const request = encodeChangesRequest({ kind: store.kind.name, after });
     const page = decodeRecordChanges(await ask(CA_PATH.replicationChanges, request));
@@ -144,17 +151,17 @@ async function readChanges(
     if (!page.isSettled) unsettled = [read, ...unsettled].slice(0, UNSETTLED_PAGES.kept);
     if (!page.isLast) listed = Math.min(listed, store.inserted) + entriesPerPage;
     [read, isLast] = [page.position, page.isLast];
-    await store.noteProgress(account, { read, listed, unsettled });
+    await noteProgress();
     // A dishonest validator could repeat known records for ever.
     if (!isLast && listed > store.inserted) await intake.waste(PAGE_MILLISECONDS);
   }
 
   let inVain = 0;
-  for (const after of earlier) {
+  for (const after of before.unsettled) {
     const { stored } = intake;
     const { isSettled } = await readPage(after);
     unsettled = [...unsettled.filter((other) => other !== after), ...(isSettled ? [] : [after])];
-    await store.noteProgress(account, { read, listed, unsettled });
+    await noteProgress();
     if (isSettled || intake.stored > stored) continue;
     await intake.waste(PAGE_MILLISECONDS);
     if (++inVain === UNSETTLED_PAGES.inVain) break;

@@ -235,6 +235,8 @@ export class TableStore<T> extends ReplicatedStore<T> {
     const sweepSlice = async (): Promise<number> => {
       const rows = firstSlice(this.#sql(sql).all(time));
       await this.#eachInTransaction(rows, (row) => {
+        // `listAgain` may have moved the row since; the next slice finds it.
+        if (this.#sql("SELECT row FROM $ WHERE row = ?").get(row) === undefined) return;
         const entry = this.#storedAt(row);
         if (this.kind.hasEnded(entry.record, time)) return this.#delete(row, entry);
         this.#sql("UPDATE $ SET due = ? WHERE row = ?").run(Math.max(time + 1, this.kind.dueAt(entry.record)), row);

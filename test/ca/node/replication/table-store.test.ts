@@ -127,6 +127,43 @@ describe("replicated records in a database", () => {
     expect([found().length, await read(own, serving(other))]).to.deep.equal([3, []]);
   });
 
+  it("reads the same pages again if it could not read the table on which they depend", async () => {
+    const [own, other] = [await open(), await open()];
+    const first = ({ database }: typeof own) => new TableStore({ ...kind, name: "first" }, database, ".first");
+    const [ownFirst, otherFirst] = [first(own), first(other)];
+    for (const store of [ownFirst, otherFirst]) await store.open();
+    await otherFirst.put([note("code")]);
+    await other.put([note("use")]);
+    const routes = replicationRoutes(
+      [otherFirst, other],
+      () => ({ term: 1, readyTerm: 1, isRestored: false }),
+      () => 0,
+    );
+    const summary = messages.decodeRecordSummary(await callRoute(routes, "GET", CA_PATH.replicationSummary));
+    const readBoth = (failing: number) => {
+      const ask: Ask = async (path, body) =>
+        failing-- > 0 ? Promise.reject("late") : callRoute(routes, "POST", path, body);
+      return readRecords(
+        ask,
+        summary,
+        [ownFirst, own].map(
+          (store) =>
+            new Intake(
+              store,
+              () => 0,
+              async () => {},
+            ),
+        ),
+        "other",
+      );
+    };
+    const start = own.progressAt("other").read;
+    expect(await readBoth(1).catch(String)).to.equal("late");
+    expect([own.find("use")?.key, own.progressAt("other").read]).to.deep.equal(["use", start]);
+    await readBoth(0);
+    expect(own.progressAt("other").read).to.deep.equal(other.digest());
+  });
+
   it("compares groups with a validator of Swarmkeep 0.6.0, in both directions", async () => {
     const files = { path: "", list: async () => [], read: async () => [], write: async () => undefined };
     const [own, older] = [await open(), new RecordStore(kind, files)];
@@ -198,6 +235,15 @@ describe("replicated records in a database", () => {
     expect([decoded, own.find("short"), own.find("0")?.key]).to.deep.equal([1, undefined, "0"]);
     await own.sweep(9);
     expect(notes(300).filter((_, key) => own.find(`${key}`))).to.deep.equal([]);
+  });
+
+  it("sweeps while a due record is listed again", async () => {
+    const own = await open();
+    await own.put([note("short", 1, 5), note("other")]);
+    // After this transaction, further writes wait for the next turn of the event loop, while the sweep selects its rows.
+    await new Promise<void>((resolve) => void own.database.store.writeUnsynced(resolve));
+    await Promise.all([own.database.store.write(() => own.listAgain("short")), own.sweep(5)]);
+    expect([own.find("short"), own.find("other")?.key]).to.deep.equal([undefined, "other"]);
   });
 
   it("sets its database aside at the next start once it has met a damaged row", async () => {
