@@ -21,9 +21,9 @@ function localParameters(): string {
     .join("\n");
 }
 
-export const COMMON_SETTINGS = `Every benchmark runs on one Linux machine with two shared x86-64 cores and Node 22, over loopback. The processor
-is an Intel Xeon at 2 GHz or an AMD EPYC, and rows before 0.7.0 do not record which. From 0.5.0 on, a fleet's day and
-the ratios to Vault ran on the Xeon. Since times depend on the machine, most are
+export const COMMON_SETTINGS = `Every benchmark runs on one Linux machine with two shared x86-64 cores and Node 22, over loopback. Rows of 0.7.0 are
+from a virtual machine on an AMD EPYC; earlier ones are from that or from an Intel Xeon at 2 GHz. **The same work can take
+up to twice the processor time from one hour to the next**, since the host is shared. So most times are
 given as a ratio to a baseline that takes turns with them in the same run.
 
 Cryptography is native: blst, and from 0.2.0 on the optional package \`sodium-native\`. Installations without them
@@ -380,9 +380,7 @@ verifying device, \`device run\` also waits through a simulated day, and loses i
 request is not counted as processor time.
 
 Each cost, and the idle time, is the median of five rounds after a round of warm-up. A median leaves out rare work,
-such as a full garbage collection. The same method gave 0.65 cores for 0.5.0, with the SQL fix that it needs on Node 22.18.
-**The difference is within the noise:** both runs shared the machine with other work, and the cost of a renewal varied
-by half between rounds.`,
+such as a full garbage collection. The run shared the machine with other work.`,
   },
   {
     title: "Joint keys",

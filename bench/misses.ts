@@ -3,11 +3,19 @@
 export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] = [
   [
     /^fleetCoresAt1M$/,
-    "a client has to hear from f + 1 members in six hours, which takes eight TLS handshakes a day. On the Xeon of this row, those and the renewals take about 0.6 cores together, and verifying devices under 0.1. The profile is flat",
+    "a client has to hear from f + 1 members in six hours, which takes eight TLS handshakes a day. Those and the renewals take about 0.5 cores together, and verifying devices under 0.1. The profile is flat",
+  ],
+  [
+    /^shippedValidatorCores$/,
+    "four fifths go into the clients' eight checks a day, each with a TLS handshake. Fewer checks would let f members hide news for over six hours. The value follows the host's speed: two other runs gave 0.26 and 0.36",
   ],
   [
     /^shippedHandoverMegabytes$/,
-    "in this run, members probably also read the records of the 10,000 revoked devices ahead for the next CRL, which is 70 MB by calculation. They no longer do so, but the row has not been measured since",
+    "the row also counts what 100 gateways and the renewing agents fetch or repeat because of the new term, which has not been separated from the members' traffic. Another run, in which fewer renewals succeeded, gave 13 MB",
+  ],
+  [
+    /^handoverOverSteady$/,
+    "33 of 391 renewals failed or took over 5 s, while four validators, the chain and all agents shared two cores. The delay has not been profiled. Two other runs gave 0.97, and 0.59 beside other work",
   ],
   [
     /^agentFlash/,
