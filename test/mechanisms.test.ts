@@ -117,7 +117,7 @@ const RULES: readonly Rule[] = [
       "base/encoding/pem.ts": "the mechanism's decoder of PEM",
       "fleet/inventory/pem-rows.ts": "passes a list of any size to the mechanism, block by block",
       "attestation/evidence/dcap-quote.ts": "a field of a quote, which has one encoding",
-      "commands/device/device.ts": "a certificate request",
+      "commands/device/certificates.ts": "a certificate request",
       "commands/device/init.ts": "a private key",
       "shards/keys/owner-public-key.ts": "a public key",
       "demo/software-tpm.ts": "the output of a program that it runs",
