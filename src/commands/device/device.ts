@@ -42,7 +42,7 @@ import { describeCertificate, describeHead, describeX509 } from "../shared/descr
 import { collectValidator, parseReason } from "../shared/options.js";
 import { YES, confirmPermanent } from "../shared/terminal.js";
 import { commandTrust, fingerprintOption, nowSeconds, parseFingerprint, readObject } from "../shared/trust.js";
-import { registerCertificateCommands, report } from "./certificates.js";
+import { onceRegistered, registerCertificateCommands, report } from "./certificates.js";
 import { interruptible, withDevice } from "./with-device.js";
 import { registerCoap } from "./coap.js";
 import { type FileOptions, fileSettings, withFileOptions } from "./file-options.js";
@@ -255,7 +255,7 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
     const server =
       address && (await (await import("../../device/tls/file-metrics.js")).serveFileMetrics(common, address, data));
     try {
-      if (isNew) report(context, await agent.enrol({ signal }));
+      if (isNew) report(context, await onceRegistered(() => agent.enrol({ signal }), signal));
       await besideNeighbours(agent, () =>
         keepRunning({ ...common, onCertified: (issued) => report(context, issued) }, signal),
       ).catch((error: unknown) => {
