@@ -1,0 +1,292 @@
+/*
+ * Swarmkeep for small devices: joins a mesh with a token, and keeps the device's certificates current.
+ *
+ * The library trusts signatures, never a connection, so it needs neither TLS nor a clock. It has no heap, globals or
+ * threads, and it never waits. The caller supplies cryptography and storage (sk_port), and runs this loop:
+ *
+ *     sk_device *device;
+ *     sk_open(&device, &port, &options, work, sizeof work);
+ *     sk_join(device, token, key);                          // only once
+ *     for (;;) {
+ *       sk_action action;
+ *       sk_next(device, milliseconds(), &action);
+ *       if (action.identity_changed) use_identity(device);  // see sk_get_identity
+ *       if (action.kind == SK_SLEEP) sleep_until(action.until_ms);
+ *       if (action.kind == SK_SEND) {
+ *         sk_response response = http(&action);
+ *         sk_answer(device, milliseconds(), &response);
+ *       }
+ *     }
+ *
+ * Calls for one device must not overlap. Times without a unit are seconds since 1970. Times in milliseconds are those
+ * of a monotonic clock with any origin, which has to keep counting while the device sleeps.
+ */
+#ifndef SWARMKEEP_H
+#define SWARMKEEP_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Bytes that somebody else owns. They need no alignment. A size of 0 means absent. */
+typedef struct {
+  const uint8_t *data;
+  size_t size;
+} sk_bytes;
+
+/* ---- Results ---- */
+
+typedef enum {
+  SK_OK,
+
+  /* The caller or the port. */
+  SK_BAD_CALL,       /* sk_answer without an open request, or a port that lacks a function */
+  SK_NO_ROOM,        /* the work area or a slot is too small */
+  SK_STORAGE_FAILED, /* a slot could not be written; the previous state is still in force */
+  SK_STATE_DAMAGED,  /* the slots are not empty, but neither has a state that this version can read */
+  SK_KEY_FAILED,     /* the port could not sign, or had no random bytes */
+  SK_NOT_JOINED,     /* sk_join has not been called */
+
+  /* The token. */
+  SK_TOKEN_DAMAGED, /* not a token, or its checksum is wrong */
+  SK_TOKEN_FOREIGN, /* the slots belong to another device, which has a certificate */
+  SK_WRONG_KEY,     /* the token lists another public key, or the handle is not that of the certified key */
+
+  /* The network. Nobody has signed these, so they only ever cause another attempt. */
+  SK_UNREACHABLE, /* no validator has answered */
+  SK_REFUSED,     /* a validator has answered with an error: see sk_action.refusal */
+  SK_NO_TIME,     /* too few members agree on the time */
+
+  /* Data that failed a check of docs/protocol/verification.md, and was dropped. */
+  SK_MALFORMED,
+  SK_WRONG_KIND,
+  SK_WRONG_MESH,
+  SK_BAD_SIGNATURE,
+  SK_NOT_YET_VALID,
+  SK_EXPIRED,
+  SK_GENERATION_OLD,
+  SK_GENERATION_UNKNOWN,
+  SK_ROOT_OLD,
+  SK_ROOT_FORGED,
+  SK_ROOT_REPLAYED,
+  SK_WRONG_CERTIFICATE, /* validly signed, but not what this device has requested */
+  SK_NAME_NOT_ALLOWED,
+  SK_NOT_LISTED,
+  SK_HEAD_STALE,
+  SK_HEAD_FUTURE,
+  SK_HEAD_ROLLBACK,
+  SK_MESSAGE_STALE
+} sk_status;
+
+/* Returns the stable name of a result, such as "bad-signature". */
+const char *sk_code(sk_status status);
+
+/* ---- The port: what the platform supplies ---- */
+
+/* Names a private key of the port, like a psa_key_id_t. The library stores the handle, and never sees the key. */
+typedef uint32_t sk_key;
+
+/* The size of a public key gives its kind. */
+#define SK_ED25519_KEY_SIZE 32
+#define SK_P256_KEY_SIZE 65 /* 0x04, x, y */
+
+/*
+ * A function that returns bool returns true for success or a valid signature. Numbers are big-endian, and a P-256
+ * signature is r and s with 32 bytes each. docs/protocol/verification.md, section 1, says which signatures are valid.
+ */
+typedef struct {
+  /* The first argument of the functions that have state. */
+  void *context;
+
+  /* Fills `out` from a cryptographic generator. */
+  bool (*random)(void *context, uint8_t *out, size_t size);
+
+  /* Hashes the concatenation of `parts`, some of which may be empty with a null pointer. */
+  void (*sha256)(const sk_bytes *parts, size_t count, uint8_t digest[32]);
+  /* Ethereum's Keccak-256, whose padding differs from that of SHA3-256. */
+  void (*keccak256)(sk_bytes message, uint8_t digest[32]);
+
+  /* By the rules of libsodium. The message can be a whole revocation list. */
+  bool (*verify_ed25519)(const uint8_t key[32], sk_bytes message, const uint8_t signature[64]);
+  /* Accepts s in either half. */
+  bool (*verify_p256)(const uint8_t key[65], const uint8_t digest[32], const uint8_t signature[64]);
+  /*
+   * Verifies `prefix` followed by `message`, in the suite BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_. Checks both
+   * points' subgroups, and refuses the key at infinity. blst takes the prefix as its argument `aug`.
+   */
+  bool (*verify_bls)(const uint8_t key[48], sk_bytes prefix, sk_bytes message, const uint8_t signature[96]);
+
+  /* Converts a point of 33 or 65 bytes (SEC 1) to the uncompressed form. Fails unless it is on the curve. */
+  bool (*expand_p256)(sk_bytes point, uint8_t key[65]);
+  /* Converts a compressed point of G1 to x and y, which are zero at infinity. Fails unless it is in the subgroup. */
+  bool (*expand_bls)(const uint8_t key[48], uint8_t coordinates[96]);
+
+  /* Writes the public key of a handle. Returns SK_P256_KEY_SIZE, SK_ED25519_KEY_SIZE, or 0 for a failure. */
+  size_t (*public_key)(void *context, sk_key key, uint8_t out[65]);
+  /* Signs the message, not a digest: with ECDSA and SHA-256, or with Ed25519. */
+  bool (*sign)(void *context, sk_key key, sk_bytes message, uint8_t signature[64]);
+
+  /* Only a token with a code needs these three. They may be null on a device whose key is listed. */
+  bool (*hkdf_sha256)(sk_bytes secret, sk_bytes salt, sk_bytes info, uint8_t *out, size_t size);
+  bool (*seed_public_key)(const uint8_t seed[32], uint8_t key[32]);                     /* Ed25519 */
+  bool (*seed_sign)(const uint8_t seed[32], sk_bytes message, uint8_t signature[64]); /* Ed25519 */
+
+  /*
+   * Two slots, 0 and 1, hold the state. The library writes only the slot that is not in force, so a write need not be
+   * atomic: a power cut may leave any bytes in that slot. The state has the token's code until the join is complete.
+   *
+   * Returns the content of a slot, in place: mapped flash, or a copy in memory. Further bytes may follow the written
+   * ones. A slot that was never written is empty, or all 0xff. The bytes must stay until the same slot is written.
+   */
+  sk_bytes (*read_slot)(void *context, unsigned slot);
+  /*
+   * Replaces a slot with the concatenation of `parts`, and returns when that is durable. Parts may point into the
+   * other slot, and may be empty with a null pointer. They have at most `slot_size` bytes together.
+   */
+  bool (*write_slot)(void *context, unsigned slot, const sk_bytes *parts, size_t count);
+  /* 8 kB suffice for four validators without a company chain. SK_SLOT_SIZE suffices for all that is valid. */
+  size_t slot_size;
+} sk_port;
+
+#define SK_SLOT_SIZE 196608
+
+/* ---- Opening and joining ---- */
+
+typedef struct sk_device sk_device;
+
+typedef struct {
+  /* Whether to fetch revocation lists. A device that checks no peers needs none. */
+  bool wants_list;
+  /* Seconds between checks of the standing and the list. With 0, the library chooses as a client's agent does. */
+  uint32_t interval_seconds;
+} sk_options;
+
+/* A work area of this size suffices for all that is valid. 6 kB suffice for a token of up to 2,000 characters. */
+#define SK_WORK_SIZE 16384
+#define SK_TOKEN_LIMIT 12000
+
+/*
+ * Loads the newest complete state, or starts without one if the slots are empty. Writes nothing.
+ * The device lives in `work`, which has to be aligned as for a uint64_t. The port and the work area must outlive it.
+ * Nothing needs to be closed.
+ */
+sk_status sk_open(sk_device **device, const sk_port *port, const sk_options *options, void *work, size_t work_size);
+
+/*
+ * Stores a token and the handle of the device's key, which must already be durable. sk_next then enrols the device.
+ * `token` is the text that `swarmkeep fleet add` prints; white space and quotes around it are ignored.
+ *
+ * The same token again changes nothing. Another token for the same device enrols its key again, and can confirm a
+ * recovery of the mesh. A token for another device is taken only if this one has never had a certificate.
+ */
+sk_status sk_join(sk_device *device, sk_bytes token, sk_key key);
+
+/* ---- The loop ---- */
+
+typedef enum {
+  SK_SEND, /* make one HTTP request without TLS, and pass its outcome to sk_answer */
+  SK_WORK, /* call sk_next again, after anything more urgent */
+  SK_SLEEP /* call sk_next again at `until_ms`; an earlier call is harmless */
+} sk_action_kind;
+
+/* Its pointers are valid until the next call of sk_next, sk_answer or sk_join. */
+typedef struct {
+  sk_action_kind kind;
+
+  /* Whether the certificates or the standing of sk_get_identity have changed since the previous action. */
+  bool identity_changed;
+
+  /* SK_SEND */
+  const char *host; /* a name or an address, IPv6 without brackets */
+  uint16_t port;
+  const char *path;    /* with its query */
+  sk_bytes body;       /* GET if it is empty, and otherwise POST with "content-type: application/cbor" */
+  size_t answer_limit; /* a longer body is invalid: stop reading it, and report the status 0 */
+  uint32_t timeout_ms; /* for the whole exchange; for a list, for each pause in it */
+  /*
+   * The answer is a revocation list in DER, which the library verifies in place and does not store. If sk_answer
+   * returns SK_OK, it is the newest list, and the caller keeps it. A list has about 40 bytes for each entry. A
+   * program with little memory writes it to a file, and passes a read-only mapping of that.
+   */
+  bool is_list;
+
+  /* SK_SLEEP */
+  uint64_t until_ms;
+  /* SK_OK if all that was due is done. Otherwise the reason why it is not; the library tries again at `until_ms`. */
+  sk_status problem;
+  /* With SK_REFUSED, the validator's code, such as "code-used", of [a-z0-9-]. Anybody on the wire can forge it. */
+  const char *refusal;
+} sk_action;
+
+typedef struct {
+  unsigned status;  /* of HTTP, or 0 if no complete answer arrived */
+  sk_bytes headers; /* the header lines as received, which are only hints; may be empty */
+  sk_bytes body;
+} sk_response;
+
+/*
+ * Returns the next action. A request that got no sk_answer counts as failed.
+ * Fails only with SK_NOT_JOINED: every other failure is the `problem` of a sleep.
+ */
+sk_status sk_next(sk_device *device, uint64_t now_ms, sk_action *action);
+
+/*
+ * Verifies the answer to the last SK_SEND, and commits what it changes before that takes effect. Keeps no pointer into
+ * the response. Any result but SK_OK means that the answer was dropped: log it, and go on with sk_next.
+ */
+sk_status sk_answer(sk_device *device, uint64_t now_ms, const sk_response *response);
+
+/*
+ * Shows the library the list that the caller has kept, after sk_open, so that it takes no older one. To spare the
+ * flash, the slots record a list's date only when its entries change. The list may have expired.
+ */
+sk_status sk_recall_list(sk_device *device, sk_bytes list);
+
+/* ---- The identity ---- */
+
+typedef enum {
+  SK_STANDING_UNKNOWN,
+  SK_STANDING_GOOD,
+  SK_STANDING_LISTED /* revoked or held: the signed proof does not say which. A hold can end */
+} sk_standing;
+
+#define SK_CHAIN_LIMIT 9
+
+/* Its pointers lead into a slot, and are valid until the next call of sk_next, sk_answer or sk_join. */
+typedef struct {
+  sk_bytes mesh_id; /* 32 bytes */
+  uint64_t index;
+  sk_bytes scope; /* text */
+  sk_key key;
+  uint64_t generation; /* of the trusted group keys */
+  uint64_t epoch;      /* of the known committee; 0 before the first bundle */
+  uint64_t now;        /* by the members' signed time; 0 before they have given it */
+
+  /* The following are empty or 0 until the device has joined. */
+  sk_bytes compact; /* the certificate in its compact form */
+  uint64_t not_before, expires, renews_at;
+
+  /* tls.crt, in DER: the device's certificate, the cross-certificate, and a company's chain. Empty without X.509. */
+  sk_bytes chain[SK_CHAIN_LIMIT];
+  size_t chain_count;
+  /* ca.crt, in DER: the mesh's own certificate, and during the day after a re-key its link to the previous key. */
+  sk_bytes anchors[2];
+  size_t anchor_count;
+
+  sk_standing standing;
+  /* The date of the newest proof. Anybody on the wire can withhold newer ones, until that proof expires. */
+  uint64_t standing_at;
+} sk_identity;
+
+/* Describes the committed state, and needs no network. Fails with SK_NOT_JOINED before sk_join. */
+sk_status sk_get_identity(const sk_device *device, sk_identity *identity);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif
