@@ -44,10 +44,10 @@ export async function servedMesh() {
     get group(): Group {
       return group(generation);
     },
-    /** Returns the bundle of the next tick. */
-    async bundle(): Promise<Uint8Array> {
+    /** Returns the bundle of the next tick, whole or from a generation on. */
+    async bundle(from?: number): Promise<Uint8Array> {
       await writeFile(listPath, committeeListBy(mesh.group, ++tick));
-      return currentBundle(projection, { roots, listPath }, roots.signed);
+      return currentBundle(projection, { roots, listPath }, roots.signed, from);
     },
     /** Returns the values of a provisioning file that is written now. */
     delivery() {
