@@ -108,6 +108,7 @@ export class Listening {
       routes: guardedRoutes(routes, options.guard),
       memberOf,
       deviceOf: (peer) => deviceAt(options.guard, peer),
+      plainRoutes: settings.plainRoutes ?? true,
       limits,
     });
     this.#server.renew(credentials);

@@ -39,6 +39,8 @@ import { SHARED_SETTINGS, settingsDamaged } from "./shared-settings.js";
 export interface ValidatorSettings extends EntrySettings, CustodySettings, AcmeSettings, PublicAddressSettings {
   /** `host:port` to listen on. */
   readonly listen: string;
+  /** Whether that port serves small devices without TLS; true by default. */
+  readonly plainRoutes?: boolean;
   /** Loopback port of health and metrics; 0 for any free one; none by default. */
   readonly sidePort?: number;
   /** `host:port` of the certificate revocation lists over plain HTTP; none by default. */
@@ -224,6 +226,7 @@ const SETTINGS = v.looseObject({
   ...v.each(["sidePort", "shardQuotaBytes", "maximumFeeGwei", "monthlyStakes"], v.exactOptional(v.integer())),
   ...v.each(["stakeWei", "dailyFeesWei"], v.exactOptional(WEI)),
   ...v.each(["acmeNetworks", "acmeResolvers"], v.exactOptional(ONE_OR_MORE)),
+  plainRoutes: v.exactOptional(v.boolean()),
   announce: v.exactOptional(v.nullable(v.strings, [])),
   estProxies: v.exactOptional(v.strings),
   postEvery: v.exactOptional(v.union([v.literal("auto"), v.integer()], "auto or a whole number")),

@@ -13,7 +13,7 @@ import type { CalledRoute, Caller } from "../../src/committee/node/network/calle
 import { SigningStatus } from "../../src/committee/node/signing-status.js";
 import { assemble } from "../../src/daemon/assembly.js";
 import { Listening } from "../../src/daemon/listening.js";
-import { initialiseValidator, openKeys } from "../../src/daemon/settings.js";
+import { type ValidatorSettings, initialiseValidator, openKeys } from "../../src/daemon/settings.js";
 import { UNHURRIED } from "../base/net/unhurried.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
 import { TEST_MESH } from "../base/runtime/test-mesh-file.js";
@@ -34,13 +34,13 @@ export const LIMITS = {
 
 export type AssembledValidator = Awaited<ReturnType<typeof assembledValidator>>;
 
-export async function assembledValidator() {
+export async function assembledValidator(changes: Partial<ValidatorSettings> = {}) {
   const folder = await openDataFolder(await scratchFolder(), "validator");
   const steps: (() => unknown)[] = [() => folder.close()];
   const basic = { listen: "127.0.0.1:1", endpoint: "127.0.0.1:1", scope: "geo:eu", customers: ["ab".repeat(32)] };
   await initialiseValidator(folder, PASSPHRASE, { settings: basic, cost: LIGHT_KDF });
   const ports = { listen: ANY_PORT, estListen: ANY_PORT, p256Listen: ANY_PORT, crlListen: ANY_PORT, sidePort: 0 };
-  const settings = { ...basic, ...ports };
+  const settings = { ...basic, ...ports, ...changes };
   const keys = await openKeys(folder, PASSPHRASE);
   const [projection, metrics, stop] = [new Projection(), createMetrics(false), new AbortController()];
   const status = new SigningStatus(projection);

@@ -3,6 +3,7 @@ import { expect } from "chai";
 
 import { encodeCbor } from "../../src/base/encoding/cbor.js";
 import { type Client, type ClientCredentials, createClient } from "../../src/base/net/client.js";
+import { AHEAD } from "../../src/ca/core/ahead.js";
 import { guardedRoutes } from "../../src/committee/node/network/access.js";
 import { type Access, ROUTE_TABLE, listedOn, portsOf } from "../../src/committee/node/network/route-table.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
@@ -104,6 +105,33 @@ describe("the ports of a validator", () => {
       const url = `http://127.0.0.1:${side?.port}${path.replace(":batch", "1")}`;
       expect((await fetch(url, { method: "HEAD" })).status, path).to.equal(200);
     }
+  });
+
+  /** Sends a request without TLS to the main port, and returns the answer's body as text. */
+  async function askPlainly(name: string, { listening } = validator): Promise<string> {
+    const { path, ...request } = requestOf(name);
+    const headers = { "content-type": "application/cbor" };
+    return (await fetch(`http://127.0.0.1:${listening.server.port}${path}`, { ...request, headers })).text();
+  }
+
+  it("serve exactly the routes of their rows without TLS on the main port, and no FROST commitments", async () => {
+    validator.reached.clear();
+    for (const [name, row] of ON_MAIN) {
+      const isOpen = portsOf(row).includes("main-plain");
+      expect((await askPlainly(name)).includes("tls-needed"), name).to.equal(!isOpen);
+      expect(validator.reached.get(name), name).to.deep.equal(isOpen ? { kind: "anyone" } : undefined);
+    }
+    expect(await askPlainly(`GET /v1/bundle?${AHEAD}=1&bundle=none`)).to.include("tls-needed");
+    expect(await askPlainly("GET /.well-known/est/cacerts")).to.include("not-found");
+  });
+
+  it("refuse a bundle from a generation that is not a number", async () => {
+    expect(await askPlainly("GET /v1/bundle?from=-1")).to.include('"-1" is not a valid generation');
+  });
+
+  it("refuse the routes without TLS if the settings say so", async () => {
+    const closed = await assembledValidator({ plainRoutes: false });
+    expect(await askPlainly("GET /v1/bundle", closed).finally(closed.close)).to.include("plain-routes-off");
   });
 
   function leaveOffice(account: string, head: bigint): void {

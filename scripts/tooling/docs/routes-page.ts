@@ -33,6 +33,7 @@ const AUTHORITY: Readonly<Record<Authority, string>> = {
 
 const PORT: Readonly<Record<Port, string>> = {
   main: "members, devices and clients; a holder has only this one",
+  "main-plain": "small devices, on the main port [without TLS](../protocol/http.md#routes-without-tls)",
   est: "EST and ACME, one port for each issuer",
   plain: "signed files, without TLS",
   monitoring: "health and metrics, on loopback",

@@ -61,6 +61,11 @@ export const VALIDATOR = {
     "posts every n-th scheduled revocation head to the ledger; 0 for none. `validator init` writes `auto` for a new validator",
   ],
   sidePort: ["number", NONE, "loopback port of `/health` and `/metrics`; 0 for any free one"],
+  plainRoutes: [
+    "boolean",
+    true,
+    "serves small devices [without TLS](../protocol/http.md#routes-without-tls) at `listen`",
+  ],
   crlListen: [ADDRESS, NONE, "address for revocation lists over plain HTTP"],
   estListen: [ADDRESS, NONE, "address for EST and ACME"],
   estEndpoint: [ADDRESS, "host of `endpoint`", "public address of `estListen`"],

@@ -1,6 +1,6 @@
 /**
  * HTTP server of a validator: HTTP/1.1 over TLS 1.3, with CBOR bodies. One port serves clients that pin the server's
- * key and clients with a pre-shared key; another one serves EST, with other bodies. Everything that a client can send
+ * key, clients with a pre-shared key, and some routes without TLS; another one serves EST, with other bodies. Everything that a client can send
  * is limited: connections and requests of one address, the time for a handshake, a header and a body, the size of a
  * body, and concurrent requests.
  *
@@ -27,6 +27,14 @@ import { HttpError, retryAfterOf, statusOf } from "./error-body.js";
 import { recordHandshakes, signedHandshake } from "./handshake-recorder.js";
 import { tlsServer } from "./http-listener.js";
 import { type Known, type Shedding, shedLoad } from "./load-shedding.js";
+import {
+  acceptPlainConnections,
+  isPlain,
+  plainRoutesOff,
+  shortenHeader,
+  tlsNeeded,
+  unknownBinding,
+} from "./plain-connections.js";
 import { readProxyHeaders } from "./proxy-protocol.js";
 import { type ServerCredentials, contextOptions } from "./server-credentials.js";
 import { CBOR_ERRORS, type ErrorFormat, answerBadRequest, listenError, typed } from "./server-errors.js";
@@ -58,6 +66,8 @@ const heldMilliseconds = new WeakMap<FastifyRequest, number>();
 export interface Peer {
   /** Remote address as reported by the operating system. */
   readonly address: string;
+  /** Whether the connection has no TLS. The client is then anonymous, and no request matches its channel binding. */
+  readonly isPlain?: boolean;
   /** Identity of the pre-shared key of this connection, if it uses one that is still in force. */
   readonly pskIdentity: string | undefined;
   /** RFC 9266, 32 bytes. */
@@ -131,6 +141,8 @@ export interface Route {
   readonly bodyBytes?: number;
   /** Served also while the event loop is delayed. The handler has to limit its clients itself. */
   readonly isUrgent?: boolean;
+  /** Served also without TLS, if the server has `plainRoutes`. */
+  readonly allowsPlain?: boolean;
   /**
    * Throws to reject a client before its body is read, so that unauthenticated clients cannot fill memory with large
    * bodies.
@@ -175,6 +187,11 @@ export interface ServerOptions {
    * because the recorder's stream is what passes the client's address on to the TLS socket.
    */
   readonly proxies?: readonly string[] | undefined;
+  /**
+   * Whether the routes with `allowsPlain` are served without TLS. If false, such requests get an error that says so. If
+   * not given, the port speaks only TLS.
+   */
+  readonly plainRoutes?: boolean;
   /** TLS settings; TLS 1.3 only if not given. */
   readonly profile?: TlsProfile;
   /** Enables `Peer.handshake`, at the cost of passing all traffic through JavaScript. */
@@ -219,6 +236,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   const shed = (): void => measures.shed("connections");
   const { server, connections } = tlsServer({ ...limits, headerBytes: 8_192, silenceMilliseconds }, tls, shed);
   if (options.recordsHandshakes === true) recordHandshakes(server);
+  if (options.plainRoutes !== undefined) acceptPlainConnections(server, limits.handshakeMilliseconds);
   server.on("tlsClientError", (error, socket) => {
     log.debug({ address: socket.remoteAddress, code: systemCode(error) }, "handshake failed");
   });
@@ -241,10 +259,14 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   app.addContentTypeParser("*", { parseAs: "buffer" }, (_request, body, done) => done(null, body));
   const peerOf = (socket: TLSSocket): Peer => ({
     address: socket.remoteAddress ?? "unknown",
-    pskIdentity: preShared.identityOf(socket),
-    channelBinding: channelBinding(socket),
-    certificate: peerCertificate(socket),
-    ...(options.recordsHandshakes === true && { handshake: () => signedHandshake(socket) }),
+    ...(isPlain(socket)
+      ? { isPlain: true, pskIdentity: undefined, channelBinding: unknownBinding(), certificate: undefined }
+      : {
+          pskIdentity: preShared.identityOf(socket),
+          channelBinding: channelBinding(socket),
+          certificate: peerCertificate(socket),
+          ...(options.recordsHandshakes === true && { handshake: () => signedHandshake(socket) }),
+        }),
   });
   const urgent = new Set(options.routes.filter(({ isUrgent }) => isUrgent).map(({ path }) => path));
   const identify = (socket: TLSSocket, authorization: string | undefined): Known | undefined => {
@@ -290,7 +312,8 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     measures.answered(request.routeOptions.url ?? "none", reply.statusCode, milliseconds / 1000);
     done();
   });
-  for (const route of options.routes) addRoute(app, route, { peerOf, charges, overflow, limits, log });
+  const serving = { peerOf, charges, overflow, limits, log, plainRoutes: options.plainRoutes === true };
+  for (const route of options.routes) addRoute(app, route, serving);
   refuseOtherMethods(app, options.routes);
 
   try {
@@ -328,12 +351,13 @@ interface Serving {
   readonly overflow: WaitOverflow;
   readonly limits: ServerLimits;
   readonly log: Logger;
+  readonly plainRoutes: boolean;
 }
 
 function addRoute(
   app: FastifyInstance<Server>,
   route: Route,
-  { peerOf, charges, overflow, limits, log }: Serving,
+  { peerOf, charges, overflow, limits, log, plainRoutes }: Serving,
 ): void {
   app.route({
     method: route.method,
@@ -342,6 +366,10 @@ function addRoute(
     exposeHeadRoute: route.method === "GET",
     ...(route.bodyBytes === undefined ? {} : { bodyLimit: route.bodyBytes }),
     preParsing: async (request) => {
+      if (isPlain(request.raw.socket)) {
+        if (route.allowsPlain !== true) throw tlsNeeded(`${route.method} ${route.path}`);
+        if (!plainRoutes) throw plainRoutesOff();
+      }
       expectMediaType(route, request.headers["content-type"]);
       route.admit?.(peerOf(request.raw.socket as TLSSocket));
     },
@@ -424,5 +452,7 @@ function expectMediaType({ method, consumes = CBOR }: Route, header: string | un
 
 function send(reply: FastifyReply, body: Uint8Array, type = CBOR): FastifyReply {
   failpoint("server.before-send");
-  return reply.header("x-request-id", reply.request.id).type(type).send(body);
+  reply.header("x-request-id", reply.request.id);
+  if (isPlain(reply.request.raw.socket)) shortenHeader(reply);
+  return reply.type(type).send(body);
 }

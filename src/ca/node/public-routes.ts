@@ -2,6 +2,8 @@
  * Routes of the trust bundle, the revocation head and the CRLs. Clients verify these themselves, so mirrors may serve
  * them too.
  */
+import { indexParameter } from "../../base/net/parameters.js";
+import { tlsNeeded } from "../../base/net/plain-connections.js";
 import type { FileRequest, FileRoute } from "../../base/net/plain-server.js";
 import type { Route } from "../../base/net/server.js";
 import { readIfPresent } from "../../base/runtime/atomic-file.js";
@@ -10,6 +12,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { CommitmentAnswer } from "../../committee/core/api.js";
 import type { SigningStatus } from "../../committee/node/published.js";
 import { AHEAD, encodeIntroduction, messagesAhead } from "../core/ahead.js";
+import { FROM } from "../core/bundle-from.js";
 import { encodeSignedDrlHead } from "../core/drl.js";
 import { CA_PATH } from "../core/paths.js";
 import { LIST_HEADER } from "../core/x509/list-changes.js";
@@ -79,7 +82,8 @@ export function revocationRoutes(
 
 function bundleFor(member: Member, stores: BundleStores, request: FileRequest): Promise<Uint8Array> {
   const history = getsRootHistory(request.query, stores.roots, member.nowSeconds()) ? stores.roots.signed : undefined;
-  return currentBundle(member.signingStatus.projection, stores, history);
+  const from = request.query.has(FROM) ? indexParameter(request.query.get(FROM), "generation") : undefined;
+  return currentBundle(member.signingStatus.projection, stores, history, from);
 }
 
 /** Returns the trust bundle's route for the plain HTTP port. Unlike `bundleRoute`, it adds no FROST commitments. */
@@ -99,6 +103,7 @@ export function bundleRoute(member: Member, stores: BundleStores): Route {
     async handle(request) {
       const ahead = request.query.get(AHEAD);
       if (ahead === undefined) return plain.handle(request);
+      if (request.peer.isPlain === true) throw tlsNeeded(`${CA_PATH.bundle}?${AHEAD}`);
       const first = getsRootHistory(request.query, stores.roots, member.nowSeconds())
         ? undefined
         : files.get("firstAuthority");

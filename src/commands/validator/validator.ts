@@ -68,6 +68,7 @@ interface InitOptions extends KeystoreOptions, IpfsOptions, NodeOptions, DailyFe
   readonly acmeCaa?: string;
   readonly announce?: string | false;
   readonly sidePort?: string;
+  readonly plainRoutes?: boolean;
   readonly crlListen?: string;
   readonly postEvery?: string;
   readonly maxFee?: string;
@@ -141,6 +142,8 @@ export function register(group: Command): void {
       )
       .option("--chain-rpc-port <port>", "loopback port of that node's JSON-RPC (default: 8545)")
       .option("--side-port <port>", "loopback port of /health and /metrics")
+      .option("--plain-routes", "serve small devices without TLS at the listening address (the default)")
+      .option("--no-plain-routes", "refuse requests without TLS at that address")
       .option("--crl-listen <host:port>", "address for certificate revocation lists over plain HTTP")
       .option(
         "--post-every <number>",
@@ -274,6 +277,7 @@ function settingsOf(options: InitOptions, before: ValidatorSettings | undefined)
     ...(options.acmeCaa === undefined ? {} : { acmeCaa: options.acmeCaa }),
     ...(announce === undefined ? {} : { announce: announce === false ? [] : parseInterfaces(announce) }),
     ...(sidePort === undefined ? {} : { sidePort }),
+    ...(options.plainRoutes === undefined ? {} : { plainRoutes: options.plainRoutes }),
     ...(options.crlListen === undefined ? {} : { crlListen: options.crlListen }),
     ...(postEvery === undefined ? {} : { postEvery }),
     ...(maximumFeeGwei === undefined ? {} : { maximumFeeGwei }),

@@ -88,6 +88,10 @@ describe("a validator's commands", () => {
     expect(apart).not.to.have.property("announce");
     expect(await init("--announce", "eth0,wlan0")).to.have.deep.property("announce", ["eth0", "wlan0"]);
     expect(await init("--no-announce")).to.have.deep.property("announce", []);
+    expect(apart).not.to.have.property("plainRoutes");
+    await init("--no-plain-routes");
+    expect(await init()).to.include({ plainRoutes: false });
+    expect(await init("--plain-routes")).to.include({ plainRoutes: true });
   });
 
   it("let a new validator post heads as needed, and not one whose settings are older", async () => {

@@ -4,7 +4,7 @@ import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { seatOf } from "../office/committee.js";
 import type { SigningStatus } from "../signing-status.js";
 import { type CalledRoute, type Caller, expectCertifiedDevice, expectClientKey, expectValidator } from "./caller.js";
-import { type Access, rowOf } from "./route-table.js";
+import { type Access, portsOf, rowOf } from "./route-table.js";
 import { standingOf } from "./standing.js";
 
 type Status = Pick<SigningStatus, "projection" | "committee" | "isCatchingUp" | "inOffice">;
@@ -24,7 +24,8 @@ export interface GuardOptions {
  */
 export function guardedRoutes(routes: readonly CalledRoute[], { identify, status, onCall }: GuardOptions): Route[] {
   return routes.map(({ admit, onRefused, ...route }): Route => {
-    const { access, authority } = rowOf("main", route);
+    const row = rowOf("main", route);
+    const { access, authority } = row;
     const admitCaller = (peer: Peer): void => {
       const caller = identify(peer);
       expectAccess(access, peer, caller, status);
@@ -34,6 +35,7 @@ export function guardedRoutes(routes: readonly CalledRoute[], { identify, status
     const checksFirst = admit !== undefined || (access !== "anyone" && route.bodyBytes !== undefined);
     return {
       ...route,
+      allowsPlain: portsOf(row).includes("main-plain"),
       ...(checksFirst && { admit: admitCaller }),
       handle(exchange) {
         let caller: Caller;

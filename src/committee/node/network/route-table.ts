@@ -4,8 +4,11 @@
  * components that define them.
  */
 
-/** `main` is the port of members, devices and clients; `est` stands for the ports of EST and ACME of both issuers. */
-export type Port = "main" | "est" | "plain" | "monitoring";
+/**
+ * `main` is the port of members, devices and clients, and `main-plain` the same port without TLS. `est` stands for the
+ * ports of EST and ACME of both issuers.
+ */
+export type Port = "main" | "main-plain" | "est" | "plain" | "monitoring";
 
 /** The clients that reach a handler, by their credentials in the TLS handshake. `expectAccess` defines each. */
 export type Access = "anyone" | "key" | "device" | "validator" | "voter" | "member";
@@ -28,7 +31,7 @@ export type Authority =
 
 export type RouteRow = { readonly authority?: Authority } & (
   | { readonly access: Access; readonly ports?: undefined }
-  // Only the main port identifies its clients.
+  // Only the main port identifies its clients, and only with TLS.
   | { readonly access: "anyone"; readonly ports: readonly Port[] }
 );
 
@@ -65,9 +68,9 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "GET /v1/snapshot/vote/:block": MEMBER,
 
   // Certificates.
-  "GET /v1/bundle": openOn("main", "est", "plain"),
-  "GET /v1/committee-list": ANYONE,
-  "POST /v1/time": ANYONE,
+  "GET /v1/bundle": openOn("main", "main-plain", "est", "plain"),
+  "GET /v1/committee-list": openOn("main", "main-plain"),
+  "POST /v1/time": openOn("main", "main-plain"),
   "GET /v1/names": ANYONE,
   "GET /v1/abilities": ANYONE,
   "GET /v1/log": ANYONE,
@@ -102,12 +105,12 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/signed": MEMBER,
   "POST /v1/counters": VALIDATOR,
   "POST /v1/records": { access: "validator", authority: "seat" },
-  "GET /x509/mesh.crt": openOn("main", "plain"),
-  "GET /x509/link.crt": openOn("main", "plain"),
+  "GET /x509/mesh.crt": openOn("main", "main-plain", "plain"),
+  "GET /x509/link.crt": openOn("main", "main-plain", "plain"),
 
   // Revocations.
-  "GET /v1/drl/head": openOn("main", "plain"),
-  "GET /v1/drl/proof/:index": ANYONE,
+  "GET /v1/drl/head": openOn("main", "main-plain", "plain"),
+  "GET /v1/drl/proof/:index": openOn("main", "main-plain"),
   "POST /v1/revoke": by("revoker"),
   "POST /v1/revocations": by("swarm"),
   "POST /v1/revocations/lost": MEMBER,
@@ -115,7 +118,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/revoked-certificates": { access: "validator", authority: "swarm" },
   "GET /v1/revoked-certificates/:digest": MEMBER,
   "POST /v1/crl-report": MEMBER,
-  "GET /crl/mesh.crl": openOn("main", "plain"),
+  "GET /crl/mesh.crl": openOn("main", "main-plain", "plain"),
   "GET /crl/mesh-delta.crl": openOn("main", "plain"),
 
   // Replicated records.
@@ -163,9 +166,9 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "GET /v1/issuer/of-device/:index": openOn("main", "est"),
   "POST /v1/issuer/chain": by("root"),
   "POST /v1/root-crl": by("root"),
-  "GET /v1/root-crl": ANYONE,
+  "GET /v1/root-crl": openOn("main", "main-plain"),
   "POST /v1/company-chain": by("root"),
-  "GET /v1/company-chain": ANYONE,
+  "GET /v1/company-chain": openOn("main", "main-plain"),
   "GET /v1/company-history": ANYONE,
   "GET /v1/issuer/acme-place": ANYONE,
   "GET /v1/issuer/records/:number": ANYONE,
@@ -180,8 +183,8 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/issuer/twin": { access: "anyone", authority: "swarm", ports: ["main", "est"] },
   "GET /crl/mesh-p256.pem": openOn("main", "est", "plain"),
   "GET /crl/mesh-p256-:name": openOn("main", "est", "plain"),
-  "GET /crl/mesh-root.crl": openOn("main", "plain"),
-  "GET /crl/mesh-company.crl": openOn("main", "plain"),
+  "GET /crl/mesh-root.crl": openOn("main", "main-plain", "plain"),
+  "GET /crl/mesh-company.crl": openOn("main", "main-plain", "plain"),
   "GET /crl/mesh-p256-root.crl": openOn("main", "plain"),
   "GET /p256/root.cer": openOn("main", "plain"),
   "GET /p256/root.pem": openOn("main", "plain"),
