@@ -22,18 +22,20 @@ dependency_library(blst ${blst} SOURCES src/server.c build/assembly.S HEADERS bi
 target_compile_definitions(blst PRIVATE __BLST_PORTABLE__)
 target_compile_options(blst PRIVATE -fno-builtin)
 
-# Ed25519, SHA-2, Keccak and base64.
+# Ed25519, SHA-2, HKDF, Keccak and base64.
 pinned_sources(sodium libsodium-1.0.22
   FILES LICENSE src/libsodium/include/sodium/*.h src/libsodium/sodium/*.c src/libsodium/crypto_verify/*.c
         src/libsodium/crypto_core/ed25519/ref10/* src/libsodium/crypto_core/keccak1600/*
         src/libsodium/crypto_hash/* src/libsodium/crypto_sign/ed25519/ref10/* src/libsodium/crypto_xof/shake256/*
-  SHA256 2097773b7e96507061268374dcd21b310086724efe2d3ee36af02c46110e8395
+        src/libsodium/crypto_auth/hmacsha256/* src/libsodium/crypto_kdf/hkdf/*
+  SHA256 b76d5ff8f34ca1a74bcdb9ba8edf7f3648ccab9a15881c946ef3d7e700c26e6e
   CRATE libsodium-sys-stable 1.24.0 INSIDE LATEST.tar.gz
   URL https://github.com/jedisct1/libsodium/archive/refs/tags/1.0.22-RELEASE.tar.gz)
 dependency_library(sodium ${sodium}/src/libsodium
   SOURCES crypto_core/ed25519/ref10/ed25519_ref10.c crypto_sign/ed25519/ref10/keypair.c
           crypto_sign/ed25519/ref10/open.c crypto_sign/ed25519/ref10/sign.c
           crypto_hash/sha256/cp/hash_sha256_cp.c crypto_hash/sha512/cp/hash_sha512_cp.c
+          crypto_auth/hmacsha256/auth_hmacsha256.c crypto_kdf/hkdf/kdf_hkdf_sha256.c
           crypto_core/keccak1600/keccak1600.c crypto_core/keccak1600/ref/keccak1600_ref.c
           crypto_xof/shake256/xof_shake256.c crypto_xof/shake256/ref/shake256_ref.c
           crypto_verify/verify.c sodium/codecs.c sodium/core.c sodium/utils.c
