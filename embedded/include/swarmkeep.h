@@ -273,13 +273,20 @@ typedef struct {
   /* tls.crt, in DER: the device's certificate, the cross-certificate, and a company's chain. Empty without X.509. */
   sk_bytes chain[SK_CHAIN_LIMIT];
   size_t chain_count;
-  /* ca.crt, in DER: the mesh's own certificate, and during the day after a re-key its link to the previous key. */
+  /*
+   * ca.crt, in DER: the mesh's own certificate, and during the day after a re-key its link to the previous key. While
+   * the device has only one of retired keys, it is the device's own certificate, which certifies no peer. Empty until
+   * the mesh's certificate has first been fetched.
+   */
   sk_bytes anchors[2];
   size_t anchor_count;
 
   sk_standing standing;
   /* The date of the newest proof. Anybody on the wire can withhold newer ones, until that proof expires. */
   uint64_t standing_at;
+
+  /* The dates of the list that sk_answer or sk_recall_list has last taken since sk_open, or 0. */
+  uint64_t list_issued, list_expires;
 } sk_identity;
 
 /* Describes the committed state, and needs no network. Fails with SK_NOT_JOINED before sk_join. */

@@ -1,0 +1,286 @@
+/*
+ * Checks one trust bundle by itself. The numbers in comments are those of the checks in
+ * docs/protocol/verification.md, section 3, whose order decides the result.
+ */
+#include "verify.h"
+
+enum { GENERATION_LIMIT = 64, FACTS_LIMIT = 1024 };
+
+typedef struct {
+  uint64_t generation, ceremony, since;
+  sk_keys keys;
+  sk_bytes signature;
+} succession;
+
+bool sk_same_keys(sk_keys a, sk_keys b) { return sk_equal(a.bls, b.bls) && sk_equal(a.ed25519, b.ed25519); }
+
+/* ---- Cross-certificates ---- */
+
+static bool is_crl_address(sk_bytes address) {
+  sk_status status = SK_OK;
+  sk_reader text = {address, &status};
+  if (!sk_skip(&text, SK_TEXT("http://")) && !sk_skip(&text, SK_TEXT("https://"))) return false;
+  return text.rest.size >= 1 && text.rest.size <= 240 && sk_is_ascii(text.rest, '!');
+}
+
+static sk_bytes read_entry(sk_reader *map, int64_t key, size_t size) {
+  sk_cbor_expect(map, key);
+  return sk_cbor_bytes(map, size, size);
+}
+
+sk_status sk_cross_decode(const sk_port *port, sk_bytes encoded, sk_cross *cross) {
+  SK_TRY(sk_x509_decode(port, encoded, &cross->x509));
+  if (cross->x509.has_p256_key || !cross->x509.is_ca || cross->x509.path_length != 0) return SK_WRONG_KIND;
+  sk_status status = SK_OK;
+  sk_reader facts = sk_der_open(sk_x509_extension(&cross->x509, OID_GROUP_KEYS).value, DER_OCTETS, &status);
+  sk_require(&facts, facts.rest.size <= FACTS_LIMIT);
+  const bool has_address = sk_cbor_head(&facts, CBOR_MAP, 7, 8) == 8;
+  cross->keys = (sk_keys){read_entry(&facts, 1, 48), cross->x509.key};
+  cross->place.mesh_id = read_entry(&facts, 2, 32);
+  sk_cbor_expect(&facts, 3);
+  cross->place.chain_id = sk_cbor_head(&facts, CBOR_UINT, 0, UINT64_MAX);
+  cross->place.anchor = read_entry(&facts, 4, 20);
+  cross->place.registry = read_entry(&facts, 5, 20);
+  cross->place.revocation_list = read_entry(&facts, 6, 20);
+  sk_cbor_expect(&facts, 7);
+  cross->generation = sk_cbor_uint(&facts);
+  cross->crl_address = SK_NONE;
+  if (has_address) {
+    sk_cbor_expect(&facts, 8);
+    cross->crl_address = sk_cbor_text(&facts, 1, FACTS_LIMIT);
+    sk_require(&facts, is_crl_address(cross->crl_address));
+  }
+  SK_TRY(sk_end(&facts));
+  uint8_t name[SK_MESH_NAME_SIZE];
+  return sk_equal(cross->x509.subject, sk_mesh_name(cross->place.mesh_id, name)) ? SK_OK : SK_MALFORMED;
+}
+
+bool sk_cross_next(const sk_port *port, sk_bytes *rest, sk_cross *cross) {
+  sk_status status = SK_OK;
+  sk_reader crosses = {*rest, &status};
+  const sk_bytes encoded = sk_cbor_bytes(&crosses, 1, SK_X509_LIMIT);
+  *rest = crosses.rest;
+  return sk_cross_decode(port, encoded, cross) == SK_OK;
+}
+
+static sk_keys certified_keys(const sk_port *port, const sk_trust *trust, uint64_t generation) {
+  sk_cross cross;
+  for (sk_bytes rest = trust->crosses; sk_cross_next(port, &rest, &cross);) {
+    if (cross.generation == generation) return cross.keys;
+  }
+  return (sk_keys){SK_NONE, SK_NONE};
+}
+
+/* Checks 4 and 5. */
+static sk_status verify_crosses(const sk_port *port, const sk_trust *trust, sk_bytes mesh_id) {
+  sk_x509 root;
+  sk_cross cross;
+  SK_TRY(sk_x509_decode(port, sk_root_in_force(&trust->roots), &root));
+  sk_status status = SK_OK, order = SK_OK;
+  uint64_t least = 0;
+  for (sk_reader crosses = {trust->crosses, &status}; sk_more(&crosses); least = cross.generation + 1) {
+    SK_TRY(sk_cross_decode(port, sk_cbor_bytes(&crosses, 1, SK_X509_LIMIT), &cross));
+    if (!sk_x509_is_issued_by(port, &cross.x509, &root)) return SK_BAD_SIGNATURE;
+    if (order == SK_OK && cross.generation < least) order = SK_MALFORMED;
+    if (order == SK_OK && !sk_equal(cross.place.mesh_id, mesh_id)) order = SK_WRONG_MESH;
+  }
+  return order;
+}
+
+/* ---- Generations ---- */
+
+static sk_keys read_keys(sk_reader *reader) {
+  const sk_bytes bls = sk_cbor_bytes(reader, 48, 48);
+  return (sk_keys){bls, sk_cbor_bytes(reader, 32, 32)};
+}
+
+static succession read_succession(sk_reader *reader) {
+  succession link;
+  sk_cbor_array(reader, 6, 6);
+  link.generation = sk_cbor_uint(reader);
+  link.ceremony = sk_cbor_uint(reader);
+  link.keys = read_keys(reader);
+  link.since = sk_cbor_uint(reader);
+  link.signature = sk_cbor_bytes(reader, 96, 96);
+  return link;
+}
+
+/* Returns the keys that are known without successions: by a cross-certificate, or as earlier ones in the history. */
+static sk_keys listed_keys(const sk_port *port, const sk_trust *trust, uint64_t generation) {
+  sk_cross first;
+  sk_bytes crosses = trust->crosses;
+  if (!sk_cross_next(port, &crosses, &first) || generation >= first.generation) {
+    return certified_keys(port, trust, generation);
+  }
+  sk_keys found = {SK_NONE, SK_NONE};
+  sk_status status = SK_OK;
+  for (sk_reader earlier = {trust->roots.earlier, &status}; sk_more(&earlier);) {
+    sk_cbor_array(&earlier, 3, 3);
+    const bool is_wanted = sk_cbor_uint(&earlier) == generation;
+    const sk_keys keys = read_keys(&earlier);
+    if (is_wanted) found = keys;
+  }
+  return found;
+}
+
+sk_keys sk_bundle_keys(const sk_port *port, const sk_trust *trust, uint64_t generation) {
+  sk_status status = SK_OK;
+  for (sk_reader links = {trust->successions, &status}; sk_more(&links);) {
+    const succession link = read_succession(&links);
+    if (link.generation == generation) return link.keys;
+  }
+  return listed_keys(port, trust, generation);
+}
+
+bool sk_bundle_succeeds(const sk_trust *trust, uint64_t generation) {
+  sk_status status = SK_OK;
+  for (sk_reader links = {trust->successions, &status}; sk_more(&links);) {
+    if (read_succession(&links).generation == generation + 1) generation++;
+  }
+  return generation == trust->group.generation;
+}
+
+sk_status sk_keys_of(const sk_group *group, uint64_t generation, uint64_t now, sk_keys *keys) {
+  const bool is_former = generation + 1 == group->generation && now < group->handover_ends;
+  *keys = is_former ? group->former : group->keys;
+  if (is_former || generation == group->generation) return SK_OK;
+  return generation < group->generation ? SK_GENERATION_OLD : SK_GENERATION_UNKNOWN;
+}
+
+static bool is_endorsed(const sk_port *port, const uint8_t domain[32], const succession *link, sk_bytes signer) {
+  uint8_t coordinates[96], padded[128] = {0}, hash[32], fields[160];
+  if (!port->expand_bls(link->keys.bls.data, coordinates)) return false;
+  memcpy(padded + 16, coordinates, 48);
+  memcpy(padded + 80, coordinates + 48, 48);
+  port->keccak256(SK_ARRAY(padded), hash);
+  sk_writer writer = SK_WRITER(fields);
+  sk_put_number(&writer, link->generation, 32);
+  sk_put_number(&writer, link->ceremony, 32);
+  sk_put(&writer, SK_ARRAY(hash));
+  sk_put(&writer, link->keys.ed25519);
+  sk_put_number(&writer, link->since, 32);
+  const sk_bytes type =
+    SK_TEXT("KeySuccession(uint64 generation,uint64 ceremony,bytes32 blsKeyHash,bytes32 edKey,uint64 since)");
+  sk_statement_digest(port, domain, type, fields, hash);
+  return port->verify_bls(signer.data, SK_NONE, SK_ARRAY(hash), link->signature.data);
+}
+
+/* Check 8. */
+static sk_status verify_successions(const sk_port *port, const sk_trust *trust) {
+  succession previous = {0};
+  sk_status status = SK_OK;
+  for (sk_reader links = {trust->successions, &status}; sk_more(&links);) {
+    const succession link = read_succession(&links);
+    if (link.generation <= previous.generation) return SK_MALFORMED;
+    const bool follows = previous.generation > 0 && link.generation == previous.generation + 1;
+    const sk_keys signer = follows ? previous.keys : listed_keys(port, trust, link.generation - 1);
+    if (signer.bls.size == 0) return SK_MALFORMED;
+    if (!is_endorsed(port, trust->domain, &link, signer.bls)) return SK_BAD_SIGNATURE;
+    const sk_keys listed = listed_keys(port, trust, link.generation);
+    if (listed.bls.size > 0 && !sk_same_keys(listed, link.keys)) return SK_WRONG_MESH;
+    previous = link;
+  }
+  return status;
+}
+
+/* ---- The bundle ---- */
+
+/* Check 1. */
+static sk_status decode(const sk_port *port, sk_bytes encoded, sk_trust *trust, sk_bytes *committee) {
+  *trust = (sk_trust){.encoded = encoded};
+  sk_status status = encoded.size <= SK_BUNDLE_LIMIT ? SK_OK : SK_MALFORMED;
+  sk_reader bundle = {encoded, &status};
+  const uint64_t entries = sk_cbor_head(&bundle, CBOR_MAP, 2, 5);
+  sk_cbor_expect(&bundle, 1);
+  const sk_bytes first_root = sk_cbor_bytes(&bundle, 1, SK_X509_LIMIT);
+
+  sk_cbor_expect(&bundle, 2);
+  size_t count = sk_cbor_array(&bundle, 1, GENERATION_LIMIT);
+  sk_bytes start = bundle.rest;
+  for (; count > 0; count--) trust->last_cross = sk_cbor_bytes(&bundle, 1, SK_X509_LIMIT);
+  trust->crosses = sk_since(&bundle, start);
+
+  *committee = sk_cbor_has_key(&bundle, 3) ? sk_cbor_bytes(&bundle, 1, SK_COMMITTEE_LIMIT) : SK_NONE;
+
+  count = sk_cbor_has_key(&bundle, 4) ? sk_cbor_array(&bundle, 1, GENERATION_LIMIT) : 0;
+  for (start = bundle.rest; count > 0; count--) read_succession(&bundle);
+  trust->successions = sk_since(&bundle, start);
+
+  const sk_bytes history = sk_cbor_has_key(&bundle, 5) ? sk_cbor_bytes(&bundle, 1, SK_HISTORY_LIMIT) : SK_NONE;
+  const int optional = (committee->size > 0) + (trust->successions.size > 0) + (history.size > 0);
+  sk_require(&bundle, entries == 2 + (unsigned)optional);
+  SK_TRY(sk_end(&bundle));
+  return sk_roots_decode(port, first_root, history, &trust->roots);
+}
+
+/* Derives the place, the validity and the newest keys. */
+static sk_status describe(const sk_port *port, sk_trust *trust, uint64_t now, sk_status *validity) {
+  sk_x509 root;
+  sk_cross last;
+  SK_TRY(sk_x509_decode(port, sk_root_in_force(&trust->roots), &root));
+  SK_TRY(sk_cross_decode(port, trust->last_cross, &last));
+  trust->place = last.place;
+  sk_domain(port, &trust->place, trust->domain);
+  trust->not_before = sk_max(root.not_before, last.x509.not_before);
+  trust->not_after = sk_min(root.not_after, last.x509.not_after);
+  *validity = SK_OK;
+  if (now > 0 && (now > trust->not_after || now + SK_SKEW_SECONDS < trust->not_before)) {
+    const bool is_early = now + SK_SKEW_SECONDS < (now > root.not_after ? root.not_before : trust->not_before);
+    *validity = is_early ? SK_NOT_YET_VALID : SK_EXPIRED;
+  }
+
+  trust->certified = last.generation;
+  trust->group = (sk_group){.generation = last.generation, .keys = last.keys};
+  succession link = {0};
+  sk_status status = SK_OK;
+  for (sk_reader links = {trust->successions, &status}; sk_more(&links);) link = read_succession(&links);
+  if (link.generation > 0 && link.generation >= last.generation) {
+    const sk_keys former = sk_bundle_keys(port, trust, link.generation - 1);
+    trust->group = (sk_group){link.generation, link.keys, former, link.since + SK_HANDOVER_SECONDS};
+  }
+  return status;
+}
+
+/* Checks 10 and 11. Only a list under the newest keys proves that they have taken office. */
+static sk_status verify_committee(const sk_port *port, sk_bytes encoded, sk_trust *trust) {
+  if (encoded.size == 0) return trust->group.generation == trust->certified ? SK_OK : SK_MALFORMED;
+  sk_committee *list = &trust->committee;
+  SK_TRY(sk_committee_decode(encoded, list));
+  if (list->generation < trust->group.generation) return SK_GENERATION_OLD;
+  if (list->generation > trust->group.generation) return SK_GENERATION_UNKNOWN;
+  uint8_t memory[SK_COSE_PREFIX_LIMIT];
+  sk_writer prefix = SK_WRITER(memory);
+  sk_cose_put_prefix(&prefix, TYP_COMMITTEE, COSE_BLS, trust->domain, list->payload.size);
+  const bool is_signed = list->signature.size == 96 && port->verify_bls(trust->group.keys.bls.data, sk_written(&prefix),
+                                                                        list->payload, list->signature.data);
+  return is_signed ? SK_OK : SK_BAD_SIGNATURE;
+}
+
+sk_status sk_bundle_verify(const sk_port *port, sk_bytes encoded, const sk_pins *pins, uint64_t now, sk_trust *trust) {
+  sk_bytes committee;
+  sk_x509 first_root;
+  sk_status validity;
+  const sk_roots *roots = &trust->roots;
+  SK_TRY(decode(port, encoded, trust, &committee));
+  if (!sk_roots_have(port, roots, pins->root, SK_NONE)) return SK_WRONG_MESH; /* 2 */
+  SK_TRY(sk_root_verify(port, roots->first, &first_root));                    /* 3 */
+  SK_TRY(verify_crosses(port, trust, pins->place.mesh_id));
+  SK_TRY(describe(port, trust, now, &validity));
+  SK_TRY(sk_roots_verify_steps(port, roots, trust->domain)); /* 6 */
+  if (roots->body.size > 0) {                                /* 7 */
+    const sk_keys signer = certified_keys(port, trust, roots->generation);
+    if (!sk_roots_are_signed(port, roots, trust->domain, signer.ed25519)) return SK_ROOT_FORGED;
+  }
+  SK_TRY(verify_successions(port, trust));
+  SK_TRY(validity); /* 9 */
+  return verify_committee(port, committee, trust);
+}
+
+sk_status sk_bundle_reopen(const sk_port *port, sk_bytes encoded, uint64_t handover_ends, sk_trust *trust) {
+  sk_bytes committee;
+  sk_status validity;
+  SK_TRY(decode(port, encoded, trust, &committee));
+  SK_TRY(describe(port, trust, 0, &validity));
+  trust->group.handover_ends = handover_ends;
+  return committee.size == 0 ? SK_OK : sk_committee_decode(committee, &trust->committee);
+}

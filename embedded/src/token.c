@@ -1,0 +1,140 @@
+/* Decodes a join token (docs/protocol/agent.md, section 2). Only validators can tell whether its code is valid. */
+#include "verify.h"
+
+#define PREFIX SK_TEXT("skjoin1_")
+
+enum { CHECK_DIGITS = 8, ADDRESS_LIMIT = 24, CODE_LIMIT = 46, PATH_LIMIT = 53 * 32, KEY_TYPE_ED25519 = 1 };
+
+/* Returns the value of a character of base64url with "." for "-", or -1. */
+static int digit_of(uint8_t c) {
+  static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._";
+  const char *found = memchr(digits, c, sizeof digits - 1);
+  return found == NULL ? -1 : (int)(found - digits);
+}
+
+/* Returns the only token in a text, such as a row of tokens.csv, or nothing. */
+static sk_bytes find_token(sk_bytes text) {
+  sk_bytes token = SK_NONE;
+  while (text.size > 0) {
+    size_t length = 1;
+    if (sk_starts_with(text, PREFIX)) {
+      if (token.size > 0) return SK_NONE;
+      while (length < text.size && digit_of(text.data[length]) >= 0) length++;
+      token = SK_BYTES(text.data, length);
+    }
+    text = sk_from(text, length);
+  }
+  return token;
+}
+
+static bool has_checksum(const sk_port *port, sk_bytes body, sk_bytes given) {
+  uint8_t digest[32], memory[CHECK_DIGITS];
+  sk_writer expected = SK_WRITER(memory);
+  sk_hash(port, body, digest);
+  sk_put_hex(&expected, SK_BYTES(digest, CHECK_DIGITS / 2));
+  return sk_equal(sk_written(&expected), given);
+}
+
+static void put_decoded(sk_writer *content, sk_bytes digits) {
+  uint32_t bits = 0;
+  unsigned count = 0;
+  for (size_t i = 0; i < digits.size; i++) {
+    bits = (bits & 0xff) << 6 | (uint32_t)digit_of(digits.data[i]);
+    count += 6;
+    if (count < 8) continue;
+    count -= 8;
+    sk_put_byte(content, (uint8_t)(bits >> count));
+  }
+}
+
+static void read_enrolment(sk_reader *terms, sk_token *token) {
+  sk_bytes start = terms->rest;
+  sk_cbor_array(terms, 10, 10);
+  sk_cbor_uint(terms);          /* fleet */
+  sk_cbor_uint(terms);          /* batch */
+  sk_cbor_bytes(terms, 32, 32); /* manifest root */
+  sk_cbor_uint(terms);          /* first index */
+  sk_cbor_uint(terms);          /* number of devices */
+  sk_cbor_bytes(terms, 32, 32); /* salt */
+  token->before_key = sk_since(terms, start);
+  const size_t key_size = sk_cbor_head(terms, CBOR_UINT, 1, 2) == KEY_TYPE_ED25519 ? 32 : 33;
+  token->listed_key = sk_cbor_bytes(terms, key_size, key_size);
+  start = terms->rest;
+  token->device_class = sk_cbor_head(terms, CBOR_UINT, 0, UINT8_MAX);
+  sk_cbor_bytes(terms, 0, PATH_LIMIT);
+  token->after_key = sk_since(terms, start);
+}
+
+static sk_bytes read_optional(sk_reader *terms, size_t size) {
+  return sk_cbor_null(terms) ? SK_NONE : sk_cbor_bytes(terms, size, size);
+}
+
+static sk_keys read_keys(sk_reader *terms) {
+  sk_cbor_array(terms, 2, 2);
+  const sk_bytes bls = sk_cbor_bytes(terms, 48, 48);
+  return (sk_keys){bls, sk_cbor_bytes(terms, 32, 32)};
+}
+
+static void read_pins(sk_reader *terms, sk_pins *pins) {
+  pins->place.mesh_id = sk_cbor_bytes(terms, 32, 32);
+  pins->place.chain_id = sk_cbor_head(terms, CBOR_UINT, 0, UINT64_MAX);
+  pins->place.anchor = sk_cbor_bytes(terms, 20, 20);
+  pins->place.registry = read_optional(terms, 20);
+  pins->place.revocation_list = read_optional(terms, 20);
+  pins->root = sk_cbor_bytes(terms, 32, 32);
+  pins->later_root = read_optional(terms, 32);
+  pins->group.generation = sk_cbor_uint(terms);
+  pins->group.keys = read_keys(terms);
+  if (sk_cbor_null(terms)) return;
+  sk_cbor_array(terms, 2, 2);
+  pins->group.former = read_keys(terms);
+  pins->group.handover_ends = sk_cbor_uint(terms) + SK_HANDOVER_SECONDS;
+}
+
+sk_status sk_token_decode_terms(sk_bytes encoded, sk_token *token) {
+  *token = (sk_token){.terms = encoded};
+  sk_status status = SK_OK;
+  sk_reader terms = {encoded, &status};
+  token->index = sk_cbor_uint(&terms);
+  read_enrolment(&terms, token);
+  token->scope = sk_cbor_text(&terms, 1, 64);
+  sk_require(&terms, sk_is_scope(token->scope));
+  token->lifetime = sk_cbor_head(&terms, CBOR_UINT, 1, UINT32_MAX);
+  token->period = sk_cbor_head(&terms, CBOR_UINT, 1, UINT32_MAX);
+  token->address_count = (unsigned)sk_cbor_array(&terms, 0, ADDRESS_LIMIT);
+  token->addresses = terms.rest;
+  for (unsigned i = 0; i < token->address_count; i++) sk_cbor_text(&terms, 1, SK_TOKEN_LIMIT);
+  read_pins(&terms, &token->pins);
+  return sk_end(&terms);
+}
+
+sk_status sk_token_decode(const sk_port *port, sk_bytes text, sk_writer *memory, sk_token *token) {
+  const sk_bytes found = find_token(text);
+  if (found.size < PREFIX.size + CHECK_DIGITS || found.size > SK_TOKEN_LIMIT) return SK_TOKEN_DAMAGED;
+  const sk_bytes body = {found.data, found.size - CHECK_DIGITS};
+  if (!has_checksum(port, body, sk_from(found, body.size))) return SK_TOKEN_DAMAGED;
+  put_decoded(memory, sk_from(body, PREFIX.size));
+  if (memory->is_full) return SK_NO_ROOM;
+
+  sk_status status = SK_OK;
+  sk_reader content = {sk_written(memory), &status};
+  sk_cbor_array(&content, 19, 19);
+  sk_cbor_text(&content, 1, SK_TOKEN_LIMIT); /* serial number */
+  sk_cbor_uint(&content);                    /* time of issue */
+  sk_bytes code = SK_NONE;
+  if (!sk_cbor_null(&content)) {
+    sk_cbor_array(&content, 2, 2);
+    code = sk_cbor_text(&content, 1, CODE_LIMIT);
+    sk_cbor_uint(&content); /* its expiry */
+  }
+  if (status != SK_OK || sk_token_decode_terms(content.rest, token) != SK_OK) return SK_TOKEN_DAMAGED;
+  token->code = code;
+  return SK_OK;
+}
+
+sk_bytes sk_token_address(const sk_token *token, unsigned position) {
+  sk_status status = SK_OK;
+  sk_reader addresses = {token->addresses, &status};
+  for (; position > 0; position--) sk_cbor_text(&addresses, 1, SK_TOKEN_LIMIT);
+  return sk_cbor_text(&addresses, 1, SK_TOKEN_LIMIT);
+}
