@@ -7,13 +7,18 @@ import { expect } from "chai";
 import {
   BUNDLES,
   type Case,
+  JOINS,
   MEMORIES,
   MESSAGES,
   PRESENTATIONS,
+  RENEWALS,
   SIGNATURES,
+  SPENT_SERIALS,
   TIMES,
+  TOKENS,
   UPDATES,
   X509_DEVICES,
+  X509_ENCODINGS,
 } from "./file.js";
 
 /** Returns the refusal codes in a top-level declaration, and in all declarations that it names, also in other files. */
@@ -69,6 +74,11 @@ describe("the vectors", () => {
       STEPS,
       TIMES.flat(),
       X509_DEVICES,
+      X509_ENCODINGS,
+      TOKENS,
+      JOINS,
+      RENEWALS,
+      SPENT_SERIALS,
     ]) {
       const names = cases.map(({ name }) => name);
       expect(names.filter((name, at) => names.indexOf(name) !== at)).to.deep.equal([]);

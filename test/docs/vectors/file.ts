@@ -65,6 +65,50 @@ export interface X509Case extends BundleCase {
   readonly isServer: boolean;
 }
 
+export interface EncodingCase extends Case {
+  readonly meshId: Uint8Array;
+  readonly groupKey: Uint8Array;
+  readonly serial: Uint8Array;
+  readonly notBefore: number;
+  readonly expires: number;
+  readonly key: Uint8Array;
+  readonly generation: number;
+  readonly index: number;
+  readonly class: number;
+  readonly scope: string;
+  readonly names: readonly string[];
+  readonly commonName: string | null;
+  readonly profile: "peer" | "client" | "server";
+  readonly crlAddress: string | null;
+  readonly certificate: Uint8Array;
+}
+/** Its further fields state the token's content. */
+export interface TokenCase extends Case, Pick<UpdateStep, "groupKeys"> {
+  readonly token: string;
+}
+interface RequestCase extends Case {
+  readonly token: string;
+  readonly bundle: Uint8Array;
+  readonly seat: number;
+  readonly period: number;
+  readonly request: Uint8Array;
+}
+export interface IssuanceCase extends RequestCase {
+  readonly now: number;
+  readonly algorithm: number;
+  readonly secret: Uint8Array;
+  readonly k: number;
+  readonly certificate: Uint8Array | null;
+  readonly hasX509?: boolean;
+  readonly groupAlgorithm: number;
+  readonly answer: Uint8Array;
+  readonly nextPeriod: number;
+  readonly nextK: number;
+}
+export interface SpentCase extends RequestCase {
+  readonly signature: Uint8Array;
+}
+
 export interface Keys {
   readonly generation: number;
   readonly bls: Uint8Array;
@@ -95,7 +139,20 @@ type Fields = Readonly<Record<string, unknown>>;
 export const TEXT = readFileSync(new URL("../../../docs/protocol/vectors.json", import.meta.url), "utf8");
 const file = JSON.parse(TEXT) as Record<string, { defaults: Fields; cases: Fields[] }>;
 const parts = file["parts"] as unknown as Readonly<Record<string, string>>;
-const TEXT_FIELDS = new Set(["name", "expect", "audience", "scope", "scopeRule"]);
+const TEXT_FIELDS = new Set([
+  "name",
+  "expect",
+  "audience",
+  "scope",
+  "scopeRule",
+  "token",
+  "serialNumber",
+  "code",
+  "ticket",
+  "commonName",
+  "profile",
+  "crlAddress",
+]);
 
 const expanded: Record<string, Uint8Array> = {};
 
@@ -134,6 +191,11 @@ export const PRESENTATIONS = casesOf<PresentationCase>("presentations");
 export const MESSAGES = casesOf<MessageCase>("messages");
 export const JOINT_SIGNATURES = casesOf<JointCase>("jointSignatures");
 export const X509_DEVICES = casesOf<X509Case>("x509Devices");
+export const X509_ENCODINGS = casesOf<EncodingCase>("x509Encodings");
+export const TOKENS = casesOf<TokenCase>("tokens");
+export const JOINS = casesOf<IssuanceCase>("joins");
+export const RENEWALS = casesOf<IssuanceCase>("renewals");
+export const SPENT_SERIALS = casesOf<SpentCase>("spentSerials");
 export const UPDATES = sequencesOf<UpdateStep>("updates");
 export const MEMORIES = sequencesOf<MemoryStep>("memories");
 export const TIMES = sequencesOf<TimeStep>("times");

@@ -42,6 +42,8 @@ export interface CertificateChanges extends CoseChanges {
   readonly device?: Signer;
   readonly generation?: number;
   readonly index?: number;
+  readonly serial?: Uint8Array;
+  readonly deviceClass?: number;
   readonly scope?: string;
   readonly notBefore?: number;
   readonly expires?: number;
@@ -56,10 +58,10 @@ export function certificate(changes: CertificateChanges = {}): Uint8Array {
   const claims = mapOf(
     [4, expires],
     [5, notBefore],
-    [7, serialOf(index)],
+    [7, changes.serial ?? serialOf(index)],
     [8, mapOf([1, coseKey(keyOf(device))])],
     [9, scope],
-    [-65_537, [generation, index, 0]],
+    [-65_537, [generation, index, changes.deviceClass ?? 0]],
     ...(claim === undefined ? [] : [claim]),
   );
   return sign1(COSE_TYP.certificate, rewrite(encodeCbor(claims)), signer, changes);

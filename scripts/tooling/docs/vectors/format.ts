@@ -3,7 +3,8 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { RefusalCode } from "../../../../src/base/encoding/refusal.js";
 
-type Result = RefusalCode | "accepted" | "wrong-signer" | "key-used" | "map-pending";
+type Result =
+  RefusalCode | "accepted" | "wrong-signer" | "key-used" | "map-pending" | "bad-join-token" | "join-token-cut";
 type Value = string | number | boolean | null | Uint8Array | readonly Value[] | Fields;
 export interface Fields {
   readonly [field: string]: Value;
@@ -25,7 +26,7 @@ export function sequence(name: string, steps: readonly Fields[], fields: Fields 
 
 /** Marks cases whose result depends on a feature that a small verifier may lack. */
 export function needing(
-  feature: "bls" | "root-history" | "later-pin" | "known-words",
+  feature: "bls" | "root-history" | "later-pin" | "known-words" | "x509",
   cases: readonly Fields[],
 ): Fields[] {
   return cases.map(({ needs = [], ...fields }) => ({ ...fields, needs: [...(needs as string[]), feature] }));

@@ -578,6 +578,22 @@ const forgedTicks = [
   ]),
 ];
 
+/** Bundles as a validator cuts them for a verifier that names its generation. */
+const CROSS_OF_THIRD = cross(ROOT, THIRD);
+const fromFirst = bundle({ crosses: [CROSS_1, CROSS_OF_THIRD], list: LIST_3, successions: [TO_SECOND, TO_THIRD] });
+const fromSecond = bundle({
+  crosses: [CROSS_2, CROSS_OF_THIRD],
+  list: committee(THIRD, { tick: 1_001 }),
+  successions: [TO_THIRD],
+});
+const cut = needing("bls", [
+  sequence("bundles from a generation on", [
+    expecting("wrong-mesh", "one that begins after the trusted keys", { bundle: fromSecond }),
+    taking("one without the certificate of the second keys", fromFirst, 3, { hasHandover: true }),
+    taking("one that begins at the previous keys", fromSecond, 3, { hasHandover: true }),
+  ]),
+]);
+
 export const updates: Section = {
   defaults: {
     ...PINS,
@@ -588,5 +604,5 @@ export const updates: Section = {
     recovered: null,
     now: NOW,
   },
-  cases: [underTheRoot, successions, histories, singleKeys, singleFacts, forgedTicks].flat(),
+  cases: [underTheRoot, successions, histories, singleKeys, singleFacts, forgedTicks, cut].flat(),
 };

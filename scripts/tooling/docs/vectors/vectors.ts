@@ -1,10 +1,13 @@
-/** The published vectors of verifiers (docs/protocol/vectors.md). */
+/** The published vectors of verifiers and small devices (docs/protocol/vectors.md). */
 import { bundles } from "./bundles.js";
 import { formatVectors } from "./format.js";
 import { memories } from "./memories.js";
 import { messages } from "./messages.js";
 import { presentations } from "./presentations.js";
 import { signatures } from "./signatures.js";
+import { joins, renewals, spentSerials } from "./small-devices.js";
+import { tokens } from "./tokens.js";
+import { x509Encodings } from "./x509-encodings.js";
 import { times } from "./times.js";
 import { updates } from "./updates.js";
 import { jointSignatures } from "./joint-signatures.js";
@@ -23,5 +26,10 @@ export function vectorsText(): string {
     times,
     jointSignatures,
     x509Devices,
+    x509Encodings,
+    tokens,
+    joins,
+    renewals,
+    spentSerials,
   });
 }
