@@ -7,6 +7,11 @@ bool sk_starts_with(sk_bytes bytes, sk_bytes prefix) {
   return prefix.size == 0 || (bytes.size >= prefix.size && memcmp(bytes.data, prefix.data, prefix.size) == 0);
 }
 
+bool sk_is_among(sk_bytes bytes, const sk_bytes *choices, size_t count) {
+  while (count > 0 && !sk_equal(bytes, choices[count - 1])) count--;
+  return count > 0;
+}
+
 bool sk_is_ascii(sk_bytes text, uint8_t least) {
   for (size_t i = 0; i < text.size; i++) {
     if (text.data[i] < least || text.data[i] > '~') return false;

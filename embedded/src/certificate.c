@@ -76,11 +76,6 @@ sk_status sk_compact_decode(sk_bytes encoded, sk_compact *compact) {
 
 enum { SIGNS_CERTIFICATES_OR_LISTS = 0x06 };
 
-static bool is_among(sk_bytes oid, const sk_bytes *oids, size_t count) {
-  while (count > 0 && !sk_equal(oid, oids[count - 1])) count--;
-  return count > 0;
-}
-
 static sk_reader open_extension(const sk_leaf *leaf, sk_bytes oid, uint8_t tag, sk_status *status) {
   return sk_der_open(sk_x509_extension(&leaf->x509, oid).value, tag, status);
 }
@@ -108,7 +103,7 @@ static sk_status check_kind(const sk_leaf *leaf) {
   sk_status status = leaf->x509.key.size == 33 ? SK_MALFORMED : SK_OK;
   for (sk_reader list = {leaf->x509.extensions, &status}; sk_more(&list);) {
     sk_reader item = sk_der_enter(&list, DER_SEQUENCE);
-    if (is_among(sk_der_oid(&item), other_kinds, SK_COUNT(other_kinds))) sk_fail(&item, SK_WRONG_KIND);
+    if (sk_is_among(sk_der_oid(&item), other_kinds, SK_COUNT(other_kinds))) sk_fail(&item, SK_WRONG_KIND);
     if (sk_der_is(&item, DER_BOOLEAN)) sk_require(&item, sk_der_flag(&item));
   }
   sk_reader constraints = open_extension(leaf, OID_BASIC_CONSTRAINTS, DER_SEQUENCE, &status);
@@ -135,7 +130,7 @@ static sk_status check_usages(const sk_leaf *leaf) {
   };
   sk_reader purposes = open_extension(leaf, OID_PURPOSES, DER_SEQUENCE, &status);
   do {
-    if (is_among(sk_der_oid(&purposes), too_wide, SK_COUNT(too_wide))) sk_fail(&purposes, SK_WRONG_KIND);
+    if (sk_is_among(sk_der_oid(&purposes), too_wide, SK_COUNT(too_wide))) sk_fail(&purposes, SK_WRONG_KIND);
   } while (sk_more(&purposes));
   return status;
 }

@@ -35,6 +35,7 @@ static inline uint8_t sk_to_lower(uint8_t c) { return c >= 'A' && c <= 'Z' ? (ui
 
 bool sk_equal(sk_bytes a, sk_bytes b);
 bool sk_starts_with(sk_bytes bytes, sk_bytes prefix);
+bool sk_is_among(sk_bytes bytes, const sk_bytes *choices, size_t count);
 /* Whether all bytes are from `least` to the tilde. */
 bool sk_is_ascii(sk_bytes text, uint8_t least);
 /* Returns the bytes from `offset` on, which may be none. */

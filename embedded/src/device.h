@@ -1,0 +1,206 @@
+/* The device's state and its tasks. loop.c chooses the task and the server; each task makes one kind of request. */
+#ifndef SK_DEVICE_H
+#define SK_DEVICE_H
+
+#include "verify.h"
+
+#define SK_NEVER UINT64_MAX
+
+/* ---- state.c: what survives a restart ---- */
+
+/* Bytes point into the slot in force. */
+typedef struct {
+  sk_bytes terms, code, token_hash; /* of the token */
+  sk_bytes bundle;
+  sk_bytes compact, leaf;
+  sk_bytes authority, cross; /* the mesh's own certificate, and the cross-certificate that it confirms */
+  sk_bytes link, company;
+
+  uint64_t key;
+  uint64_t must_join;     /* a token has arrived since the last certificate */
+  uint64_t follows_token; /* the bundle lacks that token's group keys */
+  uint64_t handover_ends;
+  uint64_t period, k;       /* the counter of serials */
+  uint64_t lacks_leaf;      /* `leaf` is absent, or older than `compact` */
+  uint64_t leaf_cross_mark; /* sk_mark of `cross` when the leaf arrived */
+  uint64_t company_rank;
+  uint64_t standing;
+  uint64_t saved_at; /* the time of the last write, as far as it was known */
+
+  /* These change without a write, and are stored with the next one. */
+  sk_head head, list;
+  uint64_t list_entries; /* the start of their hash */
+} sk_state;
+
+/* Loads the newest complete slot. */
+sk_status sk_load(sk_device *device);
+/* Writes a state to the other slot. It is in force only once it has been read back. */
+sk_status sk_commit(sk_device *device, sk_state *next);
+
+/* ---- issuance.c: docs/protocol/small-devices.md, sections 2 and 3 ---- */
+
+enum { SK_ISSUED_LIMIT = 4608 };
+
+typedef struct {
+  const sk_port *port;
+  const sk_trust *trust;
+  const sk_token *token; /* with its code, until that is erased */
+  sk_key key;
+  uint64_t period, k;
+  sk_bytes compact; /* the stored certificate, if any */
+  bool lacks_leaf;
+  bool needs_leaf; /* the device has proof that the root has certified the trusted keys */
+} sk_applicant;
+
+typedef struct {
+  uint64_t period, k; /* the counter from now on */
+  sk_bytes compact, leaf;
+  bool hints_at_bundle;
+} sk_issued;
+
+/* Returns the COSE_Key of a handle, in `out`, or nothing. */
+sk_bytes sk_own_key(const sk_port *port, sk_key key, uint8_t out[SK_COSE_KEY_LIMIT]);
+/* Signs a request for the member with this pin. `request` points into the memory. */
+sk_status sk_request_encode(const sk_applicant *applicant, bool is_join, uint64_t not_before, sk_bytes tls_pin,
+                            sk_writer memory, sk_bytes *request);
+sk_status sk_issued_verify(const sk_applicant *applicant, sk_bytes answer, uint64_t now, sk_issued *issued);
+
+/* ---- hints.c: what nobody has signed ---- */
+
+enum { SK_REFUSAL_LIMIT = 4096, SK_HEADERS_LIMIT = 8192, SK_CODE_LIMIT = 32 };
+
+typedef struct {
+  sk_bytes code; /* empty if the body is not an error of a validator */
+  uint64_t period;
+  sk_bytes signature;
+} sk_refusal;
+
+sk_refusal sk_refusal_decode(sk_bytes body);
+/* Returns the value of a header, given its name in lower case with the colon. */
+sk_bytes sk_header(sk_bytes headers, sk_bytes name);
+/* Returns the number at the start of a header's value, of up to 16 digits, or 0. */
+uint64_t sk_header_number(sk_bytes headers, sk_bytes name);
+/* Brings forward the tasks that could explain a response. */
+void sk_follow_hints(sk_device *device, const sk_response *response, sk_status result);
+void sk_want_bundle(sk_device *device);
+
+/* ---- The tasks, in the order of their priority ---- */
+
+enum {
+  TASK_BUNDLE,
+  TASK_TIME,
+  TASK_AUTHORITY,
+  TASK_LINK,
+  TASK_CERTIFICATE,
+  TASK_STANDING,
+  TASK_COMPANY,
+  TASK_LIST,
+  TASK_COUNT
+};
+
+/* While a task is due, it asks each server in turn. After a round without success, it pauses. */
+typedef struct {
+  /* Returns the time in milliseconds from which the task is due, or SK_NEVER. */
+  uint64_t (*due)(const sk_device *device);
+  /* Writes the path, and any body. May be null if `path` says it all. */
+  sk_status (*ask)(sk_device *device, sk_writer *path, sk_action *action);
+  /* Verifies and commits the body of an answer with the status 200. */
+  sk_status (*take)(sk_device *device, sk_bytes body);
+  /* Optional: learns from a refusal. Returns true if the next request differs, so that the round begins again. */
+  bool (*refused)(sk_device *device, const sk_refusal *refusal);
+  /* Optional: returns the time in milliseconds before which the task must not ask, although it is due. */
+  uint64_t (*held_until)(const sk_device *device);
+  /* Optional: ends a round without success. */
+  void (*give_up)(sk_device *device);
+  const char *path;
+  size_t answer_limit;
+  bool is_for_members; /* not for the token's addresses */
+  bool is_optional;    /* its failure is no problem */
+} sk_task;
+
+extern const sk_task sk_bundle_task, sk_time_task;                      /* task_trust.c */
+extern const sk_task sk_certificate_task;                               /* task_certificate.c */
+extern const sk_task sk_authority_task, sk_link_task, sk_company_task; /* task_chain.c */
+extern const sk_task sk_standing_task, sk_list_task;                    /* task_revocation.c */
+
+/* Returns when the stored certificate has to be renewed. */
+uint64_t sk_renewal_time(const sk_device *device, const sk_compact *compact);
+
+typedef struct {
+  uint64_t tried; /* a bit for each server of this round */
+  uint64_t resumes_ms;
+  unsigned answers;  /* valid ones in this round */
+  unsigned failures; /* rounds in a row */
+  unsigned retry_after;
+  sk_status problem;
+  char refusal[SK_CODE_LIMIT + 1];
+} sk_progress;
+
+/* All that is not stored, and begins anew with sk_open and sk_join. */
+typedef struct {
+  sk_progress progress[TASK_COUNT];
+  uint64_t bundle_due_ms, time_due_ms, standing_due_ms, list_due_ms;
+
+  uint64_t bundle_hints_from_ms; /* hints cause no fetch before this */
+  unsigned fruitless_bundles;
+  uint64_t company_hint;
+
+  bool has_time;
+  int64_t clock_offset; /* as in sk_times */
+  uint64_t time_hints_from_ms;
+  sk_times times;
+
+  uint64_t not_before; /* of the latest request for a certificate; 0 after a change of the counter */
+  bool is_joining, tries_other_way;
+  uint32_t spent_seats; /* a bit for each position that has signed `serial-spent` */
+  uint64_t spent_periods[SK_SEAT_LIMIT];
+
+  /* The open request. */
+  bool is_open;
+  unsigned task, server;
+  uint64_t sent_ms;
+  uint8_t challenge[32]; /* the nonce for the time, or the hash of a request for a certificate */
+} sk_session;
+
+struct sk_device {
+  const sk_port *port;
+  sk_options options;
+
+  sk_state state;
+  uint64_t writes; /* 0 without a state. The slot in force is (writes + 1) % 2 */
+  sk_token token;
+  sk_trust trust; /* all zero without a bundle */
+
+  sk_session session;
+  uint64_t now_ms;
+  unsigned next_server;
+  sk_head list; /* the last one that the caller has got or shown */
+  uint8_t identity_hash[32];
+
+  char host[SK_ENDPOINT_LIMIT + 1], path[64];
+  sk_writer buffer; /* the rest of the work area, for a token or a request; always copied, so it stays empty */
+};
+
+/* ---- clock.c ---- */
+
+/* Returns the members' time, or 0. */
+uint64_t sk_now(const sk_device *device);
+/* Returns the members' time, or else the latest time that is known to have passed. */
+uint64_t sk_now_at_least(const sk_device *device);
+/* Converts a time to milliseconds of the monotonic clock. Returns 0 for the past, and SK_NEVER without the time. */
+uint64_t sk_ms_at(const sk_device *device, uint64_t seconds);
+/* Returns the time in milliseconds after a pause, which is shortened by up to `spread` percent at random. */
+uint64_t sk_ms_after(const sk_device *device, uint64_t seconds, unsigned spread);
+
+/* ---- identity.c ---- */
+
+/* Returns the last 8 bytes of a certificate, which tell it from others. */
+uint64_t sk_mark(sk_bytes certificate);
+/* Whether the stored mesh certificate has the newest trusted key. */
+bool sk_has_authority(const sk_device *device);
+/* Whether the stored link belongs below the stored mesh certificate. */
+bool sk_has_link(const sk_device *device);
+/* Whether the identity differs from that at the previous call. */
+bool sk_note_identity(sk_device *device);
+
+#endif

@@ -1,0 +1,190 @@
+/*
+ * Chooses the next request: the first task that is due and not pausing, and a server that it has not asked in this
+ * round. The servers are the members of the committee list, followed by the token's addresses.
+ */
+#include "device.h"
+
+enum {
+  TIMEOUT_MS = 10000,
+  FIRST_PAUSE_SECONDS = 4,
+  LONGEST_PAUSE_SECONDS = 900,
+  LISTED_PAUSE_SECONDS = 3600, /* a revoked device would otherwise load the mesh for ever */
+  RETRY_AFTER_LIMIT = 300
+};
+
+static const sk_task *const tasks[TASK_COUNT] = {
+  [TASK_BUNDLE] = &sk_bundle_task,       [TASK_TIME] = &sk_time_task,
+  [TASK_AUTHORITY] = &sk_authority_task, [TASK_LINK] = &sk_link_task,
+  [TASK_STANDING] = &sk_standing_task,   [TASK_CERTIFICATE] = &sk_certificate_task,
+  [TASK_COMPANY] = &sk_company_task,     [TASK_LIST] = &sk_list_task,
+};
+
+static uint64_t due_ms(const sk_device *device, unsigned task) {
+  const bool has_trust = device->trust.encoded.size > 0 && !device->state.follows_token;
+  if ((task > TASK_BUNDLE && !has_trust) || (task > TASK_TIME && !device->session.has_time)) return SK_NEVER;
+  return tasks[task]->due(device);
+}
+
+/* ---- Servers ---- */
+
+/* Returns a server's endpoint, or nothing for an address of the token that is also a member's. */
+static sk_bytes endpoint_of(const sk_device *device, unsigned server) {
+  const sk_committee *committee = &device->trust.committee;
+  if (server < committee->size) return sk_committee_member(committee, server).endpoint;
+  const sk_bytes address = sk_token_address(&device->token, server - committee->size);
+  for (unsigned i = 0; i < committee->size; i++) {
+    if (sk_equal(address, sk_committee_member(committee, i).endpoint)) return SK_NONE;
+  }
+  return address;
+}
+
+/* Addresses the action to a server that the task has not tried. Members come first, beginning at `next_server`. */
+static bool choose_server(sk_device *device, unsigned task, sk_action *action) {
+  sk_progress *progress = &device->session.progress[task];
+  const unsigned members = device->trust.committee.size, others = device->token.address_count;
+  for (unsigned step = 0; step < members + (tasks[task]->is_for_members ? 0 : others); step++) {
+    const unsigned turn = device->next_server + step;
+    const unsigned server = step < members ? turn % members : members + turn % others;
+    if ((progress->tried >> server & 1) != 0) continue;
+    progress->tried |= UINT64_C(1) << server;
+    sk_bytes host;
+    uint32_t port;
+    if (!sk_split_endpoint(endpoint_of(device, server), &host, &port) || port > UINT16_MAX) continue;
+    memcpy(device->host, host.data, host.size);
+    device->host[host.size] = '\0';
+    action->port = (uint16_t)port;
+    device->session.server = server;
+    /* The other tasks begin with this server too, so that one that is down delays only the first. */
+    if (step < members) device->next_server = server;
+    return true;
+  }
+  return false;
+}
+
+/* ---- Rounds ---- */
+
+static void note_failure(sk_progress *progress, sk_status problem, sk_bytes refusal) {
+  /* Any answer says more than a server that is down. */
+  if (problem == SK_UNREACHABLE && progress->problem != SK_OK) return;
+  progress->problem = problem;
+  sk_writer text = SK_WRITER(progress->refusal);
+  sk_put(&text, refusal);
+  sk_put_byte(&text, '\0');
+}
+
+static void end_round(sk_device *device, unsigned task) {
+  sk_progress *progress = &device->session.progress[task];
+  note_failure(progress, SK_UNREACHABLE, SK_NONE);
+  if (tasks[task]->give_up != NULL) tasks[task]->give_up(device);
+  if (progress->problem != SK_REFUSED && !tasks[task]->is_optional) sk_want_bundle(device);
+  const bool is_listed = task == TASK_CERTIFICATE && device->state.standing == SK_STANDING_LISTED;
+  const uint64_t pause = sk_min((uint64_t)FIRST_PAUSE_SECONDS << sk_min(progress->failures, 10),
+                                is_listed ? LISTED_PAUSE_SECONDS : LONGEST_PAUSE_SECONDS);
+  progress->resumes_ms = sk_ms_after(device, pause, 50) + UINT64_C(1000) * progress->retry_after;
+  progress->failures++;
+  progress->tried = 0;
+  progress->answers = progress->retry_after = 0;
+}
+
+/* Makes the action the task's next request. Returns false if its round is over. */
+static bool send_next(sk_device *device, unsigned task, sk_action *action) {
+  sk_session *session = &device->session;
+  sk_progress *progress = &session->progress[task];
+  if (progress->tried == 0) progress->problem = SK_OK;
+  sk_action request = {
+    .kind = SK_SEND,
+    .host = device->host,
+    .path = device->path,
+    .answer_limit = (size_t)sk_max(tasks[task]->answer_limit, SK_REFUSAL_LIMIT),
+    .timeout_ms = TIMEOUT_MS,
+    .is_list = task == TASK_LIST,
+    .refusal = "",
+  };
+  if (!choose_server(device, task, &request)) return false;
+  sk_writer path = SK_WRITER(device->path);
+  sk_put(&path, SK_BYTES(tasks[task]->path, strlen(tasks[task]->path)));
+  const sk_status status = tasks[task]->ask == NULL ? SK_OK : tasks[task]->ask(device, &path, &request);
+  sk_put_byte(&path, '\0');
+  if (status != SK_OK) {
+    note_failure(progress, status, SK_NONE);
+    return false;
+  }
+  session->is_open = true;
+  session->task = task;
+  session->sent_ms = device->now_ms;
+  *action = request;
+  return true;
+}
+
+/* Sends a request for the first task that is ready. Otherwise sets the end and the problem of the sleep. */
+static void choose_action(sk_device *device, sk_action *action) {
+  for (unsigned task = 0; task < TASK_COUNT; task++) {
+    sk_progress *progress = &device->session.progress[task];
+    uint64_t ready_ms = due_ms(device, task);
+    if (ready_ms <= device->now_ms) {
+      ready_ms = sk_max(progress->resumes_ms, tasks[task]->held_until == NULL ? 0 : tasks[task]->held_until(device));
+      if (ready_ms <= device->now_ms) {
+        if (send_next(device, task, action)) return;
+        end_round(device, task);
+        *action = (sk_action){.kind = SK_WORK, .refusal = ""};
+        return;
+      }
+      if (action->problem == SK_OK && !tasks[task]->is_optional) {
+        action->problem = progress->problem == SK_OK ? SK_UNREACHABLE : progress->problem;
+        action->refusal = progress->refusal;
+      }
+    }
+    action->until_ms = sk_min(action->until_ms, ready_ms);
+  }
+  /* Each check begins at another member, so that none can withhold news for long. */
+  device->next_server++;
+}
+
+/* Stores that the handover is over, so that a restart without the time does not trust the previous keys again. */
+static uint64_t close_handover(sk_device *device) {
+  const uint64_t ends = device->trust.group.handover_ends, ends_ms = sk_ms_at(device, ends);
+  if (device->state.saved_at >= ends) return SK_NEVER;
+  if (ends_ms > device->now_ms) return ends_ms;
+  sk_state next = device->state;
+  next.link = SK_NONE;
+  /* After a failure, the next call tries again. */
+  (void)sk_commit(device, &next);
+  return SK_NEVER;
+}
+
+sk_status sk_next(sk_device *device, uint64_t now_ms, sk_action *action) {
+  if (device->session.is_open) (void)sk_answer(device, now_ms, &(sk_response){0});
+  device->now_ms = now_ms;
+  *action = (sk_action){.kind = SK_SLEEP, .until_ms = SK_NEVER, .refusal = ""};
+  if (device->writes == 0) return SK_NOT_JOINED;
+  action->until_ms = close_handover(device);
+  choose_action(device, action);
+  action->identity_changed = sk_note_identity(device);
+  return SK_OK;
+}
+
+sk_status sk_answer(sk_device *device, uint64_t now_ms, const sk_response *response) {
+  sk_session *session = &device->session;
+  if (!session->is_open) return SK_BAD_CALL;
+  session->is_open = false;
+  device->now_ms = now_ms;
+  const sk_task *task = tasks[session->task];
+  sk_progress *progress = &session->progress[session->task];
+
+  sk_status result = SK_UNREACHABLE;
+  sk_refusal refusal = {0};
+  if (response->status == 200) {
+    result = task->take(device, response->body);
+  } else if (response->status != 0) {
+    result = SK_REFUSED;
+    refusal = sk_refusal_decode(response->body);
+    const uint64_t retry_after = sk_header_number(response->headers, SK_TEXT("retry-after:"));
+    progress->retry_after = (unsigned)sk_min(retry_after, RETRY_AFTER_LIMIT);
+    if (task->refused != NULL && task->refused(device, &refusal)) progress->tried = 0;
+  }
+  if (result == SK_OK) progress->answers++;
+  else note_failure(progress, result, refusal.code);
+  if (due_ms(device, session->task) > now_ms) *progress = (sk_progress){.resumes_ms = progress->resumes_ms};
+  if (response->status != 0) sk_follow_hints(device, response, result);
+  return result;
+}

@@ -1,0 +1,68 @@
+/* Opens a device, and gives it a token. */
+#include "device.h"
+
+enum { SMALLEST_BUFFER = 1024 };
+
+static bool is_complete(const sk_port *port) {
+  return port->random && port->sha256 && port->keccak256 && port->verify_ed25519 && port->verify_p256 &&
+         port->verify_bls && port->expand_p256 && port->expand_bls && port->public_key && port->sign &&
+         port->read_slot && port->write_slot;
+}
+
+sk_status sk_open(sk_device **opened, const sk_port *port, const sk_options *options, void *work, size_t work_size) {
+  *opened = NULL;
+  if (!is_complete(port) || (uintptr_t)work % sizeof(void *) != 0) return SK_BAD_CALL;
+  if (work_size < sizeof(sk_device) + SMALLEST_BUFFER) return SK_NO_ROOM;
+  sk_device *device = memset(work, 0, sizeof *device);
+  device->port = port;
+  device->options = *options;
+  device->buffer = (sk_writer){(uint8_t *)(device + 1), work_size - sizeof *device, 0, false};
+  /* A fleet that starts at one time must not ask one member. */
+  uint8_t first_server;
+  if (!port->random(port->context, &first_server, 1)) return SK_KEY_FAILED;
+  device->next_server = first_server;
+  SK_TRY(sk_load(device));
+  *opened = device;
+  return SK_OK;
+}
+
+static sk_status check_key(const sk_device *device, const sk_token *token, sk_key key) {
+  const sk_port *port = device->port;
+  uint8_t memory[SK_COSE_KEY_LIMIT], listed[SK_COSE_KEY_LIMIT];
+  sk_compact compact;
+  const sk_bytes own = sk_own_key(port, key, memory);
+  if (own.size == 0) return SK_KEY_FAILED;
+  if (sk_compact_decode(device->state.compact, &compact) == SK_OK && !sk_equal(compact.key, own)) return SK_WRONG_KEY;
+  if (token->code.size == 0) return sk_equal(sk_cose_key(token->listed_key, listed), own) ? SK_OK : SK_WRONG_KEY;
+  return port->hkdf_sha256 && port->seed_public_key && port->seed_sign ? SK_OK : SK_BAD_CALL;
+}
+
+static sk_status take_token(sk_device *device, sk_bytes text, sk_writer *content, sk_key key) {
+  sk_token token;
+  SK_TRY(sk_token_decode(device->port, text, content, &token));
+  const bool is_same_device =
+    token.index == device->token.index && sk_equal(token.pins.place.mesh_id, device->token.pins.place.mesh_id);
+  if (!is_same_device && device->state.compact.size > 0) return SK_TOKEN_FOREIGN;
+  SK_TRY(check_key(device, &token, key));
+  uint8_t hash[32];
+  sk_hash(device->port, sk_written(content), hash);
+  if (sk_equal(SK_ARRAY(hash), device->state.token_hash) && key == device->state.key) return SK_OK;
+
+  sk_state next = is_same_device ? device->state : (sk_state){0};
+  next.terms = token.terms;
+  next.code = token.code;
+  next.token_hash = SK_ARRAY(hash);
+  next.key = key;
+  next.must_join = true;
+  next.follows_token = next.bundle.size > 0 && sk_lacks_keys(device->port, &device->trust, &token.pins.group);
+  SK_TRY(sk_commit(device, &next));
+  memset(&device->session, 0, sizeof device->session);
+  return SK_OK;
+}
+
+sk_status sk_join(sk_device *device, sk_bytes token, sk_key key) {
+  sk_writer content = device->buffer;
+  const sk_status status = take_token(device, token, &content, key);
+  sk_wipe(content.data, content.size);
+  return status;
+}

@@ -1,0 +1,138 @@
+/* Keeps the bundle and the time current. All other tasks need both. */
+#include "device.h"
+
+enum {
+  UNCERTIFIED_SECONDS = 600, /* between fetches while the root has not certified the trusted keys */
+  LONGEST_HINT_PAUSE_SECONDS = 3600,
+  TIME_SECONDS = 12 * 3600, /* a clock may drift by 400 ppm */
+  TIME_HINT_PAUSE_SECONDS = 60,
+  AHEAD_SECONDS = 600
+};
+
+/* ---- The bundle ---- */
+
+static uint64_t bundle_due(const sk_device *device) {
+  if (device->trust.encoded.size == 0 || device->state.follows_token) return 0;
+  return sk_min(device->session.bundle_due_ms, sk_ms_at(device, device->trust.not_after + 1));
+}
+
+static sk_status bundle_ask(sk_device *device, sk_writer *path, sk_action *action) {
+  (void)action;
+  const uint64_t pinned = device->token.pins.group.generation, trusted = device->trust.group.generation;
+  if (device->trust.encoded.size == 0) sk_put_decimal(path, pinned);
+  else sk_put_decimal(path, device->state.follows_token ? sk_min(pinned, trusted) : trusted);
+  return SK_OK;
+}
+
+/* Each head comes with a newer committee list, which is worth a write only if more than its date has changed. */
+static bool is_worth_writing(const sk_trust *next, const sk_trust *last) {
+  return next->group.generation != last->group.generation || next->group.handover_ends != last->group.handover_ends ||
+         next->committee.epoch != last->committee.epoch || !sk_equal(next->committee.members, last->committee.members) ||
+         !sk_equal(next->roots.body, last->roots.body) || !sk_equal(next->last_cross, last->last_cross);
+}
+
+static sk_status keep_bundle(sk_device *device, const sk_trust *trust) {
+  sk_session *session = &device->session;
+  const bool has_new_keys = !sk_same_keys(trust->group.keys, device->trust.group.keys);
+  sk_state next = device->state;
+  next.bundle = trust->encoded;
+  next.handover_ends = trust->group.handover_ends;
+  if (next.follows_token) {
+    /* The thief of the previous keys may have signed any of these. */
+    next.head = next.list = (sk_head){0};
+    next.follows_token = next.period = next.k = next.saved_at = 0;
+    next.standing = SK_STANDING_UNKNOWN;
+    session->has_time = false;
+  }
+  SK_TRY(sk_commit(device, &next));
+
+  /* Positions now name other members, who may know what the previous ones did not. */
+  memset(session->progress, 0, sizeof session->progress);
+  session->times = (sk_times){0};
+  session->spent_seats = 0;
+  if (has_new_keys) session->standing_due_ms = session->list_due_ms = 0;
+  return SK_OK;
+}
+
+static sk_status bundle_take(sk_device *device, sk_bytes body) {
+  const sk_port *port = device->port;
+  const sk_pins *pins = &device->token.pins;
+  const sk_trust *last = device->trust.encoded.size > 0 ? &device->trust : NULL;
+  sk_session *session = &device->session;
+  sk_trust next;
+  bool is_new = true;
+  /* The rule gets no time: a clock that has fallen behind can only be corrected by the members of a current bundle. */
+  if (device->state.follows_token) SK_TRY(sk_follow_token(port, last, body, pins, &next));
+  else SK_TRY(sk_next_trust(port, last, body, pins, 0, &next, &is_new));
+  if (!sk_has_hash(port, next.roots.first, pins->root)) return SK_ROOT_FORGED;
+  if (sk_now(device) > next.not_after && !device->state.follows_token) return SK_EXPIRED;
+  if (next.committee.size == 0) return SK_NO_TIME;
+
+  const bool has_news = is_new && (device->state.follows_token || is_worth_writing(&next, &device->trust));
+  if (has_news) SK_TRY(keep_bundle(device, &next));
+  /* Of f + 1 members, one is honest. */
+  else if (session->progress[TASK_BUNDLE].answers < device->trust.committee.faults) return SK_OK;
+
+  const bool is_certified = device->trust.certified == device->trust.group.generation;
+  session->bundle_due_ms = sk_ms_after(device, is_certified ? SK_DAY_SECONDS : UNCERTIFIED_SECONDS, 10);
+  session->fruitless_bundles = has_news ? 0 : (unsigned)sk_min(session->fruitless_bundles + 1, 12);
+  const uint64_t pause = has_news ? 0 : sk_min(UINT64_C(1) << session->fruitless_bundles, LONGEST_HINT_PAUSE_SECONDS);
+  session->bundle_hints_from_ms = sk_ms_after(device, pause, 0);
+  return SK_OK;
+}
+
+const sk_task sk_bundle_task = {
+  .due = bundle_due,
+  .ask = bundle_ask,
+  .take = bundle_take,
+  .path = "/v1/bundle?roots=1&from=",
+  .answer_limit = SK_BUNDLE_LIMIT,
+};
+
+/* ---- The time ---- */
+
+static uint64_t time_due(const sk_device *device) { return device->session.has_time ? device->session.time_due_ms : 0; }
+
+static sk_status time_ask(sk_device *device, sk_writer *path, sk_action *action) {
+  (void)path;
+  uint8_t *nonce = device->session.challenge;
+  if (!device->port->random(device->port->context, nonce, 32)) return SK_KEY_FAILED;
+  sk_writer body = device->buffer;
+  sk_cbor_put_bytes(&body, SK_BYTES(nonce, 32));
+  action->body = sk_written(&body);
+  return SK_OK;
+}
+
+static sk_status time_take(sk_device *device, sk_bytes body) {
+  sk_session *session = &device->session;
+  SK_TRY(sk_times_add(device->port, &device->trust, &session->times, session->server, session->challenge, body,
+                      device->now_ms - session->sent_ms, device->now_ms));
+  if (!sk_times_agree(&session->times, device->trust.committee.quorum, session->has_time, &session->clock_offset)) {
+    return SK_OK;
+  }
+  session->has_time = true;
+  session->times = (sk_times){0};
+  session->time_due_ms = sk_ms_after(device, TIME_SECONDS, 10);
+  session->time_hints_from_ms = sk_ms_after(device, TIME_HINT_PAUSE_SECONDS, 0);
+  /* A mesh that was restored after a jump of its clock signs earlier dates than the stored ones. */
+  const uint64_t latest = sk_now(device) + AHEAD_SECONDS;
+  if (device->state.head.issued > latest) device->state.head = (sk_head){0};
+  if (device->state.list.issued > latest) device->state.list = (sk_head){0};
+  return SK_OK;
+}
+
+static void time_give_up(sk_device *device) {
+  sk_session *session = &device->session;
+  if (session->times.count > 0) session->progress[TASK_TIME].problem = SK_NO_TIME;
+  session->times = (sk_times){0};
+}
+
+const sk_task sk_time_task = {
+  .due = time_due,
+  .ask = time_ask,
+  .take = time_take,
+  .give_up = time_give_up,
+  .path = "/v1/time",
+  .answer_limit = SK_TIME_LIMIT,
+  .is_for_members = true,
+};
