@@ -70,9 +70,10 @@ bool p256_public_key(const uint8_t secret[32], uint8_t key[65]) {
 
 bool p256_sign(const uint8_t secret[32], const uint8_t digest[32], uint8_t signature[64]) {
   operation it;
-  bool is_done =
-      begin(&it) && mbedtls_mpi_read_binary(&it.secret, secret, 32) == 0 &&
-      mbedtls_ecdsa_sign_det_ext(&it.group, &it.r, &it.s, &it.secret, digest, 32, MBEDTLS_MD_SHA256, masks, NULL) == 0 &&
-      mbedtls_mpi_write_binary(&it.r, signature, 32) == 0 && mbedtls_mpi_write_binary(&it.s, signature + 32, 32) == 0;
+  bool is_done = begin(&it) && mbedtls_mpi_read_binary(&it.secret, secret, 32) == 0 &&
+                 mbedtls_ecdsa_sign_det_ext(&it.group, &it.r, &it.s, &it.secret, digest, 32, MBEDTLS_MD_SHA256, masks,
+                                            NULL) == 0 &&
+                 mbedtls_mpi_write_binary(&it.r, signature, 32) == 0 &&
+                 mbedtls_mpi_write_binary(&it.s, signature + 32, 32) == 0;
   return end(&it, is_done);
 }

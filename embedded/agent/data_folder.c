@@ -1,0 +1,118 @@
+#include "data_folder.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include <utils.h>
+
+#include "files.h"
+#include "report.h"
+
+#define KEY_FILE_LIMIT 16384
+
+static int not_joined(const options *given) { return report("not-joined", "%s has no device", given->data); }
+
+static int open_folder(const options *given, int *folder) {
+  bool creates = given->command == COMMAND_KEY || given->command == COMMAND_JOIN;
+  *folder = creates ? folder_create(given->data, 0700) : open(given->data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (*folder < 0 && !creates && errno == ENOENT) return not_joined(given);
+  struct stat info;
+  if (*folder < 0 || fstat(*folder, &info) != 0) return report_file(given->data, NULL, creates ? "created" : "opened");
+  if (given->command == COMMAND_STATUS) return 0;
+  if (info.st_mode & (S_IWGRP | S_IWOTH))
+    return report("file-forbidden", "other users can write to %s, and so choose whom the device trusts", given->data);
+  /* The kernel holds this lock, so it costs no write and cannot outlast a crash. */
+  if (flock(*folder, LOCK_EX | LOCK_NB) == 0) return 0;
+  return errno == EWOULDBLOCK ? report("folder-locked", "%s is in use by another swarmkeep-lite", given->data)
+                              : report_file(given->data, NULL, "locked");
+}
+
+/* Parses and releases the text of a key. */
+static bool take_key(private_key *key, sk_bytes *text) {
+  bool is_valid = key_from_pem(key, (const char *)text->data);
+  file_release(text);
+  return is_valid;
+}
+
+static int load_key(data_folder *it, bool is_needed) {
+  const char *path = it->given->data;
+  sk_bytes text;
+  if (file_read(it->store.folder, KEY_NAME, KEY_FILE_LIMIT, &text))
+    return take_key(&it->store.key, &text) ? 0 : report("key-missing", "%s/" KEY_NAME " is damaged", path);
+  if (errno != ENOENT) return report_file(path, KEY_NAME, "read");
+  return is_needed ? report("key-missing", "%s has a device, but not its " KEY_NAME, path) : 0;
+}
+
+/* A list that is missing or fails a check is simply fetched again. */
+static void recall_list(data_folder *it) {
+  if (file_read(it->store.folder, LIST_NAME, HTTP_BODY_LIMIT, &it->list) &&
+      sk_recall_list(it->device, it->list) != SK_OK)
+    file_release(&it->list);
+}
+
+int data_folder_open(data_folder **opened, const options *given) {
+  static data_folder it;
+  *opened = &it;
+  it.given = given;
+  int folder = -1;
+  int failure = open_folder(given, &folder);
+  if (failure) return failure;
+  if (!store_open(&it.store, folder)) return report_file(given->data, "state.*", "read");
+
+  sk_options settings = {given->command == COMMAND_RUN && !given->has_no_crl, given->interval_seconds};
+  if (sk_open(&it.device, &it.store.port, &settings, it.work, sizeof it.work) != SK_OK)
+    return report("state-damaged", "neither state.0 nor state.1 in %s has a state that this version reads",
+                  given->data);
+  bool has_token = data_folder_identity(&it).mesh_id.size > 0;
+  bool needs_token = given->command == COMMAND_RUN || given->command == COMMAND_STATUS;
+  if (needs_token && !has_token) return not_joined(given);
+  if (needs_token && !given->has_no_crl) recall_list(&it);
+  return load_key(&it, has_token);
+}
+
+static int choose_key(const options *given, private_key *key) {
+  size_t size = given->public_key_size ? given->public_key_size : SK_P256_KEY_SIZE;
+  if (!given->key_file) return key_generate(key, size) ? 0 : report("key-failed", "no key can be generated");
+  sk_bytes text;
+  if (!file_read(AT_FDCWD, given->key_file, KEY_FILE_LIMIT, &text)) return report_file(given->key_file, NULL, "read");
+  return take_key(key, &text) ? 0 : report("bad-key", "%s has no private key that the agent can use", given->key_file);
+}
+
+int data_folder_provide_key(data_folder *it) {
+  const options *given = it->given;
+  private_key *key = &it->store.key;
+  if (key->public_size > 0) {
+    private_key wanted = *key;
+    int failure = given->key_file ? choose_key(given, &wanted) : 0;
+    bool is_same = memcmp(wanted.public_key, key->public_key, key->public_size) == 0 &&
+                   (!given->public_key_size || given->public_key_size == key->public_size);
+    sodium_memzero(&wanted, sizeof wanted);
+    return failure || is_same ? failure : report("key-exists", "%s already has another key", given->data);
+  }
+  int failure = choose_key(given, key);
+  if (failure) return failure;
+  uint8_t buffer[KEY_DER_LIMIT];
+  sk_bytes der = key_private_der(key, buffer);
+  bool is_written = file_replace(it->store.folder, KEY_NAME, (file_content){"PRIVATE KEY", &der, 1});
+  sodium_memzero(buffer, sizeof buffer);
+  return is_written ? 0 : report_file(given->data, KEY_NAME, "written");
+}
+
+void data_folder_keep_list(data_folder *it, sk_bytes *list) {
+  file_release(&it->list);
+  it->list = *list;
+  *list = (sk_bytes){NULL, 0};
+  file_content content = {NULL, &it->list, 1};
+  if (file_has(it->store.folder, LIST_NAME, content) || file_replace(it->store.folder, LIST_NAME, content)) return;
+  bool previous = report_as_warnings(true);
+  (void)report_file(it->given->data, LIST_NAME, "written");
+  report_as_warnings(previous);
+}
+
+sk_identity data_folder_identity(const data_folder *it) {
+  sk_identity identity;
+  return sk_get_identity(it->device, &identity) == SK_OK ? identity : (sk_identity){0};
+}

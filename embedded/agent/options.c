@@ -1,0 +1,143 @@
+#include "options.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "report.h"
+
+#define DEFAULT_DATA "/etc/swarmkeep"
+#define LONGEST_INTERVAL 86400UL
+
+static const char *const COMMANDS[] = {"--help", "--version", "key", "join", "run", "status"};
+enum { KEY = 1 << COMMAND_KEY, JOIN = 1 << COMMAND_JOIN, RUN = 1 << COMMAND_RUN, STATUS = 1 << COMMAND_STATUS };
+
+typedef enum {
+  DATA,
+  TOKEN_FILE,
+  KEY_FILE,
+  KEY_TYPE,
+  OUT,
+  HOOK,
+  ONCE,
+  INTERVAL,
+  NO_CRL,
+  PROXY,
+  VERBOSE,
+  FLAG_COUNT
+} flag;
+
+static const struct {
+  const char *name, *value;
+  int commands;
+  const char *help;
+} FLAGS[FLAG_COUNT] = {
+    {"--data", "FOLDER", KEY | JOIN | RUN | STATUS, "the key and state, on lasting storage; by default " DEFAULT_DATA},
+    {"--token-file", "FILE", JOIN, "join: the token, or its row of tokens.csv; - is the standard input"},
+    {"--key", "FILE", KEY | JOIN, "key, join: an unencrypted private key in PEM, instead of a new one"},
+    {"--key-type", "TYPE", KEY | JOIN, "key, join: ed25519, or by default p256"},
+    {"--out", "FOLDER", RUN, "run: where to write tls.key, tls.crt, ca.crt and crl.pem"},
+    {"--hook", "COMMAND", RUN, "run: a shell command for the start and each change of these files"},
+    {"--once", "", RUN, "run: renew if that is due, write the files, and exit"},
+    {"--interval", "TIME", RUN, "run: the time between checks, such as 30s, 10m or 4h"},
+    {"--no-crl", "", RUN, "run: fetch no revocation list; only if no program here verifies peers"},
+    {"--proxy", "HOST:PORT", JOIN | RUN, "join, run: an HTTP proxy that forwards requests to the validators"},
+    {"--verbose", "", JOIN | RUN, "join, run: log each request"},
+};
+
+void options_print_help(void) {
+  puts("Usage: swarmkeep-lite COMMAND [OPTIONS]\n\n"
+       "Keeps a small device's certificate from a Swarmkeep mesh current.\n\n"
+       "  join     get the first certificate, with a token from `swarmkeep fleet add`\n"
+       "  run      renew it, and keep the files for TLS current\n"
+       "  status   show the stored certificate, standing and list, without a request\n"
+       "  key      create the key if there is none, and print its public half for a list of devices\n");
+  for (flag i = 0; i < FLAG_COUNT; i++)
+    printf("  %s %-*s %s\n", FLAGS[i].name, 18 - (int)strlen(FLAGS[i].name), FLAGS[i].value, FLAGS[i].help);
+  puts("\nThe key is not encrypted: only the mode 0600 of key.pem and tls.key protects it.\n"
+       "Only the agent `swarmkeep` has sealed keys, TPMs and tokens, attestation, the P-256 issuer, mirrors,\n"
+       "lists within seconds, messages and shards.");
+}
+
+static int parse_interval(const char *text, uint32_t *seconds) {
+  char *unit = NULL;
+  unsigned long number = strtoul(text, &unit, 10);
+  unsigned long factor = !strcmp(unit, "s") ? 1 : !strcmp(unit, "m") ? 60 : !strcmp(unit, "h") ? 3600 : 0;
+  if (!isdigit((unsigned char)*text) || factor == 0 || number == 0 || number > LONGEST_INTERVAL / factor)
+    return report("usage", "--interval needs a time from 1s to 24h, such as 10m, not \"%s\"", text);
+  *seconds = (uint32_t)(number * factor);
+  return 0;
+}
+
+static int parse_address(const char *text, http_address *address) {
+  const char *colon = strrchr(text, ':');
+  char *end = NULL;
+  unsigned long port = colon && isdigit((unsigned char)colon[1]) ? strtoul(colon + 1, &end, 10) : 0;
+  size_t brackets = port && text[0] == '[' && colon[-1] == ']' ? 1 : 0;
+  size_t size = port ? (size_t)(colon - text) - 2 * brackets : 0;
+  if (size == 0 || size >= sizeof address->host || port > UINT16_MAX || *end || strchr(text, '/'))
+    return report("usage", "--proxy needs HOST:PORT, such as proxy.example.com:3128, not \"%s\"", text);
+  memcpy(address->host, text + brackets, size);
+  address->port = (uint16_t)port;
+  return 0;
+}
+
+static int parse_key_type(const char *text, size_t *size) {
+  *size = !strcmp(text, "p256") ? SK_P256_KEY_SIZE : !strcmp(text, "ed25519") ? SK_ED25519_KEY_SIZE : 0;
+  return *size ? 0 : report("usage", "--key-type needs p256 or ed25519, not \"%s\"", text);
+}
+
+/* Collects the value of each flag, given as `--flag VALUE` or `--flag=VALUE`. A switch gets its name as its value. */
+static int collect(command name, int count, char **words, const char *values[FLAG_COUNT]) {
+  for (int at = 0; at < count; at++) {
+    const char *word = words[at];
+    size_t size = strcspn(word, "=");
+    flag i = 0;
+    while (i < FLAG_COUNT && (strlen(FLAGS[i].name) != size || strncmp(FLAGS[i].name, word, size) != 0)) i++;
+    /* A word that is not a flag may be a token, which must not reach a log. */
+    if (*word != '-') return report("usage", "`%s` takes only options, but word %d is none", COMMANDS[name], at + 2);
+    if (i == FLAG_COUNT || !(FLAGS[i].commands & 1 << name))
+      return report("usage", "`%s` has no option %.*s", COMMANDS[name], (int)size, word);
+    if (values[i]) return report("usage", "%s is given twice", FLAGS[i].name);
+    if (!*FLAGS[i].value && word[size]) return report("usage", "%s takes no value", FLAGS[i].name);
+    if (!*FLAGS[i].value) values[i] = word;
+    else if (word[size]) values[i] = word + size + 1;
+    else if (at + 1 < count && strncmp(words[at + 1], "--", 2) != 0) values[i] = words[++at];
+    if (!values[i] || !*values[i]) return report("usage", "%s needs a value: %s", FLAGS[i].name, FLAGS[i].value);
+  }
+  return 0;
+}
+
+int options_parse(options *given, int count, char **words) {
+  *given = (options){.command = COMMAND_HELP};
+  if (count <= 0) return report("usage", "give a command: join, run, status or key");
+  for (int at = 0; at < count; at++)
+    if (!strcmp(words[at], "--help") || !strcmp(words[at], "-h") || !strcmp(words[0], "help")) return 0;
+  command name = COMMAND_VERSION;
+  while (strcmp(COMMANDS[name], words[0]) != 0)
+    if (name++ == COMMAND_STATUS) return report("usage", "give join, run, status or key, not \"%.20s\"", words[0]);
+
+  const char *values[FLAG_COUNT] = {0};
+  int failure = collect(name, count - 1, words + 1, values);
+  if (failure) return failure;
+  *given = (options){
+      .command = name,
+      .data = values[DATA] ? values[DATA] : DEFAULT_DATA,
+      .out = values[OUT],
+      .token_file = values[TOKEN_FILE],
+      .key_file = values[KEY_FILE],
+      .hook = values[HOOK],
+      .is_once = values[ONCE] != NULL,
+      .has_no_crl = values[NO_CRL] != NULL,
+      .is_verbose = values[VERBOSE] != NULL,
+  };
+  if (name == COMMAND_JOIN && !given->token_file) return report("usage", "`join` needs --token-file FILE");
+  if (name == COMMAND_RUN && !given->out) return report("usage", "`run` needs --out FOLDER");
+  if (values[KEY_FILE] && values[KEY_TYPE]) return report("usage", "give --key or --key-type, not both");
+  if (values[ONCE] && values[INTERVAL]) return report("usage", "give --once or --interval, not both");
+  if (values[KEY_TYPE]) failure = parse_key_type(values[KEY_TYPE], &given->public_key_size);
+  if (!failure && values[INTERVAL]) failure = parse_interval(values[INTERVAL], &given->interval_seconds);
+  if (!failure && values[PROXY]) failure = parse_address(values[PROXY], &given->proxy);
+  return failure;
+}

@@ -1,0 +1,143 @@
+#include "report.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+/* The exit codes of `swarmkeep`. */
+enum { FAULT = 1, USAGE = 2, MACHINE = 3, REFUSED = 4, NETWORK = 5 };
+
+typedef struct {
+  const char *code;
+  int exit_code;
+  const char *advice;
+} remedy;
+
+#define NEW_TOKEN "get a new token (`swarmkeep fleet add --reissue`), and run `swarmkeep-lite join` with it."
+#define ASK_REGISTRAR "Ask the fleet's registrar: a hold can be released, a revocation is permanent."
+
+/* The last row of each table is for all other codes. */
+static const remedy OWN[] = {
+    {"usage", USAGE, "See `swarmkeep-lite --help`."},
+    {"not-joined", USAGE,
+     "Run `swarmkeep-lite join --token-file FILE` first, or select the device's folder with --data."},
+    {"join-token-cut", USAGE, "Copy this device's whole token or row from tokens.csv again, as one line."},
+    {"join-token-foreign", USAGE, "Give this device's token, or choose another folder with --data."},
+    {"bad-key", USAGE, "Give a P-256 or Ed25519 key as `openssl pkey` writes it, without a passphrase."},
+    {"wrong-key", USAGE, "Give the listed key with --key and an empty folder, or use the token of this device's key."},
+    {"key-exists", USAGE,
+     "Leave out --key and --key-type, or choose another folder with --data. Keys are never replaced."},
+    {"key-missing", MACHINE, "Restore key.pem. Without it, the registrar has to run `swarmkeep fleet replace`."},
+    {"state-damaged", MACHINE, "Use the version that wrote them. Otherwise remove state.0 and state.1, " NEW_TOKEN},
+    {"folder-locked", MACHINE, "Stop that process first, or choose another folder with --data."},
+    {"file-missing", MACHINE, "Check the path."},
+    {"file-forbidden", MACHINE,
+     "Run the agent as the owner, on a writable file system, with a data folder of mode 0700."},
+    {"file-too-large", MACHINE, "Check that the path refers to the right file."},
+    {"disk-full", MACHINE, "Free some space; data stored earlier is not affected."},
+    {"file-error", MACHINE, "Check the path, the disk and the system log."},
+    {"storage-failed", MACHINE, "Make the data folder writable, or free some space; the stored state is not affected."},
+    {"key-failed", MACHINE, "Check that memory is free, and that the kernel has getrandom, as from Linux 3.17 on."},
+    {"hook-failed", MACHINE, "Test the command manually. While `run` is running, it is repeated until it succeeds."},
+    {"tls-key-kept", MACHINE, "Delete that file when no program needs it."},
+    {"owner-not-kept", MACHINE, "Add the agent's account to that group, or run it as root; then set the owner again."},
+    {"access-not-kept", MACHINE, "Let only its owner write to the folder; then set the file's owner and mode again."},
+    {"crl-not-kept", USAGE, "If a program reads this file, run the agent without --no-crl. Otherwise delete the file."},
+    {"device-clock-wrong", MACHINE, "Set the machine's clock: other programs verify certificates by it."},
+    {"no-x509", REFUSED,
+     "If this persists, new group keys wait for `swarmkeep mesh certify`, or the fleet has no X.509."},
+    {"revoked", REFUSED, ASK_REGISTRAR},
+    {"tls-files-invalid", NETWORK, "Correct the problem that the warnings of `run` describe, and run it again."},
+    {"unreachable", NETWORK,
+     "Check the network. Validators need Swarmkeep 0.7.0 or later, with their routes without TLS."},
+    {"no-time", NETWORK, "Check that the device reaches most validators, within 20 s for each request."},
+    {"no-room", FAULT, "Report this to Swarmkeep's maintainers."},
+    {NULL, NETWORK,
+     "Try again; `run` does so itself. If this persists, a proxy alters answers. After a recovery, " NEW_TOKEN},
+};
+
+static const remedy REFUSALS[] = {
+    {"code-used", REFUSED, "If a stranger may have used the token, tell the registrar. Otherwise " NEW_TOKEN},
+    {"wrong-code", REFUSED, "If the token has expired or was replaced, " NEW_TOKEN},
+    {"grace-over", REFUSED, "If this persists, the certificate expired too long ago: " NEW_TOKEN},
+    {"generation-old", REFUSED, "If this persists, the device has missed a re-key: " NEW_TOKEN},
+    {"revoked", REFUSED, ASK_REGISTRAR},
+    {"on-hold", REFUSED, ASK_REGISTRAR},
+    {"quota-exceeded", REFUSED, "Wait for the fleet's next period; `run` does so itself."},
+    {"keys-not-certified", NETWORK, "If this persists, ask the founder to run `swarmkeep mesh certify`."},
+    {"plain-routes-off", REFUSED,
+     "Ask the operators for `swarmkeep validator init --plain-routes`, or use `swarmkeep`."},
+    {NULL, NETWORK, "Try again; `run` does so itself. Swarmkeep's reference of errors explains the code."},
+};
+
+static bool warns;
+
+bool report_as_warnings(bool is_warning) {
+  bool previous = warns;
+  warns = is_warning;
+  return previous;
+}
+
+static int print(const remedy *table, bool is_warning, const char *code, const char *message) {
+  while (table->code && strcmp(table->code, code) != 0) table++;
+  (void)fprintf(stderr, "%s: %s (%s)\n  %s\n", is_warning ? "warning" : "error", message, code, table->advice);
+  return table->exit_code;
+}
+
+int report(const char *code, const char *format, ...) {
+  char message[1024];
+  va_list values;
+  va_start(values, format);
+  (void)vsnprintf(message, sizeof message, format, values);
+  va_end(values);
+  return print(OWN, warns, code, message);
+}
+
+void report_warning(const char *code, const char *format, ...) {
+  char message[1024];
+  va_list values;
+  va_start(values, format);
+  (void)vsnprintf(message, sizeof message, format, values);
+  va_end(values);
+  (void)print(OWN, true, code, message);
+}
+
+static const char *code_of(int error) {
+  if (error == ENOENT) return "file-missing";
+  if (error == EFBIG) return "file-too-large";
+  if (error == ENOSPC || error == EDQUOT) return "disk-full";
+  return error == EACCES || error == EPERM || error == EROFS ? "file-forbidden" : "file-error";
+}
+
+int report_file(const char *path, const char *name, const char *participle) {
+  int error = errno;
+  return report(code_of(error), "%s%s%s cannot be %s: %s", path, name ? "/" : "", name ? name : "", participle,
+                strerror(error));
+}
+
+int report_problem(sk_status problem, const char *refusal, const char *detail) {
+  const char *code = sk_code(problem);
+  switch (problem) {
+    case SK_REFUSED:
+      return print(REFUSALS, warns, refusal ? refusal : code,
+                   "the validators have refused a request, in an unsigned answer");
+    case SK_UNREACHABLE: return report(code, "no validator has answered; %s", detail);
+    case SK_NO_TIME: return report(code, "too few validators have signed the same time");
+    case SK_STORAGE_FAILED: return report(code, "the device's state cannot be written: %s", detail);
+    case SK_KEY_FAILED: return report(code, "the device's key cannot sign");
+    case SK_WRONG_KEY: return report(code, "the token or the stored certificate is for another key");
+    case SK_NO_ROOM: return report(code, "the mesh's data exceeds the agent's limits");
+    default: return report(code, "the validators' answers have failed a check, and were dropped; %s", detail);
+  }
+}
+
+date_text date_of(uint64_t seconds) {
+  date_text date = {"an invalid date"};
+  time_t time = (time_t)seconds;
+  struct tm parts;
+  if ((uint64_t)time == seconds && gmtime_r(&time, &parts))
+    (void)strftime(date.text, sizeof date.text, "%FT%TZ", &parts);
+  return date;
+}

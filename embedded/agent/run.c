@@ -1,0 +1,117 @@
+/* `run`: keeps the certificate, the list and the files for TLS current. */
+#include <signal.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "clock.h"
+#include "commands.h"
+#include "exchanges.h"
+#include "hook.h"
+#include "report.h"
+#include "tls_folder.h"
+#include "validity.h"
+
+/* Between checks, the agent restores deleted files this often, and repeats a failed write or hook. */
+#define REPAIR_MILLISECONDS 30000
+#define CLOCK_TOLERANCE_SECONDS 60
+
+typedef struct {
+  data_folder *data;
+  /* The hook is due at the start too, since an earlier process may have ended between a change and its hook. */
+  bool is_hook_due;
+  tls_files changed; /* since the hook last succeeded */
+  /* Each of these is reported when it begins. */
+  bool is_listed, is_clock_wrong, lacks_x509;
+} agent;
+
+static volatile sig_atomic_t is_service;
+
+/* Every write is atomic, so the agent can end at any point. */
+static void stop(int number) {
+  hook_stop();
+  _exit(is_service ? 0 : 128 + number);
+}
+
+/* Writes the files that have changed, and runs the hook. */
+static int publish(agent *it) {
+  const options *given = it->data->given;
+  sk_identity identity = data_folder_identity(it->data);
+  if (!validity_has_x509(&identity)) return 0;
+  tls_files written = 0;
+  int failure = tls_folder_write(it->data, &written);
+  if (written) printf("wrote %s\n", tls_folder_names(written).text);
+  it->changed |= written;
+  if (failure || !given->hook || !(it->is_hook_due || it->changed)) return failure;
+  failure = hook_run(given->hook, given->out, tls_folder_names(it->changed).text);
+  it->is_hook_due = failure != 0;
+  if (!failure) it->changed = 0;
+  return failure;
+}
+
+/* Returns whether a condition has just begun. */
+static bool begins(bool *was, bool is) {
+  bool has_begun = is && !*was;
+  *was = is;
+  return has_begun;
+}
+
+static void warn_of_clock(agent *it, const sk_identity *identity) {
+  uint64_t own = (uint64_t)time(NULL);
+  uint64_t now = validity_now(identity);
+  if (begins(&it->is_clock_wrong, (own > now ? own - now : now - own) > CLOCK_TOLERANCE_SECONDS))
+    report_warning("device-clock-wrong", "this machine's clock shows %s, but the validators' time is %s",
+                   date_of(own).text, date_of(now).text);
+}
+
+static int run_once(agent *it) {
+  uint64_t until_ms = 0;
+  report_as_warnings(true);
+  int problem = exchange_until_idle(it->data, &until_ms);
+  report_as_warnings(false);
+  sk_identity identity = data_folder_identity(it->data);
+  warn_of_clock(it, &identity);
+  int failure = publish(it);
+  if (failure) return failure;
+  failure = validity_check(&identity, !it->data->given->has_no_crl);
+  return failure && problem && identity.standing != SK_STANDING_LISTED ? problem : failure;
+}
+
+/* Publishes the stored files if they are usable, since validators can take minutes to fail. */
+static void restore(agent *it) {
+  sk_identity identity = data_folder_identity(it->data);
+  bool lacks_list = it->data->list.size == 0 && !it->data->given->has_no_crl;
+  if (identity.expires > validity_now(&identity) && !lacks_list) (void)publish(it);
+}
+
+/* Does what is due, and waits until more is. */
+static void check_and_wait(agent *it) {
+  uint64_t until_ms = 0;
+  (void)exchange_until_idle(it->data, &until_ms);
+  sk_identity identity = data_folder_identity(it->data);
+  bool has_failed = publish(it) != 0;
+  warn_of_clock(it, &identity);
+  if (it->is_listed && identity.standing == SK_STANDING_GOOD) puts("the device's hold has ended");
+  if (begins(&it->is_listed, identity.standing == SK_STANDING_LISTED)) (void)validity_check_standing(&identity);
+  if (begins(&it->lacks_x509, identity.compact.size > 0 && !validity_has_x509(&identity)))
+    report_warning("no-x509", "the device lacks its X.509 certificate, or the mesh's, so TLS fails");
+  for (uint64_t now = clock_milliseconds(); now + REPAIR_MILLISECONDS < until_ms; now = clock_milliseconds()) {
+    clock_sleep_until(now + REPAIR_MILLISECONDS);
+    if (has_failed || tls_folder_lacks_files(it->data)) has_failed = publish(it) != 0;
+  }
+  clock_sleep_until(until_ms);
+}
+
+int command_run(const options *given) {
+  is_service = !given->is_once;
+  (void)signal(SIGTERM, stop);
+  (void)signal(SIGINT, stop);
+  agent it = {.is_hook_due = true};
+  int failure = data_folder_open(&it.data, given);
+  if (!failure) failure = tls_folder_prepare(given);
+  if (failure) return failure;
+  if (given->is_once) return run_once(&it);
+  report_as_warnings(true);
+  restore(&it);
+  for (;;) check_and_wait(&it);
+}

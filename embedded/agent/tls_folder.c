@@ -1,0 +1,132 @@
+#include "tls_folder.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <utils.h>
+
+#include "files.h"
+#include "report.h"
+
+/* In the order of their replacement. A server may start as soon as tls.crt exists, so that comes last. */
+enum { KEY, ANCHORS, LIST, CHAIN, FILE_COUNT };
+static const char *const NAMES[FILE_COUNT] = {"tls.key", "ca.crt", "crl.pem", "tls.crt"};
+
+#define MOST_KEPT_KEYS 100
+
+/* Returns the owner and mode that the user has given a file, unless another user could have planted it. */
+static file_access access_of(int folder, const char *path, int file) {
+  file_access usual = file == KEY ? FILE_PRIVATE : FILE_PUBLIC;
+  struct stat old;
+  struct stat around;
+  if (fstatat(folder, NAMES[file], &old, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISREG(old.st_mode) ||
+      fstat(folder, &around) != 0)
+    return usual;
+  bool is_shared = around.st_mode & (file == KEY && around.st_gid != getegid() ? S_IWOTH | S_IWGRP : S_IWOTH);
+  bool is_planted = is_shared && old.st_uid != geteuid() && old.st_uid != around.st_uid;
+  bool is_exposed = file == KEY && (old.st_mode & S_IROTH) && (is_shared || old.st_size == 0);
+  if (!is_planted && !is_exposed) return (file_access){old.st_mode & 0777, old.st_uid, old.st_gid};
+  if (file == KEY) report_warning("access-not-kept", "only this account can read the new %s/tls.key", path);
+  return usual;
+}
+
+static void warn_of_lost_owner(int folder, const char *path, int file, file_access access) {
+  struct stat info;
+  if (access.user == (uid_t)-1 || fstatat(folder, NAMES[file], &info, 0) != 0) return;
+  if (info.st_uid != access.user || info.st_gid != access.group)
+    report_warning("owner-not-kept", "%s/%s was replaced, but this account may not give it to user %u and group %u",
+                   path, NAMES[file], (unsigned)access.user, (unsigned)access.group);
+}
+
+/* The device's key never changes, so a tls.key that differs is somebody else's, and may be its only copy. */
+static int keep_foreign_key(int folder, const char *path) {
+  struct stat info;
+  if (fstatat(folder, NAMES[KEY], &info, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISREG(info.st_mode) || info.st_size == 0)
+    return 0;
+  for (int number = 1; number <= MOST_KEPT_KEYS; number++) {
+    char name[32];
+    (void)snprintf(name, sizeof name, "tls.key.old-%d", number);
+    if (fstatat(folder, name, &info, AT_SYMLINK_NOFOLLOW) == 0) continue;
+    if (renameat(folder, NAMES[KEY], folder, name) != 0) return report_file(path, name, "written");
+    report_warning("tls-key-kept", "tls.key was not this device's key, and was moved to %s/%s", path, name);
+    return 0;
+  }
+  return report("tls-key-kept", "%s has tls.key.old-%d, so no further key can be moved aside", path, MOST_KEPT_KEYS);
+}
+
+/* Stages all files before it replaces any, so that a full disk cannot leave a key beside another's certificate. */
+static int replace(int folder, const char *path, const file_content contents[FILE_COUNT], tls_files *changed) {
+  file_access access[FILE_COUNT];
+  tls_files staged = 0;
+  int failure = 0;
+  for (int file = 0; file < FILE_COUNT && !failure; file++) {
+    if (contents[file].count == 0 || file_has(folder, NAMES[file], contents[file])) continue;
+    access[file] = access_of(folder, path, file);
+    if (file_stage(folder, NAMES[file], contents[file], access[file])) staged |= 1U << file;
+    else failure = report_file(path, NAMES[file], "written");
+  }
+  if (!failure && staged & 1U << KEY) failure = keep_foreign_key(folder, path);
+  for (int file = 0; file < FILE_COUNT; file++) {
+    if (!(staged & 1U << file)) continue;
+    if (!failure && !file_commit(folder, NAMES[file])) failure = report_file(path, NAMES[file], "replaced");
+    if (failure) {
+      file_discard(folder, NAMES[file]);
+      continue;
+    }
+    *changed |= 1U << file;
+    warn_of_lost_owner(folder, path, file, access[file]);
+  }
+  return failure;
+}
+
+int tls_folder_write(const data_folder *it, tls_files *changed) {
+  const char *path = it->given->out;
+  sk_identity identity = data_folder_identity(it);
+  int folder = folder_create(path, 0755);
+  if (folder < 0) return report_file(path, NULL, "created");
+  uint8_t buffer[KEY_DER_LIMIT];
+  sk_bytes key = key_private_der(&it->store.key, buffer);
+  file_content contents[FILE_COUNT] = {
+      [KEY] = {"PRIVATE KEY", &key, 1},
+      [ANCHORS] = {"CERTIFICATE", identity.anchors, identity.anchor_count},
+      [LIST] = {"X509 CRL", &it->list, it->list.size > 0 ? 1 : 0},
+      [CHAIN] = {"CERTIFICATE", identity.chain, identity.chain_count},
+  };
+  int failure = replace(folder, path, contents, changed);
+  sodium_memzero(buffer, sizeof buffer);
+  close(folder);
+  return failure;
+}
+
+static bool has(const options *given, const char *name) {
+  char path[PATH_MAX];
+  return snprintf(path, sizeof path, "%s/%s", given->out, name) < PATH_MAX && access(path, F_OK) == 0;
+}
+
+int tls_folder_prepare(const options *given) {
+  int folder = folder_create(given->out, 0755);
+  if (folder < 0) return report_file(given->out, NULL, "created");
+  close(folder);
+  /* The file stays, since a server without it may accept revoked peers. */
+  if (given->has_no_crl && has(given, NAMES[LIST]))
+    report_warning("crl-not-kept", "%s/crl.pem is no longer updated, and will expire", given->out);
+  return 0;
+}
+
+bool tls_folder_lacks_files(const data_folder *it) {
+  for (int file = 0; file < FILE_COUNT; file++)
+    if ((file != LIST || it->list.size > 0) && !has(it->given, NAMES[file])) return true;
+  return false;
+}
+
+tls_file_names tls_folder_names(tls_files files) {
+  tls_file_names names = {""};
+  size_t size = 0;
+  for (int file = 0; file < FILE_COUNT; file++)
+    if (files & 1U << file)
+      size += (size_t)snprintf(names.text + size, sizeof names.text - size, "%s%s", size ? " " : "", NAMES[file]);
+  return names;
+}

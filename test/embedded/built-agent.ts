@@ -1,0 +1,36 @@
+/** The program swarmkeep-lite: built for this machine, or for MIPS if SWARMKEEP_SOAK_LITE is `mips`. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import { CHECKOUT, output } from "../../scripts/tooling/packages/files.js";
+import { staticAgent } from "../../scripts/tooling/packages/lite-programs.js";
+import { shellWord } from "../../src/base/statements/shell.js";
+
+export const IS_EMULATED: boolean = process.env["SWARMKEEP_SOAK_LITE"] === "mips";
+/** Caps the program's whole address space, with its code, at 4 MB, and its stack at 128 kB. */
+const EMULATOR = "qemu-mips-static -R 4M -s 128k";
+
+/** Builds the program as the guide does, and returns its path. Test files that run at the same time share the build. */
+export function hostAgent(): string {
+  const build = join(CHECKOUT, "cache/lite/host");
+  mkdirSync(build, { recursive: true });
+  output("flock", [build, "sh", "-c", 'cmake -S embedded -B "$0" && cmake --build "$0" --parallel 2', build]);
+  return join(build, "swarmkeep-lite");
+}
+
+/** Returns the path of a command `swarmkeep-lite` for the processor under test. @param folder may get a script */
+export function agentUnderTest(folder: string): string {
+  if (!IS_EMULATED) return hostAgent();
+  const script = join(folder, "swarmkeep-lite");
+  writeFileSync(script, `#!/bin/sh\nexec ${EMULATOR} ${shellWord(staticAgent("mips"))} "$@"\n`, { mode: 0o755 });
+  return script;
+}
+
+export const POWER_CUT_EXIT = 99;
+
+/** Compiles power-cut.c into a folder, and returns the words that run a program until its `step`-th operation. */
+export function powerCut(folder: string): (step: number) => string[] {
+  const library = join(folder, "power-cut.so");
+  output("cc", ["-shared", "-fPIC", "-Wall", "-Werror", "-o", library, "test/embedded/power-cut.c"]);
+  return (step) => [`LD_PRELOAD=${library}`, `POWER_CUT_AT=${step}`];
+}
