@@ -7,12 +7,12 @@
  */
 import { isSameKey } from "../../base/encoding/same-key.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
-import { SwarmkeepError, refused } from "../../base/statements/errors.js";
+import { type SwarmkeepError, refused } from "../../base/statements/errors.js";
 import { DerReader } from "../../base/encoding/der.js";
 import { readCertifiedKey } from "../../base/encoding/public-key-info.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import type { DeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
-import type { Inheritance } from "../../ca/node/issuing/inheritance.js";
+import { type Inheritance, recordPending } from "../../ca/node/issuing/inheritance.js";
 import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";
 import { tooFewToSign } from "../../ca/node/issuing/too-few.js";
 import { entryOfFacts } from "../../ca/node/record/certificate-log.js";
@@ -110,12 +110,4 @@ function agentKey(index: number): SwarmkeepError {
     `device ${index} runs the agent in a tightened fleet, so a TLS handshake does not authorise another key`,
     "Let the agent change the key, use a one-time code, or add the attribute `renewal` (docs/protocol/est.md, section 2).",
   );
-}
-
-function recordPending(index: number): SwarmkeepError {
-  return new SwarmkeepError(`this validator has not copied the earlier certificates of device ${index} yet`, {
-    kind: "network",
-    code: "counters-pending",
-    advice: "Try again in a few seconds.",
-  });
 }

@@ -83,17 +83,26 @@ export class CodeUses {
   isSpent({ code, identity, fields }: Using): boolean {
     const use = code && this.store.find(keyOf(code))?.record;
     if (code === undefined || use === undefined) return false;
-    const { replication, issued, restoredAt = -Infinity } = this.#options;
-    const intactSince = Math.max(restoredAt, issued.state.lostAt ?? -Infinity);
-    if (use.term >= replication.term && use.time > intactSince + CLOCK_SKEW_SECONDS) return false;
+    const { replication } = this.#options;
+    if (use.term >= replication.term && use.time > this.#intactSince + CLOCK_SKEW_SECONDS) return false;
     // Nobody has signed the record's request, so a retry is safe only if the code itself determines who chooses the key.
     if (isForAnyKey(code)) return true;
     // Allow the retry of a use from the previous term only if this member's `UseStore` has been intact for the code's
     // whole life. A forged record could date a use from this term back to the previous one, and only that store would
     // reveal it.
-    const earliestTerm = replication.term - Number(code.expiry - MAXIMUM_CODE_LIFETIME > intactSince);
+    const earliestTerm = replication.term - Number(this.isIntactFor(code));
     const isRecent = use.term >= earliestTerm && fields.notBefore <= use.time + HANDOVER_RETRY_SECONDS;
     return !(isRecent && equalBytes(use.request, identity));
+  }
+
+  /** Returns whether this validator has been neither restored nor without its database since a code can have been issued. */
+  isIntactFor(code: OpenCode): boolean {
+    return code.expiry - MAXIMUM_CODE_LIFETIME > this.#intactSince;
+  }
+
+  get #intactSince(): number {
+    const { issued, restoredAt = -Infinity } = this.#options;
+    return Math.max(restoredAt, issued.state.lostAt ?? -Infinity);
   }
 
   /** Stores the use of a request's code, before this member sends its share. */

@@ -456,6 +456,14 @@ export class Inheritance {
   }
 }
 
+export function recordPending(index: number): SwarmkeepError {
+  return new SwarmkeepError(`this validator has not copied the earlier certificates of device ${index} yet`, {
+    kind: "network",
+    code: "counters-pending",
+    advice: "Try again in a few seconds.",
+  });
+}
+
 function notWhole(): SwarmkeepError {
   return new SwarmkeepError("another process signed as this validator, so its records are incomplete", {
     kind: "refused",

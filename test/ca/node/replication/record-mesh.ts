@@ -136,7 +136,7 @@ export class RecordMesh {
     const devices = new TokenBuckets({ perSecond: 99, burst: 999 });
     const issuing = { ...world.issuing, issued, replication, devices, ...further?.issuing };
     const office = () => ({ signing: this.seats[this.committee.indexOf(number)] });
-    const est = await EstService.open({ ...issuing, folder, office } as never);
+    const est = await EstService.open({ coverage: world.coverage, ...issuing, folder, office } as never);
     const state = { hasSeat: false, isReady: false };
     const revoked = await RevokedStore.open({
       path: folder.file(RECORD_PATHS.revokedCertificates),
