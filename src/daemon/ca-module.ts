@@ -34,7 +34,7 @@ import type { IssuingHost } from "../ca/node/issuing/issuing.js";
 import { estRegistrarRoutes } from "../est/node/registrar-routes.js";
 import { acmeMemberRoutes } from "../acme/node/member-routes.js";
 import { acmeRevocationJudge } from "../acme/node/server-revocation.js";
-import { renewalTopic } from "../ca/node/issuing/renewing.js";
+import { relayedTopics } from "../ca/node/issuing/coordinating.js";
 import type { FileRoute } from "../base/net/plain-server.js";
 import { plainBundleRoute, revocationRoutes } from "../ca/node/public-routes.js";
 import { readOperatorName } from "./settings.js";
@@ -150,7 +150,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
   const forDevices = { ...stores, revoking, naming: est.naming, firstBootCodes: est.firstBoot, fleetIssuers, identity };
   const topics = {
     [FROST_KIND.member]: memberTopic({ signingStatus, meshId, issued, inheritance, nowSeconds }),
-    [FROST_KIND.renewal]: renewalTopic(agentIssuing(member, forDevices)),
+    ...relayedTopics(agentIssuing(member, forDevices)),
     [FROST_KIND.est]: est.topic,
     [FROST_KIND.acme]: acme.proofs.topic,
     [FROST_KIND.revocation]: acme.revocationTopic,

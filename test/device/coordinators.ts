@@ -10,8 +10,8 @@ import type { DeviceSettings } from "../../src/ca/core/relayed-renewal.js";
 import { IssuedStore } from "../../src/ca/node/issuing/issued-store.js";
 import { IssuanceQueue } from "../../src/ca/node/issuing/queue.js";
 import { certifierOf } from "../ca/node/issuing/certified-ledger.js";
-import { type RenewingOptions, renewalRoutes, renewalTopic } from "../../src/ca/node/issuing/renewing.js";
-import { FROST_KIND } from "../../src/committee/core/member-messages.js";
+import { relayedRoutes, relayedTopics } from "../../src/ca/node/issuing/coordinating.js";
+import type { SmallDeviceOptions } from "../../src/ca/node/issuing/small-device-signer.js";
 import { type MemberRouteOptions, memberRoutes } from "../../src/committee/node/member-routes.js";
 import type { Caller, MemberHost, Peers } from "../../src/committee/node/published.js";
 import { OneRound } from "../../src/committee/node/signing/one-round.js";
@@ -94,7 +94,7 @@ export async function addCoordinators(mesh: TestMesh): Promise<Coordinator[]> {
       namingOf: (index: number) => mesh.namingOf?.(index),
       members: () => signing,
       settingsOf: async () => member.settings,
-    } as unknown as RenewingOptions;
+    } as unknown as SmallDeviceOptions;
     const combining = {
       committee,
       signer,
@@ -102,7 +102,7 @@ export async function addCoordinators(mesh: TestMesh): Promise<Coordinator[]> {
       scheduler: new SignerScheduler(peers.seats, seat, () => 0),
       log: silentLogger,
     };
-    const topics = { [FROST_KIND.renewal]: renewalTopic(options) };
+    const topics = relayedTopics(options);
     const signing = {
       ...combining,
       topics,
@@ -110,7 +110,7 @@ export async function addCoordinators(mesh: TestMesh): Promise<Coordinator[]> {
       clock: systemClock,
     };
     const host = { ...options, term: () => ({ office: { signing } }) } as unknown as MemberHost;
-    const routes = [...renewalRoutes(options), ...memberRoutes(host, {} as MemberRouteOptions)];
+    const routes = [...relayedRoutes(options), ...memberRoutes(host, {} as MemberRouteOptions)];
     const member: Coordinator = {
       issued: options.issued,
       peers,

@@ -31,6 +31,8 @@ export const TAG = {
   companyChain: "swarmkeep/company-chain/v1",
   issuerOverlap: "swarmkeep/issuer-overlap/v1",
   relayedRenewal: "swarmkeep/relayed-renewal/v1",
+  smallDevice: "swarmkeep/small-device/v1",
+  serialSpent: "swarmkeep/serial-spent/v1",
   crlReport: "swarmkeep/crl-report/v1",
   certifiedKey: "swarmkeep/certified-key/v1",
   renewedKey: "swarmkeep/renewed-key/v1",

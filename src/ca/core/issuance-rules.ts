@@ -268,9 +268,7 @@ export function checkTerms(
     );
   }
   const current = periodAt(blockTime, times, span);
-  // A long period is numbered after its last ordinary period. CRLs would not cover a serial with any other number.
-  const hasBegun = (period + 1) % span === 0 && period <= periodAt(blockTime + CLOCK_SKEW_SECONDS, times, span);
-  if (!hasBegun || (!isLateRepeat && period < oldestPeriod(times))) {
+  if (!isOpenPeriod(period, times, span)) {
     throw refused(
       "wrong-period",
       `the certificate period is ${current} according to the block time, not ${period}`,
@@ -286,6 +284,13 @@ export function checkTerms(
       { quota, k, ...(shorterLifetime !== undefined && { shorterLifetime }) },
     );
   }
+}
+
+/** Returns whether a certificate may have a period. @param span the number of ordinary periods in it */
+export function isOpenPeriod(period: number, times: IssuanceTimes, span: number): boolean {
+  // A long period is numbered after its last ordinary period. CRLs would not cover a serial with any other number.
+  const hasBegun = (period + 1) % span === 0 && period <= periodAt(times.blockTime + CLOCK_SKEW_SECONDS, times, span);
+  return hasBegun && (times.isLateRepeat === true || period >= oldestPeriod(times));
 }
 
 /**

@@ -6,7 +6,7 @@
 import { verifyAttestationRecord } from "./attestation-record.js";
 import { type CertificateFields, certificatePayload, certificateToSign } from "./certificate.js";
 import { type RequestMemory, type RequestTrust, checkRequestWithCodes } from "./request-check.js";
-import { type EnrolRequest, REQUEST_KIND, type RequestedFields, decodeRequest } from "./request.js";
+import { type EnrolRequest, REQUEST_KIND, type RequestedFields, type SignedRequest, decodeRequest } from "./request.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { meshAuthority } from "./x509/x509-authority.js";
 import { type DeviceNaming, expectOwnNames, ownNamesOf } from "./names/device-names.js";
@@ -92,7 +92,19 @@ export function judgeIssuance(
   checks: SignatureChecks,
   memory?: RequestMemory,
 ): ApprovedRequest {
-  const signed = decodeRequest(encoded);
+  return judgeDecodedRequest(decodeRequest(encoded), trust, ledger, channel, now, checks, memory);
+}
+
+/** Like `judgeIssuance`. The signature has to cover `signed.payload`, and the certificate follows `signed.request`. */
+export function judgeDecodedRequest(
+  signed: SignedRequest,
+  trust: IssuanceTrust,
+  ledger: IssuanceLedger,
+  channel: RequestChannel,
+  now: number,
+  checks: SignatureChecks,
+  memory?: RequestMemory,
+): ApprovedRequest {
   const { request } = signed;
   // Cheap checks come first, so that many invalid requests do not cost signature checks.
   if (!equalBytes(request.channelBinding, channel.binding)) {

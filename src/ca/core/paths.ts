@@ -15,6 +15,8 @@ export const CA_PATH = {
    */
   renew: "/v1/renew",
   renewalPartial: "/v1/renew/partial",
+  /** A small device's join or renewal through one member, which answers with finished certificates (`small-device.ts`). */
+  certificate: "/v1/certificate",
   time: "/v1/time",
   revoke: "/v1/revoke",
   revocations: "/v1/revocations",

@@ -32,3 +32,12 @@ export function checkUncertifiedX509(
     details,
   });
 }
+
+/** Returns whether a request has to do without the X.509 form: the keys are uncertified, and it cannot wait. */
+export function lacksX509(
+  renewed: CertificateFields | undefined,
+  { isUncertified, former }: Pick<GenerationTrust, "former"> & { readonly isUncertified?: boolean },
+  now: number,
+): boolean {
+  return isUncertified === true && (renewed === undefined || !canWait(renewed, former, now));
+}

@@ -31,7 +31,8 @@ import { timeStamper } from "./time-stamper.js";
 import type { Naming } from "./names/naming.js";
 import { issue, noteRefusal, type IssueOptions } from "./issuing/agent-requests.js";
 import type { IssuingHost } from "./issuing/issuing.js";
-import { type RenewingOptions, renewalRoutes } from "./issuing/renewing.js";
+import { relayedRoutes } from "./issuing/coordinating.js";
+import type { SmallDeviceOptions } from "./issuing/small-device-signer.js";
 import type { IssuerName } from "../core/issuer-name.js";
 
 export interface DeviceRouteOptions extends Pick<Stores, "heads" | "files" | "listPath" | "roots"> {
@@ -55,15 +56,17 @@ const LIST_BODY_BYTES = 1 << 20;
 
 /** Returns the dependencies that a member needs to validate certificate requests from device agents. */
 export function agentIssuing(
-  { issuing, term }: IssuingHost,
+  { issuing, term, bls }: IssuingHost,
   { naming, firstBootCodes, fleetIssuers, roots }: DeviceRouteOptions,
-): RenewingOptions {
+): SmallDeviceOptions {
   return {
     ...issuing,
+    bls,
     members: () => term().expectOffice().signing,
     codes: firstBootCodes,
     namingOf: (index) => naming.of(index),
     lateRenewalUntil: naming.lateRenewalUntil,
+    learnNames: (index) => naming.learn(index),
     async settingsOf(request) {
       await naming.expectCurrent(request);
       return {
@@ -247,7 +250,7 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
         };
       },
     },
-    ...renewalRoutes(forAgents),
+    ...relayedRoutes(forAgents),
     abilitiesRoute,
     signedRoute(issuing.issued),
     ...revocationRoutes(options).map((route) => ({ ...route, method: "GET" as const })),

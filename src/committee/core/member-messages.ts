@@ -110,6 +110,7 @@ export const FROST_KIND = {
   firstAuthority: 10,
   renewal: 11,
   link: 12,
+  smallDevice: 13,
 } as const;
 export type FrostKind = (typeof FROST_KIND)[keyof typeof FROST_KIND];
 

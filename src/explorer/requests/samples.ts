@@ -21,7 +21,8 @@ export function countersIn(text: string): Counters {
     const [, name = "", labels = "", value = ""] = LINE.exec(line) ?? [];
     const number = Number(value);
     const isRequest =
-      [CA_PATH.issue, CA_PATH.renew].some((path) => labels.includes(`route="${path}"`)) || OTHER_ROUTES.test(labels);
+      [CA_PATH.issue, CA_PATH.renew, CA_PATH.certificate].some((path) => labels.includes(`route="${path}"`)) ||
+      OTHER_ROUTES.test(labels);
     if (!isRequest || !Number.isFinite(number) || number < 0) continue;
     if (name.endsWith("_sum")) sums.seconds += number;
     else if (name.endsWith("_count")) sums.timed += number;

@@ -51,6 +51,7 @@ import {
 } from "../../../src/committee/core/instance-lease.js";
 import { type Report, decodeReport, encodeReport } from "../../../src/committee/core/measurement-round.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
+import * as small from "../../../src/ca/core/small-device.js";
 import { type RenewalAnswer, decodeRenewalAnswer, encodeRenewalAnswer } from "../../../src/ca/core/relayed-renewal.js";
 
 const word = new Uint8Array(32).fill(7);
@@ -474,6 +475,18 @@ export const protocolTargets: readonly FuzzTarget[] = [
     [{ epoch: 3, partials: [{ seat: 1, signature: partial }], signatures: [evidence] }],
     encodeRenewalAnswer,
     decodeRenewalAnswer,
+  ),
+  target<small.FinishedAnswer>(
+    "decodeFinishedAnswer",
+    [{ period: 9, k: 1, compact: evidence, x509: partial, epoch: 3, issuer: "ed25519", rootSequence: null }],
+    small.encodeFinishedAnswer,
+    small.decodeFinishedAnswer,
+  ),
+  target<small.ForwardedRequest>(
+    "decodeForwardedRequest",
+    [{ request: partial, period: 9, notBefore: 1_800_000_000, digest: word }],
+    small.encodeForwardedRequest,
+    small.decodeForwardedRequest,
   ),
   target<member.FrostResult>(
     "decodeFrostResult",

@@ -85,6 +85,11 @@ export function ownNamesOf(index: number, naming: DeviceNaming | undefined): Own
   return own;
 }
 
+/** Returns the own names that are granted until a certificate expires, sorted. */
+export function namesUntil({ granted }: OwnNames, expires: number): string[] {
+  return [...granted].flatMap(([name, until]) => (until >= expires ? [name] : []));
+}
+
 const OTHER_PATTERN = "The fleet's registrar sets the patterns and columns with `swarmkeep fleet host-names`.";
 
 /**

@@ -14,6 +14,7 @@ import type { CommitmentAnswer, FrostSignRequest, ShareAnswer } from "../../../c
 import { encodeIssueAnswer } from "../../core/messages.js";
 import { type ApprovedRequest, type IssuanceTrust, type RequestChannel, judgeIssuance } from "../../core/issuance.js";
 import type { IssuanceLedger } from "../../core/issuance-rules.js";
+import type { RequestMemory } from "../../core/request-check.js";
 import { knownAuthority } from "./authority.js";
 import { type FrostSigning, type Signer, committeeTrust, notInOffice } from "../../../committee/node/published.js";
 import { type Judged, judgeAlsoLate } from "./late-repeats.js";
@@ -103,7 +104,26 @@ export function judgeAgentRequest(
   channel: RequestChannel,
   checks: SignatureChecks = options.checks,
 ): JudgedAgentRequest {
-  const { context, signingStatus, issued, nodes, members } = options;
+  const { members } = options;
+  const { trust, ledger, now, memory } = judgingState(options);
+  const judge = (asOf: IssuanceLedger) => judgeIssuance(request, trust, asOf, channel, now, checks, memory);
+  const { order, lateness }: Judged<ApprovedRequest> =
+    members === undefined ? { order: judge(ledger) } : judgeAlsoLate(judge, ledger);
+  if (order.attestation !== undefined) options.onAttestation?.(order.attestation);
+  return { ...judgedOf(order, channel), lateRepeat: lateness && members && { lateness, ledger, members } };
+}
+
+export interface JudgingState {
+  readonly trust: IssuanceTrust;
+  readonly ledger: IssuanceLedger;
+  /** Seconds since 1970. */
+  readonly now: number;
+  readonly memory: RequestMemory;
+}
+
+/** Returns this member's present inputs of `judgeIssuance`. */
+export function judgingState(options: IssueOptions): JudgingState {
+  const { context, signingStatus, issued, nodes } = options;
   const { committee, projection, finalised, expectIssued } = signingStatus.inOffice();
   const now = options.nowSeconds();
   const authority = knownAuthority(projection, committee.generation);
@@ -116,11 +136,10 @@ export function judgeAgentRequest(
     findCode: options.codes?.find,
   };
   const memory = { nodes, hasSigned: (index: number, message: Uint8Array) => issued.hasSigned(index, message) };
-  const ledger = issuanceLedger(projection, finalised);
-  const judge = (asOf: IssuanceLedger) => judgeIssuance(request, trust, asOf, channel, now, checks, memory);
-  const { order, lateness }: Judged<ApprovedRequest> =
-    members === undefined ? { order: judge(ledger) } : judgeAlsoLate(judge, ledger);
-  if (order.attestation !== undefined) options.onAttestation?.(order.attestation);
+  return { trust, ledger: issuanceLedger(projection, finalised), now, memory };
+}
+
+export function judgedOf(order: ApprovedRequest, channel: RequestChannel): JudgedAgentRequest {
   return {
     order,
     serial: order.serial,
@@ -128,7 +147,6 @@ export function judgeAgentRequest(
     x509: order.x509,
     facts: { ...order.fields, way: "own" },
     origin: { ...originOf(order, channel), scope: order.fields.scope },
-    lateRepeat: lateness && members && { lateness, ledger, members },
   };
 }
 

@@ -319,9 +319,9 @@ export class IssuedStore {
     return this.store.statement(sql).get(from, keyOf(index + 1), bytesOf(digestOf(message))) !== undefined;
   }
 
-  /** Returns whether the serial of an X.509 certificate is claimed for these bytes, here or by an earlier committee. */
-  hasClaim(serial: DeviceSerial, tbs: Uint8Array): boolean {
-    const entry = serialDigits(serial, FORM.x509) + digestOf(tbs);
+  /** Returns whether a serial is claimed for these bytes, here or by an earlier committee. */
+  hasClaim(serial: DeviceSerial, message: Uint8Array, form: Form = FORM.x509): boolean {
+    const entry = serialDigits(serial, form) + digestOf(message);
     return serial.period >= this.#state.firstPeriod && this.#taken(entry) === entry;
   }
 

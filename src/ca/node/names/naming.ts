@@ -10,7 +10,7 @@ import { type ProfileInputs, expectServerProfile } from "../../core/profiles/dev
 import { type CertificateProfile, columnsOf, encodeProfile } from "../../core/profiles/profile.js";
 import { splitCells } from "../../core/profiles/profile-cells.js";
 import type { HostNameRule } from "../../core/names/host-name-rule.js";
-import { type DeviceNaming, ownNamesOf, type ForwardedNames } from "../../core/names/device-names.js";
+import { type DeviceNaming, namesUntil, ownNamesOf, type ForwardedNames } from "../../core/names/device-names.js";
 import { NAMES_HEADER } from "../../core/names/names-header.js";
 import {
   type DevicePage,
@@ -297,9 +297,7 @@ export class Naming {
 
   /** Returns a device's own names and address, as far as they are granted until its certificate expires. */
   offeredNames({ index, expires }: { readonly index: number; readonly expires: number }): string[] {
-    if (!this.#hasOwnNames) return [];
-    const { granted } = ownNamesOf(index, this.of(index));
-    return [...granted].flatMap(([name, until]) => (until >= expires ? [name] : []));
+    return this.#hasOwnNames ? namesUntil(ownNamesOf(index, this.of(index)), expires) : [];
   }
 
   get #hasOwnNames(): boolean {

@@ -14,6 +14,7 @@ import { EntryTable, type Slice, keyOf, timeFrom } from "./entry-table.js";
 /** Errors that clients overcome by themselves, or that say nothing about the device. */
 const TRANSIENT_ERRORS = new Set([
   "serial-taken",
+  "serial-spent",
   "wrong-period",
   "too-many-requests",
   "overloaded",

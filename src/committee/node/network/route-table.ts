@@ -77,6 +77,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "GET /v1/log/entries": ANYONE,
   "POST /v1/issue": by("device"),
   "POST /v1/renew": by("device"),
+  "POST /v1/certificate": { access: "anyone", authority: "device", ports: ["main", "main-plain"] },
   "POST /v1/first-boot-batches": ANYONE,
   "GET /v1/first-boot-batches/:from": ANYONE,
   "POST /v1/tighten": by("registrar"),
