@@ -85,7 +85,7 @@ void sk_put(sk_writer *writer, sk_bytes bytes) {
 void sk_put_byte(sk_writer *writer, uint8_t byte) { sk_put(writer, SK_BYTES(&byte, 1)); }
 
 void sk_put_number(sk_writer *writer, uint64_t number, size_t width) {
-  while (width-- > 0) sk_put_byte(writer, width < 8 ? (uint8_t)(number >> (8 * width)) : 0);
+  while (width-- > 0) sk_put_byte(writer, (uint8_t)(width < 8 ? number >> (8 * width) : 0));
 }
 
 void sk_put_decimal(sk_writer *writer, uint64_t number) {

@@ -55,7 +55,6 @@ typedef struct {
 typedef struct {
   uint64_t period, k; /* the counter from now on */
   sk_bytes compact, leaf;
-  bool hints_at_bundle;
 } sk_issued;
 
 /* Returns the COSE_Key of a handle, in `out`, or nothing. */

@@ -19,7 +19,7 @@ enum {
   KEY_NAMES,
   KEY_TICKET = 19
 };
-enum { KIND_JOIN = 1, KIND_RENEW = 2, JOIN_BY_KEY = 1, KEY_TYPE_ED25519 = 1, KEY_TYPE_P256 = 2 };
+enum { KIND_JOIN = 1, KIND_RENEW = 2, JOIN_BY_KEY = 1 };
 
 /* What a code yields (docs/protocol/agent.md, section 2). Only the seed is secret. */
 typedef struct {
@@ -205,10 +205,10 @@ sk_status sk_issued_verify(const sk_applicant *applicant, sk_bytes encoded, uint
   issued->k = sk_cbor_head(&answer, CBOR_UINT, 0, UINT32_MAX);
   issued->compact = sk_cbor_bytes(&answer, 1, SK_COMPACT_LIMIT);
   issued->leaf = sk_cbor_null(&answer) ? SK_NONE : sk_cbor_bytes(&answer, 1, SK_X509_LIMIT);
-  const uint64_t epoch = sk_cbor_uint(&answer);
-  sk_cbor_text(&answer, 0, 32); /* the fleet's default issuer */
-  const uint64_t sequence = sk_cbor_null(&answer) ? 0 : sk_cbor_uint(&answer);
-  issued->hints_at_bundle = epoch != trust->committee.epoch || sequence != trust->roots.sequence;
+  /* Epoch, issuer and root sequence are hints. The device fetches the bundle after each certificate anyway. */
+  sk_cbor_uint(&answer);
+  sk_cbor_text(&answer, 0, 32);
+  if (!sk_cbor_null(&answer)) sk_cbor_uint(&answer);
   SK_TRY(sk_end(&answer));
 
   sk_compact compact;

@@ -59,6 +59,12 @@ static bool is_dns_name(sk_bytes name) {
   return name.size <= DNS_NAME_LIMIT;
 }
 
+/* Whether a name could be read as an IPv4 address. */
+static bool is_numeric(sk_bytes name) {
+  while (name.size > 0 && (sk_is_digit(name.data[0]) || name.data[0] == '.')) name = sk_from(name, 1);
+  return name.size == 0;
+}
+
 static bool has_scheme(sk_bytes uri) {
   for (size_t i = 0; i + 1 < uri.size; i++) {
     const uint8_t c = sk_to_lower(uri.data[i]);
@@ -160,7 +166,7 @@ static void read_dns_names(sk_reader *names, sk_leaf *leaf, sk_bytes own) {
       last_requested = name;
     } else {
       is_allowed = is_allowed && !sk_equal(last_host, name) && ++hosts <= HOST_LIMIT;
-      is_in_order = is_in_order && is_before(last_host, name);
+      is_in_order = is_in_order && is_before(last_host, name) && !is_numeric(name);
       last_host = name;
     }
     if (!is_allowed) sk_fail(names, SK_NAME_NOT_ALLOWED);

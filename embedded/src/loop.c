@@ -184,7 +184,7 @@ sk_status sk_answer(sk_device *device, uint64_t now_ms, const sk_response *respo
   }
   if (result == SK_OK) progress->answers++;
   else note_failure(progress, result, refusal.code);
-  if (due_ms(device, session->task) > now_ms) *progress = (sk_progress){.resumes_ms = progress->resumes_ms};
+  if (due_ms(device, session->task) > now_ms) *progress = (sk_progress){0};
   if (response->status != 0) sk_follow_hints(device, response, result);
   return result;
 }

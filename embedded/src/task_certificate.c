@@ -96,19 +96,24 @@ static sk_status take(sk_device *device, sk_bytes body) {
     next.leaf_cross_mark = sk_mark(next.cross);
   }
   next.must_join = false;
-  if (device->session.is_joining) next.code = SK_NONE;
+  const bool erases_code = device->session.is_joining && next.code.size > 0;
+  if (erases_code) next.code = SK_NONE;
   SK_TRY(sk_commit(device, &next));
+  if (erases_code) {
+    /* The other slot still has the code. If this write fails, a later one erases it. */
+    next = device->state;
+    (void)sk_commit(device, &next);
+  }
   forget_requests(&device->session);
-  if (issued.hints_at_bundle) sk_want_bundle(device);
-  /* The write after this one also erases the code from the other slot. */
-  if (device->session.is_joining || next.standing == SK_STANDING_LISTED) device->session.standing_due_ms = 0;
+  sk_want_bundle(device);
+  if (next.standing == SK_STANDING_LISTED) device->session.standing_due_ms = 0;
   return SK_OK;
 }
 
 /* Moves the counter once f + 1 members have signed that the serial of one period is spent. */
 static bool note_spent_serial(sk_device *device, const sk_refusal *refusal) {
   sk_session *session = &device->session;
-  if (!sk_member_has_signed(device->port, &device->trust, session->server, SK_TEXT("swarmkeep/serial-spent/v1"),
+  if (!sk_member_has_signed(device->port, &device->trust, session->server, TAG_SERIAL_SPENT,
                             session->challenge, refusal->period, refusal->signature)) {
     sk_want_bundle(device);
     return false;

@@ -230,12 +230,16 @@ sk_status sk_follow_token(const sk_port *port, const sk_trust *last, sk_bytes of
 
 /* ---- token.c ---- */
 
+enum { KEY_TYPE_ED25519 = 1, KEY_TYPE_P256 = 2 };
+
 typedef struct {
   sk_bytes code;  /* empty for a listed key */
   sk_bytes terms; /* the encoded fields from the index on, which are not secret */
   uint64_t index, lifetime, period, device_class;
-  sk_bytes scope, addresses, listed_key;
+  sk_bytes scope, addresses;
   unsigned address_count;
+  uint64_t first_index, batch_size;
+  sk_bytes manifest_root, salt, listed_key, path;
   sk_bytes before_key, after_key; /* the encoded enrolment around its key's type and value */
   sk_pins pins;
 } sk_token;
@@ -277,6 +281,8 @@ sk_status sk_leaf_verify(const sk_port *port, const sk_trust *trust, sk_bytes en
 sk_status sk_leaf_check_names(sk_leaf *leaf);
 
 /* ---- signed_time.c ---- */
+
+#define TAG_SERIAL_SPENT SK_TEXT("swarmkeep/serial-spent/v1")
 
 enum { SK_TIME_TOLERANCE_MS = 20000 };
 

@@ -1,0 +1,332 @@
+/*
+ * Lets the tests in test/embedded call the library. Each line of the input is a command and its arguments, and each
+ * line of the output a result's code and values. Arguments and values are "x" and hexadecimal digits; numbers are
+ * big-endian. Every argument gets a heap block of its exact size, so that the sanitizers see a read beyond it.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "device.h"
+#include "keys.h"
+#include "p256.h"
+#include "primitives.h"
+
+enum { ARGUMENT_LIMIT = 20 };
+
+static sk_port port;
+static private_key key;
+static sk_bytes arguments[ARGUMENT_LIMIT], slots[2], trusted;
+static size_t taken;
+static char *values;
+static FILE *output;
+
+static sk_trust trust;
+static sk_times times;
+static sk_device *device;
+static uint64_t work[SK_WORK_SIZE / 8], writes, cut_after = UINT64_MAX;
+
+static sk_bytes bytes(void) { return arguments[taken++]; }
+static uint64_t number(void) { return sk_number(bytes()); }
+
+static void print(sk_bytes value) {
+  fputs(" x", output);
+  for (size_t i = 0; i < value.size; i++) fprintf(output, "%02x", value.data[i]);
+}
+
+static void print_number(uint64_t value) { fprintf(output, " x%016llx", (unsigned long long)value); }
+static void print_text(const char *text) { print(SK_BYTES(text, text == NULL ? 0 : strlen(text))); }
+
+/* Replaces a block of the heap with at most `limit` bytes of the parts. */
+static void replace(sk_bytes *block, const sk_bytes *parts, size_t count, uint64_t limit) {
+  size_t size = 0;
+  for (size_t i = 0; i < count; i++) size += parts[i].size;
+  sk_writer copy = {malloc(size), size, 0, false};
+  for (size_t i = 0; i < count; i++) sk_put(&copy, parts[i]);
+  free((void *)block->data);
+  *block = SK_BYTES(copy.data, (size_t)sk_min(size, limit));
+}
+
+/* ---- A port with slots in memory ---- */
+
+static size_t public_key(void *context, sk_key handle, uint8_t out[65]) {
+  (void)context;
+  memcpy(out, key.public_key, key.public_size);
+  return handle == 1 ? key.public_size : 0;
+}
+
+static bool sign(void *context, sk_key handle, sk_bytes message, uint8_t signature[64]) {
+  (void)context;
+  return handle == 1 && key_sign(&key, message, signature);
+}
+
+static sk_bytes read_slot(void *context, unsigned slot) {
+  (void)context;
+  return slots[slot];
+}
+
+static bool write_slot(void *context, unsigned slot, const sk_bytes *parts, size_t count) {
+  (void)context;
+  writes++;
+  replace(&slots[slot], parts, count, cut_after);
+  const bool is_complete = cut_after == UINT64_MAX;
+  cut_after = UINT64_MAX;
+  return is_complete;
+}
+
+static sk_status set_key(void) {
+  key.public_size = (size_t)number();
+  memcpy(key.secret, bytes().data, sizeof key.secret);
+  const bool is_valid = key.public_size == SK_P256_KEY_SIZE ? p256_public_key(key.secret, key.public_key)
+                                                            : port.seed_public_key(key.secret, key.public_key);
+  return is_valid ? SK_OK : SK_KEY_FAILED;
+}
+
+/* ---- Verification ---- */
+
+static sk_status signature(void) {
+  const int64_t alg = -(int64_t)number();
+  const sk_bytes signer = bytes(), message = bytes(), value = bytes();
+  uint8_t point[65], digest[32];
+  sk_hash(&port, message, digest);
+  bool is_valid = value.size == (alg == COSE_BLS ? 96 : 64);
+  if (alg == COSE_BLS) is_valid = is_valid && signer.size == 48 && port.verify_bls(signer.data, SK_NONE, message, value.data);
+  if (alg == COSE_EDDSA) is_valid = is_valid && signer.size == 32 && port.verify_ed25519(signer.data, message, value.data);
+  if (alg == COSE_ES256) is_valid = is_valid && port.expand_p256(signer, point) && port.verify_p256(point, digest, value.data);
+  return is_valid ? SK_OK : SK_BAD_SIGNATURE;
+}
+
+/* Makes a bundle the trusted one, in the way of a device that stores it. */
+static sk_status keep(const sk_trust *next) {
+  replace(&trusted, &next->encoded, 1, UINT64_MAX);
+  times = (sk_times){0};
+  return sk_bundle_reopen(&port, trusted, next->group.handover_ends, &trust);
+}
+
+static sk_status bundle(void) {
+  sk_pins pins = {.root = bytes()};
+  pins.place.mesh_id = bytes();
+  const uint64_t now = number();
+  sk_trust next;
+  SK_TRY(sk_bundle_verify(&port, bytes(), &pins, now, &next));
+  print_number(next.group.generation);
+  return keep(&next);
+}
+
+static sk_status update(void) {
+  sk_pins pins;
+  sk_bytes *const fields[] = {
+    &pins.root,           &pins.later_root,         &pins.recovered,        &pins.place.mesh_id,
+    &pins.place.anchor,   &pins.place.registry,     &pins.place.revocation_list, &pins.group.keys.bls,
+    &pins.group.keys.ed25519, &pins.group.former.bls, &pins.group.former.ed25519,
+  };
+  for (size_t i = 0; i < SK_COUNT(fields); i++) *fields[i] = bytes();
+  pins.place.chain_id = number();
+  pins.group.generation = number();
+  pins.group.handover_ends = number();
+  const uint64_t now = number();
+  sk_trust next;
+  bool is_new;
+  SK_TRY(sk_next_trust(&port, trusted.size > 0 ? &trust : NULL, bytes(), &pins, now, &next, &is_new));
+  if (is_new) SK_TRY(keep(&next));
+  print_number(trust.group.generation);
+  print_number(is_new);
+  print_number(trust.group.handover_ends > 0);
+  return SK_OK;
+}
+
+static unsigned position_of(uint64_t seat) {
+  unsigned position = 0;
+  while (position < trust.committee.size && sk_committee_member(&trust.committee, position).seat != seat) position++;
+  return position;
+}
+
+static sk_status member_time(void) {
+  const unsigned position = position_of(number());
+  const sk_bytes nonce = bytes(), answer = bytes();
+  return sk_times_add(&port, &trust, &times, position, nonce.data, answer, number(), 0);
+}
+
+/* Takes and prints the clock in half milliseconds. */
+static sk_status agree(void) {
+  int64_t offset = (int64_t)number();
+  print_number(sk_times_agree(&times, trust.committee.quorum, true, &offset));
+  print_number((uint64_t)offset);
+  return SK_OK;
+}
+
+static sk_status leaf(void) {
+  const uint64_t now = number();
+  sk_leaf found;
+  SK_TRY(sk_leaf_verify(&port, &trust, bytes(), now, &found));
+  print_number(found.claims.index);
+  print(found.claims.scope);
+  return SK_OK;
+}
+
+static sk_status proof(void) {
+  const uint64_t now = number(), index = number();
+  sk_head head;
+  bool is_listed;
+  SK_TRY(sk_proof_verify(&port, &trust, bytes(), index, now, &head, &is_listed));
+  print_number(is_listed);
+  return SK_OK;
+}
+
+static sk_status list(void) {
+  const uint64_t now = number();
+  sk_head head;
+  sk_bytes entries;
+  return sk_crl_verify(&port, &trust, bytes(), now, &head, &entries);
+}
+
+static sk_status token(void) {
+  sk_token found;
+  SK_TRY(sk_token_decode(&port, bytes(), &SK_WRITER(work), &found));
+  print_number(found.index);
+  print(found.scope);
+  print(found.code);
+  print(found.pins.root);
+  print(found.pins.later_root);
+  print_number(found.pins.group.handover_ends);
+  return SK_OK;
+}
+
+static sk_status issuance(void) {
+  sk_token own;
+  SK_TRY(sk_token_decode(&port, bytes(), &SK_WRITER(work), &own));
+  sk_applicant applicant = {.port = &port, .trust = &trust, .token = &own, .key = 1};
+  applicant.period = number();
+  applicant.k = number();
+  applicant.compact = bytes();
+  applicant.lacks_leaf = number() != 0;
+  const sk_bytes pin = sk_committee_member(&trust.committee, position_of(number())).tls_pin;
+  const uint64_t now = number();
+  uint8_t memory[4096];
+  sk_bytes request;
+  SK_TRY(sk_request_encode(&applicant, applicant.compact.size == 0, now, pin, SK_WRITER(memory), &request));
+  print(request);
+  sk_issued issued;
+  SK_TRY(sk_issued_verify(&applicant, bytes(), now, &issued));
+  print_number(issued.period);
+  print_number(issued.k);
+  return SK_OK;
+}
+
+static sk_status spent(void) {
+  const unsigned position = position_of(number());
+  uint8_t digest[32];
+  sk_hash(&port, bytes(), digest);
+  const uint64_t period = number();
+  return sk_member_has_signed(&port, &trust, position, TAG_SERIAL_SPENT, digest, period, bytes()) ? SK_OK : SK_BAD_SIGNATURE;
+}
+
+/* ---- The public interface ---- */
+
+static sk_status forget(void) {
+  replace(&trusted, NULL, 0, 0);
+  replace(&slots[0], NULL, 0, 0);
+  replace(&slots[1], NULL, 0, 0);
+  writes = 0;
+  return SK_OK;
+}
+
+/* The next write fails after this many bytes. */
+static sk_status cut(void) {
+  cut_after = number();
+  return SK_OK;
+}
+
+static sk_status storage(void) {
+  print_number(writes);
+  print(slots[0]);
+  print(slots[1]);
+  return SK_OK;
+}
+
+static sk_status open_device(void) {
+  const sk_options options = {.wants_list = number() != 0};
+  return sk_open(&device, &port, &options, work, (size_t)number());
+}
+
+static sk_status join(void) { return sk_join(device, bytes(), 1); }
+
+static sk_status next_action(void) {
+  sk_action action;
+  SK_TRY(sk_next(device, number(), &action));
+  print_number(action.kind);
+  print_number(action.identity_changed);
+  print_text(action.host);
+  print_text(action.path);
+  print(action.body);
+  print_number(action.until_ms);
+  print_text(sk_code(action.problem));
+  print_text(action.refusal);
+  return SK_OK;
+}
+
+static sk_status answer(void) {
+  const uint64_t now_ms = number();
+  sk_response response = {.status = (unsigned)number()};
+  response.headers = bytes();
+  response.body = bytes();
+  return sk_answer(device, now_ms, &response);
+}
+
+static sk_status identity(void) {
+  sk_identity found;
+  SK_TRY(sk_get_identity(device, &found));
+  print_number(found.generation);
+  print_number(found.standing);
+  print(found.compact);
+  print_number(found.chain_count);
+  for (size_t i = 0; i < found.chain_count; i++) print(found.chain[i]);
+  for (size_t i = 0; i < found.anchor_count; i++) print(found.anchors[i]);
+  return SK_OK;
+}
+
+static const struct {
+  const char *name;
+  sk_status (*run)(void);
+} commands[] = {
+  {"key", set_key},   {"signature", signature}, {"bundle", bundle},    {"update", update},     {"time", member_time},
+  {"agree", agree},   {"leaf", leaf},           {"proof", proof},      {"list", list},         {"token", token},
+  {"spent", spent},   {"issuance", issuance},   {"forget", forget},    {"cut", cut},           {"storage", storage},
+  {"join", join},     {"open", open_device},    {"next", next_action}, {"answer", answer},     {"identity", identity},
+};
+
+static uint8_t digit(char c) { return (uint8_t)(c <= '9' ? c - '0' : c - 'a' + 10); }
+
+static void run(char *line) {
+  const char *name = strtok(line, " \n");
+  size_t count = 0, size = 0;
+  for (const char *word; count < ARGUMENT_LIMIT && (word = strtok(NULL, " \n")) != NULL; count++) {
+    size = strlen(word) / 2;
+    uint8_t *data = malloc(size);
+    for (size_t i = 0; i < size; i++) data[i] = (uint8_t)(16 * digit(word[1 + 2 * i]) + digit(word[2 + 2 * i]));
+    arguments[count] = SK_BYTES(data, size);
+  }
+  taken = 0;
+  output = open_memstream(&values, &size);
+  sk_status status = SK_BAD_CALL;
+  for (size_t i = 0; i < SK_COUNT(commands); i++) {
+    if (strcmp(name, commands[i].name) == 0) status = commands[i].run();
+  }
+  fclose(output);
+  printf("%s%s\n", sk_code(status), values);
+  fflush(stdout);
+  free(values);
+  while (count > 0) free((void *)arguments[--count].data);
+}
+
+int main(void) {
+  port = primitives_port();
+  port.public_key = public_key;
+  port.sign = sign;
+  port.read_slot = read_slot;
+  port.write_slot = write_slot;
+  port.slot_size = 8192;
+  char *line = NULL;
+  for (size_t capacity = 0; getline(&line, &capacity, stdin) > 0;) run(line);
+  free(line);
+  return 0;
+}
