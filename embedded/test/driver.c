@@ -23,7 +23,7 @@ static FILE *output;
 static sk_trust trust;
 static sk_times times;
 static sk_device *device;
-static uint64_t work[SK_WORK_SIZE / 8], writes, cut_after = UINT64_MAX;
+static uint64_t work[SK_WORK_SIZE / 8], writes, cut_write, cut_size;
 
 static sk_bytes bytes(void) { return arguments[taken++]; }
 static uint64_t number(void) { return sk_number(bytes()); }
@@ -66,11 +66,8 @@ static sk_bytes read_slot(void *context, unsigned slot) {
 
 static bool write_slot(void *context, unsigned slot, const sk_bytes *parts, size_t count) {
   (void)context;
-  writes++;
-  replace(&slots[slot], parts, count, cut_after);
-  const bool is_complete = cut_after == UINT64_MAX;
-  cut_after = UINT64_MAX;
-  return is_complete;
+  if (++writes <= cut_write) replace(&slots[slot], parts, count, writes == cut_write ? cut_size : UINT64_MAX);
+  return writes < cut_write;
 }
 
 static sk_status set_key(void) {
@@ -163,22 +160,6 @@ static sk_status leaf(void) {
   return SK_OK;
 }
 
-static sk_status proof(void) {
-  const uint64_t now = number(), index = number();
-  sk_head head;
-  bool is_listed;
-  SK_TRY(sk_proof_verify(&port, &trust, bytes(), index, now, &head, &is_listed));
-  print_number(is_listed);
-  return SK_OK;
-}
-
-static sk_status list(void) {
-  const uint64_t now = number();
-  sk_head head;
-  sk_bytes entries;
-  return sk_crl_verify(&port, &trust, bytes(), now, &head, &entries);
-}
-
 static sk_status token(void) {
   sk_token found;
   SK_TRY(sk_token_decode(&port, bytes(), &SK_WRITER(work), &found));
@@ -227,12 +208,14 @@ static sk_status forget(void) {
   replace(&slots[0], NULL, 0, 0);
   replace(&slots[1], NULL, 0, 0);
   writes = 0;
+  cut_write = UINT64_MAX;
   return SK_OK;
 }
 
-/* The next write fails after this many bytes. */
+/* The write with this number, from 1 on, ends after so many bytes. Later ones write nothing. */
 static sk_status cut(void) {
-  cut_after = number();
+  cut_write = number();
+  cut_size = number();
   return SK_OK;
 }
 
@@ -289,7 +272,7 @@ static const struct {
   sk_status (*run)(void);
 } commands[] = {
   {"key", set_key},   {"signature", signature}, {"bundle", bundle},    {"update", update},     {"time", member_time},
-  {"agree", agree},   {"leaf", leaf},           {"proof", proof},      {"list", list},         {"token", token},
+  {"agree", agree},   {"leaf", leaf},                          {"token", token},
   {"spent", spent},   {"issuance", issuance},   {"forget", forget},    {"cut", cut},           {"storage", storage},
   {"join", join},     {"open", open_device},    {"next", next_action}, {"answer", answer},     {"identity", identity},
 };
