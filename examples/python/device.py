@@ -4,20 +4,45 @@
 import argparse
 import json
 import os
+import random
 import sys
 import time
+from contextlib import contextmanager
 from pathlib import Path
 
 from nacl.signing import SigningKey
 
-from connection import Connection
+from connection import ask
 from credential import check_generation, check_proof, check_validity, read_certificate, read_proof
-from encoding import Refused
+from encoding import Refused, decode, ed25519_key, encode
 from heads import HeadMemory
-from issuance import ENROL, IDENTITY_KEY, RENEW, request_certificate
+from issuance import JOIN, RENEW, Identity, certificate_request, earliest_start, next_identity
+from join_token import Token, read_token
 from presentation import answer, judge
-from provisioning import read_provisioning
 from trust import next_trust, read_trust
+
+# Members accept a request for 60 s.
+REQUEST_SECONDS = 50
+KEPT_ADDRESSES = 24
+
+
+def shuffled(servers):
+    """A fixed order would let the first server use up the time of every attempt."""
+    return random.sample(servers, len(servers))
+
+
+class Failures(list):
+    """The reasons why the servers that were asked in turn did not help."""
+
+    @contextmanager
+    def noting(self, address):
+        try:
+            yield
+        except Refused as reason:
+            self.append(f"{address}: {reason}")
+
+    def refusal(self, code):
+        return Refused(code, "; ".join(self) or "this device knows no validator")
 
 
 class Device:
@@ -40,102 +65,110 @@ class Device:
             os.fsync(file.fileno())
         temporary.replace(self.folder / name)
 
-    @property
-    def key(self):
-        return SigningKey(self.read("key", "run `device.py key`"))
+    def has(self, name):
+        return (self.folder / name).exists()
 
     @property
-    def provisioning(self):
-        return read_provisioning(self.read("provisioning.json", "copy it from the registrar's batch"))
+    def key(self):
+        """The device's key, which is created at the first use."""
+        if not self.has("key"):
+            self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+            self.write("key", bytes(SigningKey.generate()))
+        return SigningKey((self.folder / "key").read_bytes())
+
+    def load(self):
+        """Returns the Token and the Identity, which share a file so that they change together."""
+        token, identity = decode(self.read("state.cbor", "run `device.py join`"), 20_000, "device's state")
+        return Token(*token), Identity(*identity)
+
+    def store(self, token, identity):
+        self.write("state.cbor", encode([list(token), list(identity)]))
 
     @property
     def heads(self):
-        path = self.folder / "head"
-        newest = json.loads(path.read_text()) if path.exists() else None
-        if type(newest) is int:  # Swarmkeep 0.4.0 and earlier stored only the number; the head is older than the file.
-            newest = [newest, int(path.stat().st_mtime), None]
+        newest = json.loads((self.folder / "head").read_text()) if self.has("head") else None
         return HeadMemory(newest, lambda value: self.write("head", json.dumps(value).encode()))
 
     def trust(self):
-        return read_trust(self.read("bundle.cbor", "run `device.py enrol`"), self.provisioning.pins, time.time())
+        return read_trust(self.read("bundle.cbor", "run `device.py join`"), self.load()[0].pins, time.time())
 
-    def fetch(self, path, servers, check, trust=None):
-        """Returns the first response that passes `check`.
+    def known_trust(self, token):
+        """The stored bundle names the trusted keys even after it has expired, unless the token has later ones."""
+        known = self.has("bundle.cbor") and read_trust((self.folder / "bundle.cbor").read_bytes(), token.pins, None)
+        return known if known and known.generation >= token.generation else None
 
-        `servers` are endpoints, for data that authenticate themselves, or members of `trust`, which are authenticated.
-        """
-        reasons = []
-        for server in servers:
-            endpoint, member = (server.endpoint, server) if trust else (server, None)
-            try:
-                connection = Connection(endpoint, trust, member)
-                try:
-                    data = connection.request("GET", path)
-                finally:
-                    connection.close()
-                return data, check(data)
-            except Refused as reason:
-                reasons.append(f"{endpoint}: {reason}")
-        raise Refused("unreachable", "; ".join(reasons))
+    def bundles(self, token, failures, confirmed=None):
+        """Yields the bundle of each known address with its Trust, if its group keys are those that this device knows."""
+        known = self.known_trust(token)
+        for address in shuffled(token.addresses):
+            with failures.noting(address):
+                data = ask(address, f"/v1/bundle?from={(known or token).generation}")
+                trust = next_trust(known, data, token.pins, time.time(), confirmed)
+                if not trust.members:
+                    raise Refused("no-committee", "the bundle has no committee list")
+                yield data, trust
 
-    def refresh_trust(self, confirmed=None):
-        """Fetches the newest bundle, whose group keys have to be those that this device knows."""
-        pins, stored = self.provisioning.pins, self.folder / "bundle.cbor"
-        # The stored bundle names the trusted keys even after it has expired.
-        known = read_trust(stored.read_bytes(), pins, None) if stored.exists() else None
-        endpoints = [member.endpoint for member in known.members if member.endpoint] if known else []
-        endpoints += [endpoint for endpoint in self.provisioning.validators if endpoint not in endpoints]
-
-        def check(data):
-            trust = next_trust(known, data, pins, time.time(), confirmed)
-            if not trust.members:
-                raise Refused("no-committee", "the bundle has no committee list")
-            return trust
-
-        def ask_members(data):
-            # Anyone on the way can change the committee list, so only a bundle from an authenticated member is stored.
-            offered = check(data)
-            return self.fetch("/v1/bundle", [member for member in offered.members if member.endpoint], check, offered)
-
-        _, (data, trust) = self.fetch("/v1/bundle", endpoints, ask_members)
-        if known and known.group_key != trust.group_key:
+    def keep_bundle(self, token, data, trust):
+        known = self.known_trust(token)
+        if known is None or known.group_key != trust.group_key:
             # A thief of the previous keys can have given its heads any date.
             (self.folder / "head").unlink(missing_ok=True)
         self.write("bundle.cbor", data)
-        return trust
 
-    def certify(self, kind, identity):
-        trust, values, now = self.refresh_trust(), self.provisioning, int(time.time())
-        pending = self.folder / "order.json"
-        order = json.loads(pending.read_text()) if pending.exists() else {}
-        if order.get("kind") != kind or order["notBefore"] < now - 50:
-            order = {"kind": kind, "index": values.index, "period": now // values.period_seconds, "k": 0,
-                     "notBefore": now, "expires": now + values.lifetime_seconds, "scope": values.scope}
-        certificate = request_certificate(order, {1: kind, **identity}, values.device_class, self.key, trust,
-                                          lambda value: self.write("order.json", json.dumps(value).encode()))
-        self.write("certificate.cbor", certificate)
-        pending.unlink()
-        return read_certificate(certificate)
+    def confirm(self, fingerprint):
+        (token, _), failures = self.load(), Failures()
+        for data, trust in self.bundles(token, failures, fingerprint):
+            self.keep_bundle(token, data, trust)
+            return trust
+        raise failures.refusal("no-bundle")
 
-    def enrol(self):
-        return self.certify(ENROL, {11: self.provisioning.manifest, 13: IDENTITY_KEY})
+    def certify(self, kind):
+        """Asks the members of each bundle in turn. Only a verified certificate changes the folder."""
+        (token, identity), key, now = self.load(), self.key, int(time.time())
+        if kind == RENEW and identity.certificate is None:
+            raise Refused("not-ready", "this device has no certificate: run `device.py join`")
+        failures, asked = Failures(), set()
+        for data, trust in self.bundles(token, failures):
+            members = [member for member in trust.members if member.endpoint and member not in asked]
+            asked.update(members)
+            start = max(now, earliest_start(identity, trust, now))
+            for member in shuffled(members):
+                if time.time() > now + REQUEST_SECONDS:
+                    raise failures.refusal("no-certificate")
+                with failures.noting(member.endpoint):
+                    request = certificate_request(kind, token, identity, key, trust, member, start)
+                    identity = next_identity(ask(member.endpoint, "/v1/certificate", request), token, identity,
+                                             ed25519_key(bytes(key.verify_key)), trust, time.time())
+                    self.keep_bundle(token, data, trust)
+                    # A forged committee list must not replace the known addresses, so a certificate adds only one.
+                    addresses = list(dict.fromkeys([member.endpoint, *token.addresses]))[:KEPT_ADDRESSES]
+                    self.store(token._replace(code=None, addresses=addresses), identity)
+                    return read_certificate(identity.certificate)
+        raise failures.refusal("no-certificate")
 
-    def renew(self):
-        return self.certify(RENEW, {12: self.read("certificate.cbor", "run `device.py enrol`")})
-
-    def fresh_proof(self, trust, certificate):
-        def check(data):
-            check_proof(read_proof(data), certificate.index, trust, time.time(), self.heads)
-
-        path = f"/v1/drl/proof/{certificate.index}?alg=ed25519"
-        return self.fetch(path, [member.endpoint for member in trust.members if member.endpoint], check)[0]
+    def join(self, text):
+        token, public_key = read_token(text), bytes(self.key.verify_key)
+        stored, identity = self.load() if self.has("state.cbor") else (token, Identity())
+        if (stored.mesh_id, stored.index) != (token.mesh_id, token.index) and self.has("bundle.cbor"):
+            raise Refused("join-token-foreign", f"{self.folder} belongs to device {stored.index}: use another folder")
+        if not token.code and token.enrolment[7] != public_key:
+            raise Refused("wrong-key", f"the token lists another key than that in {self.folder}")
+        self.store(token, identity)
+        return self.certify(JOIN)
 
     def answer(self, challenge, audience):
-        trust, data = self.trust(), self.read("certificate.cbor", "run `device.py enrol`")
-        certificate = read_certificate(data)
+        trust, (token, identity), failures = self.trust(), self.load(), Failures()
+        if identity.certificate is None:
+            raise Refused("not-ready", "this device has no certificate: run `device.py join`")
+        certificate = read_certificate(identity.certificate)
         check_generation(certificate.generation, trust)
         check_validity(certificate, time.time())
-        return answer(data, self.fresh_proof(trust, certificate), self.key, trust.domain, challenge, audience)
+        for address in shuffled(token.addresses):
+            with failures.noting(address):
+                proof = ask(address, f"/v1/drl/proof/{token.index}?alg=ed25519")
+                check_proof(read_proof(proof), token.index, trust, time.time(), self.heads)
+                return answer(identity.certificate, proof, self.key, trust.domain, challenge, audience)
+        raise failures.refusal("no-proof")
 
     def judge(self, presentation, challenge, audience, scope):
         return judge(presentation, self.trust(), challenge, audience, scope, time.time(), self.heads)[0]
@@ -145,8 +178,9 @@ def arguments():
     parser = argparse.ArgumentParser(description="A device of a Swarmkeep mesh, under the Ed25519 group key.")
     parser.add_argument("folder", help="folder of this device")
     commands = parser.add_subparsers(dest="command", required=True)
-    commands.add_parser("key", help="create the device's key, and print the public key for the registrar")
-    commands.add_parser("enrol", help="get the first certificate; needs provisioning.json in the folder")
+    commands.add_parser("key", help="create the device's key, and print the public key for a registrar that lists keys")
+    join = commands.add_parser("join", help="get the first certificate")
+    join.add_argument("file", type=Path, help="file with this device's token from `swarmkeep fleet add`")
     commands.add_parser("renew", help="replace the certificate")
     confirm = commands.add_parser("confirm", help="accept new group keys that the mesh's founder has confirmed")
     confirm.add_argument("fingerprint", type=bytes.fromhex, help="as `swarmkeep mesh certify` printed it")
@@ -164,15 +198,13 @@ def main():
     options = arguments()
     device = Device(options.folder)
     if options.command == "key":
-        device.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        if not (device.folder / "key").exists():
-            device.write("key", bytes(SigningKey.generate()))
         print(bytes(device.key.verify_key).hex())
-    elif options.command in ("enrol", "renew"):
-        certificate = device.enrol() if options.command == "enrol" else device.renew()
+    elif options.command in ("join", "renew"):
+        is_join = options.command == "join"
+        certificate = device.join(options.file.read_text("latin-1")) if is_join else device.certify(RENEW)
         print(f"device {certificate.index} is certified for {certificate.scope} until {certificate.expires}")
     elif options.command == "confirm":
-        print(f"this device trusts generation {device.refresh_trust(options.fingerprint).generation}")
+        print(f"this device trusts generation {device.confirm(options.fingerprint).generation}")
     elif options.command == "answer":
         options.file.write_bytes(device.answer(options.challenge, options.audience))
     else:

@@ -82,14 +82,11 @@ def to_sign(protected, domain, payload):
     return encode(["Signature1", protected, domain, payload])
 
 
-def packed(protected, payload, signature):
-    return encode(cbor2.CBORTag(18, [protected, {}, payload, signature]))
-
-
 def sign1(kind, payload, domain, key):
     """Signs with an Ed25519 key of PyNaCl."""
     protected = encode({1: EDDSA, 16: kind})
-    return packed(protected, payload, key.sign(to_sign(protected, domain, payload)).signature)
+    signature = key.sign(to_sign(protected, domain, payload)).signature
+    return encode(cbor2.CBORTag(18, [protected, {}, payload, signature]))
 
 
 class Sign1:

@@ -1,119 +1,69 @@
-"""Requests a certificate from t validators, and combines their signature shares.
+"""The request for a certificate through one member, and the checks of its answer (docs/protocol/small-devices.md)."""
 
-See docs/protocol/certificates.md, section 3.
-"""
-
+from collections import namedtuple
 from hashlib import sha256
 
-from connection import Answered, Connection
-from credential import PRIVATE_CLAIM, check_swarm_signature, read_certificate
-from encoding import CERTIFICATE, EDDSA, REQUEST, Refused, decode, ed25519_key, encode, packed, shaped, sign1, to_sign
-from frost import combine
+from credential import CLOCK_SKEW, check_generation, check_swarm_signature, check_validity, read_certificate
+from encoding import EDDSA, REQUEST, Refused, decode, ed25519_key, encode, reading, shaped, sign1
+from join_token import derive_from_code
 
-ENROL, RENEW = 1, 2
-IDENTITY_KEY = 1
-ROUNDS = 8
+JOIN, RENEW = 1, 2
 
-
-def quorum(seats):
-    """Returns f and t of docs/protocol/statements.md, section 1."""
-    faulty = (seats - 1) // 3
-    return faulty, (seats + faulty) // 2 + 1
+# The stored certificate, and the counter: a period, and the first k that is not used in it.
+Identity = namedtuple("Identity", "certificate period k", defaults=(None, 0, 0))
 
 
-def claims(order, key, device_class, trust):
-    """The certificate's payload, which each validator builds from the request too."""
-    numbers = order["index"].to_bytes(8, "big") + order["period"].to_bytes(8, "big") + order["k"].to_bytes(4, "big")
-    serial = sha256(b"swarmkeep/serial/v1" + trust.mesh_id + numbers).digest()[:16]
-    return encode({
-        4: order["expires"], 5: order["notBefore"], 7: serial, 8: {1: key}, 9: order["scope"],
-        PRIVATE_CLAIM: [trust.generation, order["index"], device_class],
-    })
+def certificate_request(kind, token, identity, key, trust, coordinator, not_before, further=()):
+    """Returns the signed request. `further` has optional entries, such as {16: []} for the X.509 form."""
+    own_key, signer = ed25519_key(bytes(key.verify_key)), key
+    fields = {
+        1: kind, 2: token.index, 3: identity.period, 4: identity.k, 5: not_before, 6: not_before + token.lifetime,
+        7: token.scope, 8: own_key, 9: EDDSA,
+        10: sha256(encode(["swarmkeep/small-device/v1", coordinator.tls_pin])).digest(), **dict(further),
+    }
+    if kind == RENEW:
+        fields[12] = identity.certificate
+    else:
+        fields[11], fields[13] = list(token.enrolment), 1
+        if token.code:
+            fields[19], signer = derive_from_code(token)
+            fields[11][6:8] = 1, bytes(signer.verify_key)
+            subject = token.mesh_id + token.index.to_bytes(8, "big") + encode(own_key)
+            fields[15] = key.sign(sha256(b"swarmkeep/certified-key/v1" + subject).digest()).signature
+    return sign1(REQUEST, encode(fields), trust.domain, signer)
 
 
-def request_certificate(order, identity, device_class, key, trust, save):
-    """Returns the certificate that `order` describes, signed under the Ed25519 group key.
+@reading("answer")
+def next_identity(answer, token, identity, own_key, trust, now):
+    """Returns the Identity to store, if the answer has a new certificate of this device for the COSE_Key `own_key`."""
+    period, k, compact, x509, *_hints = items = shaped(decode(answer, 4608, "answer"), list, "answer")
+    shaped([period, k, compact], [int, range(2**32), bytes], "answer")
+    if len(items) != 7 or x509 is not None and not 1 <= len(shaped(x509, bytes, "answer")) <= 4096:
+        raise Refused("malformed", "the answer does not have the expected form")
+    certificate = read_certificate(compact)
+    check_generation(certificate.generation, trust)
+    check_validity(certificate, now)
+    check_swarm_signature(certificate.signed, trust)
 
-    `identity` has the fields of the request that prove who asks. `save` stores the order before it is sent: the same
-    order yields the same certificate again, while another one would count against the device's quota.
-    """
-    faulty, needed = quorum(len(trust.members))
-    cose_key = ed25519_key(bytes(key.verify_key))
-    excluded = {}
-    for _ in range(ROUNDS):
-        save(order)
-        members = [member for member in trust.members if member.endpoint and member.seat not in excluded]
-        calls, refusals = [], []
-        try:
-            for member in members:
-                if len(calls) == needed:
-                    break
-                try:
-                    calls.append(commit(order, identity, key, cose_key, trust, member))
-                except Refused as reason:
-                    refusals.append(reason)
-            if len(calls) == needed:
-                protected, payload = encode({1: EDDSA, 16: CERTIFICATE}), claims(order, cose_key, device_class, trust)
-                signature, failed = sign(calls, to_sign(protected, trust.domain, payload), trust)
-                if not failed:
-                    certificate = packed(protected, payload, signature)
-                    check_swarm_signature(read_certificate(certificate).signed, trust)
-                    return certificate
-                excluded.update(failed)
-                continue
-        finally:
-            for call in calls:
-                call[1].close()
-        if not correct(order, refusals, faulty):
-            reasons = "; ".join(str(reason) for reason in [*refusals, *excluded.values()])
-            raise Refused("no-quorum", f"{len(calls)} of {needed} validators agreed: {reasons}")
-    raise Refused("no-quorum", f"no certificate after {ROUNDS} rounds")
+    numbers = token.index.to_bytes(8, "big") + period.to_bytes(8, "big") + k.to_bytes(4, "big")
+    checks = {
+        "counter": k == (identity.k if period == identity.period else 0),
+        "serial": certificate.serial == sha256(b"swarmkeep/serial/v1" + token.mesh_id + numbers).digest()[:16],
+        "key": certificate.key == own_key,
+        "scope": certificate.scope == token.scope,
+        "index": certificate.index == token.index,
+        "class": certificate.device_class == token.device_class,
+        "lifetime": certificate.expires - certificate.not_before <= token.lifetime,
+        "start": certificate.not_before >= earliest_start(identity, trust, now),
+    }
+    for field, is_right in checks.items():
+        if not is_right:
+            raise Refused("wrong-certificate", f"the certificate does not have the requested {field}")
+    return Identity(compact, period, k + 1)
 
 
-def commit(order, identity, key, cose_key, trust, member):
-    """Sends the request to one validator, bound to its connection, and returns its commitments."""
-    connection = Connection(member.endpoint, trust, member)
-    try:
-        payload = {
-            2: order["index"], 3: order["period"], 4: order["k"], 5: order["notBefore"], 6: order["expires"],
-            7: order["scope"], 8: cose_key, 9: EDDSA, 10: connection.binding, **identity,
-        }
-        body = connection.request("POST", "/v1/issue", sign1(REQUEST, encode(payload), trust.domain, key))
-        seat, session, hiding, binding = shaped(decode(body, 1024, "response"), [int, 16, 32, 32], "response")
-        if seat != member.seat:
-            raise Refused("malformed", f"{member.endpoint} answered for another seat")
-        return member, connection, session, [seat, hiding, binding]
-    except Refused:
-        connection.close()
-        raise
-
-
-def sign(calls, message, trust):
-    """Second round: returns the signature, and the reason against each seat that prevented it."""
-    commitments = sorted(commitment for _, _, _, commitment in calls)
-    shares, failed = {}, {}
-    for member, connection, session, _ in calls:
-        try:
-            body = connection.request("POST", "/v1/frost/sign", encode([session, commitments]))
-            _, shares[member.seat], _ = shaped(decode(body, 1024, "share"), [int, 32, 64], "share")
-        except Refused as reason:
-            failed[member.seat] = reason
-    if failed:
-        return None, failed
-    keys = {member.seat: member.share_key for member, _, _, _ in calls}
-    signature, invalid = combine(message, trust.group_key, commitments, shares, keys)
-    return signature, {seat: Refused("bad-signature", f"seat {seat} sent an invalid share") for seat in invalid}
-
-
-def correct(order, refusals, faulty):
-    """Adapts the order if more than f validators give the same reason; fewer may lie."""
-    for code, field, detail in (("wrong-period", "period", "current"), ("serial-taken", "k", "next")):
-        values = [reason.details.get(detail) for reason in refusals
-                  if isinstance(reason, Answered) and reason.code == code]
-        values = sorted(value for value in values if type(value) is int and 0 <= value < 2**32)
-        if len(values) > faulty:
-            order[field] = values[0]
-            if field == "period":
-                order["k"] = 0
-            return True
-    return False
+def earliest_start(identity, trust, now):
+    """A new certificate has to begin after the stored one, so that a replayed answer cannot pass as a renewal."""
+    stored = identity.certificate and read_certificate(identity.certificate)
+    counts = stored and stored.generation >= trust.generation and stored.not_before <= now + CLOCK_SKEW
+    return stored.not_before + 1 if counts else 0

@@ -1,25 +1,18 @@
 """Checks this client against the examples in bytes of the protocol: python3 -m unittest"""
 
 import json
-import tempfile
 import unittest
 from pathlib import Path
 from types import SimpleNamespace
-from unittest import mock
 
 import cbor2
-from cryptography import x509
 from nacl.signing import SigningKey
 
-from connection import check_member
 from credential import check_proof, is_revoked, read_certificate, read_proof
-from device import Device
-from encoding import CERTIFICATE, EDDSA, REQUEST, Refused, encode, ed25519_key, sign1, to_sign
-from frost import combine
+from encoding import CERTIFICATE, REQUEST, Refused, encode, ed25519_key, sign1
 from heads import HeadMemory
 from presentation import answer, judge
-from provisioning import Pins, read_provisioning
-from trust import MESH_EXTENSION, read_mesh_extension, read_trust
+from trust import MESH_EXTENSION, Pins, read_mesh_extension, read_trust
 
 EXAMPLES = Path(__file__).parents[2] / "docs" / "examples"
 
@@ -64,18 +57,6 @@ class Examples(unittest.TestCase):
         key = SigningKey(data("enrolment", "deviceSecret"))
         request = sign1(REQUEST, data("enrolment", "payload"), self.trust.domain, key)
         self.assertEqual(request, data("enrolment", "request"))
-
-    def test_combines_the_shares_of_the_example(self):
-        renewal = example("renewal")
-        listed = [cbor2.loads(bytes.fromhex(text)) for text in renewal["commitmentAnswers"]]
-        shares = {entry[0]: entry[1] for entry in (cbor2.loads(bytes.fromhex(text)) for text in renewal["shareAnswers"])}
-        commitments = [(seat, hiding, binding) for seat, _, hiding, binding in listed]
-        keys = {member.seat: member.share_key for member in self.trust.members}
-        message = data("certificate-ed25519", "sigStructure")
-        signature, invalid = combine(message, self.trust.group_key, commitments, shares, keys)
-        self.assertEqual((renewal["certificate"][-128:], []), (signature.hex(), invalid))
-        shares[2] = shares[1]
-        self.assertEqual(combine(message, self.trust.group_key, commitments, shares, keys)[1], [2])
 
     def test_refuses_a_forged_certificate(self):
         thief = SigningKey.generate()
@@ -145,44 +126,6 @@ class Examples(unittest.TestCase):
             changed[place] ^= 0x0F
             with self.subTest(place), self.assertRaises(Refused):
                 read_trust(encode({**content, 2: [bytes(changed)]}), PINS, NOW)
-
-    def test_refuses_a_server_with_an_unknown_key_algorithm(self):
-        ed25519, unknown = bytes.fromhex("06032b6570"), bytes.fromhex("06032b657f")
-        certificate = x509.load_der_x509_certificate(cbor2.loads(BUNDLE)[2][-1].replace(ed25519, unknown))
-        self.refused("malformed", check_member, certificate, self.trust, self.trust.members[0])
-
-    def test_refuses_a_commitment_that_is_no_point(self):
-        self.refused("malformed", combine, b"", self.trust.group_key, [(1, bytes(32), bytes(32))], {}, {})
-
-    def test_stores_no_committee_list_of_an_interceptor(self):
-        content = cbor2.loads(BUNDLE)
-        protected, _, payload, signature = cbor2.loads(content[3]).value
-        listed = cbor2.loads(payload)
-        for entry in listed[5]:
-            entry[2] = "attacker.example:7400"
-        forged = encode({**content, 3: encode(cbor2.CBORTag(18, [protected, {}, encode(listed), signature]))})
-
-        def connect(endpoint, trust=None, member=None):
-            is_attacker = is_intercepted or endpoint.startswith("attacker.")
-            if is_attacker and member is not None:
-                raise Refused("not-certified", "the attacker has no validator's certificate")
-            return mock.Mock(request=lambda *_: forged if is_attacker else BUNDLE)
-
-        delivery = SimpleNamespace(pins=PINS, validators=["validator.example:7400"])
-        with tempfile.TemporaryDirectory() as folder, mock.patch.object(Device, "provisioning", delivery), \
-                mock.patch("time.time", lambda: NOW), mock.patch("device.Connection", connect):
-            device, stored = Device(folder), Path(folder) / "bundle.cbor"
-            is_intercepted = True
-            self.refused("unreachable", device.refresh_trust)
-            self.assertFalse(stored.exists())
-            # A device that has stored such a list returns to the validators of its provisioning file.
-            is_intercepted = False
-            stored.write_bytes(forged)
-            self.assertEqual((device.refresh_trust(), stored.read_bytes()), (self.trust, BUNDLE))
-
-    def test_names_the_field_that_a_provisioning_file_lacks(self):
-        for text in (b"{", b"[]", b"{}", b'{"format": "swarmkeep-device/2"}'):
-            self.refused("bad-provisioning", read_provisioning, text)
 
 
 if __name__ == "__main__":

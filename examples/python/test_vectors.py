@@ -8,16 +8,20 @@ from pathlib import Path
 from types import SimpleNamespace
 from unittest import mock
 
+import cbor2
+from nacl.signing import SigningKey
+
 from device import Device
-from encoding import EDDSA, Refused, ed25519_key, verify
+from encoding import EDDSA, Refused, ed25519_key, encode, verify
 from heads import HeadMemory
+from issuance import JOIN, RENEW, Identity, certificate_request, next_identity
+from join_token import derive_from_code, read_token
 from message import verify_message
 from presentation import judge
-from provisioning import Pins
-from trust import next_trust, read_trust
+from trust import Pins, next_trust, read_trust
 
 FILE = json.loads((Path(__file__).parents[2] / "docs" / "protocol" / "vectors.json").read_text(encoding="utf-8"))
-TEXTS = {"name", "expect", "audience", "scope", "scopeRule"}
+TEXTS = {"name", "expect", "audience", "scope", "scopeRule", "token", "serialNumber", "code", "ticket"}
 
 
 def to_bytes(text):
@@ -75,6 +79,45 @@ def run_message(case, memory):
                    now=case.now, own_proof=case.proof, grace=case.graceSeconds, exact_scope=case.scopeRule == "equal")
 
 
+def run_token(case):
+    token = read_token(case.token)
+    ticket, key = derive_from_code(token) if token.code else (None, None)
+    assert (ticket, key and bytes(key.verify_key)) == (case.ticket, case.codeKey)
+    keys, former = case.groupKeys, case.groupKeys.get("former")
+    assert list(token) == [
+        case.serialNumber, case.issued, case.code and [case.code, case.codeExpires], case.index,
+        cbor2.loads(case.enrolment), case.scope, case.lifetime, case.period, case.addresses, case.meshId, case.chainId,
+        case.anchor, case.registry, case.revocationList, case.rootFingerprint, case.laterRoot, keys["generation"],
+        pair_of(keys), former and [pair_of(former), former["since"]],
+    ]
+
+
+def pair_of(keys):
+    return [to_bytes(keys["bls"]), to_bytes(keys["ed25519"])]
+
+
+def run_issuance(case):
+    token, identity = read_token(case.token), Identity(case.certificate, case.period, case.k)
+    trust = next_trust(None, case.bundle, token.pins, case.now)
+    # This device's own key is always Ed25519.
+    if case.algorithm == EDDSA:
+        assert case.request == certificate_request(RENEW if case.certificate else JOIN, token, identity,
+                                                   SigningKey(case.secret), trust, trust.members[case.seat - 1],
+                                                   case.now, {16: []})
+    own_key = cbor2.loads(cbor2.loads(case.request).value[2])[8]
+    assert next_identity(case.answer, token, identity, own_key, trust, case.now)[1:] == (case.nextPeriod, case.nextK)
+
+
+def with_endpoints(bundle, endpoint):
+    """Changes the committee list, as anybody on the wire can."""
+    content = cbor2.loads(bundle)
+    protected, _, payload, signature = cbor2.loads(content[3]).value
+    listed = cbor2.loads(payload)
+    for entry in listed[5]:
+        entry[2] = endpoint
+    return encode({**content, 3: encode(cbor2.CBORTag(18, [protected, {}, encode(listed), signature]))})
+
+
 class Vectors(unittest.TestCase):
     def check(self, case, run, *state):
         """This device has none of the features in `needs`. It may refuse those cases, but accepts no forgery.
@@ -124,23 +167,63 @@ class Vectors(unittest.TestCase):
                 if self.check(step, run_update, device):
                     break
 
+    def test_tokens(self):
+        for case in cases("tokens"):
+            self.check(case, run_token)
+
+    def test_joins_and_renewals(self):
+        for case in cases("joins") + cases("renewals"):
+            if "x509" not in case.needs and case.groupAlgorithm == EDDSA:
+                self.check(case, run_issuance)
+
+    def test_a_device_joins_despite_an_interceptor_and_keeps_its_addresses(self):
+        [case] = [one for one in cases("joins") if one.name == "by code, with an Ed25519 key"]
+        given, forged = read_token(case.token), with_endpoints(case.bundle, "attacker.example:7400")
+
+        def ask(address, path, body=None):
+            if body is None:
+                return forged if address in intercepted else case.bundle
+            return b"" if address.startswith("attacker.") else case.answer
+
+        with tempfile.TemporaryDirectory() as folder, mock.patch("device.ask", ask), \
+                mock.patch("device.shuffled", list), mock.patch("time.time", lambda: case.now):
+            device, intercepted = Device(folder), given.addresses
+            device.write("key", case.secret)
+            self.assertRaisesRegex(Refused, "^no-certificate", device.join, case.token)
+            self.assertEqual((device.load(), device.has("bundle.cbor")), ((given, Identity()), False))
+            intercepted = given.addresses[:1]
+            device.join(case.token)
+            token, identity = device.load()
+            self.assertEqual((token.code, identity.k), (None, 1))
+            self.assertLessEqual(set(given.addresses), set(token.addresses))
+            self.assertRaisesRegex(Refused, "wrong-certificate", device.certify, RENEW)
+
+    def test_a_device_takes_no_token_of_another_key_or_device(self):
+        tokens = {case.name: case.token for case in cases("tokens")}
+        with tempfile.TemporaryDirectory() as folder:
+            device = Device(folder)
+            self.assertRaisesRegex(Refused, "^wrong-key", device.join, tokens["a listed Ed25519 key"])
+            device.store(read_token(tokens["a listed key with a whole path"]), Identity())
+            device.write("bundle.cbor", b"")
+            self.assertRaisesRegex(Refused, "^join-token-foreign", device.join, tokens["with a code"])
+
     def test_a_device_keeps_its_keys_and_heads_in_its_folder(self):
         [recovery] = [steps for steps in sequences("updates") if steps[0].name.startswith("a recovery:")]
         [hold] = [steps for steps in sequences("memories") if steps[0].name.startswith("a hold and its release:")]
 
         def offer(step):
-            def fetch(_, path, servers, check, trust=None):
-                return step.bundle, check(step.bundle)
-
-            with mock.patch.object(Device, "fetch", fetch):
-                Device(folder).refresh_trust(step.recovered)
+            with mock.patch("device.ask", lambda *_: step.bundle):
+                try:
+                    Device(folder).confirm(step.recovered)
+                except Refused as refusal:
+                    # The device names the reason of each address: "no-bundle: ADDRESS: CODE: ...".
+                    raise Refused(str(refusal).split(": ")[2], "") from None
 
         def show(step):
             Device(folder).judge(step.presentation, step.challenge, step.audience, step.scope)
 
-        delivery = SimpleNamespace(pins=pins_of(recovery[0]), validators=[])
-        with tempfile.TemporaryDirectory() as folder, mock.patch.object(Device, "provisioning", delivery), \
-                mock.patch("time.time", lambda: recovery[0].now):
+        with tempfile.TemporaryDirectory() as folder, mock.patch("time.time", lambda: recovery[0].now):
+            Device(folder).store(read_token(cases("tokens")[0].token)._replace(addresses=["v:1"]), Identity())
             self.check(recovery[0], offer)
             for step in hold:
                 self.check(step, show)

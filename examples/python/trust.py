@@ -23,12 +23,21 @@ ENDPOINT = re.compile(r"(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+):[0-9]{1,5}|")
 
 
 @dataclass(frozen=True)
+class Pins:
+    root_fingerprint: bytes
+    mesh_id: bytes
+    chain_id: int
+    anchor: bytes
+    group_key: tuple = None  # generation, Ed25519 key and BLS key in the token
+    later_root: bytes = None
+    contracts: tuple = None  # ValidatorRegistry and RevocationList
+
+
+@dataclass(frozen=True)
 class Member:
     seat: int
-    account: bytes
     endpoint: str
     tls_pin: bytes
-    share_key: bytes
 
 
 @dataclass(frozen=True)
@@ -63,7 +72,7 @@ def next_trust(last, bundle, pins, now, confirmed=None):
     trust = read_trust(bundle, pins, now)
     known = (last.generation, last.group_key, last.bls_key) if last else pins.group_key
     if known is None and pins.later_root is not None:
-        raise Refused("root-old", "the first root is replaced, and the provisioning file has no group keys")
+        raise Refused("root-old", "the first root is replaced, and no group keys are pinned")
     if last and last.domain != trust.domain:
         raise Refused("wrong-mesh", "the bundle belongs to another mesh, chain or contract than the last one")
     contracts = last.contracts if last else pins.contracts
@@ -134,7 +143,7 @@ def read_trust(bundle, pins, now):
 def read_members(data, trust):
     """Reads the committee list without its signature, which is of BLS12-381.
 
-    Connections are authenticated by the member's certificate instead, and results by the group key.
+    Anybody can have forged the list, so it says only where to ask. The group key authenticates the answers.
     """
     payload = decode(Sign1(data, COMMITTEE, 24_576, "committee list").payload, 24_576, "committee list")
     content = shaped(payload, {1: int, 2: int, 3: int, 4: int, 5: list}, "committee list")
@@ -145,7 +154,7 @@ def read_members(data, trust):
     if not seats or seats != sorted(set(seats)) or not all(texts):
         raise Refused("malformed", "the committee list has invalid seats, endpoints or scopes")
     check_generation(content[1], trust, "committee list")
-    return tuple(Member(seat, account, endpoint, pin, key) for seat, account, endpoint, pin, _, _, key in entries)
+    return tuple(Member(seat, endpoint, pin) for seat, _, endpoint, pin, *_ in entries)
 
 
 def read_cross_certificate(der, root):

@@ -215,8 +215,7 @@ sys.path.insert(0, sys.argv[1])
 from encoding import Refused
 from heads import HeadMemory
 from message import verify_message
-from provisioning import Pins
-from trust import read_trust
+from trust import Pins, read_trust
 given = json.load(sys.stdin)
 pins = Pins(chain_id=given["chain"], **{name: bytes.fromhex(text) for name, text in given["pins"].items()})
 trust = read_trust(bytes.fromhex(given["bundle"]), pins, given["now"])

@@ -38,7 +38,6 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
 
   // Signed bytes and code that begin like a command.
   "docs/protocol/ledger.md": "of",
-  "examples/python/provisioning.py": "and",
   "src/chain/roster.ts": "replacement",
 
   // A former spelling, and options of a command that the text does not name.

@@ -12,7 +12,7 @@ const PYTHON = "/usr/bin/python3";
 const INSTALLED = "import sys, importlib.util as u; sys.exit(not all(map(u.find_spec, sys.argv[1:])))";
 
 describe("the vectors, in the Python example", () => {
-  if (spawnSync(PYTHON, ["-c", INSTALLED, "cbor2", "Cryptodome", "cryptography", "nacl", "OpenSSL"]).status !== 0) {
+  if (spawnSync(PYTHON, ["-c", INSTALLED, "cbor2", "Cryptodome", "cryptography", "nacl"]).status !== 0) {
     it.skip("install the packages of examples/python/README.md to run the vectors in Python");
     return;
   }
@@ -20,6 +20,6 @@ describe("the vectors, in the Python example", () => {
   it("have their results, and no forgery is accepted where it lacks a feature", async () => {
     const { code, stderr } = await run("env", ["-C", FOLDER, PYTHON, "-B", "-m", "unittest", "test_vectors"], "", 300);
     expect(code, stderr).to.equal(0);
-    expect(stderr).to.match(/Ran 7 tests/);
+    expect(stderr).to.match(/Ran 11 tests/);
   });
 });
