@@ -4,6 +4,7 @@ import { expect } from "chai";
 import { decodeBundle, verifyBundle } from "../../../../src/ca/core/bundle.js";
 import { generationsFrom } from "../../../../src/ca/core/bundle-from.js";
 import { type TrustPins, nextBundle } from "../../../../src/ca/core/next-bundle.js";
+import { plainBundleRoute } from "../../../../src/ca/node/public-routes.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { checks } from "../../../device/mesh-fixture.js";
 import { codeOfCall } from "../../../errors.js";
@@ -67,6 +68,27 @@ describe("a trust bundle from a generation on", () => {
     expect(decodeBundle(await mesh.bundle(0)).crossCertificates).to.have.length(3);
     const pins = { rootFingerprint: mesh.world.rootFingerprint, now: NOW };
     expect(verifyBundle(await mesh.bundle(99), pins, checks).generations).to.have.length(2);
+  });
+
+  it("is the answer to the parameter from", async () => {
+    for (const _ of [2, 3]) await mesh.rekey();
+    const [expected, { projection, roots }] = [await mesh.bundle(3), mesh.world];
+    const member = { signingStatus: { projection }, nowSeconds: () => NOW };
+    const route = plainBundleRoute(member as never, { roots, listPath: mesh.listPath } as never);
+    const conditions = { ifNoneMatch: undefined, ifModifiedSince: undefined };
+    const { body } = await route.handle({ query: new Map([["from", "3"]]), parameters: {}, conditions });
+    expect(body).to.deep.equal(expected);
+  });
+
+  it("can begin at keys that only a replaced root has certified", () => {
+    const successions = [2, 3].map((generation) => link(group(generation - 1), group(generation)));
+    const earlier = [1, 2].map((generation) => ({ generation, ...group(generation).keys }));
+    const served = generationsFrom(
+      3,
+      { certified: new Map([[3, "cross 3"]]), successions },
+      { generation: 3, earlier },
+    );
+    expect(served.successions).to.deep.equal(successions.slice(1));
   });
 
   it("keeps the certificate of the keys that signed the root history", () => {

@@ -40,6 +40,7 @@ export async function servedMesh() {
   let [generation, tick] = [1, 0];
   const mesh = {
     world,
+    listPath,
     /** The group keys in office. */
     get group(): Group {
       return group(generation);
