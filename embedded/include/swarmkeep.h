@@ -132,7 +132,7 @@ typedef struct {
 
   /* Only a token with a code needs these three. They may be null on a device whose key is listed. */
   bool (*hkdf_sha256)(sk_bytes secret, sk_bytes salt, sk_bytes info, uint8_t *out, size_t size);
-  bool (*seed_public_key)(const uint8_t seed[32], uint8_t key[32]);                     /* Ed25519 */
+  bool (*seed_public_key)(const uint8_t seed[32], uint8_t key[32]);                   /* Ed25519 */
   bool (*seed_sign)(const uint8_t seed[32], sk_bytes message, uint8_t signature[64]); /* Ed25519 */
 
   /*

@@ -69,10 +69,15 @@ sk_status sk_compact_decode(sk_bytes encoded, sk_compact *compact) {
 
 /* ---- The X.509 form ---- */
 
-#define OID_MEMBER SK_TEXT(OID_SWARMKEEP "\x82\xb6\x40\x83\x94\x35\x81\xf3\x33\x81\x85\x76\x82\x92\x1b\x83\x8d\x86\x5a\xb7\xfb\x75")
-#define OID_SERVER SK_TEXT(OID_SWARMKEEP "\x83\x80\x60\x82\xd1\x32\x83\x8b\x62\x81\x93\x0b\x82\x8b\x28\x83\xec\x96\x69\x87\xde\xf0\x08")
-#define OID_TWIN SK_TEXT(OID_SWARMKEEP "\x81\xcc\x50\x82\xef\x66\xbd\x27\x81\x9c\x42\x82\xe3\x7e\x87\x8f\x87\x5d\x82\x8a\xc4\x49")
-#define OID_ORIGINAL_END SK_TEXT(OID_SWARMKEEP "\x83\xe9\x42\x82\xd2\x7e\x83\x9f\x36\x81\x99\x21\x82\xf7\x5a\xc2\x81\x74\x81\x87\x97\x7a")
+#define OID_MEMBER \
+  SK_TEXT(OID_SWARMKEEP "\x82\xb6\x40\x83\x94\x35\x81\xf3\x33\x81\x85\x76\x82\x92\x1b\x83\x8d\x86\x5a\xb7\xfb\x75")
+#define OID_SERVER                                                                                                 \
+  SK_TEXT(OID_SWARMKEEP "\x83\x80\x60\x82\xd1\x32\x83\x8b\x62\x81\x93\x0b\x82\x8b\x28\x83\xec\x96\x69\x87\xde\xf0" \
+                        "\x08")
+#define OID_TWIN \
+  SK_TEXT(OID_SWARMKEEP "\x81\xcc\x50\x82\xef\x66\xbd\x27\x81\x9c\x42\x82\xe3\x7e\x87\x8f\x87\x5d\x82\x8a\xc4\x49")
+#define OID_ORIGINAL_END \
+  SK_TEXT(OID_SWARMKEEP "\x83\xe9\x42\x82\xd2\x7e\x83\x9f\x36\x81\x99\x21\x82\xf7\x5a\xc2\x81\x74\x81\x87\x97\x7a")
 
 enum { SIGNS_CERTIFICATES_OR_LISTS = 0x06 };
 
@@ -98,8 +103,8 @@ static sk_status read_claims(sk_leaf *leaf) {
 
 /* Checks 4 to 6. */
 static sk_status check_kind(const sk_leaf *leaf) {
-  const sk_bytes other_kinds[] = {OID_NAME_CONSTRAINTS, OID_MEMBER, OID_SERVER, OID_GROUP_KEYS, OID_TWIN,
-                                  OID_ORIGINAL_END};
+  const sk_bytes other_kinds[] = {OID_NAME_CONSTRAINTS, OID_MEMBER, OID_SERVER,
+                                  OID_GROUP_KEYS,       OID_TWIN,   OID_ORIGINAL_END};
   sk_status status = leaf->x509.key.size == 33 ? SK_MALFORMED : SK_OK;
   for (sk_reader list = {leaf->x509.extensions, &status}; sk_more(&list);) {
     sk_reader item = sk_der_enter(&list, DER_SEQUENCE);
@@ -123,10 +128,10 @@ static sk_status check_usages(const sk_leaf *leaf) {
   if ((bits.rest.data[0] & SIGNS_CERTIFICATES_OR_LISTS) != 0) sk_fail(&bits, SK_WRONG_KIND);
 
   const sk_bytes too_wide[] = {
-    SK_TEXT("\x2b\x06\x01\x05\x05\x07\x03\x09"),         /* OCSPSigning */
-    SK_TEXT("\x55\x1d\x25\0"),                           /* anyExtendedKeyUsage */
-    SK_TEXT("\x2b\x06\x01\x04\x01\x82\x37\x0a\x03\x03"), /* msSGC */
-    SK_TEXT("\x60\x86\x48\x01\x86\xf8\x42\x04\x01"),     /* nsSGC */
+      SK_TEXT("\x2b\x06\x01\x05\x05\x07\x03\x09"),         /* OCSPSigning */
+      SK_TEXT("\x55\x1d\x25\0"),                           /* anyExtendedKeyUsage */
+      SK_TEXT("\x2b\x06\x01\x04\x01\x82\x37\x0a\x03\x03"), /* msSGC */
+      SK_TEXT("\x60\x86\x48\x01\x86\xf8\x42\x04\x01"),     /* nsSGC */
   };
   sk_reader purposes = open_extension(leaf, OID_PURPOSES, DER_SEQUENCE, &status);
   do {

@@ -117,10 +117,10 @@ typedef struct {
   bool is_optional;    /* its failure is no problem */
 } sk_task;
 
-extern const sk_task sk_bundle_task, sk_time_task;                      /* task_trust.c */
-extern const sk_task sk_certificate_task;                               /* task_certificate.c */
+extern const sk_task sk_bundle_task, sk_time_task;                     /* task_trust.c */
+extern const sk_task sk_certificate_task;                              /* task_certificate.c */
 extern const sk_task sk_authority_task, sk_link_task, sk_company_task; /* task_chain.c */
-extern const sk_task sk_standing_task, sk_list_task;                    /* task_revocation.c */
+extern const sk_task sk_standing_task, sk_list_task;                   /* task_revocation.c */
 
 /* Returns when the stored certificate has to be renewed. */
 uint64_t sk_renewal_time(const sk_device *device, const sk_compact *compact);

@@ -16,10 +16,10 @@
 #define SK_COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 /* Returns from the calling function unless the result is SK_OK. */
-#define SK_TRY(call)                      \
-  do {                                    \
-    const sk_status tried = (call);       \
-    if (tried != SK_OK) return tried;     \
+#define SK_TRY(call)                  \
+  do {                                \
+    const sk_status tried = (call);   \
+    if (tried != SK_OK) return tried; \
   } while (0)
 
 /* The largest integer of the protocol. Sums of a few such numbers cannot overflow. */

@@ -95,11 +95,13 @@ void sk_follow_hints(sk_device *device, const sk_response *response, sk_status r
   if (has_left_office || has_news(&device->trust, response->headers) || suggests_old_bundle(result, code)) {
     sk_want_bundle(device);
   }
-  if (suggests_wrong_time(result, code)) session->time_due_ms = sk_min(session->time_due_ms, session->time_hints_from_ms);
+  if (suggests_wrong_time(result, code))
+    session->time_due_ms = sk_min(session->time_due_ms, session->time_hints_from_ms);
   const bool claims_listing = sk_equal(code, SK_TEXT("revoked")) || sk_equal(code, SK_TEXT("on-hold"));
   if (claims_listing && session->task == TASK_CERTIFICATE && device->state.standing != SK_STANDING_LISTED) {
     session->standing_due_ms = 0;
   }
   if (session->task == TASK_COMPANY) return;
-  session->company_hint = sk_max(session->company_hint, sk_header_number(response->headers, SK_TEXT("swarmkeep-company:")));
+  session->company_hint =
+      sk_max(session->company_hint, sk_header_number(response->headers, SK_TEXT("swarmkeep-company:")));
 }

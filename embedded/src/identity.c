@@ -1,7 +1,9 @@
 /* Puts the stored certificates together for TLS software, as they apply at this time. */
 #include "device.h"
 
-uint64_t sk_mark(sk_bytes certificate) { return certificate.size < 8 ? 0 : sk_number(sk_from(certificate, certificate.size - 8)); }
+uint64_t sk_mark(sk_bytes certificate) {
+  return certificate.size < 8 ? 0 : sk_number(sk_from(certificate, certificate.size - 8));
+}
 
 static bool has_key(const sk_port *port, sk_bytes encoded, sk_bytes key) {
   sk_x509 certificate;
@@ -69,18 +71,18 @@ static void add_anchors(const sk_device *device, uint64_t now, sk_identity *iden
 sk_status sk_get_identity(const sk_device *device, sk_identity *identity) {
   const sk_state *state = &device->state;
   *identity = (sk_identity){
-    .mesh_id = device->token.pins.place.mesh_id,
-    .index = device->token.index,
-    .scope = device->token.scope,
-    .key = (sk_key)state->key,
-    .generation = state->bundle.size > 0 ? device->trust.group.generation : device->token.pins.group.generation,
-    .epoch = device->trust.committee.epoch,
-    .now = sk_now(device),
-    .compact = state->compact,
-    .standing = (sk_standing)state->standing,
-    .standing_at = state->head.issued,
-    .list_issued = device->list.issued,
-    .list_expires = device->list.expires,
+      .mesh_id = device->token.pins.place.mesh_id,
+      .index = device->token.index,
+      .scope = device->token.scope,
+      .key = (sk_key)state->key,
+      .generation = state->bundle.size > 0 ? device->trust.group.generation : device->token.pins.group.generation,
+      .epoch = device->trust.committee.epoch,
+      .now = sk_now(device),
+      .compact = state->compact,
+      .standing = (sk_standing)state->standing,
+      .standing_at = state->head.issued,
+      .list_issued = device->list.issued,
+      .list_expires = device->list.expires,
   };
   if (device->writes == 0) return SK_NOT_JOINED;
   sk_compact compact;

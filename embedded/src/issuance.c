@@ -37,9 +37,10 @@ static bool derive(const sk_port *port, const sk_token *token, code_key *derived
   uint8_t secret[48] = {0};
   const sk_bytes mesh_id = token->pins.place.mesh_id;
   const bool is_derived =
-    port->hkdf_sha256(token->code, mesh_id, SK_TEXT("swarmkeep/first-boot/v1"), secret, sizeof secret) &&
-    port->hkdf_sha256(SK_BYTES(secret, 32), SK_ARRAY(no_salt), SK_TEXT("swarmkeep/manifest-key/v1"), derived->seed, 32) &&
-    port->seed_public_key(derived->seed, derived->public_key);
+      port->hkdf_sha256(token->code, mesh_id, SK_TEXT("swarmkeep/first-boot/v1"), secret, sizeof secret) &&
+      port->hkdf_sha256(SK_BYTES(secret, 32), SK_ARRAY(no_salt), SK_TEXT("swarmkeep/manifest-key/v1"), derived->seed,
+                        32) &&
+      port->seed_public_key(derived->seed, derived->public_key);
   sk_put_hex(&SK_WRITER(derived->ticket), SK_BYTES(secret + 32, 16));
   sk_wipe(secret, sizeof secret);
   return is_derived;

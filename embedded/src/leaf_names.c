@@ -27,7 +27,7 @@ static bool begins_like(sk_bytes text, sk_bytes word, bool is_uri) {
     if (text.size == 0) return false;
     uint8_t c = text.data[0];
     const bool is_escape =
-      is_uri && c == '%' && text.size >= 3 && hex_value(text.data[1]) >= 0 && hex_value(text.data[2]) >= 0;
+        is_uri && c == '%' && text.size >= 3 && hex_value(text.data[1]) >= 0 && hex_value(text.data[2]) >= 0;
     if (is_escape) c = (uint8_t)(16 * hex_value(text.data[1]) + hex_value(text.data[2]));
     if (sk_to_lower(c) != word.data[i]) return false;
     text = sk_from(text, is_escape ? 3 : 1);

@@ -13,10 +13,9 @@ enum {
 };
 
 static const sk_task *const tasks[TASK_COUNT] = {
-  [TASK_BUNDLE] = &sk_bundle_task,       [TASK_TIME] = &sk_time_task,
-  [TASK_AUTHORITY] = &sk_authority_task, [TASK_LINK] = &sk_link_task,
-  [TASK_STANDING] = &sk_standing_task,   [TASK_CERTIFICATE] = &sk_certificate_task,
-  [TASK_COMPANY] = &sk_company_task,     [TASK_LIST] = &sk_list_task,
+    [TASK_BUNDLE] = &sk_bundle_task,   [TASK_TIME] = &sk_time_task,         [TASK_AUTHORITY] = &sk_authority_task,
+    [TASK_LINK] = &sk_link_task,       [TASK_STANDING] = &sk_standing_task, [TASK_CERTIFICATE] = &sk_certificate_task,
+    [TASK_COMPANY] = &sk_company_task, [TASK_LIST] = &sk_list_task,
 };
 
 static uint64_t due_ms(const sk_device *device, unsigned task) {
@@ -92,13 +91,13 @@ static bool send_next(sk_device *device, unsigned task, sk_action *action) {
   sk_progress *progress = &session->progress[task];
   if (progress->tried == 0) progress->problem = SK_OK;
   sk_action request = {
-    .kind = SK_SEND,
-    .host = device->host,
-    .path = device->path,
-    .answer_limit = (size_t)sk_max(tasks[task]->answer_limit, SK_REFUSAL_LIMIT),
-    .timeout_ms = TIMEOUT_MS,
-    .is_list = task == TASK_LIST,
-    .refusal = "",
+      .kind = SK_SEND,
+      .host = device->host,
+      .path = device->path,
+      .answer_limit = (size_t)sk_max(tasks[task]->answer_limit, SK_REFUSAL_LIMIT),
+      .timeout_ms = TIMEOUT_MS,
+      .is_list = task == TASK_LIST,
+      .refusal = "",
   };
   if (!choose_server(device, task, &request)) return false;
   sk_writer path = SK_WRITER(device->path);

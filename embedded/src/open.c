@@ -3,6 +3,12 @@
 
 enum { SMALLEST_BUFFER = 1024 };
 
+/* C99 has no alignof. */
+typedef struct {
+  char before;
+  uint64_t number;
+} alignment;
+
 static bool is_complete(const sk_port *port) {
   return port->random && port->sha256 && port->keccak256 && port->verify_ed25519 && port->verify_p256 &&
          port->verify_bls && port->expand_p256 && port->expand_bls && port->public_key && port->sign &&
@@ -11,7 +17,7 @@ static bool is_complete(const sk_port *port) {
 
 sk_status sk_open(sk_device **opened, const sk_port *port, const sk_options *options, void *work, size_t work_size) {
   *opened = NULL;
-  if (!is_complete(port) || (uintptr_t)work % sizeof(void *) != 0) return SK_BAD_CALL;
+  if (!is_complete(port) || (uintptr_t)work % offsetof(alignment, number) != 0) return SK_BAD_CALL;
   if (work_size < sizeof(sk_device) + SMALLEST_BUFFER) return SK_NO_ROOM;
   sk_device *device = memset(work, 0, sizeof *device);
   device->port = port;
@@ -41,7 +47,7 @@ static sk_status take_token(sk_device *device, sk_bytes text, sk_writer *content
   sk_token token;
   SK_TRY(sk_token_decode(device->port, text, content, &token));
   const bool is_same_device =
-    token.index == device->token.index && sk_equal(token.pins.place.mesh_id, device->token.pins.place.mesh_id);
+      token.index == device->token.index && sk_equal(token.pins.place.mesh_id, device->token.pins.place.mesh_id);
   if (!is_same_device && device->state.compact.size > 0) return SK_TOKEN_FOREIGN;
   SK_TRY(check_key(device, &token, key));
   uint8_t hash[32];

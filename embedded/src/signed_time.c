@@ -1,6 +1,6 @@
 /*
- * The time on which t members agree (docs/protocol/agent.md, section 1). Offsets count half milliseconds, so that half a
- * round trip needs no rounding.
+ * The time on which t members agree (docs/protocol/agent.md, section 1). Offsets count half milliseconds, so that half
+ * a round trip needs no rounding.
  */
 #include "verify.h"
 

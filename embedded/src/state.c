@@ -13,14 +13,16 @@
 
 /* The order of these fields is the stored format. */
 static const uint16_t numbers[] = {
-  FIELD(key),          FIELD(must_join),   FIELD(follows_token), FIELD(handover_ends),   FIELD(period),
-  FIELD(k),            FIELD(lacks_leaf),  FIELD(company_rank),  FIELD(leaf_cross_mark), FIELD(standing),
-  FIELD(saved_at),     FIELD(head.issued), FIELD(head.number),   FIELD(list.issued),     FIELD(list.number),
-  FIELD(list_entries),
+    FIELD(key),           FIELD(must_join),    FIELD(follows_token),
+    FIELD(handover_ends), FIELD(period),       FIELD(k),
+    FIELD(lacks_leaf),    FIELD(company_rank), FIELD(leaf_cross_mark),
+    FIELD(standing),      FIELD(saved_at),     FIELD(head.issued),
+    FIELD(head.number),   FIELD(list.issued),  FIELD(list.number),
+    FIELD(list_entries),
 };
 static const uint16_t strings[] = {
-  FIELD(terms), FIELD(code),      FIELD(token_hash), FIELD(bundle), FIELD(compact),
-  FIELD(leaf),  FIELD(authority), FIELD(cross),      FIELD(link),   FIELD(company),
+    FIELD(terms), FIELD(code),      FIELD(token_hash), FIELD(bundle), FIELD(compact),
+    FIELD(leaf),  FIELD(authority), FIELD(cross),      FIELD(link),   FIELD(company),
 };
 
 enum { HEADER_SIZE = 4 + 8 + 8 * SK_COUNT(numbers) + 4 * SK_COUNT(strings) };

@@ -4,7 +4,8 @@
 void sk_domain(const sk_port *port, const sk_place *place, uint8_t domain[32]) {
   uint8_t words[6 * 32];
   port->keccak256(
-    SK_TEXT("EIP712Domain(string name,string version,uint256 chainId,address verifyingContract,bytes32 salt)"), words);
+      SK_TEXT("EIP712Domain(string name,string version,uint256 chainId,address verifyingContract,bytes32 salt)"),
+      words);
   port->keccak256(SK_TEXT("Swarmkeep"), words + 32);
   port->keccak256(SK_TEXT("1"), words + 64);
   sk_writer rest = {words + 96, 96, 0, false};

@@ -10,15 +10,15 @@ enum {
 static sk_applicant applicant_of(const sk_device *device) {
   const sk_state *state = &device->state;
   return (sk_applicant){
-    .port = device->port,
-    .trust = &device->trust,
-    .token = &device->token,
-    .key = (sk_key)state->key,
-    .period = state->period,
-    .k = state->k,
-    .compact = state->compact,
-    .lacks_leaf = state->lacks_leaf != 0,
-    .needs_leaf = sk_has_authority(device),
+      .port = device->port,
+      .trust = &device->trust,
+      .token = &device->token,
+      .key = (sk_key)state->key,
+      .period = state->period,
+      .k = state->k,
+      .compact = state->compact,
+      .lacks_leaf = state->lacks_leaf != 0,
+      .needs_leaf = sk_has_authority(device),
   };
 }
 
@@ -51,8 +51,8 @@ static uint64_t held_until(const sk_device *device) {
 
 static bool can_join(const sk_device *device) {
   uint8_t listed[SK_COSE_KEY_LIMIT], own[SK_COSE_KEY_LIMIT];
-  return device->token.code.size > 0 ||
-         sk_equal(sk_cose_key(device->token.listed_key, listed), sk_own_key(device->port, (sk_key)device->state.key, own));
+  return device->token.code.size > 0 || sk_equal(sk_cose_key(device->token.listed_key, listed),
+                                                 sk_own_key(device->port, (sk_key)device->state.key, own));
 }
 
 static sk_status ask(sk_device *device, sk_writer *path, sk_action *action) {
@@ -113,8 +113,8 @@ static sk_status take(sk_device *device, sk_bytes body) {
 /* Moves the counter once f + 1 members have signed that the serial of one period is spent. */
 static bool note_spent_serial(sk_device *device, const sk_refusal *refusal) {
   sk_session *session = &device->session;
-  if (!sk_member_has_signed(device->port, &device->trust, session->server, TAG_SERIAL_SPENT,
-                            session->challenge, refusal->period, refusal->signature)) {
+  if (!sk_member_has_signed(device->port, &device->trust, session->server, TAG_SERIAL_SPENT, session->challenge,
+                            refusal->period, refusal->signature)) {
     sk_want_bundle(device);
     return false;
   }
@@ -135,19 +135,19 @@ static bool refused(sk_device *device, const sk_refusal *refusal) {
   if (sk_equal(refusal->code, SK_TEXT("serial-spent"))) return note_spent_serial(device, refusal);
   /* A refusal may be forged, so the other way gets only the next request. Both ask for the same serial. */
   const bool is_too_old =
-    sk_equal(refusal->code, SK_TEXT("grace-over")) || sk_equal(refusal->code, SK_TEXT("generation-old"));
+      sk_equal(refusal->code, SK_TEXT("grace-over")) || sk_equal(refusal->code, SK_TEXT("generation-old"));
   sk_session *session = &device->session;
   session->tries_other_way = !session->tries_other_way && (is_too_old || device->state.must_join);
   return false;
 }
 
 const sk_task sk_certificate_task = {
-  .due = due,
-  .ask = ask,
-  .take = take,
-  .refused = refused,
-  .held_until = held_until,
-  .path = "/v1/certificate",
-  .answer_limit = SK_ISSUED_LIMIT,
-  .is_for_members = true,
+    .due = due,
+    .ask = ask,
+    .take = take,
+    .refused = refused,
+    .held_until = held_until,
+    .path = "/v1/certificate",
+    .answer_limit = SK_ISSUED_LIMIT,
+    .is_for_members = true,
 };

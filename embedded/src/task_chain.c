@@ -32,10 +32,10 @@ static sk_status authority_take(sk_device *device, sk_bytes body) {
 }
 
 const sk_task sk_authority_task = {
-  .due = authority_due,
-  .take = authority_take,
-  .path = "/x509/mesh.crt",
-  .answer_limit = SK_X509_LIMIT,
+    .due = authority_due,
+    .take = authority_take,
+    .path = "/x509/mesh.crt",
+    .answer_limit = SK_X509_LIMIT,
 };
 
 /* ---- The link to the previous keys, which members sign only if no revocation is lost by it ---- */
@@ -53,11 +53,11 @@ static sk_status link_take(sk_device *device, sk_bytes body) {
 }
 
 const sk_task sk_link_task = {
-  .due = link_due,
-  .take = link_take,
-  .path = "/x509/link.crt",
-  .answer_limit = SK_X509_LIMIT,
-  .is_optional = true,
+    .due = link_due,
+    .take = link_take,
+    .path = "/x509/link.crt",
+    .answer_limit = SK_X509_LIMIT,
+    .is_optional = true,
 };
 
 /* ---- The company chain, which is fetched only after a header has announced a later version ---- */
@@ -76,10 +76,10 @@ static sk_status company_take(sk_device *device, sk_bytes body) {
 static void company_give_up(sk_device *device) { device->session.company_hint = 0; }
 
 const sk_task sk_company_task = {
-  .due = company_due,
-  .take = company_take,
-  .give_up = company_give_up,
-  .path = "/v1/company-chain",
-  .answer_limit = SK_COMPANY_LIMIT,
-  .is_optional = true,
+    .due = company_due,
+    .take = company_take,
+    .give_up = company_give_up,
+    .path = "/v1/company-chain",
+    .answer_limit = SK_COMPANY_LIMIT,
+    .is_optional = true,
 };

@@ -23,7 +23,8 @@ static uint64_t next_check(sk_device *device, sk_head head) {
     if (device->session.progress[device->session.task].answers < device->trust.committee.faults) return 0;
     sk_want_bundle(device);
   }
-  if (!device->options.wants_list) return interval > 0 ? sk_ms_after(device, interval, 5) : sk_ms_after(device, 5 * HOUR, 40);
+  if (!device->options.wants_list)
+    return interval > 0 ? sk_ms_after(device, interval, 5) : sk_ms_after(device, 5 * HOUR, 40);
   const uint64_t regular = interval > 0 ? interval : sk_max(usual_pause(device, head), SHORTEST_PAUSE_SECONDS);
   return sk_ms_after(device, sk_min(regular, sk_max((head.expires - now) / 2, SHORTEST_PAUSE_SECONDS)), 5);
 }
@@ -57,11 +58,11 @@ static sk_status standing_take(sk_device *device, sk_bytes body) {
 }
 
 const sk_task sk_standing_task = {
-  .due = standing_due,
-  .ask = standing_ask,
-  .take = standing_take,
-  .path = "/v1/drl/proof/",
-  .answer_limit = SK_PROOF_LIMIT,
+    .due = standing_due,
+    .ask = standing_ask,
+    .take = standing_take,
+    .path = "/v1/drl/proof/",
+    .answer_limit = SK_PROOF_LIMIT,
 };
 
 /* ---- The list ---- */
@@ -100,8 +101,8 @@ sk_status sk_recall_list(sk_device *device, sk_bytes list) {
 }
 
 const sk_task sk_list_task = {
-  .due = list_due,
-  .take = list_take,
-  .path = "/crl/mesh.crl",
-  .answer_limit = SK_CRL_LIMIT,
+    .due = list_due,
+    .take = list_take,
+    .path = "/crl/mesh.crl",
+    .answer_limit = SK_CRL_LIMIT,
 };

@@ -3,7 +3,7 @@
 
 enum {
   UNCERTIFIED_SECONDS = 600, /* between fetches while the root has not certified the trusted keys */
-  LONGEST_HINT_PAUSE_SECONDS = 3600,
+  LONGEST_HINT_PAUSE_SECONDS = 600,
   TIME_SECONDS = 12 * 3600, /* a clock may drift by 400 ppm */
   TIME_HINT_PAUSE_SECONDS = 60,
   AHEAD_SECONDS = 600
@@ -27,8 +27,9 @@ static sk_status bundle_ask(sk_device *device, sk_writer *path, sk_action *actio
 /* Each head comes with a newer committee list, which is worth a write only if more than its date has changed. */
 static bool is_worth_writing(const sk_trust *next, const sk_trust *last) {
   return next->group.generation != last->group.generation || next->group.handover_ends != last->group.handover_ends ||
-         next->committee.epoch != last->committee.epoch || !sk_equal(next->committee.members, last->committee.members) ||
-         !sk_equal(next->roots.body, last->roots.body) || !sk_equal(next->last_cross, last->last_cross);
+         next->committee.epoch != last->committee.epoch ||
+         !sk_equal(next->committee.members, last->committee.members) || !sk_equal(next->roots.body, last->roots.body) ||
+         !sk_equal(next->last_cross, last->last_cross);
 }
 
 static sk_status keep_bundle(sk_device *device, const sk_trust *trust) {
@@ -75,18 +76,18 @@ static sk_status bundle_take(sk_device *device, sk_bytes body) {
 
   const bool is_certified = device->trust.certified == device->trust.group.generation;
   session->bundle_due_ms = sk_ms_after(device, is_certified ? SK_DAY_SECONDS : UNCERTIFIED_SECONDS, 10);
-  session->fruitless_bundles = has_news ? 0 : (unsigned)sk_min(session->fruitless_bundles + 1, 12);
+  session->fruitless_bundles = has_news ? 0 : (unsigned)sk_min(session->fruitless_bundles + 1, 10);
   const uint64_t pause = has_news ? 0 : sk_min(UINT64_C(1) << session->fruitless_bundles, LONGEST_HINT_PAUSE_SECONDS);
   session->bundle_hints_from_ms = sk_ms_after(device, pause, 0);
   return SK_OK;
 }
 
 const sk_task sk_bundle_task = {
-  .due = bundle_due,
-  .ask = bundle_ask,
-  .take = bundle_take,
-  .path = "/v1/bundle?roots=1&from=",
-  .answer_limit = SK_BUNDLE_LIMIT,
+    .due = bundle_due,
+    .ask = bundle_ask,
+    .take = bundle_take,
+    .path = "/v1/bundle?roots=1&from=",
+    .answer_limit = SK_BUNDLE_LIMIT,
 };
 
 /* ---- The time ---- */
@@ -128,11 +129,11 @@ static void time_give_up(sk_device *device) {
 }
 
 const sk_task sk_time_task = {
-  .due = time_due,
-  .ask = time_ask,
-  .take = time_take,
-  .give_up = time_give_up,
-  .path = "/v1/time",
-  .answer_limit = SK_TIME_LIMIT,
-  .is_for_members = true,
+    .due = time_due,
+    .ask = time_ask,
+    .take = time_take,
+    .give_up = time_give_up,
+    .path = "/v1/time",
+    .answer_limit = SK_TIME_LIMIT,
+    .is_for_members = true,
 };

@@ -39,7 +39,8 @@ static sk_status check_pins(const sk_port *port, const sk_trust *found, const sk
   if (!has_anchor(&found->place, &pins->place)) return SK_WRONG_MESH;
   if (!is_same && !has_contracts(&found->place, &pins->place)) return SK_WRONG_MESH;
   if (last == NULL) return SK_OK;
-  const bool is_at_place = sk_equal(found->place.mesh_id, last->place.mesh_id) && has_anchor(&found->place, &last->place);
+  const bool is_at_place =
+      sk_equal(found->place.mesh_id, last->place.mesh_id) && has_anchor(&found->place, &last->place);
   return is_at_place ? SK_OK : SK_WRONG_MESH;
 }
 
@@ -70,12 +71,12 @@ static uint64_t tick_rank(const sk_trust *trust) { return trust->committee.size 
 
 static bool is_newer(const sk_trust *found, const sk_trust *last) {
   const uint64_t ranks[][2] = {
-    {found->group.generation, last->group.generation},
-    {found->roots.generation, last->roots.generation},
-    {found->roots.sequence, last->roots.sequence},
-    {tick_rank(found), tick_rank(last)},
-    {found->certified, last->certified},
-    {found->roots.body.size > 0 ? found->not_after : 0, last->roots.body.size > 0 ? last->not_after : 0},
+      {found->group.generation, last->group.generation},
+      {found->roots.generation, last->roots.generation},
+      {found->roots.sequence, last->roots.sequence},
+      {tick_rank(found), tick_rank(last)},
+      {found->certified, last->certified},
+      {found->roots.body.size > 0 ? found->not_after : 0, last->roots.body.size > 0 ? last->not_after : 0},
   };
   for (size_t i = 0; i < SK_COUNT(ranks); i++) {
     if (ranks[i][0] != ranks[i][1]) return ranks[i][0] > ranks[i][1];
@@ -156,7 +157,7 @@ bool sk_lacks_keys(const sk_port *port, const sk_trust *trust, const sk_group *w
   if (known.bls.size == 0) return trust->group.generation < wanted->generation;
   /* A thief of the previous keys can sign a succession to recovered ones, which would keep the stolen ones valid. */
   const bool keeps_stolen =
-    trust->group.generation == wanted->generation && trust->group.handover_ends > 0 && wanted->handover_ends == 0;
+      trust->group.generation == wanted->generation && trust->group.handover_ends > 0 && wanted->handover_ends == 0;
   return keeps_stolen || !sk_same_keys(known, wanted->keys);
 }
 

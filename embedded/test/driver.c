@@ -86,9 +86,12 @@ static sk_status signature(void) {
   uint8_t point[65], digest[32];
   sk_hash(&port, message, digest);
   bool is_valid = value.size == (alg == COSE_BLS ? 96 : 64);
-  if (alg == COSE_BLS) is_valid = is_valid && signer.size == 48 && port.verify_bls(signer.data, SK_NONE, message, value.data);
-  if (alg == COSE_EDDSA) is_valid = is_valid && signer.size == 32 && port.verify_ed25519(signer.data, message, value.data);
-  if (alg == COSE_ES256) is_valid = is_valid && port.expand_p256(signer, point) && port.verify_p256(point, digest, value.data);
+  if (alg == COSE_BLS)
+    is_valid = is_valid && signer.size == 48 && port.verify_bls(signer.data, SK_NONE, message, value.data);
+  if (alg == COSE_EDDSA)
+    is_valid = is_valid && signer.size == 32 && port.verify_ed25519(signer.data, message, value.data);
+  if (alg == COSE_ES256)
+    is_valid = is_valid && port.expand_p256(signer, point) && port.verify_p256(point, digest, value.data);
   return is_valid ? SK_OK : SK_BAD_SIGNATURE;
 }
 
@@ -112,9 +115,17 @@ static sk_status bundle(void) {
 static sk_status update(void) {
   sk_pins pins;
   sk_bytes *const fields[] = {
-    &pins.root,           &pins.later_root,         &pins.recovered,        &pins.place.mesh_id,
-    &pins.place.anchor,   &pins.place.registry,     &pins.place.revocation_list, &pins.group.keys.bls,
-    &pins.group.keys.ed25519, &pins.group.former.bls, &pins.group.former.ed25519,
+      &pins.root,
+      &pins.later_root,
+      &pins.recovered,
+      &pins.place.mesh_id,
+      &pins.place.anchor,
+      &pins.place.registry,
+      &pins.place.revocation_list,
+      &pins.group.keys.bls,
+      &pins.group.keys.ed25519,
+      &pins.group.former.bls,
+      &pins.group.former.ed25519,
   };
   for (size_t i = 0; i < SK_COUNT(fields); i++) *fields[i] = bytes();
   pins.place.chain_id = number();
@@ -198,7 +209,8 @@ static sk_status spent(void) {
   uint8_t digest[32];
   sk_hash(&port, bytes(), digest);
   const uint64_t period = number();
-  return sk_member_has_signed(&port, &trust, position, TAG_SERIAL_SPENT, digest, period, bytes()) ? SK_OK : SK_BAD_SIGNATURE;
+  return sk_member_has_signed(&port, &trust, position, TAG_SERIAL_SPENT, digest, period, bytes()) ? SK_OK
+                                                                                                  : SK_BAD_SIGNATURE;
 }
 
 /* ---- The public interface ---- */
@@ -271,10 +283,11 @@ static const struct {
   const char *name;
   sk_status (*run)(void);
 } commands[] = {
-  {"key", set_key},   {"signature", signature}, {"bundle", bundle},    {"update", update},     {"time", member_time},
-  {"agree", agree},   {"leaf", leaf},                          {"token", token},
-  {"spent", spent},   {"issuance", issuance},   {"forget", forget},    {"cut", cut},           {"storage", storage},
-  {"join", join},     {"open", open_device},    {"next", next_action}, {"answer", answer},     {"identity", identity},
+    {"key", set_key},      {"signature", signature}, {"bundle", bundle},    {"update", update},
+    {"time", member_time}, {"agree", agree},         {"leaf", leaf},        {"token", token},
+    {"spent", spent},      {"issuance", issuance},   {"forget", forget},    {"cut", cut},
+    {"storage", storage},  {"join", join},           {"open", open_device}, {"next", next_action},
+    {"answer", answer},    {"identity", identity},
 };
 
 static uint8_t digit(char c) { return (uint8_t)(c <= '9' ? c - '0' : c - 'a' + 10); }

@@ -254,7 +254,8 @@ describe("a device of the C library", () => {
     it("sends a company chain that the root has signed", async () => {
       const [own, top] = ["company CA", "company root"].map((label) => root(p256Signer(label)).certificate);
       const body = encodeCbor([MESH.meshId, 1, mesh.now, [own, top], [ROOT.certificate], seed("CRL")] as CborValue[]);
-      const signedBy = (key = ROOT.key) => encodeCbor([body, key.sign(encodeCbor(["swarmkeep/company-chain/v1", body]))]);
+      const signedBy = (key = ROOT.key) =>
+        encodeCbor([body, key.sign(encodeCbor(["swarmkeep/company-chain/v1", body]))]);
       Object.assign(mesh, { company: signedBy(p256Signer("company CA")), headers: "swarmkeep-company: 1\r\n" });
       await joined();
       expect((await identity()).above).to.deep.equal([CROSS_1]);
