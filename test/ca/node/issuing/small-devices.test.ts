@@ -2,6 +2,8 @@
 import { expect } from "chai";
 
 import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
+import { toHex0x } from "../../../../src/base/encoding/hex.js";
+import { createCrossCertificate } from "../../../../src/base/encoding/x509/x509-root.js";
 import { deviceName, meshLabel } from "../../../../src/base/encoding/x509/x509-names.js";
 import { statementDigest } from "../../../../src/base/statements/eip712.js";
 import { COSE_ALG, JOIN_METHOD } from "../../../../src/base/statements/cose.js";
@@ -38,8 +40,9 @@ import { codeOf, errorOf } from "../../../errors.js";
 import { BASE, FLEET, SCOPE, context, plainRequest, registrar } from "../../../est/node/est-world.js";
 import { grant, partsOf, settingsRecord, signedBy } from "../../../est/node/made-settings.js";
 import { tightenAt } from "../../../est/node/tightening.js";
+import { applierTo } from "../../../ledger/support/events.js";
 import { withoutDiskSynchronisation } from "../../../savings.js";
-import { meshId, p256Holder } from "../../core/fixtures.js";
+import { facts, makeRoot, meshId, p256Holder, rootHolder, seed, validity } from "../../core/fixtures.js";
 import { SmallDevice, startOf } from "./small-device.js";
 import { type Call, DAY, SEATS, SmallMesh } from "./small-mesh.js";
 
@@ -146,6 +149,36 @@ describe("members that serve a small device", () => {
       const leaf = decodeDeviceCertificate((await device.ask(1, { x509Names: [requested] })).x509 as Uint8Array);
       expect(leaf.commonName).to.equal("lamp-7");
       expect(leaf.names.slice(2)).to.deep.equal([requested, "hall.example.com"]);
+    });
+
+    it("count a long-lived certificate in its long period, which the device need not know", async () => {
+      const { projection, committee } = mesh.world.signingStatus.inOffice();
+      Object.assign(projection.fleets.get(1n)?.policy ?? {}, { maximumLifetime: BigInt(365 * DAY) });
+      const terms = { ...validity, root: await makeRoot(), facts: { ...facts, keys: committee.keys } };
+      const cross = await createCrossCertificate({
+        ...terms,
+        secondListFormat: true,
+        sign: rootHolder.sign,
+        serial: seed("cross").slice(16),
+      });
+      applierTo(projection)("anchor", "KeysCertified", { generation: 1n, certificate: toHex0x(cross) });
+      const answer = await device.ask(1, { expires: mesh.world.now + 365 * DAY });
+      expect(answer.period).to.equal((Math.floor(period() / 46) + 1) * 46 - 1);
+    });
+
+    it("put off a renewal under uncertified keys, and serve it without X.509 once it is urgent", async () => {
+      Object.assign(mesh.world.signingStatus.inOffice().committee, { generation: 2 });
+      await device.obtain();
+      await mesh.pass(16 * HOUR);
+      expect(await codeOf(device.obtain())).to.equal("keys-not-certified");
+      await mesh.pass(4 * HOUR);
+      expect(await device.obtain()).to.include({ k: 1, x509: null });
+    });
+
+    it("move a device to the next serial for an X.509 form that its certificate has never had", async () => {
+      device.certificate = (await device.ask(1, { x509Names: undefined })).compact;
+      await mesh.pass(HOUR);
+      expect((await device.obtain()).k).to.equal(1);
     });
 
     it("use no serial while they disagree about the profile", async () => {
@@ -429,9 +462,9 @@ describe("members that serve a small device", () => {
       await mesh.pass(DAY);
       // Seat 4 has not signed for the device. With the entry that the liar adds, more than f report the thief's key.
       const { issued } = mesh.at(1);
-      const facts = { way: "own", serial: new Uint8Array(16), key: thief.key, notBefore: mesh.world.now } as const;
+      const entry = { way: "own", serial: new Uint8Array(16), key: thief.key, notBefore: mesh.world.now } as const;
       for (const store of [issued, mesh.at(4).issued])
-        await store.claim({ index: BASE, period: period(), k: 3 }, Uint8Array.of(1), 0, { ...facts, expires: 2 ** 32 });
+        await store.claim({ index: BASE, period: period(), k: 3 }, Uint8Array.of(1), 0, { ...entry, expires: 2 ** 32 });
       await mesh.replaceMembers([codes]);
       await forgeUse(hashOfKey(thief.key));
       expect(await codeOf(stolen.obtain())).to.equal("code-used");
