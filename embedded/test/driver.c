@@ -23,7 +23,7 @@ static FILE *output;
 static sk_trust trust;
 static sk_times times;
 static sk_device *device;
-static uint64_t work[SK_WORK_SIZE / 8], writes, cut_write, cut_size;
+static uint64_t work[SK_WORK_SIZE / 8], writes, cut_write, cut_size, random_state;
 
 static sk_bytes bytes(void) { return arguments[taken++]; }
 static uint64_t number(void) { return sk_number(bytes()); }
@@ -47,6 +47,16 @@ static void replace(sk_bytes *block, const sk_bytes *parts, size_t count, uint64
 }
 
 /* ---- A port with slots in memory ---- */
+
+/* The same for each test, so that the choice of servers and pauses is too. */
+static bool repeatable_random(void *context, uint8_t *out, size_t size) {
+  (void)context;
+  for (size_t i = 0; i < size; i++) {
+    random_state = random_state * UINT64_C(6364136223846793005) + 1;
+    out[i] = (uint8_t)(random_state >> 56);
+  }
+  return true;
+}
 
 static size_t public_key(void *context, sk_key handle, uint8_t out[65]) {
   (void)context;
@@ -219,7 +229,7 @@ static sk_status forget(void) {
   replace(&trusted, NULL, 0, 0);
   replace(&slots[0], NULL, 0, 0);
   replace(&slots[1], NULL, 0, 0);
-  writes = 0;
+  writes = random_state = 0;
   cut_write = UINT64_MAX;
   return SK_OK;
 }
@@ -316,6 +326,7 @@ static void run(char *line) {
 
 int main(void) {
   port = primitives_port();
+  port.random = repeatable_random;
   port.public_key = public_key;
   port.sign = sign;
   port.read_slot = read_slot;

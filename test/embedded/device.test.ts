@@ -134,6 +134,24 @@ describe("a device of the C library", () => {
       expect(mesh.issued.size).to.equal(1);
     });
 
+    it("follows a re-key through a relay that cuts or changes three of four answers", async () => {
+      let count = 0;
+      mesh.headers = "swarmkeep-company: 1\r\n";
+      mesh.relay = (_, honest) => {
+        const [response, random] = [honest(), Buffer.from(seed(`fault ${count++}`))];
+        const [{ body }, kind] = [response, random.readUInt8(0) % 4];
+        const at = random.readUInt16BE(1) % body.length;
+        if (kind === 0) return response;
+        return { ...response, body: kind === 1 ? body.subarray(0, at) : body.with(at, random.readUInt8(3)) };
+      };
+      await join(BY_CODE);
+      await mesh.run(12 * HOUR);
+      rekey();
+      await mesh.run(12 * HOUR);
+      expect(await identity()).to.deep.include({ above: [CROSS_2], anchors: [mesh.authority, mesh.link] });
+      expect(mesh.issued.size).to.equal(2);
+    });
+
     it("gets no time from fewer than t members", async () => {
       mesh.relay = ({ path, seat }, honest) => (path === "/v1/time" && seat > 2 ? LOST : honest());
       await join(BY_KEY);
