@@ -18,6 +18,7 @@
  * `npm run soak -- --floods`: floods of a consortium's ledger by a reader and by a voting node (test/chain/flood).
  * `npm run soak -- --registrar`: a generated client as a factory line, and schemathesis (test/e2e/registrar-api.soak.ts).
  * `npm run soak -- --districts`: the page "Districts" with two meshes and a gateway, in a container.
+ * `npm run soak -- --small-device`: the scenario of swarmkeep-lite with the program for MIPS, under emulation.
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
 import { spawnSync } from "node:child_process";
@@ -53,6 +54,7 @@ const options = {
   npm: { type: "boolean" },
   registrar: { type: "boolean" },
   districts: { type: "boolean" },
+  "small-device": { type: "boolean" },
 };
 const {
   upgrade,
@@ -67,6 +69,7 @@ const {
   npm,
   registrar,
   districts,
+  "small-device": smallDevice,
   ...values
 } = parseArgs({
   options,
@@ -86,6 +89,7 @@ else if (rebuild) runTests("test/deploy/rebuild.soak.ts");
 else if (npm) runTests("test/package/advice.soak.ts");
 else if (registrar) registrarApi();
 else if (districts) runTests("test/deploy/districts.soak.ts");
+else if (smallDevice) runTests("test/e2e/small-device.test.ts", { SWARMKEEP_SOAK_LITE: "mips" });
 else if (upgrade !== undefined) await upgrades(upgrade);
 else if (values.contracts !== undefined) model("contracts", "test/contracts/system/system.test.ts", "SYSTEM");
 else if (values.issuance !== undefined) model("issuance", "test/ca/node/model/model.test.ts", "ISSUANCE");
@@ -129,6 +133,7 @@ async function consortiumLife(version) {
       npm,
       registrar,
       districts,
+      "small-device": smallDevice,
     }).find(([, value]) => value !== undefined) ?? [];
   if (other !== undefined) refuse(`--consortium excludes --${other}`);
   if (version !== "current" && version !== "0.4.0")

@@ -7,8 +7,8 @@ import { staticAgent } from "../../scripts/tooling/packages/lite-programs.js";
 import { shellWord } from "../../src/base/statements/shell.js";
 
 export const IS_EMULATED: boolean = process.env["SWARMKEEP_SOAK_LITE"] === "mips";
-/** Caps the program's whole address space, with its code, at 4 MB, and its stack at 128 kB. */
-const EMULATOR = "qemu-mips-static -R 4M -s 128k";
+/** Caps the stack at 128 kB, and the whole address space at 18 MB: QEMU demands 16 MB beyond the program's end. */
+const EMULATOR = "qemu-mips-static -R 18M -s 128k";
 
 /** Builds the program as the guide does, and returns its path. Test files that run at the same time share the build. */
 export function hostAgent(): string {

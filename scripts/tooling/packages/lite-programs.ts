@@ -46,6 +46,8 @@ export function zigFolder(): string {
 /** Builds the checkout's agent, static and stripped, and returns its path. @param build a folder, which may be reused */
 export function staticAgent(processor: Processor, build = join(CACHE, `lite-${processor}`)): string {
   const compiler = join(build, "cc");
+  // Stripping leaves these tables for debuggers, which are a sixth of a program for MIPS.
+  write(join(build, "discard.ld"), "SECTIONS { /DISCARD/ : { *(.pdr) *(.eh_frame) } } INSERT AFTER .text;\n");
   write(compiler, `#!/bin/sh\nexec "$ZIG" cc ${PROCESSORS[processor]} "$@"\n`, 0o755);
   // The flags of the builder's environment would change the bytes.
   const variables = { ZIG: join(zigFolder(), "zig"), CFLAGS: "", ASMFLAGS: "", LDFLAGS: "" };
@@ -53,8 +55,7 @@ export function staticAgent(processor: Processor, build = join(CACHE, `lite-${pr
     CMAKE_SYSTEM_NAME: "Linux",
     CMAKE_C_COMPILER: compiler,
     CMAKE_BUILD_TYPE: "MinSizeRel",
-    CMAKE_C_FLAGS: "-fno-asynchronous-unwind-tables",
-    CMAKE_EXE_LINKER_FLAGS: "-static -s",
+    CMAKE_EXE_LINKER_FLAGS: `-static -s -T "${join(build, "discard.ld")}"`,
     SWARMKEEP_DEPENDENCIES: LITE_SOURCES,
   };
   const definitions = Object.entries(settings).map(([name, value]) => `-D${name}=${value}`);

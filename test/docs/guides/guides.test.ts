@@ -14,6 +14,7 @@ import {
   ON_FOUNDED_MESH,
   ON_ONE_MACHINE,
   PROFILES,
+  SMALL_DEVICES,
   TUTORIAL,
 } from "./pages.js";
 import { stepsOf } from "./steps.js";
@@ -25,6 +26,7 @@ const PAGES = [
   ...ON_FOUNDED_MESH,
   MOVING_IN,
   PROFILES,
+  SMALL_DEVICES,
   IN_PRODUCTION,
   AFTER_A_THEFT,
   DISTRICTS,

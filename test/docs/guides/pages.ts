@@ -37,6 +37,9 @@ export const FROM_STEP_CA = "From step-ca";
 /** Followed by test/e2e/profiles.test.ts, which gives the certificates to the real programs. */
 export const PROFILES = "docs/other-software/profiles.md";
 
+/** Followed on the mesh of `up` by test/e2e/small-device.test.ts. */
+export const SMALL_DEVICES = "docs/devices/small-devices.md";
+
 /** Followed with two meshes, under systemd, by test/deploy/districts.soak.ts. */
 export const DISTRICTS = "docs/options/districts.md";
 

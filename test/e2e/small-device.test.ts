@@ -1,0 +1,273 @@
+/**
+ * Scenario: swarmkeep-lite on the mesh of `up`. `npm run soak -- --small-device` runs it with the program for MIPS, under
+ * emulation and a memory cap.
+ */
+import { X509Certificate, createPrivateKey } from "node:crypto";
+import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
+
+import { expect } from "chai";
+
+import { freePorts } from "../../src/base/net/free-ports.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { follow } from "../docs/guides/follow.js";
+import { SMALL_DEVICES } from "../docs/guides/pages.js";
+import { pathWithProgram } from "../docs/guides/participants.js";
+import { stepsOf } from "../docs/guides/steps.js";
+import { Terminal } from "../docs/guides/terminal.js";
+import { IS_EMULATED, POWER_CUT_EXIT, agentUnderTest, hostAgent, powerCut } from "../embedded/built-agent.js";
+import { FAULT_NAMES, FaultyRelay } from "../embedded/faulty-relay.js";
+import { IS_LONG_RUN } from "../long-run.js";
+import { type Ran, run, withTool } from "../tools.js";
+import { OWN_CONTEXTS, succeed } from "./processes.js";
+import { stopEveryUp, up } from "./up-process.js";
+import { eventually } from "./waiting.js";
+
+const FILES = ["tls.key", "tls.crt", "ca.crt", "crl.pem"];
+
+withTool("cmake", "swarmkeep-lite", () =>
+  describe("a small device", function () {
+    this.timeout(600_000);
+    let [work, mesh, program] = ["", "", ""];
+    const relay = new FaultyRelay();
+
+    const file = (...names: string[]): string => join(work, ...names);
+    const read = (...names: string[]): string => readFileSync(file(...names), "utf8");
+    const leafOf = (name: string): X509Certificate => new X509Certificate(read(name, "tls/tls.crt"));
+    const as = (role: string, ...words: string[]): Promise<string> =>
+      succeed([...words, "--data", join(mesh, role)], {
+        SWARMKEEP_PASSPHRASE: readFileSync(join(mesh, "passphrase"), "utf8").trim(),
+      });
+
+    const lite = (name: string, ...words: string[]): Promise<Ran> => run(program, [...words, "--data", file(name)]);
+    const joining = (name: string): string[] => ["join", "--token-file", file(`${name}.token`)];
+    const once = (name: string): string[] => ["run", "--once", "--out", file(name, "tls")];
+    /** Repeats a command, as a user or a timer would, until it succeeds with the wanted result. */
+    const until = (name: string, words: string[], isDone = (): boolean => true): Promise<Ran> =>
+      eventually(
+        `${name} has done ${words[0]}`,
+        async () => {
+          const ran = await lite(name, ...words);
+          return ran.code === 0 && isDone() ? ran : Promise.reject(new Error(ran.stdout + ran.stderr));
+        },
+        300,
+      );
+
+    /** Adds a fleet, and writes the file NAME.token for each row, whose first cell is NAME. */
+    async function addFleet(fleet: string, rows: string[], ...options: string[]): Promise<void> {
+      const [list, tokens] = [file(`${fleet}.csv`), file(`${fleet}-tokens.csv`)];
+      writeFileSync(list, `${rows.join("\n")}\n`);
+      await as(
+        "registrar",
+        "fleet",
+        "add",
+        fleet,
+        `--scope=grp:local/${fleet}`,
+        `--inventory=${list}`,
+        `--out=${tokens}`,
+        ...options,
+      );
+      const lines = readFileSync(tokens, "utf8").split("\n");
+      for (const [name] of rows.slice(1).map((row) => row.split(",")))
+        writeFileSync(file(`${name}.token`), lines.find((line) => line.startsWith(`"${name}"`)) ?? "");
+    }
+
+    async function expectUsableFiles(name: string): Promise<void> {
+      const [certificate = "", ca = "", list = ""] = FILES.slice(1).map((one) => file(name, "tls", one));
+      const verified = await run("openssl", ["verify", "-crl_check", "-CAfile", ca, "-CRLfile", list, certificate]);
+      expect(verified.code, verified.stderr).to.equal(0);
+      expect(leafOf(name).checkPrivateKey(createPrivateKey(read(name, "tls/tls.key")))).to.equal(true);
+    }
+
+    async function decide(proposal: string): Promise<void> {
+      const statement = file(`${proposal}.json`);
+      await as("operator", "mesh", proposal, "--out", statement);
+      await Promise.all(
+        [1, 2, 3].map((n) =>
+          as(
+            `validators/${n}`,
+            "validator",
+            "approve",
+            "--statement",
+            statement,
+            "--yes",
+            `--mesh=${join(mesh, "operator/mesh.json")}`,
+          ),
+        ),
+      );
+      await eventually(`the ${proposal} begins`, () => as("operator", "mesh", proposal, "--statement", statement));
+    }
+
+    before(async () => {
+      work = await scratchFolder();
+      [mesh, program] = [file("mesh"), agentUnderTest(work)];
+      await up(["--data", mesh, "--rotate", "1d", "--subject", "O=plant", "--uri", "urn:example:*"]);
+    });
+    after(async () => {
+      relay.close();
+      await stopEveryUp();
+      await removeScratchFolders();
+    });
+
+    withTool("mosquitto_pub", "the guide to small devices", () => {
+      it("follows the guide: joins with both kinds of token, gets into servers, and reports its revocation", async () => {
+        const PATH = [dirname(program), await pathWithProgram()].join(delimiter);
+        const own = new Terminal(work, { HOME: work, PATH, ...OWN_CONTEXTS });
+        const [web, broker] = await freePorts(2);
+        try {
+          await follow(stepsOf(SMALL_DEVICES), { own, replaced: { 8443: String(web), 8883: String(broker) } });
+        } finally {
+          await own.close();
+        }
+      });
+    });
+
+    it("writes the same files as `device run` for each profile", async () => {
+      const custom = {
+        extendedKeyUsages: ["clientAuth", "serverAuth"],
+        subject: [{ attribute: "O", value: "plant" }],
+        uris: [{ value: "urn:example:plc" }],
+      };
+      writeFileSync(file("custom.json"), JSON.stringify(custom));
+      // Each fleet takes seconds, and only the validators read its profile.
+      const named = IS_LONG_RUN || IS_EMULATED ? { peer: "peer", client: "client", server: "server" } : {};
+      const profiles: Record<string, string> = { ...named, custom: file("custom.json") };
+      for (const [fleet, profile] of Object.entries(profiles)) {
+        const [small, large] = [`${fleet}-c`, `${fleet}-node`];
+        await addFleet(fleet, ["Serial number", small, large], "--profile", profile);
+        await until(small, joining(small));
+        await succeed(["device", ...joining(large), `--data=${file(large, "data")}`]);
+        await eventually("both have the same list", async () => {
+          await Promise.all([
+            until(small, once(small)),
+            succeed(["device", ...once(large), `--data=${file(large, "data")}`]),
+          ]);
+          return read(small, "tls/crl.pem") === read(large, "tls/crl.pem") || undefined;
+        });
+        const factsOf = (name: string): unknown => {
+          const [leaf, key] = [leafOf(name), read(name, "tls/tls.key")];
+          return {
+            modes: FILES.map((one) => statSync(file(name, "tls", one)).mode),
+            anchors: read(name, "tls/ca.crt"),
+            chain: read(name, "tls/tls.crt").replace(leaf.toString(), ""),
+            names: `${leaf.subject} ${leaf.subjectAltName}`.replace(/\d+/g, "0"),
+            usages: leaf.keyUsage,
+            isKeyAsOfNode: createPrivateKey(key).export({ format: "pem", type: "pkcs8" }) === key,
+          };
+        };
+        expect(factsOf(small), fleet).to.deep.equal(factsOf(large));
+        await expectUsableFiles(small);
+      }
+    });
+
+    describe("with a listed key", () => {
+      const NAME = "listed";
+      before(async () => {
+        const key = (await lite(NAME, "key", "--key-type", "ed25519")).stdout.trim();
+        cpSync(file(NAME, "key.pem"), file("listed.key"));
+        await addFleet("listed", ["Serial number,Public key", `${NAME},${key}`]);
+        await until(NAME, joining(NAME));
+        cpSync(file(NAME), file("joined"), { recursive: true });
+      });
+
+      it("survives a power cut at each write of `join` and of `run`", async () => {
+        const [cutAt, host] = [powerCut(work), hostAgent()];
+        const first = [...joining(NAME), "--key", file("listed.key")];
+        for (const words of [first, once(NAME)]) {
+          let step = 0;
+          for (let code = POWER_CUT_EXIT; code === POWER_CUT_EXIT;) {
+            rmSync(file(NAME), { recursive: true });
+            if (words !== first) cpSync(file("joined"), file(NAME), { recursive: true });
+            ({ code } = await run("env", [...cutAt(++step), host, ...words, "--data", file(NAME)]));
+            if (existsSync(file(NAME, "tls/tls.crt"))) await expectUsableFiles(NAME);
+            // Only the network may fail the next start.
+            const { code: next, stderr } = await lite(NAME, ...words);
+            expect(next, `step ${step}: ${stderr}`).to.be.oneOf([0, 5]);
+            if (next !== 0) await until(NAME, words);
+            if (words !== first) await expectUsableFiles(NAME);
+          }
+          expect(step, words[0]).to.be.above(12);
+        }
+      });
+
+      it("writes nothing to the flash in a check without news", async () => {
+        const words = [...once(NAME), "--no-crl"];
+        await until(NAME, words);
+        const { code, stderr } = await run("env", [...powerCut(work)(1), hostAgent(), ...words, "--data", file(NAME)]);
+        expect(code, stderr).to.equal(0);
+      });
+
+      it("restores its files without a network, and keeps a key of somebody else and the mode of a file", async () => {
+        await until(NAME, once(NAME));
+        rmSync(file(NAME, "tls"), { recursive: true });
+        mkdirSync(file(NAME, "tls"));
+        writeFileSync(file(NAME, "tls/tls.key"), "another key");
+        chmodSync(file(NAME, "tls/tls.key"), 0o640);
+        const offline = `--proxy=127.0.0.1:${(await freePorts(1))[0]}`;
+        const { code, stderr } = await lite(NAME, ...once(NAME), offline);
+        expect(stderr).to.contain("(unreachable)").and.to.contain("(tls-key-kept)");
+        expect(code, stderr).to.equal(0);
+        await expectUsableFiles(NAME);
+        expect(read(NAME, "tls/tls.key.old-1")).to.equal("another key");
+        expect(statSync(file(NAME, "tls/tls.key")).mode & 0o777).to.equal(0o640);
+      });
+
+      it("fails with its hook, and lets no second agent into its folder", async () => {
+        const second = `'${program}' key --data '${file(NAME)}'`;
+        const { code, stderr } = await lite(NAME, ...once(NAME), "--hook", second);
+        expect(stderr).to.contain("(folder-locked)").and.to.contain("the hook exited with 3 (hook-failed)");
+        expect(code).to.equal(3);
+      });
+    });
+
+    it("joins, renews across a handover and a re-key, and learns of its revocation, through a faulty relay and beside a liar", async () => {
+      const NAME = "besieged";
+      await addFleet("besieged", ["Serial number", NAME], "--lifetime=60s", "--quota=16");
+      const proxy = `--proxy=${await relay.start()}`;
+      const { listen } = JSON.parse(read("mesh/validators/2/validator.json")) as { listen: string };
+      relay.liar = Number(listen.split(":").at(-1));
+      const committee = async (): Promise<string> => /epoch.*/.exec((await lite(NAME, "status")).stdout)?.[0] ?? "";
+      const expectFaults = (): void => {
+        expect(relay.faults.get("/v1/certificate")).to.deep.equal(FAULT_NAMES);
+        expect(relay.lies).to.be.above(0);
+      };
+      async function renewAfter(change: () => Promise<unknown>): Promise<void> {
+        const before = await committee();
+        await change();
+        const { serialNumber } = leafOf(NAME);
+        relay.arm();
+        await until(NAME, [...once(NAME), proxy], () => leafOf(NAME).serialNumber !== serialNumber);
+        expectFaults();
+        expect(await committee()).not.to.equal(before);
+      }
+      const untilStatus = (wanted: RegExp): Promise<boolean> =>
+        eventually(
+          `the mesh has ${wanted}`,
+          async () => wanted.test(await as("operator", "mesh", "status")) || undefined,
+          300,
+        );
+
+      await until(NAME, [...joining(NAME), proxy]);
+      expectFaults();
+      await until(NAME, [...once(NAME), proxy]);
+      const key = read(NAME, "tls/tls.key");
+      await renewAfter(() => decide("handover").then(() => untilStatus(/epoch +2\b/)));
+      await renewAfter(async () => {
+        await decide("rekey");
+        await untilStatus(/generation +2\b/);
+        await eventually("the root certifies the keys", () => as("operator", "mesh", "certify"));
+      });
+      expect(await committee()).to.contain("generation 2");
+      await until(NAME, [...once(NAME), proxy], () => read(NAME, "tls/ca.crt").match(/BEGIN/g)?.length === 2);
+      await expectUsableFiles(NAME);
+      expect(read(NAME, "tls/tls.key")).to.equal(key);
+
+      await as("registrar", "revoke", "--device", NAME, "--yes");
+      relay.arm();
+      await eventually("it reports its revocation", async () => {
+        const { code, stderr } = await lite(NAME, ...once(NAME), proxy);
+        return (code === 4 && stderr.includes("the revocation list names this device")) || undefined;
+      });
+    });
+  }),
+);
