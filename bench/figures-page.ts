@@ -32,7 +32,10 @@ const PARTS: readonly (readonly [title: string, operations: RegExp])[] = [
   ["Custody", /custod|KeyDirectory|^anchorLogs/i],
   ["Attestation", /^(attest|verdicts|anonymous|presentationOnChain)|credential/i],
   ["Explorer", /^explorer/],
-  ["Programs", /^(firstStart|agent|validator|idle|ledger|upIdle|consortiumIdle|flooded|loopPause)|Unbundled|5Years/],
+  [
+    "Programs",
+    /^(firstStart|agent|lite|validator|idle|ledger|upIdle|consortiumIdle|flooded|loopPause)|Unbundled|5Years/,
+  ],
   [
     "Certificates",
     /certificate|^(bundle|handover|proofSeconds|burst|overload|drl|crl|enrol|renew|issued|x509|est|acme|mutualTls|provision|registrar|inventory|p256Twin|revo|postHead|registerFleet)/i,

@@ -330,6 +330,20 @@ environment variables other than \`PATH\` and \`HOME\`. The agent's memory is th
 \`openDevice\`, with a certificate and no CRL; it is not that of \`device run\`.`,
   },
   {
+    title: "The agent for small devices",
+    operations: /^lite/,
+    text: `The programs are those of \`npm run package\`, with musl. A device with a listed P-256 key joins a local mesh of four.
+It then runs with an empty list, checks every 2 s, and renews a certificate of 60 s. Memory is the peak resident size
+after that renewal. The other program is step 0.31.0, after one renewal at step-ca 0.31.0 in the same run. It comes from
+\`CGO_ENABLED=0 go install -trimpath -ldflags="-s -w" github.com/smallstep/cli/cmd/step@v0.31.0\`.
+
+Each kind of exchange is counted as in [Traffic with headers](#traffic-with-headers). The month is calculated from
+their medians and the library's mean pauses: the time from three members every 11.4 hours, the bundle from two every 22.8
+hours, a renewal every 14.8 hours, and the standing every four hours. With a list, it fetches standing and list every
+2.9 hours, as under an outage budget of a day. A relay puts the long list, which another mesh has signed, into one
+answer. Restarts, re-keys and failed requests are not included.`,
+  },
+  {
     title: "Five years of history",
     operations: /5Years/,
     text: `The history has blocks of 2 s, seven seats, a million devices, every head posted, and each day a rotation, a

@@ -36,6 +36,7 @@ import { idleValidator } from "./offchain/idleValidator.js";
 import { inventoryMegabytes1M } from "./offchain/inventoryMegabytes1M.js";
 import { issuedPerSecondOverBareSign } from "./offchain/issuedPerSecondOverBareSign.js";
 import { ledgerTraffic } from "./offchain/ledgerTraffic.js";
+import { liteAgent } from "./offchain/liteAgent.js";
 import { mutualTlsHandshakesOverPlain } from "./offchain/mutualTlsHandshakesOverPlain.js";
 import { oneTimeSignOverPlain } from "./offchain/oneTimeSignOverPlain.js";
 import { p256Sign } from "./offchain/p256Sign.js";
@@ -128,6 +129,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   agentInstalledMegabytes,
   validatorInstalledMegabytes,
   agentResidentMegabytes,
+  ...liteAgent,
   ...defaultFleet,
   ...fleetTraffic,
   ...wireTraffic,

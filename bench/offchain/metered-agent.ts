@@ -2,7 +2,6 @@
  * An agent in a network namespace of its own, whose kernel counts its IP packets. Unix sockets lead from there to the
  * validators. The process performs each step that its parent names, and answers with the bytes so far.
  */
-import { readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
@@ -11,12 +10,13 @@ import type { IssuerName } from "../../src/ca/core/issuer-name.js";
 import { openDevice } from "../../src/device/open.js";
 import { CHECK_SECONDS } from "../../src/device/schedule.js";
 import { keepTlsFolder, newestMaterial } from "../../src/device/tls/tls-folder.js";
+import { type Relay, sentBytes } from "./counted-network.js";
 
 export interface MeteredSettings {
   readonly path: string;
   readonly passphrase: string;
   readonly issuer: IssuerName;
-  readonly relays: readonly { readonly port: number; readonly path: string }[];
+  readonly relays: readonly Relay[];
 }
 export type MeteredStep = keyof typeof steps;
 
@@ -37,13 +37,6 @@ const steps = {
   refresh: () => device.agent.refreshBundle(),
   follow: () => void keepTlsFolder({ ...options, waits: true }, new AbortController().signal),
 };
-
-/** Both ends of each connection are in this namespace, so the sent bytes are those of both directions. */
-function sentBytes(): number {
-  const lines = readFileSync("/proc/self/net/netstat", "utf8").split("\n");
-  const [names = [], values = []] = lines.filter((line) => line.startsWith("IpExt:")).map((line) => line.split(" "));
-  return Number(values[names.indexOf("OutOctets")]);
-}
 
 process.on(
   "message",

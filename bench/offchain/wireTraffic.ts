@@ -1,14 +1,11 @@
 /** The traffic of an agent's month as a network bills it: with the headers of IP and TCP, and with TCP's probes. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { connect, createServer } from "node:net";
 import { join } from "node:path";
-import { pipeline } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import { parsePem } from "../../src/base/encoding/pem.js";
-import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import { readIfPresent } from "../../src/base/runtime/atomic-file.js";
 import type { IssuerName } from "../../src/ca/core/issuer-name.js";
 import { splitList } from "../../src/ca/core/x509/list-changes.js";
@@ -18,6 +15,7 @@ import { type LocalMesh, patiently } from "../../src/local/local-mesh.js";
 import { eventually } from "../../test/e2e/waiting.js";
 import type { OffchainFigure } from "../figure.js";
 import { installAgent } from "./agents.js";
+import { IN_NAMESPACE, openRelays } from "./counted-network.js";
 import { twinPort } from "./est-requests.js";
 import { withMesh } from "./local-mesh.js";
 import type { MeteredSettings, MeteredStep } from "./metered-agent.js";
@@ -30,12 +28,11 @@ const DAILY = { check: 8, renew: 2, refresh: 1 } as const;
 /** Unused connections have been closed after this time. */
 const IDLE_MILLISECONDS = 50_000;
 const AGENT = fileURLToPath(new URL("metered-agent.js", import.meta.url));
-const LINK = 'ip link set lo up mtu 1500 gso_max_segs 1 && exec "$@"';
 
 type Metered = ReturnType<typeof metered>;
 
 function metered(settings: MeteredSettings) {
-  const child = spawn("unshare", ["-rn", "sh", "-c", LINK, "sh", process.execPath, AGENT], {
+  const child = spawn("unshare", [...IN_NAMESPACE, process.execPath, AGENT], {
     env: { ...process.env, METERED_AGENT: JSON.stringify(settings) },
     stdio: ["ignore", 2, 2, "ipc"],
   });
@@ -101,15 +98,7 @@ async function month(local: LocalMesh): Promise<Record<string, number>> {
     const agent = await (await installAgent(local, device, "127.0.0.1"))();
     await patiently(() => agent.enrol()).finally(() => agent.close());
   }
-  const relays = (await local.validators()).members.map(({ endpoint }, i) => ({
-    port: parseEndpoint(endpoint).port,
-    path: folder.file(`relay-${i}`),
-  }));
-  const servers = relays.map(({ port, path }) =>
-    createServer((near) =>
-      pipeline(near, connect({ host: "127.0.0.1", port, noDelay: true }), near, () => undefined),
-    ).listen(path),
-  );
+  const { relays, close } = await openRelays(local);
   const indexOf = (i: number): number => (devices[i] as ProvisionedDevice).provisioning.index;
   const issuers: IssuerName[] = ["ed25519", "p256", "ed25519", "p256"];
   const agents = issuers.map((issuer, i) =>
@@ -127,7 +116,7 @@ async function month(local: LocalMesh): Promise<Record<string, number>> {
     };
   } finally {
     for (const agent of agents) agent.stop();
-    for (const server of servers) server.close();
+    close();
   }
 }
 
