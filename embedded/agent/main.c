@@ -15,12 +15,24 @@ int main(int count, char **words) {
   int failure = options_parse(&given, count - 1, words + 1);
   if (failure) return failure;
   switch (given.command) {
-    case COMMAND_HELP: options_print_help(); break;
-    case COMMAND_VERSION: puts(LITE_VERSION); break;
-    case COMMAND_KEY: failure = command_key(&given); break;
-    case COMMAND_JOIN: failure = command_join(&given); break;
-    case COMMAND_RUN: failure = command_run(&given); break;
-    case COMMAND_STATUS: failure = command_status(&given); break;
+    case COMMAND_HELP:
+      options_print_help();
+      break;
+    case COMMAND_VERSION:
+      puts(LITE_VERSION);
+      break;
+    case COMMAND_KEY:
+      failure = command_key(&given);
+      break;
+    case COMMAND_JOIN:
+      failure = command_join(&given);
+      break;
+    case COMMAND_RUN:
+      failure = command_run(&given);
+      break;
+    case COMMAND_STATUS:
+      failure = command_status(&given);
+      break;
   }
   if (!failure && (fflush(stdout) != 0 || ferror(stdout))) return report("file-error", "the output cannot be written");
   return failure;

@@ -47,17 +47,19 @@ static const struct {
 };
 
 void options_print_help(void) {
-  puts("Usage: swarmkeep-lite COMMAND [OPTIONS]\n\n"
-       "Keeps a small device's certificate from a Swarmkeep mesh current.\n\n"
-       "  join     get the first certificate, with a token from `swarmkeep fleet add`\n"
-       "  run      renew it, and keep the files for TLS current\n"
-       "  status   show the stored certificate, standing and list, without a request\n"
-       "  key      create the key if there is none, and print its public half for a list of devices\n");
+  puts(
+      "Usage: swarmkeep-lite COMMAND [OPTIONS]\n\n"
+      "Keeps a small device's certificate from a Swarmkeep mesh current.\n\n"
+      "  join     get the first certificate, with a token from `swarmkeep fleet add`\n"
+      "  run      renew it, and keep the files for TLS current\n"
+      "  status   show the stored certificate, standing and list, without a request\n"
+      "  key      create the key if there is none, and print its public half for a list of devices\n");
   for (flag i = 0; i < FLAG_COUNT; i++)
     printf("  %s %-*s %s\n", FLAGS[i].name, 18 - (int)strlen(FLAGS[i].name), FLAGS[i].value, FLAGS[i].help);
-  puts("\nThe key is not encrypted: only the mode 0600 of key.pem and tls.key protects it.\n"
-       "Only the agent `swarmkeep` has sealed keys, TPMs and tokens, attestation, the P-256 issuer, mirrors,\n"
-       "lists within seconds, messages and shards.");
+  puts(
+      "\nThe key is not encrypted: only the mode 0600 of key.pem and tls.key protects it.\n"
+      "Only the agent `swarmkeep` has sealed keys, TPMs and tokens, attestation, the P-256 issuer, mirrors,\n"
+      "lists within seconds, messages and shards.");
 }
 
 static int parse_interval(const char *text, uint32_t *seconds) {

@@ -123,13 +123,20 @@ int report_problem(sk_status problem, const char *refusal, const char *detail) {
     case SK_REFUSED:
       return print(REFUSALS, warns, refusal ? refusal : code,
                    "the validators have refused a request, in an unsigned answer");
-    case SK_UNREACHABLE: return report(code, "no validator has answered; %s", detail);
-    case SK_NO_TIME: return report(code, "too few validators have signed the same time");
-    case SK_STORAGE_FAILED: return report(code, "the device's state cannot be written: %s", detail);
-    case SK_KEY_FAILED: return report(code, "the device's key cannot sign");
-    case SK_WRONG_KEY: return report(code, "the token or the stored certificate is for another key");
-    case SK_NO_ROOM: return report(code, "the mesh's data exceeds the agent's limits");
-    default: return report(code, "the validators' answers have failed a check, and were dropped; %s", detail);
+    case SK_UNREACHABLE:
+      return report(code, "no validator has answered; %s", detail);
+    case SK_NO_TIME:
+      return report(code, "too few validators have signed the same time");
+    case SK_STORAGE_FAILED:
+      return report(code, "the device's state cannot be written: %s", detail);
+    case SK_KEY_FAILED:
+      return report(code, "the device's key cannot sign");
+    case SK_WRONG_KEY:
+      return report(code, "the token or the stored certificate is for another key");
+    case SK_NO_ROOM:
+      return report(code, "the mesh's data exceeds the agent's limits");
+    default:
+      return report(code, "the validators' answers have failed a check, and were dropped; %s", detail);
   }
 }
 
