@@ -332,7 +332,7 @@ environment variables other than \`PATH\` and \`HOME\`. The agent's memory is th
   {
     title: "The agent for small devices",
     operations: /^lite/,
-    text: `The programs are those of \`npm run package\`, with musl. A device with a listed P-256 key joins a local mesh of four.
+    text: `The programs are static, with musl, and compiled by Zig. A device with a listed P-256 key joins a local mesh of four.
 It then runs with an empty list, checks every 2 s, and renews a certificate of 60 s. Memory is the peak resident size
 after that renewal. The other program is step 0.31.0, after one renewal at step-ca 0.31.0 in the same run. It comes from
 \`CGO_ENABLED=0 go install -trimpath -ldflags="-s -w" github.com/smallstep/cli/cmd/step@v0.31.0\`.
