@@ -1,5 +1,5 @@
 /**
- * Scenario: another site builds the Debian packages of this commit, and compares them with those in `packages`. It takes
+ * Scenario: another site builds the packages of this commit, and compares them with those in `packages`. It takes
  * minutes, and needs root and faketime, so only `npm run soak -- --rebuild` runs it.
  */
 import { createHash } from "node:crypto";
@@ -21,7 +21,7 @@ function hashesIn(folder: string): Record<string, string> {
     createHash("sha256")
       .update(readFileSync(join(folder, file)))
       .digest("hex");
-  const files = readdirSync(folder).filter((file) => file.endsWith(".deb"));
+  const files = readdirSync(folder).filter((file) => /\.(deb|tar\.gz)$/.test(file));
   return Object.fromEntries(files.map((file) => [file, hashOf(file)]));
 }
 
@@ -31,14 +31,14 @@ function cloneInto(home: string): string {
   output("git", ["clone", "--quiet", "--depth=1", `file://${CHECKOUT}`, clone]);
   for (const path of ["node_modules", "scripts/tooling/node/node_modules"].filter((one) => existsSync(one)))
     output("cp", ["--recursive", path, join(clone, path)]);
-  // On the other site's date, the certificate of npm's registry would have expired.
+  // On the other site's date, the certificates of the registries would have expired.
   mkdirSync(join(clone, "cache/packages"), { recursive: true });
-  const downloads = readdirSync(CACHE).filter((file) => file.endsWith(".tgz"));
-  output("cp", [...downloads, join(clone, "cache/packages")], CACHE);
+  const downloads = readdirSync(CACHE).filter((file) => /\.(tgz|whl)$|^lite-sources$/.test(file));
+  output("cp", ["--recursive", ...downloads, join(clone, "cache/packages")], CACHE);
   return clone;
 }
 
-describe("the Debian packages, at another site", function () {
+describe("the packages, at another site", function () {
   this.timeout(2_000 * BUILD_SECONDS);
   after(removeScratchFolders);
 
@@ -76,7 +76,7 @@ describe("the Debian packages, at another site", function () {
     expect(code, stdout + stderr).to.equal(0);
     const hashes = hashesIn(join(clone, "packages"));
     console.log(hashes);
-    expect(Object.keys(hashes)).to.have.length(4);
+    expect(Object.keys(hashes)).to.have.length(10);
     expect(hashes).to.deep.equal(hashesIn(PACKAGES));
   });
 });
