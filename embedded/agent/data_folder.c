@@ -1,5 +1,3 @@
-#include "data_folder.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -8,8 +6,7 @@
 
 #include <utils.h>
 
-#include "files.h"
-#include "report.h"
+#include "agent.h"
 
 #define KEY_FILE_LIMIT 16384
 

@@ -1,11 +1,8 @@
-#include "exchanges.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "clock.h"
-#include "files.h"
-#include "report.h"
+#include "agent.h"
 
 #define DETAIL_SIZE 512
 

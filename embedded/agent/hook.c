@@ -1,5 +1,3 @@
-#include "hook.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -9,7 +7,7 @@
 #include <unistd.h>
 
 #include "clock.h"
-#include "report.h"
+#include "agent.h"
 
 #define HOOK_MILLISECONDS 60000
 #define GRACE_MILLISECONDS 2000
@@ -18,7 +16,7 @@
 /* The hook's shell, which leads a process group; or 0. */
 static volatile sig_atomic_t running;
 
-static void become_hook(const char *command, const char *folder, const char *changed) {
+static void become_hook(const char *script, const char *folder, const char *changed) {
   (void)setpgid(0, 0);
   (void)signal(SIGPIPE, SIG_DFL);
   (void)signal(SIGXFSZ, SIG_DFL);
@@ -26,7 +24,7 @@ static void become_hook(const char *command, const char *folder, const char *cha
   int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
   if (nothing >= 0) (void)dup2(nothing, STDIN_FILENO);
   if (setenv("SWARMKEEP_FOLDER", absolute ? absolute : folder, 1) == 0 && setenv("SWARMKEEP_CHANGED", changed, 1) == 0)
-    execl("/bin/sh", "sh", "-c", command, (char *)NULL);
+    execl("/bin/sh", "sh", "-c", script, (char *)NULL);
   _exit(127);
 }
 
@@ -38,12 +36,12 @@ static bool ends_within(pid_t shell, uint64_t milliseconds, int *status) {
   return true;
 }
 
-int hook_run(const char *command, const char *folder, const char *changed) {
+int hook_run(const char *script, const char *folder, const char *changed) {
   /* If the agent's parent has ignored this signal, the hook's status would be lost. */
   (void)signal(SIGCHLD, SIG_DFL);
   pid_t shell = fork();
   if (shell < 0) return report("hook-failed", "the hook cannot be started: %s", strerror(errno));
-  if (shell == 0) become_hook(command, folder, changed);
+  if (shell == 0) become_hook(script, folder, changed);
   (void)setpgid(shell, shell);
   running = shell;
   int status = 0;

@@ -5,11 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "commands.h"
-#include "exchanges.h"
-#include "files.h"
-#include "report.h"
-#include "validity.h"
+#include "agent.h"
 
 #define TOKEN_FILE_LIMIT 65536
 #define TOKEN_START "skjoin1_"

@@ -3,8 +3,7 @@
 
 #include <utils.h>
 
-#include "commands.h"
-#include "data_folder.h"
+#include "agent.h"
 
 int command_key(const options *given) {
   data_folder *it = NULL;

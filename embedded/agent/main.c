@@ -2,8 +2,7 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "commands.h"
-#include "report.h"
+#include "agent.h"
 
 int main(int count, char **words) {
   /* A closed log or a limit on file sizes must give an error, not end the agent. */

@@ -1,11 +1,9 @@
-#include "options.h"
-
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "report.h"
+#include "agent.h"
 
 #define DEFAULT_DATA "/etc/swarmkeep"
 #define LONGEST_INTERVAL 86400UL

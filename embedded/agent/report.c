@@ -1,10 +1,10 @@
-#include "report.h"
-
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
+
+#include "agent.h"
 
 /* The exit codes of `swarmkeep`. */
 enum { FAULT = 1, USAGE = 2, MACHINE = 3, REFUSED = 4, NETWORK = 5 };

@@ -5,12 +5,7 @@
 #include <unistd.h>
 
 #include "clock.h"
-#include "commands.h"
-#include "exchanges.h"
-#include "hook.h"
-#include "report.h"
-#include "tls_folder.h"
-#include "validity.h"
+#include "agent.h"
 
 /* Between checks, the agent restores deleted files this often, and repeats a failed write or hook. */
 #define REPAIR_MILLISECONDS 30000

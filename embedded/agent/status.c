@@ -4,10 +4,7 @@
 
 #include <utils.h>
 
-#include "commands.h"
-#include "data_folder.h"
-#include "report.h"
-#include "validity.h"
+#include "agent.h"
 
 static void print_identity(const sk_identity *identity) {
   char mesh[65];

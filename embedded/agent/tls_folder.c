@@ -1,5 +1,3 @@
-#include "tls_folder.h"
-
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -8,8 +6,7 @@
 
 #include <utils.h>
 
-#include "files.h"
-#include "report.h"
+#include "agent.h"
 
 /* In the order of their replacement. A server may start as soon as tls.crt exists, so that comes last. */
 enum { KEY, ANCHORS, LIST, CHAIN, FILE_COUNT };

@@ -1,9 +1,7 @@
-#include "validity.h"
-
 #include <inttypes.h>
 #include <time.h>
 
-#include "report.h"
+#include "agent.h"
 
 uint64_t validity_now(const sk_identity *identity) { return identity->now ? identity->now : (uint64_t)time(NULL); }
 

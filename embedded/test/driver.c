@@ -7,9 +7,7 @@
 #include <stdlib.h>
 
 #include "device.h"
-#include "keys.h"
-#include "p256.h"
-#include "primitives.h"
+#include "linux_port.h"
 
 enum { ARGUMENT_LIMIT = 20 };
 
@@ -325,7 +323,7 @@ static void run(char *line) {
 }
 
 int main(void) {
-  port = primitives_port();
+  port = cryptography_port();
   port.random = repeatable_random;
   port.public_key = public_key;
   port.sign = sign;

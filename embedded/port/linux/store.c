@@ -1,10 +1,7 @@
-#include "store.h"
-
 #include <errno.h>
 #include <string.h>
 
-#include "files.h"
-#include "primitives.h"
+#include "linux_port.h"
 
 static const char *const SLOT_NAMES[] = {"state.0", "state.1"};
 
@@ -36,7 +33,7 @@ static bool write_slot(void *context, unsigned slot, const sk_bytes *parts, size
 }
 
 bool store_open(store *it, int folder) {
-  *it = (store){.port = primitives_port(), .folder = folder};
+  *it = (store){.port = cryptography_port(), .folder = folder};
   it->port.context = it;
   it->port.public_key = public_key;
   it->port.sign = sign;

@@ -1,14 +1,12 @@
-#include "keys.h"
-
 #include <string.h>
 
 #include <utils.h>
 
-#include "p256.h"
-#include "primitives.h"
+#include "linux_port.h"
 
 /* Keys of these two kinds have fixed sizes, so their DER consists of constant bytes around the numbers. */
-#define LITERAL(text) {(const uint8_t *)(text), sizeof(text) - 1}
+#define LITERAL(text) \
+  { (const uint8_t *)(text), sizeof(text) - 1 }
 #define ED25519_ALGORITHM "\x30\x05\x06\x03\x2b\x65\x70"
 #define P256_ALGORITHM "\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07"
 #define VERSION_0 "\x02\x01\x00"
@@ -31,19 +29,19 @@ static const struct {
 
 static bool derive_public_key(private_key *key, size_t public_size) {
   bool is_valid = public_size == SK_P256_KEY_SIZE ? p256_public_key(key->secret, key->public_key)
-                                                  : primitives_port().seed_public_key(key->secret, key->public_key);
+                                                  : cryptography_port().seed_public_key(key->secret, key->public_key);
   key->public_size = is_valid ? public_size : 0;
   return is_valid;
 }
 
 bool key_generate(private_key *key, size_t public_size) {
-  return primitives_port().random(NULL, key->secret, sizeof key->secret) && derive_public_key(key, public_size);
+  return cryptography_port().random(NULL, key->secret, sizeof key->secret) && derive_public_key(key, public_size);
 }
 
 bool key_sign(const private_key *key, sk_bytes message, uint8_t signature[64]) {
-  if (key->public_size == SK_ED25519_KEY_SIZE) return primitives_port().seed_sign(key->secret, message, signature);
+  if (key->public_size == SK_ED25519_KEY_SIZE) return cryptography_port().seed_sign(key->secret, message, signature);
   uint8_t digest[32];
-  primitives_port().sha256(&message, 1, digest);
+  cryptography_port().sha256(&message, 1, digest);
   return key->public_size == SK_P256_KEY_SIZE && p256_sign(key->secret, digest, signature);
 }
 

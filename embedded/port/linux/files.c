@@ -1,5 +1,3 @@
-#include "files.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -9,6 +7,8 @@
 #include <unistd.h>
 
 #include <utils.h>
+
+#include "linux_port.h"
 
 #define PEM_LINE_BYTES 48
 

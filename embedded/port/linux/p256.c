@@ -1,8 +1,8 @@
-#include "p256.h"
-
 #include <sys/random.h>
 
 #include <mbedtls/ecdsa.h>
+
+#include "linux_port.h"
 
 /* The values of one operation, which mbed TLS keeps on the heap. */
 typedef struct {

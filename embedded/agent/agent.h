@@ -1,0 +1,148 @@
+/* The parts of swarmkeep-lite. Each uses only those above it. An int result is 0 or the exit code of a reported
+ * failure. */
+#ifndef AGENT_H
+#define AGENT_H
+
+#include "http.h"
+#include "linux_port.h"
+
+/* ---- report.c ---- */
+
+/* Errors and warnings: a message, a stable code and the next step, on the standard error. */
+
+/* Reports a failure, and returns its exit code. */
+int report(const char *code, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Reports a problem after which the agent goes on. */
+void report_warning(const char *code, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Reports errno for a file or folder. `name` is a file in `path`, or null. */
+int report_file(const char *path, const char *name, const char *participle);
+/* Reports why the library could not do what was due. `detail` describes the last request or write that has failed. */
+int report_problem(sk_status problem, const char *refusal, const char *detail);
+
+/* Chooses whether the following reports are warnings, after which the agent goes on. Returns the previous choice. */
+bool report_as_warnings(bool is_warning);
+
+typedef struct {
+  char text[32];
+} date_text;
+
+/* Formats seconds since 1970 as in RFC 3339. */
+date_text date_of(uint64_t seconds);
+
+/* ---- options.c ---- */
+
+/* The command line. */
+
+typedef enum { COMMAND_HELP, COMMAND_VERSION, COMMAND_KEY, COMMAND_JOIN, COMMAND_RUN, COMMAND_STATUS } command;
+
+typedef struct {
+  command command;
+  const char *data, *out, *token_file, *key_file, *hook;
+  size_t public_key_size;    /* of --key-type, or 0 */
+  uint32_t interval_seconds; /* or 0 */
+  http_address proxy;        /* with the port 0 if there is none */
+  bool is_once, has_no_crl, is_verbose;
+} options;
+
+int options_parse(options *given, int count, char **words);
+void options_print_help(void);
+
+/* ---- data_folder.c ---- */
+
+/*
+ * The device in its data folder:
+ *
+ *     key.pem            the private key, PKCS#8, unencrypted; written once
+ *     state.0, state.1   the library's slots
+ *     crl.der            the newest revocation list
+ */
+
+#define KEY_NAME "key.pem"
+#define LIST_NAME "crl.der"
+
+typedef struct {
+  const options *given;
+  store store;
+  sk_device *device;
+  sk_bytes list; /* verified, on the heap; may be empty */
+  uint64_t work[SK_WORK_SIZE / sizeof(uint64_t)];
+} data_folder;
+
+/*
+ * Opens the process's one data folder. `key` and `join` create it, and all commands but `status` lock it until the
+ * process ends. `run` and `status` need a device that has stored a token.
+ */
+int data_folder_open(data_folder **opened, const options *given);
+
+/* Creates or imports the key, if the folder has none. */
+int data_folder_provide_key(data_folder *it);
+
+/* Takes over a list that the library has accepted, and writes it if it is new. A failed write is only a warning. */
+void data_folder_keep_list(data_folder *it, sk_bytes *list);
+
+/* Returns the device's identity, which is empty before a token is stored. */
+sk_identity data_folder_identity(const data_folder *it);
+
+/* ---- validity.c ---- */
+
+/* Judges whether peers accept the device. */
+
+/* Returns the validators' time, or the machine's if they have not given one. */
+uint64_t validity_now(const sk_identity *identity);
+
+/* Returns whether the device has its own X.509 certificate and the mesh's. */
+bool validity_has_x509(const sk_identity *identity);
+
+/* Fails if the device is revoked or held. */
+int validity_check_standing(const sk_identity *identity);
+/* Fails also if the device lacks a valid X.509 certificate, or a valid list that it needs. */
+int validity_check(const sk_identity *identity, bool needs_list);
+
+/* ---- exchanges.c ---- */
+
+/* Makes the library's requests. */
+
+/* Runs the library until it has nothing to do before `*until_ms`. Reports what was due and has failed. */
+int exchange_until_idle(data_folder *it, uint64_t *until_ms);
+
+/* ---- tls_folder.c ---- */
+
+/* The files for TLS software, as `swarmkeep device run` writes them (docs/protocol/agent.md, section 7). */
+
+/* A set of files has one bit for each. */
+typedef unsigned tls_files;
+
+typedef struct {
+  char text[32];
+} tls_file_names;
+
+/* Creates the folder, so that a wrong path fails at the start. Warns of a list that --no-crl would leave to expire. */
+int tls_folder_prepare(const options *given);
+
+/* Replaces the files that differ from the stored identity and list, and adds them to `changed`. */
+int tls_folder_write(const data_folder *it, tls_files *changed);
+
+/* Returns whether a file was deleted that the device could write. */
+bool tls_folder_lacks_files(const data_folder *it);
+
+/* Returns the names, separated by spaces. */
+tls_file_names tls_folder_names(tls_files files);
+
+/* ---- hook.c ---- */
+
+/* The user's command, which gets SWARMKEEP_FOLDER and SWARMKEEP_CHANGED as with `swarmkeep device run`. */
+
+/* Waits at most a minute for the command, and not for programs that it leaves in the background. */
+int hook_run(const char *script, const char *folder, const char *changed);
+
+/* Ends a running hook. Safe in a signal handler. */
+void hook_stop(void);
+
+/* ---- key.c, join.c, run.c, status.c ---- */
+
+int command_key(const options *given);
+int command_join(const options *given);
+int command_run(const options *given);
+int command_status(const options *given);
+
+#endif

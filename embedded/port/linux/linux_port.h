@@ -1,0 +1,110 @@
+/* The port for Linux. */
+#ifndef LINUX_PORT_H
+#define LINUX_PORT_H
+
+#include <sys/types.h>
+
+#include "swarmkeep.h"
+
+/* ---- cryptography.c ---- */
+
+/* Returns a port that lacks only `public_key`, `sign` and the slots. */
+sk_port cryptography_port(void);
+
+/* ---- p256.c ---- */
+
+/* ECDSA with P-256, from mbed TLS. Keys are uncompressed points, and signatures are r and s. */
+
+bool p256_expand(sk_bytes point, uint8_t key[65]);
+bool p256_verify(const uint8_t key[65], const uint8_t digest[32], const uint8_t signature[64]);
+
+/* These fail unless the secret is from 1 to the group's order less 1. */
+bool p256_public_key(const uint8_t secret[32], uint8_t key[65]);
+bool p256_sign(const uint8_t secret[32], const uint8_t digest[32], uint8_t signature[64]);
+
+/* ---- keys.c ---- */
+
+/* A private key in memory, and its encodings. */
+
+typedef struct {
+  uint8_t secret[32];
+  uint8_t public_key[SK_P256_KEY_SIZE];
+  size_t public_size; /* SK_P256_KEY_SIZE or SK_ED25519_KEY_SIZE; 0 for no key */
+} private_key;
+
+#define KEY_DER_LIMIT 150
+
+bool key_generate(private_key *key, size_t public_size);
+
+/* Signs as sk_port.sign does. */
+bool key_sign(const private_key *key, sk_bytes message, uint8_t signature[64]);
+
+/* Reads the first unencrypted key in a text: PKCS#8 or SEC 1, in PEM. */
+bool key_from_pem(private_key *key, const char *text);
+
+/* Write PKCS#8 and SubjectPublicKeyInfo, byte for byte as OpenSSL does. */
+sk_bytes key_private_der(const private_key *key, uint8_t out[KEY_DER_LIMIT]);
+sk_bytes key_public_der(const private_key *key, uint8_t out[KEY_DER_LIMIT]);
+
+/* ---- files.c ---- */
+
+/*
+ * Files that are replaced as a whole, so that a power cut leaves the old or the new content.
+ * `folder` is an open folder or AT_FDCWD. A function that fails sets errno.
+ */
+
+typedef struct {
+  const char *label; /* writes each part as a block of PEM; without a label, the parts are concatenated */
+  const sk_bytes *parts;
+  size_t count;
+} file_content;
+
+typedef struct {
+  mode_t mode;
+  uid_t user; /* -1 for the process's own */
+  gid_t group;
+} file_access;
+
+#define FILE_PRIVATE ((file_access){0600, (uid_t)-1, (gid_t)-1})
+#define FILE_PUBLIC ((file_access){0644, (uid_t)-1, (gid_t)-1})
+
+/* Opens a folder, and creates it with `mode` if it is missing. Returns -1 for a failure. */
+int folder_create(const char *path, mode_t mode);
+
+/* Reads a file onto the heap, with a zero byte after it. "-" is the standard input. EFBIG means more than `limit`. */
+bool file_read(int folder, const char *name, size_t limit, sk_bytes *content);
+/* Erases and frees bytes on the heap. */
+void file_release(sk_bytes *content);
+
+/* Returns whether `name` is a regular file with exactly this content. */
+bool file_has(int folder, const char *name, file_content content);
+
+/* Writes the next version of a file beside it. An owner that this process may not set is left out. */
+bool file_stage(int folder, const char *name, file_content content, file_access access);
+/* Puts that version in place. Symbolic links are replaced, not followed. */
+bool file_commit(int folder, const char *name);
+/* Removes that version, if it is there. */
+void file_discard(int folder, const char *name);
+
+/* Stages and commits a private file. */
+bool file_replace(int folder, const char *name, file_content content);
+
+/* ---- store.c ---- */
+
+/* One key in memory, and the two slots as the files state.0 and state.1 of a folder. */
+
+/* The handle of `store.key`. */
+#define STORE_KEY 1
+
+typedef struct {
+  sk_port port;
+  int folder;
+  private_key key; /* set by the caller */
+  sk_bytes slots[2];
+  int write_error; /* errno of the last failed write */
+} store;
+
+/* Reads the slots of an open folder. The store must not move afterwards. Sets errno if it fails. */
+bool store_open(store *it, int folder);
+
+#endif
