@@ -52,6 +52,8 @@ interface Started extends Running {
 export class Programs {
   readonly #running: Started[] = [];
   readonly #folders: string[] = [];
+  /** Further variables for the servers that start from now on. */
+  variables: NodeJS.ProcessEnv = {};
 
   /** Ends all programs, and removes their folders. */
   async stop(): Promise<void> {
@@ -67,7 +69,8 @@ export class Programs {
   }
 
   #start(program: string, words: readonly string[], cwd: string, user?: typeof UNPRIVILEGED): Running {
-    const child = spawn(program, words, { cwd, stdio: ["ignore", "pipe", "pipe"], ...user });
+    const env = { ...process.env, ...this.variables };
+    const child = spawn(program, words, { cwd, env, stdio: ["ignore", "pipe", "pipe"], ...user });
     guarded(child);
     let output = "";
     for (const stream of [child.stdout, child.stderr])
