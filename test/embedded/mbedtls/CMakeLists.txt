@@ -3,8 +3,8 @@ cmake_minimum_required(VERSION 3.18)
 project(client LANGUAGES C ASM)
 get_filename_component(embedded ../../../embedded ABSOLUTE)
 
-add_executable(client client.c ${embedded}/mbedtls/swarmkeep_mbedtls.c ${embedded}/firmware/sample/mqtt.c)
-target_include_directories(client PRIVATE ${embedded}/include ${embedded}/mbedtls ${embedded}/firmware/sample)
+add_executable(client client.c ${embedded}/mbedtls/swarmkeep_mbedtls.c ${embedded}/sample/mqtt.c)
+target_include_directories(client PRIVATE ${embedded}/include ${embedded}/mbedtls ${embedded}/sample)
 target_compile_options(client PRIVATE -std=c99 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror
                                       -g -fsanitize=address,undefined -fno-sanitize-recover=all)
 target_link_options(client PRIVATE -fsanitize=address,undefined)
