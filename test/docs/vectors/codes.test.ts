@@ -6,11 +6,13 @@ import { expect } from "chai";
 
 import {
   BUNDLES,
+  CRLS,
   type Case,
   JOINS,
   MEMORIES,
   MESSAGES,
   PRESENTATIONS,
+  PROOFS,
   RENEWALS,
   SIGNATURES,
   SPENT_SERIALS,
@@ -48,6 +50,7 @@ describe("the vectors", () => {
     verifyMessage: [...MESSAGES, ...STEPS.filter((step) => "message" in step)],
     verifySignedTime: TIMES.flat(),
     verifyDeviceCertificate: X509_DEVICES,
+    verifyCrl: CRLS,
   };
   for (const [name, cases] of Object.entries(verifiers)) {
     it(`have exactly the codes of ${name}`, () => {
@@ -79,6 +82,8 @@ describe("the vectors", () => {
       JOINS,
       RENEWALS,
       SPENT_SERIALS,
+      PROOFS,
+      CRLS,
     ]) {
       const names = cases.map(({ name }) => name);
       expect(names.filter((name, at) => names.indexOf(name) !== at)).to.deep.equal([]);

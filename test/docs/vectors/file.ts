@@ -109,6 +109,21 @@ export interface SpentCase extends RequestCase {
   readonly signature: Uint8Array;
 }
 
+interface HeadCase extends BundleCase {
+  readonly now: number;
+  readonly number: number;
+  readonly issued: number;
+  readonly expires: number;
+}
+export interface ProofCase extends HeadCase {
+  readonly proof: Uint8Array;
+  readonly index: number;
+  readonly isListed: boolean;
+}
+export interface CrlCase extends HeadCase {
+  readonly crl: Uint8Array;
+}
+
 export interface Keys {
   readonly generation: number;
   readonly bls: Uint8Array;
@@ -196,6 +211,8 @@ export const TOKENS = casesOf<TokenCase>("tokens");
 export const JOINS = casesOf<IssuanceCase>("joins");
 export const RENEWALS = casesOf<IssuanceCase>("renewals");
 export const SPENT_SERIALS = casesOf<SpentCase>("spentSerials");
+export const PROOFS = casesOf<ProofCase>("proofs");
+export const CRLS = casesOf<CrlCase>("crls");
 export const UPDATES = sequencesOf<UpdateStep>("updates");
 export const MEMORIES = sequencesOf<MemoryStep>("memories");
 export const TIMES = sequencesOf<TimeStep>("times");

@@ -21,13 +21,16 @@ import { loadSodiumEdwards } from "../../../src/base/runtime/sodium.js";
 import { COSE_ALG } from "../../../src/base/statements/cose.js";
 import { verifySignedTime } from "../../../src/ca/core/signed-time.js";
 import { NOBLE } from "./noble.js";
+import { headOfList, standingIn } from "./revocations.js";
 import {
   BUNDLES,
   type BundleCase,
+  CRLS,
   MEMORIES,
   MESSAGES,
   type MemoryStep,
   PRESENTATIONS,
+  PROOFS,
   SIGNATURES,
   TIMES,
   UPDATES,
@@ -110,6 +113,20 @@ for (const [backend, checks] of Object.entries(BACKENDS)) {
         const { externalAad, committee } = trustOf(step);
         const member = committee?.members[step.seat - 1] as CommitteeMember;
         verifySignedTime(step.answer, { ...step, member, externalAad }, checks.bls);
+        return "accepted";
+      }));
+
+    it("has the results of the proofs", () =>
+      expectResults(PROOFS, (one) => {
+        const stated = standingIn(one.proof, one.index, trustOf(one), one.now, checks);
+        if (one.expect === "accepted") expect(one, one.name).to.include(stated);
+        return "accepted";
+      }));
+
+    it("has the results of the revocation lists", () =>
+      expectResults(CRLS, (one) => {
+        const stated = headOfList(one.crl, trustOf(one), one.now, checks);
+        if (one.expect === "accepted") expect(one, one.name).to.include(stated);
         return "accepted";
       }));
 

@@ -77,7 +77,7 @@ const CONTENT = {
 };
 type Changes = Partial<Record<keyof typeof CONTENT, CborValue>>;
 
-const written = (content: Uint8Array, prefix = "skjoin1_"): string =>
+export const written = (content: Uint8Array, prefix = "skjoin1_"): string =>
   withCheck(prefix + Buffer.from(content).toString("base64url").replaceAll("-", "."), 8);
 export const tokenWith = (changes: Changes = {}): string =>
   written(encodeCbor(Object.values({ ...CONTENT, ...changes })));

@@ -4,6 +4,7 @@ import { formatVectors } from "./format.js";
 import { memories } from "./memories.js";
 import { messages } from "./messages.js";
 import { presentations } from "./presentations.js";
+import { crls, proofs } from "./revocations.js";
 import { signatures } from "./signatures.js";
 import { joins, renewals, spentSerials } from "./small-devices.js";
 import { tokens } from "./tokens.js";
@@ -31,5 +32,7 @@ export function vectorsText(): string {
     joins,
     renewals,
     spentSerials,
+    proofs,
+    crls,
   });
 }
