@@ -29,6 +29,7 @@ sk_status sk_crl_verify(const sk_port *port, const sk_trust *trust, sk_bytes enc
   expect_ed25519(&tbs);
   expect_ed25519(&outer);
   const sk_bytes issuer = sk_der_whole(&tbs, DER_SEQUENCE);
+  sk_require(&tbs, sk_is_mesh_name(issuer));
   const uint64_t this_update = sk_der_time(&tbs);
   head->issued = this_update + SK_SKEW_SECONDS;
   head->expires = sk_der_time(&tbs);

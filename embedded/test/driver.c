@@ -179,6 +179,43 @@ static sk_status leaf(void) {
   return SK_OK;
 }
 
+static sk_status compact(void) {
+  sk_compact found;
+  SK_TRY(sk_compact_decode(bytes(), &found));
+  print_number(found.claims.not_before);
+  print_number(found.claims.expires);
+  print_number(found.claims.generation);
+  print_number(found.claims.index);
+  print_number(found.claims.device_class);
+  print(found.claims.scope);
+  return SK_OK;
+}
+
+static void print_head(sk_head head) {
+  print_number(head.number);
+  print_number(head.issued);
+  print_number(head.expires);
+}
+
+static sk_status proof(void) {
+  const uint64_t index = number(), now = number();
+  sk_head head;
+  bool is_listed;
+  SK_TRY(sk_proof_verify(&port, &trust, bytes(), index, now, &head, &is_listed));
+  print_head(head);
+  print_number(is_listed);
+  return SK_OK;
+}
+
+static sk_status crl(void) {
+  const uint64_t now = number();
+  sk_head head;
+  sk_bytes entries;
+  SK_TRY(sk_crl_verify(&port, &trust, bytes(), now, &head, &entries));
+  print_head(head);
+  return SK_OK;
+}
+
 static sk_status token(void) {
   sk_token found;
   SK_TRY(sk_token_decode(&port, bytes(), &SK_WRITER(work), &found));
@@ -295,7 +332,8 @@ static const struct {
     {"time", member_time}, {"agree", agree},         {"leaf", leaf},        {"token", token},
     {"spent", spent},      {"issuance", issuance},   {"forget", forget},    {"cut", cut},
     {"storage", storage},  {"join", join},           {"open", open_device}, {"next", next_action},
-    {"answer", answer},    {"identity", identity},
+    {"answer", answer},    {"identity", identity},   {"compact", compact},  {"proof", proof},
+    {"crl", crl},
 };
 
 static uint8_t digit(char c) { return (uint8_t)(c <= '9' ? c - '0' : c - 'a' + 10); }

@@ -1,22 +1,18 @@
 /** The program swarmkeep-lite: built for this machine, or for MIPS if SWARMKEEP_SOAK_LITE is `mips`. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { CHECKOUT, output } from "../../scripts/tooling/packages/files.js";
+import { output } from "../../scripts/tooling/packages/files.js";
 import { staticAgent } from "../../scripts/tooling/packages/lite-programs.js";
 import { shellWord } from "../../src/base/statements/shell.js";
+import { builtTarget } from "./build.js";
 
 export const IS_EMULATED: boolean = process.env["SWARMKEEP_SOAK_LITE"] === "mips";
 /** Caps the stack at 128 kB, and the whole address space at 18 MB: QEMU demands 16 MB beyond the program's end. */
 const EMULATOR = "qemu-mips-static -R 18M -s 128k";
 
-/** Builds the program as the guide does, and returns its path. Test files that run at the same time share the build. */
-export function hostAgent(): string {
-  const build = join(CHECKOUT, "cache/lite/host");
-  mkdirSync(build, { recursive: true });
-  output("flock", [build, "sh", "-c", 'cmake -S embedded -B "$0" && cmake --build "$0" --parallel 2', build]);
-  return join(build, "swarmkeep-lite");
-}
+/** Builds the program for this machine, and returns its path. */
+export const hostAgent = (): string => builtTarget("swarmkeep-lite");
 
 /** Returns the path of a command `swarmkeep-lite` for the processor under test. @param folder may get a script */
 export function agentUnderTest(folder: string): string {

@@ -1,17 +1,13 @@
 /** Builds embedded/test/driver.c with the sanitizers, and calls the C library through it. */
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync } from "node:fs";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import { fileURLToPath } from "node:url";
 
-import { expect } from "chai";
-
-import { run, withTool } from "../tools.js";
-
-const SOURCE = fileURLToPath(new URL("../../embedded", import.meta.url));
-const BUILD = fileURLToPath(new URL("../../cache/lite/driver", import.meta.url));
+import { staticProgram } from "../../scripts/tooling/packages/lite-programs.js";
+import { withTool } from "../tools.js";
+import { builtTarget } from "./build.js";
+import { IS_EMULATED } from "./built-agent.js";
 
 /** Null and undefined stand for no bytes, and so for the number 0. */
 type Argument = Uint8Array | string | number | boolean | null | undefined;
@@ -32,14 +28,10 @@ function hexOf(argument: Argument): string {
   return Buffer.from(argument ?? "").toString("hex");
 }
 
-/** Builds one at a time, since several test files share the folder. */
-async function build(): Promise<void> {
-  mkdirSync(BUILD, { recursive: true });
-  const configure = ["-S", SOURCE, "-B", BUILD, "-DSWARMKEEP_TESTS=ON", "-DSWARMKEEP_SANITIZE=ON"];
-  for (const args of [configure, ["--build", BUILD, "--target", "swarmkeep-driver"]]) {
-    const { code, stdout, stderr } = await run("flock", [BUILD, "cmake", ...args], "", 600);
-    expect(code, stdout + stderr).to.equal(0);
-  }
+/** Returns the command that runs the driver. The one for MIPS has no sanitizers. */
+function driverCommand(): [string, ...string[]] {
+  if (!IS_EMULATED) return [builtTarget("swarmkeep-driver", "test/swarmkeep-driver")];
+  return ["qemu-mips-static", staticProgram("mips", "test/swarmkeep-driver")];
 }
 
 /** Defines tests that share one process of the driver. A report of a sanitizer fails the call that has caused it. */
@@ -48,10 +40,10 @@ export function withDriver(define: (call: Driver) => void): void {
     let child: ChildProcessByStdio<Writable, Readable, null> | undefined;
     let lines: AsyncIterator<string, undefined>;
 
-    before(async function () {
+    before(function () {
       this.timeout(1_200_000);
-      await build();
-      child = spawn(`${BUILD}/test/swarmkeep-driver`, { stdio: ["pipe", "pipe", "inherit"] });
+      const [program, ...words] = driverCommand();
+      child = spawn(program, words, { stdio: ["pipe", "pipe", "inherit"] });
       child.stdin.on("error", () => undefined);
       lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
     });

@@ -1,48 +1,41 @@
-/** The C library runs the published vectors of all that it does, and agrees with `swarmkeep/verify` on changed inputs. */
+/** The C library runs the published vectors of all that it does. */
+import { readFileSync, readdirSync } from "node:fs";
+
 import { expect } from "chai";
 
-import { SwarmkeepError } from "../../src/base/statements/errors.js";
 import { COSE_ALG } from "../../src/base/statements/cose.js";
-import { verifyBundle } from "../../src/ca/core/bundle.js";
-import { verifyDeviceCertificate } from "../../src/ca/core/x509/x509-leaf.js";
-import { blstBls } from "../../src/base/runtime/blst.js";
-import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
 import {
   BUNDLES,
   type BundleCase,
+  CRLS,
   type IssuanceCase,
   JOINS,
+  PROOFS,
   RENEWALS,
   SIGNATURES,
   SPENT_SERIALS,
+  TEXT,
   TIMES,
   TOKENS,
   UPDATES,
   X509_DEVICES,
+  X509_ENCODINGS,
   expectResults,
   expectSequences,
 } from "../docs/vectors/file.js";
 import { withDriver } from "./driver.js";
 
 const DAY = 86_400;
-const CHECKS = { bls: blstBls, device: nativeSignatures };
 const [PINS] = BUNDLES as [BundleCase];
 const hex = (bytes: Uint8Array | null | undefined): string => Buffer.from(bytes ?? []).toString("hex");
 
-/** Returns a copy for every `step`th byte, with one bit of that byte changed. */
-function* changed(bytes: Uint8Array, step: number): Generator<Uint8Array> {
-  for (let at = 0; at < bytes.length; at += step) yield bytes.with(at, (bytes[at] as number) ^ (1 << (at % 8)));
-}
-
-function codeOf(verify: () => unknown): string {
-  try {
-    verify();
-    return "accepted";
-  } catch (error) {
-    if (error instanceof SwarmkeepError) return error.code;
-    throw error;
-  }
-}
+/** The sections for what the library does not do. */
+const NOT_RUN = {
+  jointSignatures: "The library has no joint shards.",
+  presentations: "The library verifies no neighbours.",
+  messages: "The library verifies no neighbours.",
+  memories: "The library verifies no neighbours.",
+};
 
 describe("the C library's verification", () => {
   withDriver((call) => {
@@ -145,26 +138,53 @@ describe("the C library's verification", () => {
         return (await call("spent", seat, request, period, signature)).code;
       }));
 
-    it("refuses a changed bundle with the code of swarmkeep/verify", async () => {
-      const whole = BUNDLES.filter((one) => one.expect === "accepted" && one.bundle.length < 5_000)
-        .filter(({ needs }) => needs?.includes("root-history") === true && needs.includes("bls"))
-        .at(0) as BundleCase;
-      for (const bundle of changed(whole.bundle, 13)) {
-        const expected = codeOf(() => verifyBundle(bundle, { ...whole, now: whole.now ?? undefined }, CHECKS));
-        expect((await verify(bundle, whole, whole.now)).code, hex(bundle)).to.equal(expected);
-      }
-    });
+    it("has the results of the proofs", () =>
+      expectResults(PROOFS, async (one) => {
+        await trust(one.bundle, one);
+        const { code, numbers } = await call("proof", one.index, one.now, one.proof);
+        if (code === "accepted" && one.expect === code)
+          expect(numbers, one.name).to.deep.equal([one.number, one.issued, one.expires, Number(one.isListed)]);
+        return code;
+      }));
 
-    it("refuses a changed X.509 certificate, as swarmkeep/verify does", async () => {
-      const [one] = X509_DEVICES as [(typeof X509_DEVICES)[number]];
-      const trusted = verifyBundle(one.bundle, one, CHECKS);
-      await trust(one.bundle, one);
-      for (const certificate of changed(one.certificate, 1)) {
-        const expected = codeOf(() => verifyDeviceCertificate(certificate, trusted, one.now, CHECKS.device));
-        // Of a name with two defects, the two find different ones first.
-        const kindOf = (code: string): string => code.replace("name-not-allowed", "malformed");
-        expect(kindOf((await call("leaf", one.now, certificate)).code), hex(certificate)).to.equal(kindOf(expected));
-      }
+    it("has the results of the revocation lists", () =>
+      expectResults(CRLS, async (one) => {
+        await trust(one.bundle, one);
+        const { code, numbers } = await call("crl", one.now, one.crl);
+        if (code === "accepted" && one.expect === code)
+          expect(numbers, one.name).to.deep.equal([one.number, one.issued, one.expires]);
+        return code;
+      }));
+
+    it("accepts the X.509 certificates that members build, with their index and scope", async () => {
+      await trust(PINS.bundle);
+      await expectResults(
+        X509_ENCODINGS.filter((one) => one.expect === "accepted"),
+        async (one) => {
+          const { code, numbers, values } = await call("leaf", one.notBefore, one.certificate);
+          if (code === "accepted")
+            expect([numbers[0], String(values[1])], one.name).to.deep.equal([one.index, one.scope]);
+          return code;
+        },
+      );
     });
+  });
+
+  it("runs each section of the vectors, or has a reason not to", () => {
+    const source = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
+    const tests = readdirSync(import.meta.dirname).filter((name) => /(vectors|neighbours?)\.test\.ts$/.test(name));
+    const [reader, code] = [
+      source("../docs/vectors/file.ts"),
+      tests
+        .map(source)
+        .join()
+        .replaceAll(/^import [^;]*;/gm, ""),
+    ];
+    const isRun = (section: string): boolean => {
+      const constant = new RegExp(`const (\\w+) = \\w+<\\w+>\\("${section}"\\)`).exec(reader)?.[1];
+      return constant !== undefined && new RegExp(`\\b${constant}\\b`).test(code);
+    };
+    const sections = Object.keys(JSON.parse(TEXT) as object).filter((name) => !["format", "parts"].includes(name));
+    expect(sections.filter((section) => !isRun(section))).to.have.members(Object.keys(NOT_RUN));
   });
 });

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 
 import { BuildError, CACHE, CHECKOUT, output, write } from "./files.js";
 
@@ -44,7 +44,12 @@ export function zigFolder(): string {
 }
 
 /** Builds the checkout's agent, static and stripped, and returns its path. @param build a folder, which may be reused */
-export function staticAgent(processor: Processor, build = join(CACHE, `lite-${processor}`)): string {
+export function staticAgent(processor: Processor, build?: string): string {
+  return staticProgram(processor, "swarmkeep-lite", build);
+}
+
+/** @param file the program's path within the build, whose last part is its target */
+export function staticProgram(processor: Processor, file: string, build = join(CACHE, `lite-${processor}`)): string {
   const compiler = join(build, "cc");
   // Stripping leaves these tables for debuggers, which are a sixth of a program for MIPS.
   write(join(build, "discard.ld"), "SECTIONS { /DISCARD/ : { *(.pdr) *(.eh_frame) } } INSERT AFTER .text;\n");
@@ -57,9 +62,11 @@ export function staticAgent(processor: Processor, build = join(CACHE, `lite-${pr
     CMAKE_BUILD_TYPE: "MinSizeRel",
     CMAKE_EXE_LINKER_FLAGS: `-static -s -T "${join(build, "discard.ld")}"`,
     SWARMKEEP_DEPENDENCIES: LITE_SOURCES,
+    SWARMKEEP_TESTS: file.startsWith("test/"),
   };
   const definitions = Object.entries(settings).map(([name, value]) => `-D${name}=${value}`);
   output("cmake", ["-S", "embedded", "-B", build, ...definitions], CHECKOUT, variables);
-  output("cmake", ["--build", build, "--parallel", String(availableParallelism())], CHECKOUT, variables);
-  return join(build, "swarmkeep-lite");
+  const jobs = String(availableParallelism());
+  output("cmake", ["--build", build, "--parallel", jobs, "--target", basename(file)], CHECKOUT, variables);
+  return join(build, file);
 }
