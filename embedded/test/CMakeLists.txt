@@ -2,6 +2,7 @@
 # dependencies with the agent.
 get_target_property(library swarmkeep SOURCES)
 get_target_property(port swarmkeep_linux SOURCES)
+list(TRANSFORM port PREPEND ${PROJECT_SOURCE_DIR}/ REGEX "^port/")
 set(sanitizers -fsanitize=address,undefined -fno-sanitize-recover=all)
 
 file(GLOB driver CONFIGURE_DEPENDS *.c)
@@ -23,7 +24,7 @@ target_include_directories(fuzz-targets PRIVATE ../src ../agent)
 target_link_libraries(fuzz-targets PRIVATE swarmkeep_linux)
 
 set(SWARMKEEP_FUZZ_FLAGS "" CACHE STRING "Further flags of the fuzzer, as a list, such as those for coverage")
-file(GLOB headers CONFIGURE_DEPENDS fuzz/*.h ../include/*.h ../src/*.h ../port/*.h ../agent/*.h)
+file(GLOB headers CONFIGURE_DEPENDS fuzz/*.h ../include/*.h ../src/*.h ../port/*.h ../port/linux/*.h ../agent/*.h)
 set(fuzzed ${targets} ${library} ${port} ${PROJECT_SOURCE_DIR}/agent/http_head.c)
 add_custom_command(OUTPUT swarmkeep-fuzz
   COMMAND clang -std=c99 -O1 -gline-tables-only -fsanitize=fuzzer ${sanitizers} ${SWARMKEEP_FUZZ_FLAGS}

@@ -1,7 +1,7 @@
 /* A target for each parser. Where a checksum or a pin would stop every changed input, the target supplies it. */
 #include "fuzz.h"
 #include "http.h"
-#include "keys.h"
+#include "linux_port.h"
 
 static const sk_port *const port = &setting.port;
 static const sk_trust *const trust = &setting.trust;

@@ -1,6 +1,6 @@
 /* A port without the cost and the obstacle of signatures. It checks the bounds of all that a real one would read. */
 #include "fuzz.h"
-#include "primitives.h"
+#include "linux_port.h"
 
 static sk_bytes slots[2];
 static uint8_t random_state;
@@ -93,7 +93,7 @@ void fuzz_reset_port(void) {
 }
 
 sk_port fuzz_port(void) {
-  sk_port port = primitives_port();
+  sk_port port = cryptography_port();
   port.random = counted_random;
   port.verify_ed25519 = verify_ed25519;
   port.verify_p256 = verify_p256;
