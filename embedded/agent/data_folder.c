@@ -59,8 +59,11 @@ int data_folder_open(data_folder **opened, const options *given) {
   if (failure) return failure;
   if (!store_open(&it.store, folder)) return report_file(given->data, "state.*", "read");
 
+  if ((failure = load_key(&it, false)) != 0) return failure;
   sk_options settings = {given->command == COMMAND_RUN && !given->has_no_crl, given->interval_seconds};
-  if (sk_open(&it.device, &it.store.port, &settings, it.work, sizeof it.work) != SK_OK)
+  sk_status status = sk_open(&it.device, &it.store.port, &settings, it.work, sizeof it.work);
+  if (status == SK_KEY_FAILED) return load_key(&it, true);
+  if (status != SK_OK)
     return report("state-damaged", "neither state.0 nor state.1 in %s has a state that this version reads",
                   given->data);
   bool has_token = data_folder_identity(&it).mesh_id.size > 0;

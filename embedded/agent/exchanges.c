@@ -13,7 +13,8 @@ static void exchange(data_folder *it, const sk_action *action, char detail[DETAI
   char request[400];
   (void)snprintf(request, sizeof request, "%s:%u%s", action->host, (unsigned)action->port, action->path);
   http_exchange(action, &it->given->proxy, &answer);
-  sk_status status = sk_answer(it->device, clock_milliseconds(), &answer.response);
+  sk_status status = SK_AGAIN;
+  while (status == SK_AGAIN) status = sk_answer(it->device, clock_milliseconds(), &answer.response);
   const char *outcome = answer.failure ? answer.failure : sk_code(status);
   if (it->given->is_verbose) (void)fprintf(stderr, "request %s: %u, %s\n", request, answer.response.status, outcome);
   if (status != SK_OK) (void)snprintf(detail, DETAIL_SIZE, "the last failure was at %s: %s", request, outcome);

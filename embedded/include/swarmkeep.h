@@ -14,7 +14,7 @@
  *       if (action.kind == SK_SLEEP) sleep_until(action.until_ms);
  *       if (action.kind == SK_SEND) {
  *         sk_response response = http(&action);
- *         sk_answer(device, milliseconds(), &response);
+ *         while (sk_answer(device, milliseconds(), &response) == SK_AGAIN) feed_watchdog();
  *       }
  *     }
  *
@@ -32,6 +32,23 @@
 extern "C" {
 #endif
 
+/*
+ * Switches. Define one as 0 when you compile the library, and link with --gc-sections, to leave out a part that the
+ * product does not need. Types and the stored state stay the same. Calls that you never make need no switch.
+ */
+#ifndef SK_WITH_CODES
+#define SK_WITH_CODES 1 /* tokens with a code, besides those for a listed key */
+#endif
+#ifndef SK_WITH_X509
+#define SK_WITH_X509 1 /* certificates for TLS, besides the compact one */
+#endif
+#ifndef SK_WITH_COMPANY
+#define SK_WITH_COMPANY SK_WITH_X509 /* a company's chain above them */
+#endif
+#ifndef SK_WITH_LISTS
+#define SK_WITH_LISTS 1 /* revocation lists, besides the device's own proof */
+#endif
+
 /* Bytes that somebody else owns. They need no alignment. A size of 0 means absent. */
 typedef struct {
   const uint8_t *data;
@@ -42,13 +59,15 @@ typedef struct {
 
 typedef enum {
   SK_OK,
+  SK_AGAIN, /* sk_answer has done a part of its work: call it again with the same response */
 
   /* The caller or the port. */
-  SK_BAD_CALL,       /* sk_answer without an open request, or a port that lacks a function */
+  SK_BAD_CALL,       /* sk_answer without an open request, or a function or switch that is missing */
   SK_NO_ROOM,        /* the work area or a slot is too small */
   SK_STORAGE_FAILED, /* a slot could not be written; the previous state is still in force */
   SK_STATE_DAMAGED,  /* the slots are not empty, but neither has a state that this version can read */
-  SK_KEY_FAILED,     /* the port could not sign, or had no random bytes */
+  SK_KEY_FAILED,     /* the port could not sign, or has no key under the handle */
+  SK_PORT_FAILED,    /* the port had no random bytes, or failed on an intact state, perhaps for lack of memory */
   SK_NOT_JOINED,     /* sk_join has not been called */
 
   /* The token. */
@@ -172,7 +191,7 @@ typedef struct {
 /*
  * Loads the newest complete state, or starts without one if the slots are empty. Writes nothing.
  * The device lives in `work`, which has to be aligned as for a uint64_t. The port and the work area must outlive it.
- * Nothing needs to be closed.
+ * Nothing needs to be closed. Once the device has a certificate, the port must have its key (SK_WRONG_KEY).
  */
 sk_status sk_open(sk_device **device, const sk_port *port, const sk_options *options, void *work, size_t work_size);
 
@@ -218,7 +237,10 @@ typedef struct {
   uint64_t until_ms;
   /* SK_OK if all that was due is done. Otherwise the reason why it is not; the library tries again at `until_ms`. */
   sk_status problem;
-  /* With SK_REFUSED, the validator's code, such as "code-used", of [a-z0-9-]. Anybody on the wire can forge it. */
+  /*
+   * With SK_REFUSED, the code of most validators, of [a-z0-9-]: "code-used", or "http-502" for an answer without one.
+   * `host` and `port` name a validator that has sent it. Anybody on the wire can forge it.
+   */
   const char *refusal;
 } sk_action;
 
@@ -236,7 +258,10 @@ sk_status sk_next(sk_device *device, uint64_t now_ms, sk_action *action);
 
 /*
  * Verifies the answer to the last SK_SEND, and commits what it changes before that takes effect. Keeps no pointer into
- * the response. Any result but SK_OK means that the answer was dropped: log it, and go on with sk_next.
+ * the response. One call verifies at most one BLS signature, so a bundle with news takes several: see SK_AGAIN.
+ * Any other result but SK_OK means that the answer was dropped: log it, and go on with sk_next.
+ *
+ * A list or a standing takes effect even if it cannot be stored. The failed write is then the `problem` of each sleep.
  */
 sk_status sk_answer(sk_device *device, uint64_t now_ms, const sk_response *response);
 
@@ -266,11 +291,17 @@ typedef struct {
   uint64_t epoch;      /* of the known committee; 0 before the first bundle */
   uint64_t now;        /* by the members' signed time; 0 before they have given it */
 
+  bool is_enrolled;         /* it has got a certificate since its newest token */
+  bool fleet_expects_twins; /* an unsigned hint since sk_open: peers may refuse `chain`, and want the P-256 issuer's */
+
   /* The following are empty or 0 until the device has joined. */
   sk_bytes compact; /* the certificate in its compact form */
   uint64_t not_before, expires, renews_at;
 
-  /* tls.crt, in DER: the device's certificate, the cross-certificate, and a company's chain. Empty without X.509. */
+  /*
+   * tls.crt, in DER: the device's certificate, the cross-certificate, and a company's chain. Empty without X.509, and
+   * until the mesh's certificate has confirmed the cross-certificate.
+   */
   sk_bytes chain[SK_CHAIN_LIMIT];
   size_t chain_count;
   /*
@@ -287,6 +318,7 @@ typedef struct {
 
   /* The dates of the list that sk_answer or sk_recall_list has last taken since sk_open, or 0. */
   uint64_t list_issued, list_expires;
+  uint64_t list_entries; /* the start of their hash: equal for lists that differ only in their dates */
 } sk_identity;
 
 /* Describes the committed state, and needs no network. Fails with SK_NOT_JOINED before sk_join. */

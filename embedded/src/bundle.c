@@ -1,6 +1,6 @@
 /*
  * Checks one trust bundle by itself. The numbers in comments are those of the checks in
- * docs/protocol/verification.md, section 3, whose order decides the result.
+ * docs/protocol/verification.md, section 3. Their order decides the result, but see verify_roots.
  */
 #include "verify.h"
 
@@ -9,7 +9,7 @@ enum { GENERATION_LIMIT = 64, FACTS_LIMIT = 1024 };
 typedef struct {
   uint64_t generation, ceremony, since;
   sk_keys keys;
-  sk_bytes signature;
+  sk_bytes signature, encoded;
 } succession;
 
 bool sk_same_keys(sk_keys a, sk_keys b) { return sk_equal(a.bls, b.bls) && sk_equal(a.ed25519, b.ed25519); }
@@ -24,8 +24,7 @@ static bool is_crl_address(sk_bytes address) {
 }
 
 static sk_bytes read_entry(sk_reader *map, int64_t key, size_t size) {
-  sk_cbor_expect(map, key);
-  return sk_cbor_bytes(map, size, size);
+  return sk_cbor_bytes(sk_cbor_entry(map, key), size, size);
 }
 
 sk_status sk_cross_decode(const sk_port *port, sk_bytes encoded, sk_cross *cross) {
@@ -71,37 +70,47 @@ static sk_keys certified_keys(const sk_port *port, const sk_trust *trust, uint64
   return (sk_keys){SK_NONE, SK_NONE};
 }
 
-/* Checks 4 and 5. */
-static sk_status verify_crosses(const sk_port *port, const sk_trust *trust, sk_bytes mesh_id) {
+/* Check 4. */
+static sk_status verify_cross(const sk_port *port, const sk_trust *trust, sk_bytes encoded, const sk_trust *known) {
+  const sk_bytes signer = sk_root_in_force(&trust->roots);
+  if (known != NULL && sk_equal(encoded, known->last_cross) && sk_equal(signer, sk_root_in_force(&known->roots))) {
+    return SK_OK;
+  }
   sk_x509 root;
   sk_cross cross;
-  SK_TRY(sk_x509_decode(port, sk_root_in_force(&trust->roots), &root));
-  sk_status status = SK_OK, order = SK_OK;
+  SK_TRY(sk_x509_decode(port, signer, &root));
+  SK_TRY(sk_cross_decode(port, encoded, &cross));
+  return sk_x509_is_issued_by(port, &cross.x509, &root) ? SK_OK : SK_BAD_SIGNATURE;
+}
+
+/* Check 4 for all but the last cross-certificate, and check 5. */
+static sk_status verify_crosses(const sk_port *port, const sk_trust *trust, sk_bytes mesh_id, sk_pace *pace,
+                                const sk_trust *known) {
+  sk_cross cross;
+  sk_status status = SK_OK;
   uint64_t least = 0;
   for (sk_reader crosses = {trust->crosses, &status}; sk_more(&crosses); least = cross.generation + 1) {
-    SK_TRY(sk_cross_decode(port, sk_cbor_bytes(&crosses, 1, SK_X509_LIMIT), &cross));
-    if (!sk_x509_is_issued_by(port, &cross.x509, &root)) return SK_BAD_SIGNATURE;
-    if (order == SK_OK && cross.generation < least) order = SK_MALFORMED;
-    if (order == SK_OK && !sk_equal(cross.place.mesh_id, mesh_id)) order = SK_WRONG_MESH;
+    const sk_bytes encoded = sk_cbor_bytes(&crosses, 1, SK_X509_LIMIT);
+    if (sk_more(&crosses)) SK_TRY_PACED(pace, verify_cross(port, trust, encoded, known));
+    SK_TRY(sk_cross_decode(port, encoded, &cross));
+    if (cross.generation < least) return SK_MALFORMED;
+    if (!sk_equal(cross.place.mesh_id, mesh_id)) return SK_WRONG_MESH;
   }
-  return order;
+  return status;
 }
 
 /* ---- Generations ---- */
 
-static sk_keys read_keys(sk_reader *reader) {
-  const sk_bytes bls = sk_cbor_bytes(reader, 48, 48);
-  return (sk_keys){bls, sk_cbor_bytes(reader, 32, 32)};
-}
-
 static succession read_succession(sk_reader *reader) {
+  const sk_bytes start = reader->rest;
   succession link;
   sk_cbor_array(reader, 6, 6);
   link.generation = sk_cbor_uint(reader);
   link.ceremony = sk_cbor_uint(reader);
-  link.keys = read_keys(reader);
+  link.keys = sk_keys_read(reader);
   link.since = sk_cbor_uint(reader);
   link.signature = sk_cbor_bytes(reader, 96, 96);
+  link.encoded = sk_since(reader, start);
   return link;
 }
 
@@ -117,7 +126,7 @@ static sk_keys listed_keys(const sk_port *port, const sk_trust *trust, uint64_t 
   for (sk_reader earlier = {trust->roots.earlier, &status}; sk_more(&earlier);) {
     sk_cbor_array(&earlier, 3, 3);
     const bool is_wanted = sk_cbor_uint(&earlier) == generation;
-    const sk_keys keys = read_keys(&earlier);
+    const sk_keys keys = sk_keys_read(&earlier);
     if (is_wanted) found = keys;
   }
   return found;
@@ -165,19 +174,34 @@ static bool is_endorsed(const sk_port *port, const uint8_t domain[32], const suc
   return port->verify_bls(signer.data, SK_NONE, SK_ARRAY(hash), link->signature.data);
 }
 
+static bool has_succession(const sk_port *port, const sk_trust *known, const succession *link, sk_bytes signer) {
+  sk_status status = SK_OK;
+  for (sk_reader links = {known->successions, &status}; sk_more(&links);) {
+    if (!sk_equal(read_succession(&links).encoded, link->encoded)) continue;
+    return sk_equal(sk_bundle_keys(port, known, link->generation - 1).bls, signer);
+  }
+  return false;
+}
+
+static sk_status verify_succession(const sk_port *port, const sk_trust *trust, const succession *link,
+                                   const succession *previous, const sk_trust *known) {
+  const bool follows = previous->generation > 0 && link->generation == previous->generation + 1;
+  const sk_bytes signer = follows ? previous->keys.bls : listed_keys(port, trust, link->generation - 1).bls;
+  if (signer.size == 0) return SK_MALFORMED;
+  const bool is_known = known != NULL && has_succession(port, known, link, signer);
+  if (!is_known && !is_endorsed(port, trust->domain, link, signer)) return SK_BAD_SIGNATURE;
+  const sk_keys listed = listed_keys(port, trust, link->generation);
+  return listed.bls.size == 0 || sk_same_keys(listed, link->keys) ? SK_OK : SK_WRONG_MESH;
+}
+
 /* Check 8. */
-static sk_status verify_successions(const sk_port *port, const sk_trust *trust) {
+static sk_status verify_successions(const sk_port *port, const sk_trust *trust, sk_pace *pace, const sk_trust *known) {
   succession previous = {0};
   sk_status status = SK_OK;
   for (sk_reader links = {trust->successions, &status}; sk_more(&links);) {
     const succession link = read_succession(&links);
     if (link.generation <= previous.generation) return SK_MALFORMED;
-    const bool follows = previous.generation > 0 && link.generation == previous.generation + 1;
-    const sk_keys signer = follows ? previous.keys : listed_keys(port, trust, link.generation - 1);
-    if (signer.bls.size == 0) return SK_MALFORMED;
-    if (!is_endorsed(port, trust->domain, &link, signer.bls)) return SK_BAD_SIGNATURE;
-    const sk_keys listed = listed_keys(port, trust, link.generation);
-    if (listed.bls.size > 0 && !sk_same_keys(listed, link.keys)) return SK_WRONG_MESH;
+    SK_TRY_PACED(pace, verify_succession(port, trust, &link, &previous, known));
     previous = link;
   }
   return status;
@@ -223,11 +247,8 @@ static sk_status describe(const sk_port *port, sk_trust *trust, uint64_t now, sk
   sk_domain(port, &trust->place, trust->domain);
   trust->not_before = sk_max(root.not_before, last.x509.not_before);
   trust->not_after = sk_min(root.not_after, last.x509.not_after);
-  *validity = SK_OK;
-  if (now > 0 && (now > trust->not_after || now + SK_SKEW_SECONDS < trust->not_before)) {
-    const bool is_early = now + SK_SKEW_SECONDS < (now > root.not_after ? root.not_before : trust->not_before);
-    *validity = is_early ? SK_NOT_YET_VALID : SK_EXPIRED;
-  }
+  *validity = sk_check_dates(root.not_before, root.not_after, now);
+  if (*validity == SK_OK) *validity = sk_check_dates(last.x509.not_before, last.x509.not_after, now);
 
   trust->certified = last.generation;
   trust->group = (sk_group){.generation = last.generation, .keys = last.keys};
@@ -241,13 +262,32 @@ static sk_status describe(const sk_port *port, sk_trust *trust, uint64_t now, sk
   return status;
 }
 
-/* Checks 10 and 11. Only a list under the newest keys proves that they have taken office. */
-static sk_status verify_committee(const sk_port *port, sk_bytes encoded, sk_trust *trust) {
-  if (encoded.size == 0) return trust->group.generation == trust->certified ? SK_OK : SK_MALFORMED;
-  sk_committee *list = &trust->committee;
-  SK_TRY(sk_committee_decode(encoded, list));
-  if (list->generation < trust->group.generation) return SK_GENERATION_OLD;
-  if (list->generation > trust->group.generation) return SK_GENERATION_UNKNOWN;
+/* Check 7. */
+static sk_status verify_history(const sk_port *port, const sk_trust *trust) {
+  const sk_keys signer = certified_keys(port, trust, trust->roots.generation);
+  return sk_roots_are_signed(port, &trust->roots, trust->domain, signer.ed25519) ? SK_OK : SK_ROOT_FORGED;
+}
+
+/*
+ * Checks 3, 4 for the last cross-certificate, and 6. The steps come before the other cross-certificates, since anybody
+ * can append a root of their own, and sign many with it.
+ */
+static sk_status verify_roots(const sk_port *port, sk_trust *trust, uint64_t now, sk_pace *pace, const sk_trust **known,
+                              sk_status *validity) {
+  const sk_roots *roots = &trust->roots;
+  sk_x509 first;
+  if (*known != NULL && !sk_equal(roots->first, (*known)->roots.first)) *known = NULL;
+  if (*known == NULL) SK_TRY_PACED(pace, sk_root_verify(port, roots->first, &first));
+  SK_TRY_PACED(pace, verify_cross(port, trust, trust->last_cross, *known));
+  SK_TRY(describe(port, trust, now, validity));
+  /* All further signatures cover the domain. */
+  if (*known != NULL && !sk_equal(SK_ARRAY(trust->domain), SK_ARRAY((*known)->domain))) *known = NULL;
+  if (*known != NULL && sk_equal(roots->steps, (*known)->roots.steps)) return SK_OK;
+  return sk_roots_verify_steps(port, roots, trust->domain, pace);
+}
+
+static sk_status verify_list(const sk_port *port, const sk_trust *trust) {
+  const sk_committee *list = &trust->committee;
   uint8_t memory[SK_COSE_PREFIX_LIMIT];
   sk_writer prefix = SK_WRITER(memory);
   sk_cose_put_prefix(&prefix, TYP_COMMITTEE, COSE_BLS, trust->domain, list->payload.size);
@@ -256,31 +296,41 @@ static sk_status verify_committee(const sk_port *port, sk_bytes encoded, sk_trus
   return is_signed ? SK_OK : SK_BAD_SIGNATURE;
 }
 
-sk_status sk_bundle_verify(const sk_port *port, sk_bytes encoded, const sk_pins *pins, uint64_t now, sk_trust *trust) {
-  sk_bytes committee;
-  sk_x509 first_root;
-  sk_status validity;
-  const sk_roots *roots = &trust->roots;
-  SK_TRY(decode(port, encoded, trust, &committee));
-  if (!sk_roots_have(port, roots, pins->root, SK_NONE)) return SK_WRONG_MESH; /* 2 */
-  SK_TRY(sk_root_verify(port, roots->first, &first_root));                    /* 3 */
-  SK_TRY(verify_crosses(port, trust, pins->place.mesh_id));
-  SK_TRY(describe(port, trust, now, &validity));
-  SK_TRY(sk_roots_verify_steps(port, roots, trust->domain)); /* 6 */
-  if (roots->body.size > 0) {                                /* 7 */
-    const sk_keys signer = certified_keys(port, trust, roots->generation);
-    if (!sk_roots_are_signed(port, roots, trust->domain, signer.ed25519)) return SK_ROOT_FORGED;
-  }
-  SK_TRY(verify_successions(port, trust));
-  SK_TRY(validity); /* 9 */
-  return verify_committee(port, committee, trust);
+/* Checks 10 and 11. Only a list under the newest keys proves that they have taken office. */
+static sk_status verify_committee(const sk_port *port, sk_bytes encoded, sk_trust *trust, sk_pace *pace) {
+  if (encoded.size == 0) return trust->group.generation == trust->certified ? SK_OK : SK_MALFORMED;
+  SK_TRY(sk_committee_decode(encoded, &trust->committee));
+  if (trust->committee.generation < trust->group.generation) return SK_GENERATION_OLD;
+  if (trust->committee.generation > trust->group.generation) return SK_GENERATION_UNKNOWN;
+  SK_TRY_PACED(pace, verify_list(port, trust));
+  return SK_OK;
 }
 
-sk_status sk_bundle_reopen(const sk_port *port, sk_bytes encoded, uint64_t handover_ends, sk_trust *trust) {
+sk_status sk_bundle_verify(const sk_port *port, sk_bytes encoded, const sk_pins *pins, uint64_t now, sk_pace *pace,
+                           sk_trust *trust) {
+  const sk_trust *known = pace == NULL ? NULL : pace->known;
+  sk_bytes committee;
+  sk_status validity;
+  SK_TRY(decode(port, encoded, trust, &committee));
+  if (!sk_roots_have(port, &trust->roots, pins->root, SK_NONE)) return SK_WRONG_MESH; /* 2 */
+  SK_TRY(verify_roots(port, trust, now, pace, &known, &validity));
+  SK_TRY(verify_crosses(port, trust, pins->place.mesh_id, pace, known));
+  if (trust->roots.body.size > 0) SK_TRY_PACED(pace, verify_history(port, trust));
+  SK_TRY(verify_successions(port, trust, pace, known));
+  SK_TRY(validity); /* 9 */
+  return verify_committee(port, committee, trust, pace);
+}
+
+sk_status sk_bundle_decode(const sk_port *port, sk_bytes encoded, sk_trust *trust) {
   sk_bytes committee;
   sk_status validity;
   SK_TRY(decode(port, encoded, trust, &committee));
   SK_TRY(describe(port, trust, 0, &validity));
-  trust->group.handover_ends = handover_ends;
   return committee.size == 0 ? SK_OK : sk_committee_decode(committee, &trust->committee);
+}
+
+sk_status sk_bundle_reopen(const sk_port *port, sk_bytes encoded, uint64_t handover_ends, sk_trust *trust) {
+  SK_TRY(sk_bundle_decode(port, encoded, trust));
+  trust->group.handover_ends = handover_ends;
+  return SK_OK;
 }

@@ -60,6 +60,11 @@ bool sk_cbor_null(sk_reader *reader) { return skip_byte(reader, CBOR_NULL); }
 
 void sk_cbor_expect(sk_reader *reader, int64_t value) { sk_require(reader, sk_cbor_int(reader) == value); }
 
+sk_reader *sk_cbor_entry(sk_reader *map, int64_t key) {
+  sk_cbor_expect(map, key);
+  return map;
+}
+
 bool sk_cbor_has_key(sk_reader *reader, uint8_t key) { return skip_byte(reader, key); }
 
 void sk_cbor_put_head(sk_writer *writer, sk_cbor_type type, uint64_t value) {

@@ -71,9 +71,10 @@ sk_status sk_compact_decode(sk_bytes encoded, sk_compact *compact) {
 
 #define OID_MEMBER \
   SK_TEXT(OID_SWARMKEEP "\x82\xb6\x40\x83\x94\x35\x81\xf3\x33\x81\x85\x76\x82\x92\x1b\x83\x8d\x86\x5a\xb7\xfb\x75")
-#define OID_SERVER                                                                                                 \
-  SK_TEXT(OID_SWARMKEEP "\x83\x80\x60\x82\xd1\x32\x83\x8b\x62\x81\x93\x0b\x82\x8b\x28\x83\xec\x96\x69\x87\xde\xf0" \
-                        "\x08")
+#define OID_SERVER                                                                                   \
+  SK_TEXT(OID_SWARMKEEP                                                                              \
+          "\x83\x80\x60\x82\xd1\x32\x83\x8b\x62\x81\x93\x0b\x82\x8b\x28\x83\xec\x96\x69\x87\xde\xf0" \
+          "\x08")
 #define OID_TWIN \
   SK_TEXT(OID_SWARMKEEP "\x81\xcc\x50\x82\xef\x66\xbd\x27\x81\x9c\x42\x82\xe3\x7e\x87\x8f\x87\x5d\x82\x8a\xc4\x49")
 #define OID_ORIGINAL_END \

@@ -18,21 +18,16 @@ static sk_member read_member(sk_reader *members) {
   return member;
 }
 
-static uint64_t read_entry(sk_reader *map, int64_t key) {
-  sk_cbor_expect(map, key);
-  return sk_cbor_uint(map);
-}
-
 sk_status sk_committee_decode(sk_bytes encoded, sk_committee *committee) {
   if (encoded.size > SK_COMMITTEE_LIMIT) return SK_MALFORMED;
   SK_TRY(sk_cose_decode(encoded, TYP_COMMITTEE, COSE_BLS, &committee->payload, &committee->signature));
   sk_status status = SK_OK;
   sk_reader list = {committee->payload, &status};
   sk_cbor_head(&list, CBOR_MAP, 5, 5);
-  committee->generation = read_entry(&list, 1);
-  committee->epoch = read_entry(&list, 2);
-  committee->tick = read_entry(&list, 3);
-  committee->issued = read_entry(&list, 4);
+  committee->generation = sk_cbor_uint(sk_cbor_entry(&list, 1));
+  committee->epoch = sk_cbor_uint(sk_cbor_entry(&list, 2));
+  committee->tick = sk_cbor_uint(sk_cbor_entry(&list, 3));
+  committee->issued = sk_cbor_uint(sk_cbor_entry(&list, 4));
   sk_cbor_expect(&list, 5);
   committee->size = (unsigned)sk_cbor_array(&list, 1, SK_SEAT_LIMIT);
   committee->members = list.rest;

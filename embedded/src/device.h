@@ -22,7 +22,9 @@ typedef struct {
   uint64_t handover_ends;
   uint64_t period, k;       /* the counter of serials */
   uint64_t lacks_leaf;      /* `leaf` is absent, or older than `compact` */
+  uint64_t has_fixed_end;   /* the last renewal has not moved the certificate's end */
   uint64_t leaf_cross_mark; /* sk_mark of `cross` when the leaf arrived */
+  uint64_t cross_offset;    /* in the bundle, if that contains `cross`, which is then not stored twice */
   uint64_t company_rank;
   uint64_t standing;
   uint64_t saved_at; /* the time of the last write, as far as it was known */
@@ -36,6 +38,8 @@ typedef struct {
 sk_status sk_load(sk_device *device);
 /* Writes a state to the other slot. It is in force only once it has been read back. */
 sk_status sk_commit(sk_device *device, sk_state *next);
+/* Like sk_commit for a state with only other numbers, which is in force even if the write fails: see `unsaved`. */
+void sk_keep(sk_device *device, sk_state *next);
 
 /* ---- issuance.c: docs/protocol/small-devices.md, sections 2 and 3 ---- */
 
@@ -55,7 +59,13 @@ typedef struct {
 typedef struct {
   uint64_t period, k; /* the counter from now on */
   sk_bytes compact, leaf;
+  bool has_fixed_end; /* it ends with the previous certificate */
+  bool expects_twins; /* a hint */
 } sk_issued;
+
+static inline bool sk_takes_codes(const sk_port *port) {
+  return SK_WITH_CODES && port->hkdf_sha256 != NULL && port->seed_public_key != NULL && port->seed_sign != NULL;
+}
 
 /* Returns the COSE_Key of a handle, in `out`, or nothing. */
 sk_bytes sk_own_key(const sk_port *port, sk_key key, uint8_t out[SK_COSE_KEY_LIMIT]);
@@ -113,6 +123,7 @@ typedef struct {
   void (*give_up)(sk_device *device);
   const char *path;
   size_t answer_limit;
+  uint32_t timeout_ms; /* 0 for the usual one */
   bool is_for_members; /* not for the token's addresses */
   bool is_optional;    /* its failure is no problem */
 } sk_task;
@@ -122,6 +133,10 @@ extern const sk_task sk_certificate_task;                              /* task_c
 extern const sk_task sk_authority_task, sk_link_task, sk_company_task; /* task_chain.c */
 extern const sk_task sk_standing_task, sk_list_task;                   /* task_revocation.c */
 
+/* Checks the trusted bundle's dates, if the time is known. */
+sk_status sk_trust_dates(const sk_device *device);
+/* Whether a cross-certificate is an earlier one than the stored one, of the same root and group keys. */
+bool sk_is_earlier_cross(const sk_device *device, sk_bytes encoded);
 /* Returns when the stored certificate has to be renewed. */
 uint64_t sk_renewal_time(const sk_device *device, const sk_compact *compact);
 
@@ -131,7 +146,9 @@ typedef struct {
   unsigned answers;  /* valid ones in this round */
   unsigned failures; /* rounds in a row */
   unsigned retry_after;
+  /* The failure of most servers, and one of them. `lead` is its margin in a majority vote. */
   sk_status problem;
+  uint8_t server, lead;
   char refusal[SK_CODE_LIMIT + 1];
 } sk_progress;
 
@@ -142,6 +159,8 @@ typedef struct {
 
   uint64_t bundle_hints_from_ms; /* hints cause no fetch before this */
   unsigned fruitless_bundles;
+  unsigned bundle_checks; /* that the open answer has passed */
+  bool lacks_room;        /* a state has not fitted beside the stored bundle */
   uint64_t company_hint;
 
   bool has_time;
@@ -150,7 +169,7 @@ typedef struct {
   sk_times times;
 
   uint64_t not_before; /* of the latest request for a certificate; 0 after a change of the counter */
-  bool is_joining, tries_other_way;
+  bool tries_other_way, expects_twins;
   uint32_t spent_seats; /* a bit for each position that has signed `serial-spent` */
   uint64_t spent_periods[SK_SEAT_LIMIT];
 
@@ -158,7 +177,7 @@ typedef struct {
   bool is_open;
   unsigned task, server;
   uint64_t sent_ms;
-  uint8_t challenge[32]; /* the nonce for the time, or the hash of a request for a certificate */
+  uint8_t challenge[32]; /* the nonce for the time, or the hash of a request for a certificate or of a bundle */
 } sk_session;
 
 struct sk_device {
@@ -166,7 +185,8 @@ struct sk_device {
   sk_options options;
 
   sk_state state;
-  uint64_t writes; /* 0 without a state. The slot in force is (writes + 1) % 2 */
+  uint64_t writes;   /* 0 without a state. The slot in force is (writes + 1) % 2 */
+  sk_status unsaved; /* why the slot lacks what sk_keep has put in force */
   sk_token token;
   sk_trust trust; /* all zero without a bundle */
 
@@ -174,6 +194,7 @@ struct sk_device {
   uint64_t now_ms;
   unsigned next_server;
   sk_head list; /* the last one that the caller has got or shown */
+  uint64_t list_entries;
   uint8_t identity_hash[32];
 
   char host[SK_ENDPOINT_LIMIT + 1], path[64];

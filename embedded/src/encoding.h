@@ -100,6 +100,8 @@ bool sk_cbor_bool(sk_reader *reader);
 bool sk_cbor_null(sk_reader *reader);
 /* Requires this integer, such as a key of a map. */
 void sk_cbor_expect(sk_reader *reader, int64_t value);
+/* Requires this key of a map, and returns the reader for its value. */
+sk_reader *sk_cbor_entry(sk_reader *map, int64_t key);
 /* Skips a key below 24 if it comes next. */
 bool sk_cbor_has_key(sk_reader *reader, uint8_t key);
 

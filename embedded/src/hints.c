@@ -88,15 +88,16 @@ static bool suggests_wrong_time(sk_status result, sk_bytes code) {
 
 void sk_follow_hints(sk_device *device, const sk_response *response, sk_status result) {
   sk_session *session = &device->session;
-  if (device->trust.encoded.size == 0 || session->task == TASK_BUNDLE) return;
   const sk_bytes code = result == SK_REFUSED ? sk_refusal_decode(response->body).code : SK_NONE;
+  if (suggests_wrong_time(result, code)) {
+    session->time_due_ms = sk_min(session->time_due_ms, session->time_hints_from_ms);
+  }
+  if (device->trust.encoded.size == 0 || session->task == TASK_BUNDLE) return;
   const bool has_left_office = session->server < device->trust.committee.size &&
                                sk_equal(sk_header(response->headers, SK_TEXT("swarmkeep-time:")), SK_TEXT("none"));
   if (has_left_office || has_news(&device->trust, response->headers) || suggests_old_bundle(result, code)) {
     sk_want_bundle(device);
   }
-  if (suggests_wrong_time(result, code))
-    session->time_due_ms = sk_min(session->time_due_ms, session->time_hints_from_ms);
   const bool claims_listing = sk_equal(code, SK_TEXT("revoked")) || sk_equal(code, SK_TEXT("on-hold"));
   if (claims_listing && session->task == TASK_CERTIFICATE && device->state.standing != SK_STANDING_LISTED) {
     session->standing_due_ms = 0;

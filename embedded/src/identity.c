@@ -11,7 +11,7 @@ static bool has_key(const sk_port *port, sk_bytes encoded, sk_bytes key) {
 }
 
 bool sk_has_authority(const sk_device *device) {
-  return has_key(device->port, device->state.authority, device->trust.group.keys.ed25519);
+  return SK_WITH_X509 && has_key(device->port, device->state.authority, device->trust.group.keys.ed25519);
 }
 
 bool sk_has_link(const sk_device *device) {
@@ -37,9 +37,10 @@ static sk_bytes choose_cross(const sk_device *device, const sk_x509 *leaf, uint6
     return roots->former_cross;
   }
   if (is_issuer_of(device->port, device->state.cross, leaf)) return device->state.cross;
-  /* The leaf is of the previous keys, and about to be renewed. */
+  /* The leaf is of the previous keys, and about to be renewed. Those of the trusted keys await confirmation. */
   sk_cross cross;
   for (sk_bytes rest = device->trust.crosses; sk_cross_next(device->port, &rest, &cross);) {
+    if (cross.generation == device->trust.group.generation) continue;
     if (is_issuer_of(device->port, cross.x509.encoded, leaf)) return cross.x509.encoded;
   }
   return SK_NONE;
@@ -49,10 +50,12 @@ static void add_chain(const sk_device *device, uint64_t now, sk_identity *identi
   const sk_state *state = &device->state;
   sk_x509 leaf;
   if (sk_x509_decode(device->port, state->leaf, &leaf) != SK_OK) return;
-  identity->chain[0] = state->leaf;
-  identity->chain[1] = choose_cross(device, &leaf, now);
-  identity->chain_count = identity->chain[1].size > 0 ? 2 : 1;
-  sk_company_extend(device->port, &device->trust, state->company, state->company_rank, now, identity);
+  const sk_bytes cross = choose_cross(device, &leaf, now);
+  if (cross.size == 0) return;
+  identity->chain[identity->chain_count++] = state->leaf;
+  identity->chain[identity->chain_count++] = cross;
+  if (SK_WITH_COMPANY)
+    sk_company_extend(device->port, &device->trust, state->company, state->company_rank, now, identity);
 }
 
 static void add_anchors(const sk_device *device, uint64_t now, sk_identity *identity) {
@@ -78,11 +81,14 @@ sk_status sk_get_identity(const sk_device *device, sk_identity *identity) {
       .generation = state->bundle.size > 0 ? device->trust.group.generation : device->token.pins.group.generation,
       .epoch = device->trust.committee.epoch,
       .now = sk_now(device),
+      .is_enrolled = state->compact.size > 0 && !state->must_join,
+      .fleet_expects_twins = device->session.expects_twins,
       .compact = state->compact,
       .standing = (sk_standing)state->standing,
       .standing_at = state->head.issued,
       .list_issued = device->list.issued,
       .list_expires = device->list.expires,
+      .list_entries = device->list_entries,
   };
   if (device->writes == 0) return SK_NOT_JOINED;
   sk_compact compact;
@@ -90,6 +96,7 @@ sk_status sk_get_identity(const sk_device *device, sk_identity *identity) {
   identity->not_before = compact.claims.not_before;
   identity->expires = compact.claims.expires;
   identity->renews_at = sk_max(sk_renewal_time(device, &compact), identity->not_before);
+  if (!SK_WITH_X509) return SK_OK;
   add_chain(device, sk_now_at_least(device), identity);
   add_anchors(device, sk_now_at_least(device), identity);
   return SK_OK;

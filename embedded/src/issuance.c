@@ -31,9 +31,16 @@ sk_bytes sk_own_key(const sk_port *port, sk_key key, uint8_t out[SK_COSE_KEY_LIM
   return sk_cose_key(SK_BYTES(public_key, port->public_key(port->context, key, public_key)), out);
 }
 
+/* Prefers the certificate's copy, since PSA computes a public key anew each time. */
+static sk_bytes key_of(const sk_applicant *applicant, uint8_t out[SK_COSE_KEY_LIMIT]) {
+  sk_compact stored;
+  if (sk_compact_decode(applicant->compact, &stored) == SK_OK) return stored.key;
+  return sk_own_key(applicant->port, applicant->key, out);
+}
+
 static bool derive(const sk_port *port, const sk_token *token, code_key *derived) {
   static const uint8_t no_salt[32] = {0};
-  if (port->hkdf_sha256 == NULL || port->seed_public_key == NULL || port->seed_sign == NULL) return false;
+  if (!sk_takes_codes(port)) return false;
   uint8_t secret[48] = {0};
   const sk_bytes mesh_id = token->pins.place.mesh_id;
   const bool is_derived =
@@ -113,10 +120,10 @@ static sk_status encode(const sk_applicant *applicant, bool is_join, const code_
                         sk_bytes tls_pin, sk_writer *payload, sk_bytes *request) {
   const sk_token *token = applicant->token;
   uint8_t memory[SK_COSE_KEY_LIMIT];
-  const sk_bytes own_key = sk_own_key(applicant->port, applicant->key, memory);
+  const sk_bytes own_key = key_of(applicant, memory);
   if (own_key.size == 0) return SK_KEY_FAILED;
 
-  sk_cbor_put_head(payload, CBOR_MAP, 12U + (is_join ? 1 : 0) + (code != NULL ? 2 : 0));
+  sk_cbor_put_head(payload, CBOR_MAP, 11U + (SK_WITH_X509 ? 1 : 0) + (is_join ? 1 : 0) + (code != NULL ? 2 : 0));
   sk_cbor_put_int(entry(payload, KEY_KIND), is_join ? KIND_JOIN : KIND_RENEW);
   sk_cbor_put_head(entry(payload, KEY_INDEX), CBOR_UINT, token->index);
   sk_cbor_put_head(entry(payload, KEY_PERIOD), CBOR_UINT, applicant->period);
@@ -134,7 +141,7 @@ static sk_status encode(const sk_applicant *applicant, bool is_join, const code_
     sk_cbor_put_bytes(entry(payload, KEY_CERTIFICATE), applicant->compact);
   }
   if (code != NULL && !put_possession(applicant, entry(payload, KEY_POSSESSION), own_key)) return SK_KEY_FAILED;
-  sk_cbor_put_head(entry(payload, KEY_NAMES), CBOR_ARRAY, 0);
+  if (SK_WITH_X509) sk_cbor_put_head(entry(payload, KEY_NAMES), CBOR_ARRAY, 0);
   if (code != NULL) sk_cbor_put_text(entry(payload, KEY_TICKET), SK_ARRAY(code->ticket));
 
   const bool is_p256 = code == NULL && own_key.size == SK_COSE_KEY_LIMIT;
@@ -145,7 +152,7 @@ sk_status sk_request_encode(const sk_applicant *applicant, bool is_join, uint64_
                             sk_writer memory, sk_bytes *request) {
   if (memory.capacity < SK_COSE_PREFIX_LIMIT) return SK_NO_ROOM;
   sk_writer payload = {memory.data + SK_COSE_PREFIX_LIMIT, memory.capacity - SK_COSE_PREFIX_LIMIT, 0, false};
-  if (!is_join || applicant->token->code.size == 0) {
+  if (!SK_WITH_CODES || !is_join || applicant->token->code.size == 0) {
     return encode(applicant, is_join, NULL, not_before, tls_pin, &payload, request);
   }
   code_key code;
@@ -170,18 +177,16 @@ static bool is_requested(const sk_applicant *applicant, const sk_compact *compac
   const sk_bytes parts[] = {SK_TEXT("swarmkeep/serial/v1"), applicant->trust->place.mesh_id, SK_ARRAY(numbers)};
   applicant->port->sha256(parts, SK_COUNT(parts), serial);
   return k == (period == applicant->period ? applicant->k : 0) && sk_equal(compact->serial, SK_BYTES(serial, 16)) &&
-         sk_equal(compact->key, sk_own_key(applicant->port, applicant->key, key)) &&
-         sk_equal(claims->scope, token->scope) && claims->index == token->index &&
-         claims->device_class == token->device_class && claims->expires - claims->not_before <= token->lifetime;
+         sk_equal(compact->key, key_of(applicant, key)) && sk_equal(claims->scope, token->scope) &&
+         claims->index == token->index && claims->device_class == token->device_class &&
+         claims->expires - claims->not_before <= token->lifetime;
 }
 
 /* Keeps a replayed answer from turning the counter back. */
-static bool is_successor(const sk_applicant *applicant, const sk_compact *compact, bool has_leaf, uint64_t now) {
-  sk_compact stored;
-  if (sk_compact_decode(applicant->compact, &stored) != SK_OK) return true;
-  return compact->claims.not_before > stored.claims.not_before ||
-         compact->claims.generation != stored.claims.generation || stored.claims.not_before > now + SK_SKEW_SECONDS ||
-         (applicant->lacks_leaf && has_leaf && sk_equal(compact->serial, stored.serial));
+static bool is_successor(const sk_compact *compact, const sk_compact *stored, bool adds_leaf, uint64_t now) {
+  return compact->claims.not_before > stored->claims.not_before ||
+         compact->claims.generation != stored->claims.generation || stored->claims.not_before > now + SK_SKEW_SECONDS ||
+         (adds_leaf && sk_equal(compact->serial, stored->serial));
 }
 
 static sk_status verify_leaf(const sk_applicant *applicant, const sk_compact *compact, sk_bytes encoded, uint64_t now) {
@@ -208,7 +213,7 @@ sk_status sk_issued_verify(const sk_applicant *applicant, sk_bytes encoded, uint
   issued->leaf = sk_cbor_null(&answer) ? SK_NONE : sk_cbor_bytes(&answer, 1, SK_X509_LIMIT);
   /* Epoch, issuer and root sequence are hints. The device fetches the bundle after each certificate anyway. */
   sk_cbor_uint(&answer);
-  sk_cbor_text(&answer, 0, 32);
+  issued->expects_twins = sk_equal(sk_cbor_text(&answer, 0, 32), SK_TEXT("p256"));
   if (!sk_cbor_null(&answer)) sk_cbor_uint(&answer);
   SK_TRY(sk_end(&answer));
 
@@ -224,8 +229,14 @@ sk_status sk_issued_verify(const sk_applicant *applicant, sk_bytes encoded, uint
   if (compact.claims.expires <= now) return SK_EXPIRED;
   const bool has_leaf = issued->leaf.size > 0;
   if (!is_requested(applicant, &compact, issued->period, issued->k)) return SK_WRONG_CERTIFICATE;
-  if (!is_successor(applicant, &compact, has_leaf, now)) return SK_WRONG_CERTIFICATE;
-  if (!has_leaf) return applicant->needs_leaf ? SK_WRONG_CERTIFICATE : SK_OK;
+  sk_compact stored;
+  issued->has_fixed_end = false;
+  if (sk_compact_decode(applicant->compact, &stored) == SK_OK) {
+    if (!is_successor(&compact, &stored, applicant->lacks_leaf && has_leaf, now)) return SK_WRONG_CERTIFICATE;
+    issued->has_fixed_end = compact.claims.expires == stored.claims.expires && !sk_equal(compact.serial, stored.serial);
+  }
+  if (SK_WITH_X509 && !has_leaf) return applicant->needs_leaf ? SK_WRONG_CERTIFICATE : SK_OK;
   issued->k++;
+  if (!SK_WITH_X509) return has_leaf ? SK_WRONG_CERTIFICATE : SK_OK;
   return verify_leaf(applicant, &compact, issued->leaf, now);
 }

@@ -12,15 +12,22 @@ enum {
   RETRY_AFTER_LIMIT = 300
 };
 
+/* A task that is switched off is null, so that the linker drops its code. */
 static const sk_task *const tasks[TASK_COUNT] = {
-    [TASK_BUNDLE] = &sk_bundle_task,   [TASK_TIME] = &sk_time_task,         [TASK_AUTHORITY] = &sk_authority_task,
-    [TASK_LINK] = &sk_link_task,       [TASK_STANDING] = &sk_standing_task, [TASK_CERTIFICATE] = &sk_certificate_task,
-    [TASK_COMPANY] = &sk_company_task, [TASK_LIST] = &sk_list_task,
+    [TASK_BUNDLE] = &sk_bundle_task,
+    [TASK_TIME] = &sk_time_task,
+    [TASK_AUTHORITY] = SK_WITH_X509 ? &sk_authority_task : NULL,
+    [TASK_LINK] = SK_WITH_X509 ? &sk_link_task : NULL,
+    [TASK_CERTIFICATE] = &sk_certificate_task,
+    [TASK_STANDING] = &sk_standing_task,
+    [TASK_COMPANY] = SK_WITH_X509 && SK_WITH_COMPANY ? &sk_company_task : NULL,
+    [TASK_LIST] = SK_WITH_LISTS ? &sk_list_task : NULL,
 };
 
 static uint64_t due_ms(const sk_device *device, unsigned task) {
   const bool has_trust = device->trust.encoded.size > 0 && !device->state.follows_token;
-  if ((task > TASK_BUNDLE && !has_trust) || (task > TASK_TIME && !device->session.has_time)) return SK_NEVER;
+  const bool is_current = device->session.has_time && sk_trust_dates(device) == SK_OK;
+  if (tasks[task] == NULL || (task > TASK_BUNDLE && !has_trust) || (task > TASK_TIME && !is_current)) return SK_NEVER;
   return tasks[task]->due(device);
 }
 
@@ -37,6 +44,17 @@ static sk_bytes endpoint_of(const sk_device *device, unsigned server) {
   return address;
 }
 
+static bool address(sk_device *device, unsigned server, sk_action *action) {
+  sk_bytes host;
+  uint32_t port;
+  if (!sk_split_endpoint(endpoint_of(device, server), &host, &port) || port > UINT16_MAX) return false;
+  memcpy(device->host, host.data, host.size);
+  device->host[host.size] = '\0';
+  action->host = device->host;
+  action->port = (uint16_t)port;
+  return true;
+}
+
 /* Addresses the action to a server that the task has not tried. Members come first, beginning at `next_server`. */
 static bool choose_server(sk_device *device, unsigned task, sk_action *action) {
   sk_progress *progress = &device->session.progress[task];
@@ -46,12 +64,7 @@ static bool choose_server(sk_device *device, unsigned task, sk_action *action) {
     const unsigned server = step < members ? turn % members : members + turn % others;
     if ((progress->tried >> server & 1) != 0) continue;
     progress->tried |= UINT64_C(1) << server;
-    sk_bytes host;
-    uint32_t port;
-    if (!sk_split_endpoint(endpoint_of(device, server), &host, &port) || port > UINT16_MAX) continue;
-    memcpy(device->host, host.data, host.size);
-    device->host[host.size] = '\0';
-    action->port = (uint16_t)port;
+    if (!address(device, server, action)) continue;
     device->session.server = server;
     /* The other tasks begin with this server too, so that one that is down delays only the first. */
     if (step < members) device->next_server = server;
@@ -62,18 +75,35 @@ static bool choose_server(sk_device *device, unsigned task, sk_action *action) {
 
 /* ---- Rounds ---- */
 
-static void note_failure(sk_progress *progress, sk_status problem, sk_bytes refusal) {
-  /* Any answer says more than a server that is down. */
-  if (problem == SK_UNREACHABLE && progress->problem != SK_OK) return;
-  progress->problem = problem;
-  sk_writer text = SK_WRITER(progress->refusal);
-  sk_put(&text, refusal);
-  sk_put_byte(&text, '\0');
+/* Keeps the failure of a majority, if there is one (Boyer and Moore), so that one liar does not choose the advice. */
+static void note_failure(sk_progress *progress, unsigned server, sk_status problem, sk_bytes refusal) {
+  if (problem == SK_UNREACHABLE) {
+    /* Any answer says more than a server that is down. */
+    if (progress->problem == SK_OK) progress->problem = problem;
+  } else if (progress->lead == 0) {
+    progress->problem = problem;
+    progress->server = (uint8_t)server;
+    progress->lead = 1;
+    sk_writer text = SK_WRITER(progress->refusal);
+    sk_put(&text, refusal);
+    sk_put_byte(&text, '\0');
+  } else if (problem == progress->problem &&
+             sk_equal(refusal, SK_BYTES(progress->refusal, strlen(progress->refusal)))) {
+    progress->lead++;
+  } else {
+    progress->lead--;
+  }
+}
+
+static sk_bytes code_of_status(unsigned status, sk_writer text) {
+  sk_put(&text, SK_TEXT("http-"));
+  sk_put_decimal(&text, status);
+  return sk_written(&text);
 }
 
 static void end_round(sk_device *device, unsigned task) {
   sk_progress *progress = &device->session.progress[task];
-  note_failure(progress, SK_UNREACHABLE, SK_NONE);
+  note_failure(progress, 0, SK_UNREACHABLE, SK_NONE);
   if (tasks[task]->give_up != NULL) tasks[task]->give_up(device);
   if (progress->problem != SK_REFUSED && !tasks[task]->is_optional) sk_want_bundle(device);
   const bool is_listed = task == TASK_CERTIFICATE && device->state.standing == SK_STANDING_LISTED;
@@ -89,13 +119,15 @@ static void end_round(sk_device *device, unsigned task) {
 static bool send_next(sk_device *device, unsigned task, sk_action *action) {
   sk_session *session = &device->session;
   sk_progress *progress = &session->progress[task];
-  if (progress->tried == 0) progress->problem = SK_OK;
+  if (progress->tried == 0) {
+    progress->problem = SK_OK;
+    progress->lead = 0;
+  }
   sk_action request = {
       .kind = SK_SEND,
-      .host = device->host,
       .path = device->path,
       .answer_limit = (size_t)sk_max(tasks[task]->answer_limit, SK_REFUSAL_LIMIT),
-      .timeout_ms = TIMEOUT_MS,
+      .timeout_ms = tasks[task]->timeout_ms > 0 ? tasks[task]->timeout_ms : TIMEOUT_MS,
       .is_list = task == TASK_LIST,
       .refusal = "",
   };
@@ -105,7 +137,7 @@ static bool send_next(sk_device *device, unsigned task, sk_action *action) {
   const sk_status status = tasks[task]->ask == NULL ? SK_OK : tasks[task]->ask(device, &path, &request);
   sk_put_byte(&path, '\0');
   if (status != SK_OK) {
-    note_failure(progress, status, SK_NONE);
+    progress->problem = status;
     return false;
   }
   session->is_open = true;
@@ -130,11 +162,13 @@ static void choose_action(sk_device *device, sk_action *action) {
       }
       if (action->problem == SK_OK && !tasks[task]->is_optional) {
         action->problem = progress->problem == SK_OK ? SK_UNREACHABLE : progress->problem;
-        action->refusal = progress->refusal;
+        if (action->problem == SK_REFUSED && address(device, progress->server, action))
+          action->refusal = progress->refusal;
       }
     }
     action->until_ms = sk_min(action->until_ms, ready_ms);
   }
+  if (action->problem == SK_OK) action->problem = device->unsaved;
   /* Each check begins at another member, so that none can withhold news for long. */
   device->next_server++;
 }
@@ -172,17 +206,21 @@ sk_status sk_answer(sk_device *device, uint64_t now_ms, const sk_response *respo
 
   sk_status result = SK_UNREACHABLE;
   sk_refusal refusal = {0};
+  uint8_t memory[SK_CODE_LIMIT];
   if (response->status == 200) {
     result = task->take(device, response->body);
+    session->is_open = result == SK_AGAIN;
+    if (session->is_open) return SK_AGAIN;
   } else if (response->status != 0) {
     result = SK_REFUSED;
     refusal = sk_refusal_decode(response->body);
+    if (refusal.code.size == 0) refusal.code = code_of_status(response->status, SK_WRITER(memory));
     const uint64_t retry_after = sk_header_number(response->headers, SK_TEXT("retry-after:"));
     progress->retry_after = (unsigned)sk_min(retry_after, RETRY_AFTER_LIMIT);
     if (task->refused != NULL && task->refused(device, &refusal)) progress->tried = 0;
   }
   if (result == SK_OK) progress->answers++;
-  else note_failure(progress, result, refusal.code);
+  else note_failure(progress, session->server, result, refusal.code);
   if (due_ms(device, session->task) > now_ms) *progress = (sk_progress){0};
   if (response->status != 0) sk_follow_hints(device, response, result);
   return result;

@@ -15,8 +15,19 @@ static bool is_complete(const sk_port *port) {
          port->read_slot && port->write_slot;
 }
 
+/* Checks that the handle is that of the certified key, if there is one, and of a key that a token lists. */
+static sk_status check_key(const sk_device *device, sk_key key, sk_bytes listed_key) {
+  uint8_t memory[SK_COSE_KEY_LIMIT], listed[SK_COSE_KEY_LIMIT];
+  sk_compact compact;
+  const sk_bytes own = sk_own_key(device->port, key, memory);
+  if (own.size == 0) return SK_KEY_FAILED;
+  if (sk_compact_decode(device->state.compact, &compact) == SK_OK && !sk_equal(compact.key, own)) return SK_WRONG_KEY;
+  return listed_key.size == 0 || sk_equal(sk_cose_key(listed_key, listed), own) ? SK_OK : SK_WRONG_KEY;
+}
+
 sk_status sk_open(sk_device **opened, const sk_port *port, const sk_options *options, void *work, size_t work_size) {
   *opened = NULL;
+  if (options->wants_list && !SK_WITH_LISTS) return SK_BAD_CALL;
   if (!is_complete(port) || (uintptr_t)work % offsetof(alignment, number) != 0) return SK_BAD_CALL;
   if (work_size < sizeof(sk_device) + SMALLEST_BUFFER) return SK_NO_ROOM;
   sk_device *device = memset(work, 0, sizeof *device);
@@ -25,22 +36,12 @@ sk_status sk_open(sk_device **opened, const sk_port *port, const sk_options *opt
   device->buffer = (sk_writer){(uint8_t *)(device + 1), work_size - sizeof *device, 0, false};
   /* A fleet that starts at one time must not ask one member. */
   uint8_t first_server;
-  if (!port->random(port->context, &first_server, 1)) return SK_KEY_FAILED;
+  if (!port->random(port->context, &first_server, 1)) return SK_PORT_FAILED;
   device->next_server = first_server;
   SK_TRY(sk_load(device));
+  if (device->state.compact.size > 0) SK_TRY(check_key(device, (sk_key)device->state.key, SK_NONE));
   *opened = device;
   return SK_OK;
-}
-
-static sk_status check_key(const sk_device *device, const sk_token *token, sk_key key) {
-  const sk_port *port = device->port;
-  uint8_t memory[SK_COSE_KEY_LIMIT], listed[SK_COSE_KEY_LIMIT];
-  sk_compact compact;
-  const sk_bytes own = sk_own_key(port, key, memory);
-  if (own.size == 0) return SK_KEY_FAILED;
-  if (sk_compact_decode(device->state.compact, &compact) == SK_OK && !sk_equal(compact.key, own)) return SK_WRONG_KEY;
-  if (token->code.size == 0) return sk_equal(sk_cose_key(token->listed_key, listed), own) ? SK_OK : SK_WRONG_KEY;
-  return port->hkdf_sha256 && port->seed_public_key && port->seed_sign ? SK_OK : SK_BAD_CALL;
 }
 
 static sk_status take_token(sk_device *device, sk_bytes text, sk_writer *content, sk_key key) {
@@ -49,7 +50,8 @@ static sk_status take_token(sk_device *device, sk_bytes text, sk_writer *content
   const bool is_same_device =
       token.index == device->token.index && sk_equal(token.pins.place.mesh_id, device->token.pins.place.mesh_id);
   if (!is_same_device && device->state.compact.size > 0) return SK_TOKEN_FOREIGN;
-  SK_TRY(check_key(device, &token, key));
+  SK_TRY(check_key(device, key, token.code.size == 0 ? token.listed_key : SK_NONE));
+  if (token.code.size > 0 && !sk_takes_codes(device->port)) return SK_BAD_CALL;
   uint8_t hash[32];
   sk_hash(device->port, sk_written(content), hash);
   if (sk_equal(SK_ARRAY(hash), device->state.token_hash) && key == device->state.key) return SK_OK;

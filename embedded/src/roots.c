@@ -26,8 +26,7 @@ static sk_status read_body(sk_roots *roots) {
   for (start = body.rest; count > 0; count--) {
     sk_cbor_array(&body, 3, 3);
     sk_cbor_uint(&body);
-    sk_cbor_bytes(&body, 48, 48);
-    sk_cbor_bytes(&body, 32, 32);
+    sk_keys_read(&body);
   }
   roots->earlier = sk_since(&body, start);
 
@@ -132,18 +131,24 @@ static bool is_named_successor(const sk_port *port, const uint8_t domain[32], co
   return step->signature.size == 64 && port->verify_p256(previous->point, hash, step->signature.data);
 }
 
-sk_status sk_roots_verify_steps(const sk_port *port, const sk_roots *roots, const uint8_t domain[32]) {
+static sk_status verify_step(const sk_port *port, const sk_roots *roots, const uint8_t domain[32],
+                             const sk_root_walk *step, unsigned number, sk_bytes before) {
   sk_x509 previous, root;
-  SK_TRY(sk_x509_decode(port, roots->first, &previous));
+  SK_TRY(sk_x509_decode(port, before, &previous));
+  SK_TRY(sk_root_verify(port, step->certificate, &root));
+  if (step->signature.size == 0 && sk_x509_has_same_key(&root, &previous) && root.not_after > previous.not_after) {
+    return keeps_name_and_limits(&root, &previous) ? SK_OK : SK_ROOT_FORGED;
+  }
+  if (has_earlier_key(port, roots, &root)) return SK_ROOT_REPLAYED;
+  return is_named_successor(port, domain, step, number, &root, &previous) ? SK_OK : SK_ROOT_FORGED;
+}
+
+sk_status sk_roots_verify_steps(const sk_port *port, const sk_roots *roots, const uint8_t domain[32], sk_pace *pace) {
+  sk_bytes previous = roots->first;
   unsigned replacements = 0;
-  for (sk_root_walk step = sk_roots_walk(roots); sk_roots_next(&step); previous = root) {
-    SK_TRY(sk_root_verify(port, step.certificate, &root));
-    if (step.signature.size == 0 && sk_x509_has_same_key(&root, &previous) && root.not_after > previous.not_after) {
-      if (!keeps_name_and_limits(&root, &previous)) return SK_ROOT_FORGED;
-    } else {
-      if (has_earlier_key(port, roots, &root)) return SK_ROOT_REPLAYED;
-      if (!is_named_successor(port, domain, &step, ++replacements, &root, &previous)) return SK_ROOT_FORGED;
-    }
+  for (sk_root_walk step = sk_roots_walk(roots); sk_roots_next(&step); previous = step.certificate) {
+    replacements += step.signature.size > 0;
+    SK_TRY_PACED(pace, verify_step(port, roots, domain, &step, replacements, previous));
   }
   return SK_OK;
 }

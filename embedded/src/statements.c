@@ -1,6 +1,11 @@
 /* The two forms of signed statements: EIP-712 on the ledger, and COSE_Sign1 off it. */
 #include "verify.h"
 
+sk_keys sk_keys_read(sk_reader *reader) {
+  const sk_bytes bls = sk_cbor_bytes(reader, 48, 48);
+  return (sk_keys){bls, sk_cbor_bytes(reader, 32, 32)};
+}
+
 void sk_domain(const sk_port *port, const sk_place *place, uint8_t domain[32]) {
   uint8_t words[6 * 32];
   port->keccak256(

@@ -4,11 +4,13 @@
 const char *sk_code(sk_status status) {
   static const char *const codes[] = {
       [SK_OK] = "ok",
+      [SK_AGAIN] = "again",
       [SK_BAD_CALL] = "bad-call",
       [SK_NO_ROOM] = "no-room",
       [SK_STORAGE_FAILED] = "storage-failed",
       [SK_STATE_DAMAGED] = "state-damaged",
       [SK_KEY_FAILED] = "key-failed",
+      [SK_PORT_FAILED] = "port-failed",
       [SK_NOT_JOINED] = "not-joined",
       [SK_TOKEN_DAMAGED] = "token-damaged",
       [SK_TOKEN_FOREIGN] = "token-foreign",

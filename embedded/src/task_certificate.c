@@ -4,7 +4,7 @@
 enum {
   SENT_SECONDS = 50,   /* for which one nbf is sent */
   APART_SECONDS = 120, /* between two nbf for one serial, so that a relay never holds two valid requests */
-  ISSUANCE_TIMEOUT_MS = 15000
+  LAST_SECONDS = 300 - SK_SKEW_SECONDS /* members leave out a name whose grant ends within 300 s */
 };
 
 static sk_applicant applicant_of(const sk_device *device) {
@@ -27,10 +27,13 @@ uint64_t sk_renewal_time(const sk_device *device, const sk_compact *compact) {
   const sk_group *group = &device->trust.group;
   const uint64_t lifetime = claims->expires - claims->not_before;
   /* The serial spreads a fleet over a tenth of the lifetime, and is the same after a restart. */
-  const uint64_t regular = claims->not_before + 2 * lifetime / 3 - lifetime / 10 * compact->serial.data[15] / 256;
+  uint64_t regular = claims->not_before + 2 * lifetime / 3 - lifetime / 10 * compact->serial.data[15] / 256;
+  /* A grant's end has cut two certificates short. Renewals after each further two thirds would use up the quota. */
+  if (device->state.has_fixed_end) regular = sk_max(regular, claims->expires - sk_min(lifetime, LAST_SECONDS));
   const bool is_current = claims->generation == group->generation;
   if (device->state.must_join || (sk_has_authority(device) && (device->state.lacks_leaf || !is_current))) return 0;
   if (is_current) return regular;
+  if (!SK_WITH_X509) return 0;
   /* Until the root has certified new keys, a renewal yields no X.509 form. It waits until late in the handover. */
   return sk_min(regular, group->handover_ends - sk_min(group->handover_ends, SK_HANDOVER_SECONDS / 6));
 }
@@ -49,10 +52,9 @@ static uint64_t held_until(const sk_device *device) {
   return age > SENT_SECONDS && age <= APART_SECONDS ? sk_ms_at(device, last + APART_SECONDS + 1) : 0;
 }
 
-static bool can_join(const sk_device *device) {
-  uint8_t listed[SK_COSE_KEY_LIMIT], own[SK_COSE_KEY_LIMIT];
-  return device->token.code.size > 0 || sk_equal(sk_cose_key(device->token.listed_key, listed),
-                                                 sk_own_key(device->port, (sk_key)device->state.key, own));
+static bool can_join(const sk_token *token, const sk_compact *stored) {
+  uint8_t listed[SK_COSE_KEY_LIMIT];
+  return token->code.size > 0 || sk_equal(sk_cose_key(token->listed_key, listed), stored->key);
 }
 
 static sk_status ask(sk_device *device, sk_writer *path, sk_action *action) {
@@ -66,13 +68,12 @@ static sk_status ask(sk_device *device, sk_writer *path, sk_action *action) {
     session->not_before = is_recent ? stored.claims.not_before + 1 : now;
   }
   const bool prefers_join = (device->state.must_join != 0) != session->tries_other_way;
-  session->is_joining = !has_certificate || (prefers_join && can_join(device));
+  const bool is_join = !has_certificate || (prefers_join && can_join(&device->token, &stored));
 
   const sk_applicant applicant = applicant_of(device);
   const sk_bytes pin = sk_committee_member(&device->trust.committee, session->server).tls_pin;
-  SK_TRY(sk_request_encode(&applicant, session->is_joining, session->not_before, pin, device->buffer, &action->body));
+  SK_TRY(sk_request_encode(&applicant, is_join, session->not_before, pin, device->buffer, &action->body));
   sk_hash(device->port, action->body, session->challenge);
-  action->timeout_ms = ISSUANCE_TIMEOUT_MS;
   return SK_OK;
 }
 
@@ -90,14 +91,16 @@ static sk_status take(sk_device *device, sk_bytes body) {
   next.period = issued.period;
   next.k = issued.k;
   next.compact = issued.compact;
+  next.has_fixed_end = issued.has_fixed_end;
   next.lacks_leaf = issued.leaf.size == 0;
   if (!next.lacks_leaf) {
     next.leaf = issued.leaf;
     next.leaf_cross_mark = sk_mark(next.cross);
   }
   next.must_join = false;
-  const bool erases_code = device->session.is_joining && next.code.size > 0;
-  if (erases_code) next.code = SK_NONE;
+  /* An answer does not say which request has caused it, so a renewal erases the code too. */
+  const bool erases_code = next.code.size > 0;
+  next.code = SK_NONE;
   SK_TRY(sk_commit(device, &next));
   if (erases_code) {
     /* The other slot still has the code. If this write fails, a later one erases it. */
@@ -105,6 +108,7 @@ static sk_status take(sk_device *device, sk_bytes body) {
     (void)sk_commit(device, &next);
   }
   forget_requests(&device->session);
+  device->session.expects_twins = issued.expects_twins;
   sk_want_bundle(device);
   if (next.standing == SK_STANDING_LISTED) device->session.standing_due_ms = 0;
   return SK_OK;
@@ -149,5 +153,6 @@ const sk_task sk_certificate_task = {
     .held_until = held_until,
     .path = "/v1/certificate",
     .answer_limit = SK_ISSUED_LIMIT,
+    .timeout_ms = 15000,
     .is_for_members = true,
 };

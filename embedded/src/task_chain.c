@@ -10,21 +10,22 @@ static uint64_t authority_due(const sk_device *device) {
 }
 
 /* The committee has signed for every cross-certificate that it has ever served, so an earlier pair can be replayed. */
-static bool is_rollback(const sk_device *device, const sk_x509 *authority) {
-  sk_x509 stored, root;
-  return sk_x509_decode(device->port, device->state.cross, &stored) == SK_OK &&
+bool sk_is_earlier_cross(const sk_device *device, sk_bytes encoded) {
+  sk_x509 cross, stored, root;
+  if (sk_x509_decode(device->port, encoded, &cross) != SK_OK) return false;
+  if (sk_x509_decode(device->port, device->state.cross, &stored) != SK_OK) return false;
+  const bool is_earlier = cross.not_after < stored.not_after ||
+                          (cross.not_after == stored.not_after && cross.not_before < stored.not_before);
+  return is_earlier && sk_x509_has_same_key(&stored, &cross) &&
          sk_x509_decode(device->port, sk_root_in_force(&device->trust.roots), &root) == SK_OK &&
-         sk_x509_has_same_key(&stored, authority) && authority->not_after < stored.not_after &&
          sk_x509_is_issued_by(device->port, &stored, &root);
 }
 
 static sk_status authority_take(sk_device *device, sk_bytes body) {
-  sk_x509 authority;
+  /* Its dates are those of the cross-certificate, and so of the bundle. */
   SK_TRY(sk_authority_verify(device->port, &device->trust, body));
-  SK_TRY(sk_x509_decode(device->port, body, &authority));
-  if (sk_now(device) + SK_SKEW_SECONDS < authority.not_before) return SK_NOT_YET_VALID;
-  if (sk_now(device) > authority.not_after) return SK_EXPIRED;
-  if (is_rollback(device, &authority)) return SK_ROOT_OLD;
+  SK_TRY(sk_trust_dates(device));
+  if (sk_is_earlier_cross(device, device->trust.last_cross)) return SK_ROOT_OLD;
   sk_state next = device->state;
   next.authority = body;
   next.cross = device->trust.last_cross;

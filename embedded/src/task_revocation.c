@@ -50,7 +50,7 @@ static sk_status standing_take(sk_device *device, sk_bytes body) {
   const bool has_changed = next.standing != device->state.standing;
   const bool is_released = has_changed && device->state.standing == SK_STANDING_LISTED;
   /* The date alone is stored once a day, so that a report after a restart is not too far behind. */
-  if (has_changed || now >= next.saved_at + SK_DAY_SECONDS) SK_TRY(sk_commit(device, &next));
+  if (has_changed || device->unsaved != SK_OK || now >= next.saved_at + SK_DAY_SECONDS) sk_keep(device, &next);
   device->state.head = next.head;
   if (is_released) device->session.progress[TASK_CERTIFICATE] = (sk_progress){0};
   device->session.standing_due_ms = next_check(device, next.head);
@@ -82,12 +82,17 @@ static sk_status verify_list(const sk_device *device, sk_bytes encoded, uint64_t
   return SK_OK;
 }
 
+static void use_list(sk_device *device, const sk_state *next) {
+  device->list = device->state.list = next->list;
+  device->list_entries = next->list_entries;
+}
+
 static sk_status list_take(sk_device *device, sk_bytes body) {
   sk_state next = device->state;
   SK_TRY(verify_list(device, body, sk_now(device), &next));
   /* After a restart, an older list than this one can pass only if it is no older than one with the same entries. */
-  if (next.list_entries != device->state.list_entries) SK_TRY(sk_commit(device, &next));
-  device->list = device->state.list = next.list;
+  if (next.list_entries != device->state.list_entries) sk_keep(device, &next);
+  use_list(device, &next);
   device->session.list_due_ms = next_check(device, next.list);
   return SK_OK;
 }
@@ -96,7 +101,7 @@ sk_status sk_recall_list(sk_device *device, sk_bytes list) {
   if (device->trust.encoded.size == 0) return SK_NOT_JOINED;
   sk_state next = device->state;
   SK_TRY(verify_list(device, list, 0, &next));
-  device->list = device->state.list = next.list;
+  use_list(device, &next);
   return SK_OK;
 }
 

@@ -11,13 +11,18 @@ enum {
 
 /* ---- The bundle ---- */
 
+sk_status sk_trust_dates(const sk_device *device) {
+  return sk_check_dates(device->trust.not_before, device->trust.not_after, sk_now(device));
+}
+
 static uint64_t bundle_due(const sk_device *device) {
-  if (device->trust.encoded.size == 0 || device->state.follows_token) return 0;
+  if (device->trust.encoded.size == 0 || device->state.follows_token || sk_trust_dates(device) != SK_OK) return 0;
   return sk_min(device->session.bundle_due_ms, sk_ms_at(device, device->trust.not_after + 1));
 }
 
 static sk_status bundle_ask(sk_device *device, sk_writer *path, sk_action *action) {
   (void)action;
+  device->session.bundle_checks = 0;
   const uint64_t pinned = device->token.pins.group.generation, trusted = device->trust.group.generation;
   if (device->trust.encoded.size == 0) sk_put_decimal(path, pinned);
   else sk_put_decimal(path, device->state.follows_token ? sk_min(pinned, trusted) : trusted);
@@ -25,19 +30,52 @@ static sk_status bundle_ask(sk_device *device, sk_writer *path, sk_action *actio
 }
 
 /* Each head comes with a newer committee list, which is worth a write only if more than its date has changed. */
-static bool is_worth_writing(const sk_trust *next, const sk_trust *last) {
+static bool has_other_signers(const sk_trust *next, const sk_trust *last) {
   return next->group.generation != last->group.generation || next->group.handover_ends != last->group.handover_ends ||
          next->committee.epoch != last->committee.epoch ||
-         !sk_equal(next->committee.members, last->committee.members) || !sk_equal(next->roots.body, last->roots.body) ||
-         !sk_equal(next->last_cross, last->last_cross);
+         !sk_equal(next->committee.members, last->committee.members) || !sk_equal(next->roots.body, last->roots.body);
 }
 
-static sk_status keep_bundle(sk_device *device, const sk_trust *trust) {
+/* Applies the rule to a bundle that is not verified yet, and decides whether it would be written. */
+static sk_status find_news(const sk_device *device, sk_trust *next, bool *has_news) {
+  const sk_pins *pins = &device->token.pins;
+  const sk_trust *last = device->trust.encoded.size > 0 ? &device->trust : NULL;
+  if (!sk_has_hash(device->port, next->roots.first, pins->root)) return SK_WRONG_MESH;
+  if (next->committee.size == 0) return SK_NO_TIME;
+  *has_news = true;
+  if (device->state.follows_token) return sk_follow_token(device->port, last, next, pins);
+  /* The rule gets no time: a clock that has fallen behind can only be corrected by the members of a current bundle. */
+  SK_TRY(sk_next_trust(device->port, last, next, pins, 0, has_news));
+  if (sk_now(device) > next->not_after) return SK_EXPIRED;
+  if (!*has_news || last == NULL || has_other_signers(next, last)) return SK_OK;
+  if (SK_WITH_X509 && !sk_equal(next->last_cross, last->last_cross)) {
+    return sk_is_earlier_cross(device, next->last_cross) ? SK_ROOT_OLD : SK_OK;
+  }
+  if (next->certified > last->certified || next->not_after > last->not_after) return SK_OK;
+  /* A relay can pad a bundle with true old certificates, until nothing else fits into the slot. */
+  *has_news = device->session.lacks_room && next->encoded.size < last->encoded.size;
+  return SK_OK;
+}
+
+/* Makes the next costly check. Those of earlier calls count only for the same bytes. */
+static sk_status verify_in_steps(sk_device *device, sk_bytes body, sk_trust *trust) {
+  sk_session *session = &device->session;
+  if (!sk_has_hash(device->port, body, SK_ARRAY(session->challenge))) {
+    sk_hash(device->port, body, session->challenge);
+    session->bundle_checks = 0;
+  }
+  sk_pace pace = {.passed = session->bundle_checks, .known = device->trust.encoded.size > 0 ? &device->trust : NULL};
+  const sk_status status = sk_bundle_verify(device->port, body, &device->token.pins, 0, &pace, trust);
+  if (status == SK_AGAIN) session->bundle_checks++;
+  return status;
+}
+
+static sk_status keep_bundle(sk_device *device, const sk_trust *trust, uint64_t handover_ends) {
   sk_session *session = &device->session;
   const bool has_new_keys = !sk_same_keys(trust->group.keys, device->trust.group.keys);
   sk_state next = device->state;
   next.bundle = trust->encoded;
-  next.handover_ends = trust->group.handover_ends;
+  next.handover_ends = handover_ends;
   if (next.follows_token) {
     /* The thief of the previous keys may have signed any of these. */
     next.head = next.list = (sk_head){0};
@@ -51,28 +89,26 @@ static sk_status keep_bundle(sk_device *device, const sk_trust *trust) {
   memset(session->progress, 0, sizeof session->progress);
   session->times = (sk_times){0};
   session->spent_seats = 0;
+  session->lacks_room = false;
   if (has_new_keys) session->standing_due_ms = session->list_due_ms = 0;
   return SK_OK;
 }
 
+/* A bundle without news costs no signature: a forged one does only what a replay of the stored one does. */
 static sk_status bundle_take(sk_device *device, sk_bytes body) {
-  const sk_port *port = device->port;
-  const sk_pins *pins = &device->token.pins;
-  const sk_trust *last = device->trust.encoded.size > 0 ? &device->trust : NULL;
   sk_session *session = &device->session;
   sk_trust next;
-  bool is_new = true;
-  /* The rule gets no time: a clock that has fallen behind can only be corrected by the members of a current bundle. */
-  if (device->state.follows_token) SK_TRY(sk_follow_token(port, last, body, pins, &next));
-  else SK_TRY(sk_next_trust(port, last, body, pins, 0, &next, &is_new));
-  if (!sk_has_hash(port, next.roots.first, pins->root)) return SK_ROOT_FORGED;
-  if (sk_now(device) > next.not_after && !device->state.follows_token) return SK_EXPIRED;
-  if (next.committee.size == 0) return SK_NO_TIME;
-
-  const bool has_news = is_new && (device->state.follows_token || is_worth_writing(&next, &device->trust));
-  if (has_news) SK_TRY(keep_bundle(device, &next));
+  bool has_news;
+  SK_TRY(sk_bundle_decode(device->port, body, &next));
+  SK_TRY(find_news(device, &next, &has_news));
+  if (has_news) {
+    const uint64_t handover_ends = next.group.handover_ends;
+    SK_TRY(verify_in_steps(device, body, &next));
+    SK_TRY(keep_bundle(device, &next, handover_ends));
+  }
+  SK_TRY(sk_trust_dates(device));
   /* Of f + 1 members, one is honest. */
-  else if (session->progress[TASK_BUNDLE].answers < device->trust.committee.faults) return SK_OK;
+  if (!has_news && session->progress[TASK_BUNDLE].answers < device->trust.committee.faults) return SK_OK;
 
   const bool is_certified = device->trust.certified == device->trust.group.generation;
   session->bundle_due_ms = sk_ms_after(device, is_certified ? SK_DAY_SECONDS : UNCERTIFIED_SECONDS, 10);
@@ -88,6 +124,7 @@ const sk_task sk_bundle_task = {
     .take = bundle_take,
     .path = "/v1/bundle?roots=1&from=",
     .answer_limit = SK_BUNDLE_LIMIT,
+    .timeout_ms = 30000,
 };
 
 /* ---- The time ---- */
@@ -97,7 +134,7 @@ static uint64_t time_due(const sk_device *device) { return device->session.has_t
 static sk_status time_ask(sk_device *device, sk_writer *path, sk_action *action) {
   (void)path;
   uint8_t *nonce = device->session.challenge;
-  if (!device->port->random(device->port->context, nonce, 32)) return SK_KEY_FAILED;
+  if (!device->port->random(device->port->context, nonce, 32)) return SK_PORT_FAILED;
   sk_writer body = device->buffer;
   sk_cbor_put_bytes(&body, SK_BYTES(nonce, 32));
   action->body = sk_written(&body);
@@ -135,5 +172,6 @@ const sk_task sk_time_task = {
     .give_up = time_give_up,
     .path = "/v1/time",
     .answer_limit = SK_TIME_LIMIT,
+    .timeout_ms = SK_TIME_TOLERANCE_MS,
     .is_for_members = true,
 };

@@ -75,12 +75,6 @@ static sk_bytes read_optional(sk_reader *terms, size_t size) {
   return sk_cbor_null(terms) ? SK_NONE : sk_cbor_bytes(terms, size, size);
 }
 
-static sk_keys read_keys(sk_reader *terms) {
-  sk_cbor_array(terms, 2, 2);
-  const sk_bytes bls = sk_cbor_bytes(terms, 48, 48);
-  return (sk_keys){bls, sk_cbor_bytes(terms, 32, 32)};
-}
-
 static void read_pins(sk_reader *terms, sk_pins *pins) {
   pins->place.mesh_id = sk_cbor_bytes(terms, 32, 32);
   pins->place.chain_id = sk_cbor_head(terms, CBOR_UINT, 0, UINT64_MAX);
@@ -90,10 +84,12 @@ static void read_pins(sk_reader *terms, sk_pins *pins) {
   pins->root = sk_cbor_bytes(terms, 32, 32);
   pins->later_root = read_optional(terms, 32);
   pins->group.generation = sk_cbor_uint(terms);
-  pins->group.keys = read_keys(terms);
+  sk_cbor_array(terms, 2, 2);
+  pins->group.keys = sk_keys_read(terms);
   if (sk_cbor_null(terms)) return;
   sk_cbor_array(terms, 2, 2);
-  pins->group.former = read_keys(terms);
+  sk_cbor_array(terms, 2, 2);
+  pins->group.former = sk_keys_read(terms);
   pins->group.handover_ends = sk_cbor_head(terms, CBOR_UINT, 0, LATEST_TIME) + SK_HANDOVER_SECONDS;
 }
 

@@ -125,12 +125,11 @@ static sk_status accept(const sk_trust *found, bool *is_new) {
   return *is_new ? SK_OK : SK_WRONG_MESH;
 }
 
-sk_status sk_next_trust(const sk_port *port, const sk_trust *last, sk_bytes offered, const sk_pins *pins, uint64_t now,
-                        sk_trust *next, bool *is_new) {
+sk_status sk_next_trust(const sk_port *port, const sk_trust *last, sk_trust *next, const sk_pins *pins, uint64_t now,
+                        bool *is_new) {
   *is_new = false;
   bool has_same_root_key = false;
   sk_group recovered;
-  SK_TRY(sk_bundle_verify(port, offered, pins, now, next));
   if (last != NULL) SK_TRY(check_roots_reached(port, next, last, &has_same_root_key));
   SK_TRY(check_pins(port, next, last, pins));
   SK_TRY(find_recovery(port, next, last, pins->recovered, &recovered));
@@ -161,17 +160,18 @@ bool sk_lacks_keys(const sk_port *port, const sk_trust *trust, const sk_group *w
   return keeps_stolen || !sk_same_keys(known, wanted->keys);
 }
 
-sk_status sk_follow_token(const sk_port *port, const sk_trust *last, sk_bytes offered, const sk_pins *pins,
-                          sk_trust *next) {
+sk_status sk_follow_token(const sk_port *port, const sk_trust *last, sk_trust *next, const sk_pins *pins) {
+  const sk_group offered = next->group; /* each use of the rule can shorten the handover */
   bool is_new;
   /* After this check, all generations from the token's on follow from its keys. */
-  SK_TRY(sk_next_trust(port, NULL, offered, pins, 0, next, &is_new));
+  SK_TRY(sk_next_trust(port, NULL, next, pins, 0, &is_new));
   sk_cross cross;
   bool is_certified = false;
   for (sk_bytes rest = next->crosses; !is_certified && sk_cross_next(port, &rest, &cross);) {
     is_certified = cross.generation >= pins->group.generation;
   }
-  const bool follows = sk_next_trust(port, last, offered, pins, 0, next, &is_new) == SK_OK && is_new;
+  next->group = offered;
+  const bool follows = sk_next_trust(port, last, next, pins, 0, &is_new) == SK_OK && is_new;
   if (follows && !sk_lacks_keys(port, next, &pins->group)) return SK_OK;
   if (!is_certified) return SK_GENERATION_UNKNOWN;
 
@@ -179,6 +179,7 @@ sk_status sk_follow_token(const sk_port *port, const sk_trust *last, sk_bytes of
   sk_hash(port, cross.x509.encoded, fingerprint);
   sk_pins confirmed = *pins;
   confirmed.recovered = SK_ARRAY(fingerprint);
-  SK_TRY(sk_next_trust(port, last, offered, &confirmed, 0, next, &is_new));
+  next->group = offered;
+  SK_TRY(sk_next_trust(port, last, next, &confirmed, 0, &is_new));
   return is_new ? SK_OK : SK_WRONG_MESH;
 }

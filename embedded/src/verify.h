@@ -22,6 +22,22 @@ enum {
 
 enum { SK_SEAT_LIMIT = 32, SK_SKEW_SECONDS = 60, SK_DAY_SECONDS = 86400, SK_HANDOVER_SECONDS = SK_DAY_SECONDS };
 
+/*
+ * Spreads costly checks over several calls with the same input. Each call repeats the cheap checks, makes the first
+ * costly one that has not passed, and returns SK_AGAIN at the next. The caller then increments `passed`.
+ */
+typedef struct {
+  unsigned passed, met;
+  const struct sk_trust *known; /* optional: a verified bundle, whose signatures need no second check */
+} sk_pace;
+
+/* Like SK_TRY for a check with one BLS signature or two others. Without a pace, all checks run in one call. */
+#define SK_TRY_PACED(pace, check)                                         \
+  do {                                                                    \
+    if ((pace) != NULL && (pace)->met > (pace)->passed) return SK_AGAIN;  \
+    if ((pace) == NULL || (pace)->met++ == (pace)->passed) SK_TRY(check); \
+  } while (0)
+
 /* ---- names.c ---- */
 
 enum { SK_ENDPOINT_LIMIT = 255, SK_MESH_NAME_SIZE = 36, SK_MESH_NAME_HEADER = 13 };
@@ -47,6 +63,12 @@ typedef struct {
   uint64_t chain_id;
 } sk_place;
 
+typedef struct {
+  sk_bytes bls, ed25519;
+} sk_keys;
+
+/* Reads two byte strings. */
+sk_keys sk_keys_read(sk_reader *reader);
 void sk_domain(const sk_port *port, const sk_place *place, uint8_t domain[32]);
 /* Hashes a statement of EIP-712 with five fields, each of 32 bytes. */
 void sk_statement_digest(const sk_port *port, const uint8_t domain[32], sk_bytes type, const uint8_t fields[160],
@@ -75,9 +97,10 @@ bool sk_cose_is_signed(const sk_port *port, sk_bytes key, int64_t typ, const uin
 #define OID_SWARMKEEP "\x2a\x86\x48\x86\xf7\x14\x01\xbe\x40\x93\x7a"
 #define OID_GROUP_KEYS \
   SK_TEXT(OID_SWARMKEEP "\x83\xfa\x31\x82\xa8\x2d\xa2\x3a\x83\xca\x6d\x86\x42\x81\xcb\xb9\x2c\xa1\x8c\x23")
-#define OID_DEVICE                                                                                                 \
-  SK_TEXT(OID_SWARMKEEP "\x83\x8c\x2f\x82\xac\x4b\x82\xba\x1f\x81\x8a\x35\x82\xea\x61\x86\xb0\xc9\x42\x85\xfe\xfb" \
-                        "\x43")
+#define OID_DEVICE                                                                                   \
+  SK_TEXT(OID_SWARMKEEP                                                                              \
+          "\x83\x8c\x2f\x82\xac\x4b\x82\xba\x1f\x81\x8a\x35\x82\xea\x61\x86\xb0\xc9\x42\x85\xfe\xfb" \
+          "\x43")
 #define ALGORITHM_ED25519 SK_TEXT("\x30\x05\x06\x03\x2b\x65\x70")
 
 typedef struct {
@@ -108,6 +131,8 @@ void sk_expect_subject_key_id(const sk_port *port, sk_reader *list, sk_bytes key
 void sk_expect_authority_key_id(const sk_port *port, sk_reader *list, sk_bytes ed25519_key);
 /* Returns the extension, whose `oid` is empty if the certificate lacks it. */
 sk_extension sk_x509_extension(const sk_x509 *certificate, sk_bytes oid);
+/* Checks a validity period, with the usual skew at its start. */
+sk_status sk_check_dates(uint64_t not_before, uint64_t not_after, uint64_t now);
 bool sk_x509_has_serial(const sk_x509 *certificate, const uint8_t serial[16]);
 bool sk_x509_has_same_key(const sk_x509 *a, const sk_x509 *b);
 bool sk_x509_is_signed(const sk_port *port, const sk_x509 *certificate, sk_bytes ed25519_key);
@@ -136,7 +161,7 @@ sk_bytes sk_root_in_force(const sk_roots *roots);
 /* Whether a root has this fingerprint. With `from`, roots before the one with that fingerprint do not count. */
 bool sk_roots_have(const sk_port *port, const sk_roots *roots, sk_bytes fingerprint, sk_bytes from);
 sk_status sk_root_verify(const sk_port *port, sk_bytes encoded, sk_x509 *root);
-sk_status sk_roots_verify_steps(const sk_port *port, const sk_roots *roots, const uint8_t domain[32]);
+sk_status sk_roots_verify_steps(const sk_port *port, const sk_roots *roots, const uint8_t domain[32], sk_pace *pace);
 bool sk_roots_are_signed(const sk_port *port, const sk_roots *roots, const uint8_t domain[32], sk_bytes ed25519_key);
 
 /* ---- committee.c ---- */
@@ -161,10 +186,6 @@ sk_member sk_committee_member(const sk_committee *committee, unsigned position);
 
 /* ---- bundle.c ---- */
 
-typedef struct {
-  sk_bytes bls, ed25519;
-} sk_keys;
-
 /* A generation's keys, and during a handover those of the previous one. */
 typedef struct {
   uint64_t generation;
@@ -180,8 +201,8 @@ typedef struct {
   sk_bytes crl_address;
 } sk_cross;
 
-/* A verified bundle. */
-typedef struct {
+/* A decoded bundle. */
+typedef struct sk_trust {
   sk_bytes encoded;
   sk_bytes crosses, successions; /* without the arrays' heads */
   sk_bytes last_cross;
@@ -207,8 +228,11 @@ sk_status sk_cross_decode(const sk_port *port, sk_bytes encoded, sk_cross *cross
 /* Decodes the next of a verified bundle's cross-certificates, and removes it from `rest`. */
 bool sk_cross_next(const sk_port *port, sk_bytes *rest, sk_cross *cross);
 /* Checks one bundle by itself, which does not suffice to accept it: see sk_next_trust. */
-sk_status sk_bundle_verify(const sk_port *port, sk_bytes encoded, const sk_pins *pins, uint64_t now, sk_trust *trust);
-/* Reads a bundle that was accepted before, without its signatures. */
+sk_status sk_bundle_verify(const sk_port *port, sk_bytes encoded, const sk_pins *pins, uint64_t now, sk_pace *pace,
+                           sk_trust *trust);
+/* Reads a bundle without verifying any signature. */
+sk_status sk_bundle_decode(const sk_port *port, sk_bytes encoded, sk_trust *trust);
+/* Decodes a bundle that was accepted before. */
 sk_status sk_bundle_reopen(const sk_port *port, sk_bytes encoded, uint64_t handover_ends, sk_trust *trust);
 /* Returns the keys that a bundle has for a generation, or none. */
 sk_keys sk_bundle_keys(const sk_port *port, const sk_trust *trust, uint64_t generation);
@@ -220,16 +244,16 @@ sk_status sk_keys_of(const sk_group *group, uint64_t generation, uint64_t now, s
 /* ---- trust.c ---- */
 
 /*
- * Applies the rule for the next bundle. `last` is null before the first. Unless `*is_new` is set, the last one stays.
- * To keep `next`, store its bytes and its `handover_ends`, which can differ from what the bytes say.
+ * Applies the rule for the next bundle, which counts only together with sk_bundle_verify, before or after it. `last` is
+ * null before the first. Unless `*is_new` is set, the last one stays. To keep `next`, store its bytes and its
+ * `handover_ends`, which the rule can shorten.
  */
-sk_status sk_next_trust(const sk_port *port, const sk_trust *last, sk_bytes offered, const sk_pins *pins, uint64_t now,
-                        sk_trust *next, bool *is_new);
+sk_status sk_next_trust(const sk_port *port, const sk_trust *last, sk_trust *next, const sk_pins *pins, uint64_t now,
+                        bool *is_new);
 /* Whether the trust has not reached a token's keys, or has left the mesh's history before them. */
 bool sk_lacks_keys(const sk_port *port, const sk_trust *trust, const sk_group *wanted);
 /* Like sk_next_trust for a device that lacks a new token's keys: the token confirms a recovery, if one is needed. */
-sk_status sk_follow_token(const sk_port *port, const sk_trust *last, sk_bytes offered, const sk_pins *pins,
-                          sk_trust *next);
+sk_status sk_follow_token(const sk_port *port, const sk_trust *last, sk_trust *next, const sk_pins *pins);
 
 /* ---- token.c ---- */
 

@@ -6,7 +6,7 @@
 #define ALGORITHM_P256_KEY \
   SK_TEXT("\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07")
 
-enum { KEY_CERT_SIGN = 0x04, KEY_ID_SIZE = 20 };
+enum { KEY_CERT_SIGN = 0x04, KEY_ID_SIZE = 20, EXTENSION_LIMIT = 32 };
 
 sk_extension sk_extension_read(sk_reader *list) {
   sk_reader item = sk_der_enter(list, DER_SEQUENCE);
@@ -80,7 +80,8 @@ static void read_extensions(sk_reader *tbs, sk_x509 *certificate) {
   if (!sk_more(tbs)) return;
   sk_reader list = sk_der_open(sk_der_content(tbs, DER_EXPLICIT + 3), DER_SEQUENCE, tbs->status);
   certificate->extensions = list.rest;
-  while (sk_more(&list)) {
+  for (unsigned count = 1; sk_more(&list); count++) {
+    sk_require(tbs, count <= EXTENSION_LIMIT); /* the search for twins is quadratic */
     const sk_bytes earlier = sk_since(&list, certificate->extensions);
     sk_extension twin;
     sk_require(tbs, !find_extension(earlier, sk_extension_read(&list).oid, &twin));
@@ -156,6 +157,11 @@ sk_status sk_x509_decode(const sk_port *port, sk_bytes encoded, sk_x509 *certifi
   read_signature(&outer, certificate);
   SK_TRY(sk_end(&outer));
   return interpret_extensions(certificate);
+}
+
+sk_status sk_check_dates(uint64_t not_before, uint64_t not_after, uint64_t now) {
+  if (now > 0 && now + SK_SKEW_SECONDS < not_before) return SK_NOT_YET_VALID;
+  return now > not_after ? SK_EXPIRED : SK_OK;
 }
 
 bool sk_x509_has_serial(const sk_x509 *certificate, const uint8_t serial[16]) {

@@ -56,14 +56,50 @@ static bool repeatable_random(void *context, uint8_t *out, size_t size) {
   return true;
 }
 
+/* The port's costly calls are counted, and its P-256 can be made to fail. */
+static sk_port plain;
+static uint64_t costs[5];
+static bool lacks_memory;
+enum { COST_BLS, COST_P256, COST_ED25519, COST_SIGN, COST_PUBLIC_KEY };
+
+static bool verify_bls(const uint8_t signer[48], sk_bytes prefix, sk_bytes message, const uint8_t value[96]) {
+  costs[COST_BLS]++;
+  return plain.verify_bls(signer, prefix, message, value);
+}
+
+static bool verify_p256(const uint8_t signer[65], const uint8_t digest[32], const uint8_t value[64]) {
+  costs[COST_P256]++;
+  return plain.verify_p256(signer, digest, value);
+}
+
+static bool verify_ed25519(const uint8_t signer[32], sk_bytes message, const uint8_t value[64]) {
+  costs[COST_ED25519]++;
+  return plain.verify_ed25519(signer, message, value);
+}
+
+static bool expand_p256(sk_bytes point, uint8_t out[65]) { return !lacks_memory && plain.expand_p256(point, out); }
+
+static sk_status take_costs(void) {
+  for (size_t i = 0; i < SK_COUNT(costs); i++) print_number(costs[i]);
+  memset(costs, 0, sizeof costs);
+  return SK_OK;
+}
+
+static sk_status starve(void) {
+  lacks_memory = number() != 0;
+  return SK_OK;
+}
+
 static size_t public_key(void *context, sk_key handle, uint8_t out[65]) {
   (void)context;
+  costs[COST_PUBLIC_KEY]++;
   memcpy(out, key.public_key, key.public_size);
   return handle == 1 ? key.public_size : 0;
 }
 
 static bool sign(void *context, sk_key handle, sk_bytes message, uint8_t signature[64]) {
   (void)context;
+  costs[COST_SIGN]++;
   return handle == 1 && key_sign(&key, message, signature);
 }
 
@@ -115,7 +151,7 @@ static sk_status bundle(void) {
   pins.place.mesh_id = bytes();
   const uint64_t now = number();
   sk_trust next;
-  SK_TRY(sk_bundle_verify(&port, bytes(), &pins, now, &next));
+  SK_TRY(sk_bundle_verify(&port, bytes(), &pins, now, NULL, &next));
   print_number(next.group.generation);
   return keep(&next);
 }
@@ -142,7 +178,8 @@ static sk_status update(void) {
   const uint64_t now = number();
   sk_trust next;
   bool is_new;
-  SK_TRY(sk_next_trust(&port, trusted.size > 0 ? &trust : NULL, bytes(), &pins, now, &next, &is_new));
+  SK_TRY(sk_bundle_verify(&port, bytes(), &pins, now, NULL, &next));
+  SK_TRY(sk_next_trust(&port, trusted.size > 0 ? &trust : NULL, &next, &pins, now, &is_new));
   if (is_new) SK_TRY(keep(&next));
   print_number(trust.group.generation);
   print_number(is_new);
@@ -301,6 +338,7 @@ static sk_status next_action(void) {
   print_number(action.until_ms);
   print_text(sk_code(action.problem));
   print_text(action.refusal);
+  print_number(action.timeout_ms);
   return SK_OK;
 }
 
@@ -324,6 +362,16 @@ static sk_status identity(void) {
   return SK_OK;
 }
 
+static sk_status notes(void) {
+  sk_identity found;
+  SK_TRY(sk_get_identity(device, &found));
+  print_number(found.is_enrolled);
+  print_number(found.fleet_expects_twins);
+  print_number(found.list_issued);
+  print_number(found.list_entries);
+  return SK_OK;
+}
+
 static const struct {
   const char *name;
   sk_status (*run)(void);
@@ -333,7 +381,7 @@ static const struct {
     {"spent", spent},      {"issuance", issuance},   {"forget", forget},    {"cut", cut},
     {"storage", storage},  {"join", join},           {"open", open_device}, {"next", next_action},
     {"answer", answer},    {"identity", identity},   {"compact", compact},  {"proof", proof},
-    {"crl", crl},
+    {"crl", crl},          {"notes", notes},         {"costs", take_costs}, {"starve", starve},
 };
 
 static uint8_t digit(char c) { return (uint8_t)(c <= '9' ? c - '0' : c - 'a' + 10); }
@@ -362,6 +410,11 @@ static void run(char *line) {
 
 int main(void) {
   port = cryptography_port();
+  plain = port;
+  port.verify_bls = verify_bls;
+  port.verify_p256 = verify_p256;
+  port.verify_ed25519 = verify_ed25519;
+  port.expand_p256 = expand_p256;
   port.random = repeatable_random;
   port.public_key = public_key;
   port.sign = sign;

@@ -1,26 +1,31 @@
 /** The C library's public interface, against a simulated mesh and a relay that drops, repeats and alters messages. */
 import { expect } from "chai";
 
-import { DAY, FIRST, MESH, SECOND, p256Signer, seed } from "../../scripts/tooling/docs/vectors/keys.js";
+import { DAY, FIRST, MESH, NOW, SECOND, THIRD, p256Signer, seed } from "../../scripts/tooling/docs/vectors/keys.js";
 import { LISTED, listing, tokenWith } from "../../scripts/tooling/docs/vectors/tokens.js";
 import {
   CROSS_1,
   CROSS_2,
   CROSS_ENDS,
+  FOUNDED,
+  MEMBERS,
   RECOVERED,
   ROOT,
   bundle,
+  committee,
   committeeAt,
   cross,
   history,
+  renewal,
   replacement,
   root,
   succession,
 } from "../../scripts/tooling/docs/vectors/trust-objects.js";
 import { type CborValue, decodeCbor, encodeCbor } from "../../src/base/encoding/cbor.js";
+import { extension } from "../../src/base/encoding/x509/x509.js";
 import { decodeRequest } from "../../src/ca/core/request.js";
 import { decodeDeviceCertificate } from "../../src/ca/core/x509/x509-leaf.js";
-import { withDriver } from "./driver.js";
+import { type Driver, withDriver } from "./driver.js";
 import { LOST, type Response, SimulatedMesh, ok, refusal } from "./simulated-mesh.js";
 
 const HOUR = 3_600;
@@ -28,7 +33,7 @@ const [GOOD, REVOKED_OR_HELD] = [1, 2];
 const [BY_CODE, BY_KEY] = [tokenWith(), tokenWith(listing(LISTED.p256))];
 /** The size that swarmkeep.h names for a usual token. */
 const WORK_BYTES = 6_144;
-const CERTIFICATE = "/v1/certificate";
+const [CERTIFICATE, BUNDLE] = ["/v1/certificate", "/v1/bundle"];
 
 describe("a device of the C library", () => {
   withDriver((call) => {
@@ -50,8 +55,27 @@ describe("a device of the C library", () => {
       return { generation, standing, leaf: leaf && decodeDeviceCertificate(leaf), above, anchors };
     }
 
-    async function blank(): Promise<void> {
-      mesh = new SimulatedMesh(call);
+    /** Returns the port's costly calls since the last time. */
+    async function costs() {
+      const [bls = 0, p256 = 0, ed25519 = 0, sign = 0, publicKey = 0] = (await call("costs")).numbers;
+      return { bls, p256, ed25519, sign, publicKey };
+    }
+
+    async function notes() {
+      const { numbers, values } = await call("notes");
+      return { isEnrolled: numbers[0] === 1, expectsTwins: numbers[1] === 1, list: numbers[2], entries: values[3] };
+    }
+
+    /** Lets a head pass, and makes the device fetch a bundle with that head's committee list. */
+    async function offer(parts: Parameters<typeof bundle>[0] = {}): Promise<string> {
+      mesh.milliseconds += 10_000;
+      mesh.bundle = bundle({ list: committeeAt(mesh.keys, mesh.now), ...parts });
+      await restart();
+      return mesh.run();
+    }
+
+    async function blank(driver: Driver = call): Promise<void> {
+      mesh = new SimulatedMesh(driver);
       await call("forget");
       await call("key", 65, seed("listed device"));
       await restart();
@@ -68,7 +92,7 @@ describe("a device of the C library", () => {
       mesh.bundle = bundle({ crosses, list, successions: [succession(FIRST, SECOND, since)] });
     }
 
-    beforeEach(blank);
+    beforeEach(() => blank());
 
     it("joins by a code, and erases it from both slots", async () => {
       const hasCode = async () => Buffer.concat((await call("storage")).values).includes("260.7k2m9");
@@ -227,16 +251,20 @@ describe("a device of the C library", () => {
       expect(anchors).to.deep.equal([leaf?.x509.encoded]);
     });
 
-    it("joins again by its listed key after it has slept through a re-key", async () => {
-      await joined(BY_KEY);
-      rekey();
-      mesh.milliseconds += 3_000 * DAY;
-      mesh.relay = ({ path, body }, honest) =>
-        path === CERTIFICATE && decodeRequest(body).request.kind === 2 ? refusal("generation-old") : honest();
-      await restart();
-      expect(await mesh.run()).to.equal("ok");
-      expect((await identity()).leaf?.generation).to.equal(2);
-    });
+    for (const hasRestarted of [true, false]) {
+      it(`joins again by its listed key after it has been ${hasRestarted ? "off" : "asleep"} during a re-key and the day after it`, async () => {
+        await joined(BY_KEY);
+        rekey();
+        mesh.milliseconds += 2_000 * DAY;
+        mesh.relay = ({ path, body }, honest) =>
+          path === CERTIFICATE && decodeRequest(body).request.kind === 2 ? refusal("generation-old") : honest();
+        if (hasRestarted) await restart();
+        expect(await mesh.run()).to.equal("ok");
+        const { leaf, ...rest } = await identity();
+        expect(leaf?.generation).to.equal(2);
+        expect(rest).to.deep.include({ standing: GOOD, above: [CROSS_2], anchors: [mesh.authority] });
+      });
+    }
 
     it("takes recovered keys only with a new token", async () => {
       await joined();
@@ -257,16 +285,221 @@ describe("a device of the C library", () => {
       expect(mesh.issued.size).to.equal(1);
     });
 
-    it("keeps its chain against a root thief's cross-certificate, and against a replayed earlier pair", async () => {
+    it("keeps its chain against a root thief's cross-certificate", async () => {
       await joined();
-      const kept = { above: [CROSS_1], anchors: [mesh.authority] };
-      const other = cross(ROOT, FIRST, { notAfter: CROSS_ENDS - DAY });
-      mesh.bundle = bundle({ crosses: [other], list: committeeAt(FIRST, mesh.now) });
-      await restart();
-      expect(await mesh.run()).to.equal("wrong-mesh");
-      mesh.cross = other;
-      expect(await mesh.run(10)).to.equal("root-old");
+      expect(await offer({ crosses: [cross(ROOT, FIRST, { notAfter: CROSS_ENDS + DAY })] })).to.equal("wrong-mesh");
+      expect(await identity()).to.deep.include({ above: [CROSS_1], anchors: [mesh.authority] });
+    });
+
+    it("takes no earlier cross-certificate back, and spends no write on it", async () => {
+      await joined();
+      const later = (mesh.cross = cross(ROOT, FIRST, { notBefore: FOUNDED + DAY + 1 }));
+      expect(await offer({ crosses: [later] })).to.equal("ok");
+      const [kept, before] = [{ above: [later], anchors: [mesh.authority] }, await writes()];
+      for (const earlier of [CROSS_1, cross(ROOT, FIRST, { notBefore: FOUNDED + 2 * DAY, notAfter: CROSS_ENDS - 1 })]) {
+        mesh.cross = earlier;
+        expect(await offer({ crosses: [earlier] })).to.equal("root-old");
+      }
+      expect(await writes()).to.equal(before);
+      // Other members make the bundle worth writing, but the pair stays.
+      const list = committee(FIRST, { tick: 5_000, members: MEMBERS.map((row) => row.with(4, "grp:new")) });
+      mesh.cross = CROSS_1;
+      expect(await offer({ list })).to.equal("root-old");
       expect(await identity()).to.deep.include(kept);
+    });
+
+    it("gives no chain for new keys until the mesh has confirmed their cross-certificate", async () => {
+      await joined();
+      rekey();
+      replacing("/x509/mesh.crt", LOST);
+      await mesh.run(17 * HOUR);
+      expect(mesh.issued.size).to.equal(2);
+      expect(await identity()).to.deep.include({ leaf: undefined, above: [] });
+      mesh.relay = (_, honest) => honest();
+      await mesh.run(HOUR);
+      expect((await identity()).above).to.deep.equal([CROSS_2]);
+    });
+
+    for (const [problem, dates] of [
+      ["expired", { notAfter: NOW - 1 }],
+      ["not-yet-valid", { notBefore: NOW + HOUR }],
+    ] as const) {
+      it(`requests no certificate under a bundle that is ${problem}`, async () => {
+        mesh.cross = cross(ROOT, FIRST, dates);
+        mesh.bundle = bundle({ crosses: [mesh.cross] });
+        await join(BY_KEY);
+        expect(await mesh.run(10)).to.equal(problem);
+        expect(results(CERTIFICATE)).to.deep.equal([]);
+      });
+    }
+
+    it("replaces a padded bundle that leaves no room for its certificates", async () => {
+      const earlier = Array.from({ length: 9 }, (_, generation) => cross(ROOT, { ...FIRST, generation }));
+      const keys = { ...FIRST, generation: earlier.length };
+      Object.assign(mesh, { keys, cross: cross(ROOT, keys) });
+      mesh.bundle = bundle({ crosses: [...earlier.slice(1), mesh.cross], list: committee(keys) });
+      await join(tokenWith({ generation: keys.generation }));
+      expect(await mesh.run()).to.equal("no-room");
+      mesh.bundle = bundle({ crosses: [mesh.cross], list: committeeAt(keys, mesh.now) });
+      expect(await mesh.run(60)).to.equal("ok");
+      expect((await identity()).above).to.deep.equal([mesh.cross]);
+    });
+
+    it("erases its code also when a forged refusal has turned the join into a renewal", async () => {
+      await joined(BY_KEY);
+      expect(await join(BY_CODE)).to.equal("accepted");
+      expect((await notes()).isEnrolled).to.equal(false);
+      mesh.relay = ({ path, body }, honest) =>
+        path === CERTIFICATE && decodeRequest(body).request.kind === 1 ? refusal("code-used") : honest();
+      expect(await mesh.run()).to.equal("ok");
+      expect((await notes()).isEnrolled).to.equal(true);
+      expect(Buffer.concat((await call("storage")).values).includes("260.7k2m9")).to.equal(false);
+    });
+
+    it("renews only twice more after a grant's end has cut its certificate short", async () => {
+      mesh.grantEnds = mesh.now + 8 * HOUR;
+      await joined();
+      expect(await mesh.run(8 * HOUR - 1)).to.equal("ok");
+      expect(mesh.issued.size).to.equal(3);
+      expect((await identity()).leaf?.expires).to.be.above(mesh.grantEnds);
+    });
+
+    it("reports the refusal of most validators, and the status of an answer without a code", async () => {
+      for (const liar of [1, 2, 3, 4]) {
+        await blank();
+        mesh.relay = ({ path, seat }, honest) =>
+          path === CERTIFICATE ? refusal(seat === liar ? "code-used" : "overloaded") : honest();
+        await join(BY_CODE);
+        expect(await mesh.run()).to.equal("refused overloaded");
+        const host = String((await call("next", mesh.milliseconds)).values[2]);
+        expect(host).to.match(new RegExp(`^validator-[^${liar}]`));
+      }
+      replacing(CERTIFICATE, { status: 502, body: Buffer.from("<html>") });
+      expect(await mesh.run(10)).to.equal("refused http-502");
+    });
+
+    it("reports that its fleet expects twins", async () => {
+      await joined();
+      expect((await notes()).expectsTwins).to.equal(false);
+      mesh.issuer = "p256";
+      await mesh.run(17 * HOUR);
+      expect((await notes()).expectsTwins).to.equal(true);
+    });
+
+    it("waits 20 s for the time, and 30 s for a bundle", async () => {
+      await joined();
+      const timeouts = [BUNDLE, "/v1/time"].map((route) => mesh.requests.find(({ path }) => path.startsWith(route)));
+      expect(timeouts.map((request) => request?.timeout)).to.deep.equal([30_000, 20_000]);
+    });
+
+    it("does not open with another key, and tells a failing port from a damaged state", async () => {
+      await joined();
+      await call("starve", true);
+      const starved = await call("open", true, WORK_BYTES);
+      await call("starve", false);
+      expect(starved.code).to.equal("port-failed");
+      await call("key", 65, seed("another device"));
+      expect((await call("open", true, WORK_BYTES)).code).to.equal("wrong-key");
+    });
+
+    it("learns of its revocation and of new entries while it cannot write, and stores them later", async () => {
+      await joined();
+      const before = await notes();
+      await mesh.run(3 * HOUR);
+      expect((await notes()).entries).to.deep.equal(before.entries);
+      await call("cut", 0, 0);
+      mesh.isListed = true;
+      expect(await mesh.run(3 * HOUR)).to.equal("storage-failed");
+      expect((await identity()).standing).to.equal(REVOKED_OR_HELD);
+      expect((await notes()).entries).not.to.deep.equal(before.entries);
+      await call("cut", 1_000, 0);
+      expect(await mesh.run(3 * HOUR)).to.equal("ok");
+      await restart();
+      expect((await identity()).standing).to.equal(REVOKED_OR_HELD);
+    });
+
+    it("verifies at most one BLS signature or two others in a call, and no signature of a bundle twice", async () => {
+      const all: Awaited<ReturnType<typeof costs>>[] = [];
+      await costs();
+      await blank(async (...args) => {
+        const result = await call(...args);
+        all.push(await costs());
+        return result;
+      });
+      const next = root(p256Signer("second root"));
+      const parts = {
+        crosses: [cross(next, FIRST), (mesh.cross = cross(next, THIRD))],
+        successions: [succession(FIRST, SECOND), succession(SECOND, THIRD)],
+        history: history(THIRD, [replacement(1, ROOT, next)]),
+      };
+      Object.assign(mesh, { keys: THIRD, bundle: bundle({ ...parts, list: committee(THIRD) }) });
+      await joined(BY_KEY);
+      const total = (kind: "bls" | "p256") => all.reduce((sum, one) => sum + one[kind], 0);
+      // Two successions, the committee list and three times; two roots, their step and two cross-certificates.
+      expect([total("bls"), total("p256")]).to.deep.equal([6, 5]);
+      expect(all.filter(({ bls, p256, ed25519 }) => 2 * bls + p256 + ed25519 > 2)).to.deep.equal([]);
+      all.length = 0;
+      const members = MEMBERS.map((row) => row.with(4, "grp:new"));
+      expect(await offer({ ...parts, list: committee(THIRD, { tick: 5_000, members }) })).to.equal("ok");
+      // The committee list and three times; the earlier cross-certificate.
+      expect([total("bls"), total("p256")]).to.deep.equal([4, 1]);
+    });
+
+    it("starts a bundle's checks again if the response changes between two calls", async () => {
+      await join(BY_KEY);
+      await call("next", 0);
+      const answer = async (body: Uint8Array) => (await call("answer", 0, 200, "", body)).code;
+      expect([await answer(mesh.bundle), await answer(mesh.bundle)]).to.deep.equal(["again", "again"]);
+      const forged = bundle({ crosses: [cross(ROOT, FIRST, { signer: p256Signer("stranger") })] });
+      expect([await answer(forged), await answer(forged)]).to.deep.equal(["again", "bad-signature"]);
+    });
+
+    it("spends few signatures on a stranger's roots and cross-certificates", async () => {
+      const own = root(p256Signer("stranger"));
+      const crosses = Array.from({ length: 20 }, () => cross(own, FIRST));
+      const many = Array.from({ length: 30 }, (_, i) => extension(Uint8Array.of(6, 2, 42, i), false, new Uint8Array()));
+      for (const [parts, problem, each] of [
+        [{ root: own, crosses, history: history(FIRST, [replacement(1, own, ROOT)], { first: own }) }, "wrong-mesh", 0],
+        [{ crosses, history: history(FIRST, [replacement(1, own, own)]) }, "root-forged", 4],
+        [{ crosses: crosses.map(() => CROSS_1) }, "malformed", 4],
+        [{ history: history(FIRST, [renewal(root(ROOT.key, { extensions: many }))]) }, "malformed", 0],
+      ] as const) {
+        await blank();
+        await join(BY_KEY);
+        await costs();
+        mesh.bundle = bundle(parts);
+        expect(await mesh.run()).to.equal(problem);
+        expect((await costs()).p256).to.equal(each * mesh.requests.length);
+      }
+    });
+
+    it("renews with one signature and two Ed25519 checks, and verifies no bundle again at a start", async () => {
+      await joined(BY_KEY);
+      await costs();
+      await offer();
+      // The times; the proof and the list.
+      expect(await costs()).to.deep.equal({ bls: 3, p256: 0, ed25519: 2, sign: 0, publicKey: 1 });
+      await mesh.run(13 * HOUR);
+      await costs();
+      mesh.requests.length = 0;
+      mesh.bundle = bundle({ list: committeeAt(FIRST, mesh.now) });
+      await mesh.run(4 * HOUR);
+      expect([results(CERTIFICATE).length, results(BUNDLE).length]).to.deep.equal([1, 2]);
+      const heads = results("/v1/drl/").length + results("/crl/").length;
+      expect(await costs()).to.deep.equal({ bls: 0, p256: 0, ed25519: 2 + heads, sign: 1, publicKey: 0 });
+    });
+
+    it("fits slots of 8 kB on the day of a re-key after three replacements of the root", async () => {
+      await joined();
+      const named = (label: string) => root(p256Signer(label));
+      const [second, third, fourth] = [named("second root"), named("third root"), named("fourth root")];
+      const steps = [replacement(1, ROOT, second), replacement(2, second, third), replacement(3, third, fourth)];
+      const crosses = [cross(fourth, FIRST), cross(fourth, SECOND)];
+      rekey(crosses);
+      const successions = [succession(FIRST, SECOND, mesh.now)];
+      const roots = history(FIRST, steps, { formerCross: cross(third, FIRST) });
+      expect(await offer({ crosses, successions, history: roots })).to.equal("ok");
+      expect(await identity()).to.deep.include({ above: [mesh.cross], anchors: [mesh.authority, mesh.link] });
     });
 
     it("sends a company chain that the root has signed", async () => {

@@ -26,6 +26,7 @@ export interface Request {
   readonly seat: number;
   readonly path: string;
   readonly body: Uint8Array;
+  readonly timeout?: number | undefined;
 }
 
 export interface Response {
@@ -55,6 +56,9 @@ export class SimulatedMesh {
   company: Uint8Array | undefined;
   headers = "";
   isListed = false;
+  issuer = "ed25519";
+  /** Certificates end at this time, unless it is less than five minutes away. */
+  grantEnds = 0;
   /** Can replace any response. */
   relay: (request: Request, honest: () => Response) => Response = (_, honest) => honest();
   readonly requests: (Request & { readonly result: string })[] = [];
@@ -82,7 +86,10 @@ export class SimulatedMesh {
 
   list(base?: number): Uint8Array {
     const dates = { number: this.now, base, thisUpdate: this.now, nextUpdate: this.now + HEAD_LIFETIME };
-    return this.#signed(crlToSign({ ...dates, entries: [] }, this.#issuer()));
+    const entries = this.isListed
+      ? [{ serial: new Uint8Array(16).fill(1), revoked: NOW, reason: undefined }]
+      : [];
+    return this.#signed(crlToSign({ ...dates, entries }, this.#issuer()));
   }
 
   proof(): Uint8Array {
@@ -106,7 +113,7 @@ export class SimulatedMesh {
       const [, , host, path, body = new Uint8Array(), , problem, refused] = values;
       if (kind === SEND) {
         const seat = Number(/^validator-(\d)/.exec(String(host))?.[1] ?? 0);
-        await this.#exchange({ seat, path: String(path), body });
+        await this.#exchange({ seat, path: String(path), body, timeout: numbers[8] });
       } else if (kind !== WORK) {
         if (this.milliseconds === end) return `${String(problem)} ${String(refused)}`.trim();
         expect(until).to.be.above(this.milliseconds);
@@ -118,7 +125,8 @@ export class SimulatedMesh {
 
   async #exchange(request: Request): Promise<void> {
     const { status, body, headers = this.headers } = this.relay(request, () => this.#answer(request));
-    const { code } = await this.#call("answer", this.milliseconds, status, headers, body);
+    let code = "again";
+    while (code === "again") ({ code } = await this.#call("answer", this.milliseconds, status, headers, body));
     this.requests.push({ ...request, result: code });
   }
 
@@ -142,13 +150,14 @@ export class SimulatedMesh {
     const k = request.period === period ? request.k : 0;
     const first = this.issued.get(`${period}/${k}`) ?? request;
     this.issued.set(`${period}/${k}`, first);
-    const { index, scope, notBefore, expires } = first;
+    const { index, scope, notBefore } = first;
+    const expires = Math.min(first.expires, this.grantEnds > notBefore + 300 ? this.grantEnds : Infinity);
     const serial = certificateSerial({ meshId: MESH.meshId, index, period, k });
     const [{ generation }, device] = [this.keys, LISTED.p256];
     const fields = { index, scope, notBefore, expires, serial, generation, deviceClass: DEVICE.class };
     const leaf = this.#signed(deviceCertificateToSign({ ...fields, key: keyOf(device) }, [], this.#issuer()));
     const compact = certificate({ ...fields, device, signer: this.keys.ed25519 });
-    return encodeCbor([period, k, compact, leaf, generation, "ed25519", null]);
+    return encodeCbor([period, k, compact, leaf, generation, this.issuer, null]);
   }
 
   #issuer() {

@@ -47,7 +47,7 @@ static bool run(sk_device *device, sk_bytes input) {
     for (answer *one = answers; one < answers + count; one++) {
       if (one->path.size == 0 || !sk_starts_with(SK_BYTES(action.path, strlen(action.path)), one->path)) continue;
       one->path = SK_NONE;
-      (void)sk_answer(device, now_ms, &one->response);
+      while (sk_answer(device, now_ms, &one->response) == SK_AGAIN) continue;
       break;
     }
   }

@@ -59,7 +59,7 @@ static void read_setting(const char *path) {
   setting.public_key = fuzz_part(&parts);
   lasting_blocks = block_count;
   FUZZ_CHECK(sk_token_decode(&setting.port, setting.token_text, &SK_WRITER(token), &setting.token) == SK_OK);
-  FUZZ_CHECK(sk_bundle_verify(&setting.port, bundle, &setting.token.pins, 0, &setting.trust) == SK_OK);
+  FUZZ_CHECK(sk_bundle_verify(&setting.port, bundle, &setting.token.pins, 0, NULL, &setting.trust) == SK_OK);
 }
 
 static void report(void) { fprintf(stderr, "accepted inputs: %lu\n", accepted); }

@@ -42,21 +42,24 @@ static bool bundle(sk_bytes input) {
   sk_trust found;
   if (sk_bundle_reopen(port, input, 0, &found) == SK_OK) sk_hash(port, found.roots.first, root);
   const sk_pins pins = {.root = SK_ARRAY(root), .place.mesh_id = trust->place.mesh_id};
-  if (sk_bundle_verify(port, input, &pins, FUZZ_NOW, &found) != SK_OK) return false;
+  if (sk_bundle_verify(port, input, &pins, FUZZ_NOW, NULL, &found) != SK_OK) return false;
   for (unsigned i = 0; i < found.committee.size; i++) fuzz_touch(sk_committee_member(&found.committee, i).bls_key);
   /* A device must be able to load whatever it has accepted. */
   FUZZ_CHECK(sk_bundle_reopen(port, input, found.group.handover_ends, &found) == SK_OK);
   return true;
 }
 
-/* Two parts: the last bundle, and the offered one. */
+/* Two parts: the last bundle, and the offered one, to which a device applies the rule before any signature. */
 static bool next_bundle(sk_bytes input) {
   const sk_pins *pins = &setting.token.pins;
   sk_trust last, next;
   bool is_new;
-  if (sk_next_trust(port, NULL, fuzz_part(&input), pins, 0, &last, &is_new) != SK_OK) return false;
-  if (sk_lacks_keys(port, &last, &pins->group)) (void)sk_follow_token(port, &last, input, pins, &next);
-  return sk_next_trust(port, &last, input, pins, FUZZ_NOW, &next, &is_new) == SK_OK;
+  if (sk_bundle_verify(port, fuzz_part(&input), pins, 0, NULL, &last) != SK_OK) return false;
+  if (sk_next_trust(port, NULL, &last, pins, 0, &is_new) != SK_OK) return false;
+  if (sk_bundle_decode(port, input, &next) != SK_OK) return false;
+  sk_trust followed = next;
+  if (sk_lacks_keys(port, &last, &pins->group)) (void)sk_follow_token(port, &last, &followed, pins);
+  return sk_next_trust(port, &last, &next, pins, FUZZ_NOW, &is_new) == SK_OK;
 }
 
 static bool company(sk_bytes input) {
