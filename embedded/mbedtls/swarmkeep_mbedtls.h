@@ -2,7 +2,7 @@
  * Makes the device's identity the client certificate of an unchanged mbed TLS 3.6 or 4.
  *
  * mbed TLS cannot parse a certificate that Ed25519 has signed, but a client sends its own without looking into it. It
- * does parse the server's, so that one must not be signed with Ed25519. README.md says how to set up the server.
+ * does parse the server's, so that one must not be signed with Ed25519. docs/devices/mbedtls.md is the guide.
  */
 #ifndef SWARMKEEP_MBEDTLS_H
 #define SWARMKEEP_MBEDTLS_H

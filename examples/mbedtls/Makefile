@@ -1,10 +1,12 @@
-# make                  builds `client` with the system's mbed TLS 2.28 or 3
+# make                  builds `client` and `greet` with the system's mbed TLS 2.28 or 3
 # make PREFIX=FOLDER    the same with an installation in FOLDER
 OUT ?= .
 ifdef PREFIX
 LOCATION = -I$(PREFIX)/include -L$(PREFIX)/lib -Wl,-rpath,$(PREFIX)/lib
 endif
 
-.PHONY: client
-client:
-	@$(CC) -Os -Wall -Wextra $(CFLAGS) $(LOCATION) client.c tls.c est.c mqtt.c -o $(OUT)/client -lmbedtls -lmbedx509 -lmbedcrypto
+.PHONY: all client greet
+all: client greet
+client: FURTHER = est.c
+client greet:
+	@$(CC) -Os -Wall -Wextra $(CFLAGS) $(LOCATION) $@.c tls.c $(FURTHER) -o $(OUT)/$@ -lmbedtls -lmbedx509 -lmbedcrypto

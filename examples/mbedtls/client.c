@@ -1,4 +1,4 @@
-/* A device that enrols by EST and publishes by MQTT. Its folder has root.pem, crl.pem and tls.key, and gets tls.crt. */
+/* A device that enrols and renews by EST. Its folder has root.pem and tls.key, and gets tls.crt. */
 #include <mbedtls/pem.h>
 #include <stdio.h>
 #include <string.h>
@@ -6,9 +6,8 @@
 #include "client.h"
 
 static const char USAGE[] =
-    "client enrol   ADDRESS PORT NAME INDEX    reads the one-time code from the standard input\n"
-    "client renew   ADDRESS PORT NAME\n"
-    "client publish ADDRESS PORT NAME TOPIC MESSAGE\n"
+    "client enrol ADDRESS PORT NAME INDEX    reads the one-time code from the standard input\n"
+    "client renew ADDRESS PORT NAME\n"
     "NAME is a DNS name in the server's certificate.\n";
 
 /* Replaces the file as a whole, so that an interruption leaves the previous certificate. */
@@ -28,8 +27,7 @@ static void store_chain(const mbedtls_x509_crt *chain) {
 int main(int count, char **words) {
   int enrols = count == 6 && strcmp(words[1], "enrol") == 0;
   int renews = count == 5 && strcmp(words[1], "renew") == 0;
-  int publishes = count == 7 && strcmp(words[1], "publish") == 0;
-  if (!enrols && !renews && !publishes) return fputs(USAGE, stderr), 2;
+  if (!enrols && !renews) return fputs(USAGE, stderr), 2;
   const struct server server = {.address = words[2], .port = words[3], .name = words[4]};
   struct credentials own;
   load_credentials(&own, "root.pem", "tls.key");
@@ -41,12 +39,7 @@ int main(int count, char **words) {
   } else {
     expect(mbedtls_x509_crt_parse_file(&own.chain, "tls.crt"), "tls.crt");
   }
-  if (publishes) {
-    load_lists(&own, "crl.pem");
-    mqtt_publish(&server, &own, words[5], words[6]);
-  } else {
-    est_certify(&server, &own, enrols ? login : NULL);
-    store_chain(&own.chain);
-  }
+  est_certify(&server, &own, enrols ? login : NULL);
+  store_chain(&own.chain);
   return 0;
 }

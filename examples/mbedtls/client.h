@@ -44,8 +44,3 @@ void tls_close(struct connection *connection);
 
 /* Fills `own->chain`. `login` is "index:one-time code", or NULL to renew with the chain. */
 void est_certify(const struct server *server, struct credentials *own, const char *login);
-
-/* mqtt.c */
-
-/* Returns when the broker has acknowledged the message. */
-void mqtt_publish(const struct server *broker, struct credentials *own, const char *topic, const char *message);

@@ -147,28 +147,30 @@ describe("the example configurations of servers", () => {
       const log = await broker.until(/Received PUBLISH .*'devices\/lamp\/state'/);
       expect(log).to.match(/Denied PUBLISH from lamp .*'devices\/pump\/state'/);
     });
-
-    withMbedTls(() => {
-      it("get no message from examples/mbedtls if they are revoked, or their issuer has no list", async () => {
-        expect(await run("make", ["-C", path("examples/mbedtls"), `OUT=${ca.folder}`])).to.include({ code: 0 });
-        copyFileSync(ca.file("ca.crt"), ca.file("root.pem"));
-        const { port } = await programs.mosquitto(ca.folder, false);
-        const publish = (): Promise<Ran> =>
-          run("env", ["-C", ca.folder, "./client", "publish", "127.0.0.1", String(port), SERVER_NAME, "topic", "on"]);
-        expect((await publish()).stderr).to.equal("");
-        ca.revoke("tls");
-        expect((await publish()).stderr).to.include("has been revoked");
-        copyFileSync((await ThrowAwayCa.create("p256", "another issuer")).file("crl.pem"), ca.file("crl.pem"));
-        expect((await publish()).stderr).to.include("CRL is not correctly signed");
-        rmSync(ca.file("crl.pem"));
-        expect((await publish()).stderr).to.match(/^crl.pem: /);
-      });
-    });
   });
 
   withMbedTls(() => {
+    it("are refused by examples/mbedtls if they are revoked, or their issuer has no list", async () => {
+      expect(await run("make", ["-C", path("examples/mbedtls"), `OUT=${ca.folder}`, "greet"])).to.include({ code: 0 });
+      const server = createServer({ key: ca.read("tls.key"), cert: ca.read("tls.crt") }).listen(0, "127.0.0.1");
+      await once(server, "listening");
+      const words = ["ca.crt", "127.0.0.1", String((server.address() as AddressInfo).port), SERVER_NAME, "crl.pem"];
+      const greet = (): Promise<Ran> => run("env", ["-C", ca.folder, "./greet", ...words]);
+      try {
+        expect((await greet()).stderr).to.equal("");
+        ca.revoke("tls");
+        expect((await greet()).stderr).to.include("has been revoked");
+        copyFileSync((await ThrowAwayCa.create("p256", "another issuer")).file("crl.pem"), ca.file("crl.pem"));
+        expect((await greet()).stderr).to.include("CRL is not correctly signed");
+        rmSync(ca.file("crl.pem"));
+        expect((await greet()).stderr).to.match(/^crl.pem: /);
+      } finally {
+        server.close();
+      }
+    });
+
     it("let examples/mbedtls build a renewal for a certificate with a profile's attributes", async () => {
-      expect(await run("make", ["-C", path("examples/mbedtls"), `OUT=${ca.folder}`])).to.include({ code: 0 });
+      expect(await run("make", ["-C", path("examples/mbedtls"), `OUT=${ca.folder}`, "client"])).to.include({ code: 0 });
       copyFileSync(ca.file("ca.crt"), ca.file("root.pem"));
       const own = { key: ca.read("tls.key"), cert: ca.read("tls.crt") };
       const server = createServer(own, (_, answer) => answer.writeHead(503).end("reached")).listen(0, "127.0.0.1");

@@ -1,4 +1,4 @@
-/** The files of a server that a device with mbed TLS can verify (embedded/mbedtls/README.md). */
+/** The files of a server that a device with mbed TLS can verify (docs/devices/mbedtls.md). */
 import { X509Certificate } from "node:crypto";
 import { writeFileSync } from "node:fs";
 
