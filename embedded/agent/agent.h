@@ -1,5 +1,7 @@
-/* The parts of swarmkeep-lite. Each uses only those above it. An int result is 0 or the exit code of a reported
- * failure. */
+/*
+ * The parts of swarmkeep-lite. Each uses only those above it.
+ * An int result is 0, or the exit code of a failure that has been reported.
+ */
 #ifndef AGENT_H
 #define AGENT_H
 
@@ -16,8 +18,10 @@ int report(const char *code, const char *format, ...) __attribute__((format(prin
 void report_warning(const char *code, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Reports errno for a file or folder. `name` is a file in `path`, or null. */
 int report_file(const char *path, const char *name, const char *participle);
-/* Reports why the library could not do what was due. `detail` describes the last request or write that has failed. */
-int report_problem(sk_status problem, const char *refusal, const char *detail);
+/* Reports a failure of the library. `detail` describes the last request or write that has failed. */
+int report_problem(sk_status problem, const char *detail);
+/* Reports the refusal that is the problem of a sleep. */
+int report_refusal(const sk_action *sleep);
 
 /* Chooses whether the following reports are warnings, after which the agent goes on. Returns the previous choice. */
 bool report_as_warnings(bool is_warning);
@@ -29,9 +33,7 @@ typedef struct {
 /* Formats seconds since 1970 as in RFC 3339. */
 date_text date_of(uint64_t seconds);
 
-/* ---- options.c ---- */
-
-/* The command line. */
+/* ---- options.c: the command line ---- */
 
 typedef enum { COMMAND_HELP, COMMAND_VERSION, COMMAND_KEY, COMMAND_JOIN, COMMAND_RUN, COMMAND_STATUS } command;
 
@@ -40,6 +42,7 @@ typedef struct {
   const char *data, *out, *token_file, *key_file, *hook;
   size_t public_key_size;    /* of --key-type, or 0 */
   uint32_t interval_seconds; /* or 0 */
+  size_t list_limit;         /* in bytes */
   http_address proxy;        /* with the port 0 if there is none */
   bool is_once, has_no_crl, is_verbose;
 } options;
@@ -54,7 +57,7 @@ void options_print_help(void);
  *
  *     key.pem            the private key, PKCS#8, unencrypted; written once
  *     state.0, state.1   the library's slots
- *     crl.der            the newest revocation list
+ *     crl.der            a revocation list with the newest entries
  */
 
 #define KEY_NAME "key.pem"
@@ -64,7 +67,11 @@ typedef struct {
   const options *given;
   store store;
   sk_device *device;
-  sk_bytes list; /* verified, on the heap; may be empty */
+  sk_bytes list;         /* on the heap; may be empty */
+  bool is_list_outdated; /* it is of former keys, or older than the slots say, and only better than none */
+  struct {
+    uint64_t generation, entries, rewrite_at;
+  } stored_list;
   uint64_t work[SK_WORK_SIZE / sizeof(uint64_t)];
 } data_folder;
 
@@ -77,15 +84,13 @@ int data_folder_open(data_folder **opened, const options *given);
 /* Creates or imports the key, if the folder has none. */
 int data_folder_provide_key(data_folder *it);
 
-/* Takes over a list that the library has accepted, and writes it if it is new. A failed write is only a warning. */
+/* Takes over a list that the library has just accepted. A failed write is only a warning. */
 void data_folder_keep_list(data_folder *it, sk_bytes *list);
 
 /* Returns the device's identity, which is empty before a token is stored. */
 sk_identity data_folder_identity(const data_folder *it);
 
-/* ---- validity.c ---- */
-
-/* Judges whether peers accept the device. */
+/* ---- validity.c: judges whether peers accept the device ---- */
 
 /* Returns the validators' time, or the machine's if they have not given one. */
 uint64_t validity_now(const sk_identity *identity);
@@ -93,17 +98,29 @@ uint64_t validity_now(const sk_identity *identity);
 /* Returns whether the device has its own X.509 certificate and the mesh's. */
 bool validity_has_x509(const sk_identity *identity);
 
+void validity_warn_of_twins(void);
+
 /* Fails if the device is revoked or held. */
 int validity_check_standing(const sk_identity *identity);
 /* Fails also if the device lacks a valid X.509 certificate, or a valid list that it needs. */
 int validity_check(const sk_identity *identity, bool needs_list);
 
-/* ---- exchanges.c ---- */
+/* ---- check.c: makes the library's requests ---- */
 
-/* Makes the library's requests. */
+/* `join` and `run --once` begin no request after this time. */
+#define CHECK_MILLISECONDS 300000
 
-/* Runs the library until it has nothing to do before `*until_ms`. Reports what was due and has failed. */
-int exchange_until_idle(data_folder *it, uint64_t *until_ms);
+/* The outcome of the requests from one sleep of the library to the next. It begins as zeros. */
+typedef struct {
+  sk_action action; /* the last one */
+  char last_failure[512];
+  bool is_list_too_long;
+} check;
+
+/* Runs the library until it sleeps. Returns false if it is still busy after the first request that ends too late. */
+bool check_continue(data_folder *it, check *current, uint32_t milliseconds);
+/* Reports what was due, and has failed or is unfinished. */
+int check_report(const data_folder *it, const check *ended);
 
 /* ---- tls_folder.c ---- */
 
@@ -116,14 +133,14 @@ typedef struct {
   char text[32];
 } tls_file_names;
 
-/* Creates the folder, so that a wrong path fails at the start. Warns of a list that --no-crl would leave to expire. */
-int tls_folder_prepare(const options *given);
+/*
+ * Creates the folder, so that a wrong path fails at the start. Recalls its list, which can be newer than crl.der, or
+ * warns that --no-crl leaves it to expire.
+ */
+int tls_folder_prepare(data_folder *it);
 
 /* Replaces the files that differ from the stored identity and list, and adds them to `changed`. */
 int tls_folder_write(const data_folder *it, tls_files *changed);
-
-/* Returns whether a file was deleted that the device could write. */
-bool tls_folder_lacks_files(const data_folder *it);
 
 /* Returns the names, separated by spaces. */
 tls_file_names tls_folder_names(tls_files files);

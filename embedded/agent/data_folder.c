@@ -3,12 +3,14 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <utils.h>
 
 #include "agent.h"
 
 #define KEY_FILE_LIMIT 16384
+#define LIST_FILE_LIMIT (64 << 20)
 
 static int not_joined(const options *given) { return report("not-joined", "%s has no device", given->data); }
 
@@ -19,8 +21,10 @@ static int open_folder(const options *given, int *folder) {
   struct stat info;
   if (*folder < 0 || fstat(*folder, &info) != 0) return report_file(given->data, NULL, creates ? "created" : "opened");
   if (given->command == COMMAND_STATUS) return 0;
-  if (info.st_mode & (S_IWGRP | S_IWOTH))
-    return report("file-forbidden", "other users can write to %s, and so choose whom the device trusts", given->data);
+  if (info.st_mode & (S_IWGRP | S_IWOTH) || is_of_stranger(&info))
+    return report("file-exposed", "another user can write to %s, and so choose whom the device trusts", given->data);
+  if (fstatat(*folder, KEY_NAME, &info, 0) == 0 && (info.st_mode & (S_IRWXG | S_IRWXO) || is_of_stranger(&info)))
+    return report("file-exposed", "another user has access to %s/" KEY_NAME, given->data);
   /* The kernel holds this lock, so it costs no write and cannot outlast a crash. */
   if (flock(*folder, LOCK_EX | LOCK_NB) == 0) return 0;
   return errno == EWOULDBLOCK ? report("folder-locked", "%s is in use by another swarmkeep-lite", given->data)
@@ -34,20 +38,44 @@ static bool take_key(private_key *key, sk_bytes *text) {
   return is_valid;
 }
 
-static int load_key(data_folder *it, bool is_needed) {
+static int load_key(data_folder *it) {
   const char *path = it->given->data;
   sk_bytes text;
   if (file_read(it->store.folder, KEY_NAME, KEY_FILE_LIMIT, &text))
     return take_key(&it->store.key, &text) ? 0 : report("key-missing", "%s/" KEY_NAME " is damaged", path);
-  if (errno != ENOENT) return report_file(path, KEY_NAME, "read");
-  return is_needed ? report("key-missing", "%s has a device, but not its " KEY_NAME, path) : 0;
+  return errno == ENOENT ? 0 : report_file(path, KEY_NAME, "read");
 }
 
-/* A list that is missing or fails a check is simply fetched again. */
+/* The library compares the key with the certified one. */
+static int open_device(data_folder *it) {
+  const options *given = it->given;
+  sk_options settings = {.wants_list = given->command == COMMAND_RUN && !given->has_no_crl,
+                         .interval_seconds = given->interval_seconds};
+  sk_status status = sk_open(&it->device, &it->store.port, &settings, it->work, sizeof it->work);
+  bool needs_key = status == SK_KEY_FAILED || (status == SK_OK && data_folder_identity(it).mesh_id.size > 0);
+  if (needs_key && it->store.key.public_size == 0)
+    return report("key-missing", "%s has a device, but not its " KEY_NAME, given->data);
+  if (status == SK_WRONG_KEY) return report("key-changed", "%s/" KEY_NAME " is not the certified key", given->data);
+  if (status == SK_STATE_DAMAGED)
+    return report("state-damaged", "neither state.0 nor state.1 in %s has a state that this version reads",
+                  given->data);
+  return status == SK_OK ? 0 : report_problem(status, "");
+}
+
+static void note_stored_list(data_folder *it) {
+  sk_identity identity = data_folder_identity(it);
+  it->stored_list.generation = identity.generation;
+  it->stored_list.entries = identity.list_entries;
+  it->stored_list.rewrite_at = (identity.list_issued + identity.list_expires) / 2;
+}
+
+/* A list is outdated after a re-key, or after a power cut between the writes of a slot and of crl.der. */
 static void recall_list(data_folder *it) {
-  if (file_read(it->store.folder, LIST_NAME, HTTP_BODY_LIMIT, &it->list) &&
-      sk_recall_list(it->device, it->list) != SK_OK)
-    file_release(&it->list);
+  if (!file_read(it->store.folder, LIST_NAME, LIST_FILE_LIMIT, &it->list)) return;
+  sk_status status = sk_recall_list(it->device, it->list);
+  it->is_list_outdated = status == SK_HEAD_ROLLBACK || status == SK_BAD_SIGNATURE;
+  if (status == SK_OK) note_stored_list(it);
+  else if (!it->is_list_outdated) file_release(&it->list);
 }
 
 int data_folder_open(data_folder **opened, const options *given) {
@@ -58,19 +86,15 @@ int data_folder_open(data_folder **opened, const options *given) {
   int failure = open_folder(given, &folder);
   if (failure) return failure;
   if (!store_open(&it.store, folder)) return report_file(given->data, "state.*", "read");
-
-  if ((failure = load_key(&it, false)) != 0) return failure;
-  sk_options settings = {given->command == COMMAND_RUN && !given->has_no_crl, given->interval_seconds};
-  sk_status status = sk_open(&it.device, &it.store.port, &settings, it.work, sizeof it.work);
-  if (status == SK_KEY_FAILED) return load_key(&it, true);
-  if (status != SK_OK)
-    return report("state-damaged", "neither state.0 nor state.1 in %s has a state that this version reads",
-                  given->data);
-  bool has_token = data_folder_identity(&it).mesh_id.size > 0;
-  bool needs_token = given->command == COMMAND_RUN || given->command == COMMAND_STATUS;
-  if (needs_token && !has_token) return not_joined(given);
-  if (needs_token && !given->has_no_crl) recall_list(&it);
-  return load_key(&it, has_token);
+  /* Even reading a key of P-256 needs random bytes, and without them it would seem damaged. */
+  uint8_t sample = 0;
+  if (!it.store.port.random(it.store.port.context, &sample, 1)) return report_problem(SK_PORT_FAILED, "");
+  failure = load_key(&it);
+  if (!failure) failure = open_device(&it);
+  if (failure || given->command == COMMAND_KEY || given->command == COMMAND_JOIN) return failure;
+  if (data_folder_identity(&it).mesh_id.size == 0) return not_joined(given);
+  if (!given->has_no_crl) recall_list(&it);
+  return 0;
 }
 
 static int choose_key(const options *given, private_key *key) {
@@ -105,8 +129,16 @@ void data_folder_keep_list(data_folder *it, sk_bytes *list) {
   file_release(&it->list);
   it->list = *list;
   *list = (sk_bytes){NULL, 0};
-  file_content content = {NULL, &it->list, 1};
-  if (file_has(it->store.folder, LIST_NAME, content) || file_replace(it->store.folder, LIST_NAME, content)) return;
+  it->is_list_outdated = false;
+  /* To spare the flash, new dates alone are written only after half of the stored list's lifetime. */
+  sk_identity identity = data_folder_identity(it);
+  if (identity.generation == it->stored_list.generation && identity.list_entries == it->stored_list.entries &&
+      identity.list_issued < it->stored_list.rewrite_at)
+    return;
+  if (file_replace(it->store.folder, LIST_NAME, (file_content){NULL, &it->list, 1})) {
+    note_stored_list(it);
+    return;
+  }
   bool previous = report_as_warnings(true);
   (void)report_file(it->given->data, LIST_NAME, "written");
   report_as_warnings(previous);

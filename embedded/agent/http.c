@@ -20,6 +20,8 @@ typedef struct {
   uint64_t deadline;
 } connection;
 
+static uint64_t earlier(uint64_t one, uint64_t other) { return one < other ? one : other; }
+
 static const char *await(const connection *it, short event) {
   struct pollfd watched = {it->socket, event, 0};
   for (uint64_t now = clock_milliseconds(); now < it->deadline; now = clock_milliseconds())
@@ -100,6 +102,20 @@ static const char *receive(const connection *it, uint8_t *out, size_t *size, siz
   return NULL;
 }
 
+/* Each byte of a list earns a millisecond, which cannot be saved up. So a slow link succeeds, and a trickle does not.
+ */
+static const char *receive_body(connection *it, const sk_action *request, uint8_t *body, size_t size, size_t total) {
+  uint64_t end = clock_milliseconds() + LIST_MILLISECONDS;
+  while (size < total) {
+    size_t before = size;
+    const char *failure = receive(it, body, &size, total);
+    if (failure) return failure;
+    if (!request->is_list) continue;
+    it->deadline = earlier(earlier(it->deadline + (size - before), clock_milliseconds() + request->timeout_ms), end);
+  }
+  return NULL;
+}
+
 static const char *receive_answer(connection *it, const sk_action *request, http_answer *answer) {
   http_head head;
   size_t size = 0;
@@ -110,28 +126,24 @@ static const char *receive_answer(connection *it, const sk_action *request, http
     progress = http_parse_head((sk_bytes){answer->head, size}, &head);
   }
   if (progress == HTTP_INVALID) return "the answer is not HTTP with a Content-Length and at most 8 kB of headers";
-  if (head.body_size > request->answer_limit || head.body_size > HTTP_BODY_LIMIT) return "the answer is too long";
+  /* Only the status of a longer error page matters. */
+  if (head.status != 200 && head.body_size > HTTP_REFUSAL_LIMIT) head.body_size = 0;
+  answer->is_too_long = head.status == 200 && head.body_size > request->answer_limit;
+  if (answer->is_too_long) return "the answer is too long";
 
   uint8_t *body = calloc(head.body_size + 1, 1);
   if (!body) return "the answer does not fit into memory";
   size = size - head.size < head.body_size ? size - head.size : head.body_size;
   memcpy(body, answer->head + head.size, size);
-  for (uint64_t start = clock_milliseconds(); size < head.body_size;) {
-    /* Each byte of a list earns a millisecond, so that a slow link succeeds and a trickle does not. */
-    uint64_t earned = start + (size < LIST_MILLISECONDS ? size : LIST_MILLISECONDS);
-    uint64_t now = clock_milliseconds();
-    if (request->is_list) it->deadline = (now < earned ? now : earned) + request->timeout_ms;
-    const char *failure = receive(it, body, &size, head.body_size);
-    if (!failure) continue;
-    free(body);
-    return failure;
-  }
-  answer->response = (sk_response){head.status, head.headers, {body, size}};
-  return NULL;
+  const char *failure = receive_body(it, request, body, size, head.body_size);
+  if (failure) free(body);
+  else answer->response = (sk_response){head.status, head.headers, {body, head.body_size}};
+  return failure;
 }
 
 void http_exchange(const sk_action *request, const http_address *proxy, http_answer *answer) {
   answer->response = (sk_response){0};
+  answer->is_too_long = false;
   connection it = {-1, clock_milliseconds() + request->timeout_ms};
   const char *failure =
       proxy->port ? connect_to_host(&it, proxy->host, proxy->port) : connect_to_host(&it, request->host, request->port);

@@ -8,8 +8,7 @@
 #include "swarmkeep.h"
 
 #define HTTP_HEAD_LIMIT 8192
-/* Enough for a list of 100,000 entries. It also limits the memory that a forged answer can take. */
-#define HTTP_BODY_LIMIT (4 << 20)
+#define HTTP_REFUSAL_LIMIT 4096
 
 typedef struct {
   char host[256];
@@ -31,6 +30,7 @@ http_progress http_parse_head(sk_bytes received, http_head *head);
 typedef struct {
   sk_response response; /* the caller releases its body (file_release) */
   const char *failure;  /* why the status is 0 */
+  bool is_too_long;
   uint8_t head[HTTP_HEAD_LIMIT];
 } http_answer;
 

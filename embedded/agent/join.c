@@ -8,16 +8,6 @@
 #include "agent.h"
 
 #define TOKEN_FILE_LIMIT 65536
-#define TOKEN_START "skjoin1_"
-#define TOKEN_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._"
-
-/* Finds the token in a text, which may be its whole row of tokens.csv. */
-static int find_token(const char *path, const char *text, sk_bytes *token) {
-  const char *start = strstr(text, TOKEN_START);
-  if (!start) return report("join-token-cut", "%s has no join token, which begins with " TOKEN_START, path);
-  *token = (sk_bytes){(const uint8_t *)start, strspn(start, TOKEN_LETTERS)};
-  return strstr(start + token->size, TOKEN_START) ? report("join-token-cut", "%s has several join tokens", path) : 0;
-}
 
 static int store_token(const options *given, data_folder **opened, sk_bytes token) {
   int failure = data_folder_open(opened, given);
@@ -31,28 +21,32 @@ static int store_token(const options *given, data_folder **opened, sk_bytes toke
   if (is_key_new && (status == SK_TOKEN_DAMAGED || status == SK_WRONG_KEY))
     (void)unlinkat(it->store.folder, KEY_NAME, 0);
   if (status == SK_TOKEN_DAMAGED)
-    return report("join-token-cut", "the token in %s is cut or mistyped", given->token_file);
+    return report("join-token-cut", "%s has a cut or mistyped join token, or none, or several", given->token_file);
   if (status == SK_TOKEN_FOREIGN)
     return report("join-token-foreign", "%s holds device %" PRIu64 ", but the token belongs to another", given->data,
                   data_folder_identity(it).index);
-  return status == SK_OK ? 0 : report_problem(status, NULL, strerror(it->store.write_error));
+  return status == SK_OK ? 0 : report_problem(status, strerror(it->store.write_error));
 }
 
 int command_join(const options *given) {
   sk_bytes text;
   if (!file_read(AT_FDCWD, given->token_file, TOKEN_FILE_LIMIT, &text))
     return report_file(given->token_file, NULL, "read");
-  sk_bytes token = {NULL, 0};
   data_folder *it = NULL;
-  int failure = find_token(given->token_file, (const char *)text.data, &token);
-  if (!failure) failure = store_token(given, &it, token);
+  int failure = store_token(given, &it, text);
   file_release(&text);
-  uint64_t until_ms = 0;
-  if (!failure) failure = exchange_until_idle(it, &until_ms);
   if (failure) return failure;
+  check first = {0};
+  (void)check_continue(it, &first, CHECK_MILLISECONDS);
   sk_identity identity = data_folder_identity(it);
+  /* With the certificate, the token is spent, so the rest is left to `run`. */
+  report_as_warnings(identity.is_enrolled);
+  failure = check_report(it, &first);
+  report_as_warnings(false);
+  if (failure && !identity.is_enrolled) return failure;
   failure = validity_check_standing(&identity);
   if (failure) return failure;
+  if (identity.fleet_expects_twins) validity_warn_of_twins();
   printf("joined as device %" PRIu64 " in %.*s, with a certificate until %s\n", identity.index,
          (int)identity.scope.size, (const char *)identity.scope.data, date_of(identity.expires).text);
   printf("the key in %s/" KEY_NAME " is not encrypted: only its mode 0600 protects it\n", given->data);

@@ -7,6 +7,8 @@
 
 #define DEFAULT_DATA "/etc/swarmkeep"
 #define LONGEST_INTERVAL 86400UL
+#define DEFAULT_LIST_LIMIT "512"
+#define GREATEST_LIST_LIMIT 64000UL
 
 static const char *const COMMANDS[] = {"--help", "--version", "key", "join", "run", "status"};
 enum { KEY = 1 << COMMAND_KEY, JOIN = 1 << COMMAND_JOIN, RUN = 1 << COMMAND_RUN, STATUS = 1 << COMMAND_STATUS };
@@ -21,6 +23,7 @@ typedef enum {
   ONCE,
   INTERVAL,
   NO_CRL,
+  MAX_LIST,
   PROXY,
   VERBOSE,
   FLAG_COUNT
@@ -40,6 +43,8 @@ static const struct {
     {"--once", "", RUN, "run: renew if that is due, write the files, and exit"},
     {"--interval", "TIME", RUN, "run: the time between checks, such as 30s, 10m or 4h"},
     {"--no-crl", "", RUN, "run: fetch no revocation list; only if no program here verifies peers"},
+    {"--max-list", "KB", RUN,
+     "run: the size of the longest list; by default " DEFAULT_LIST_LIMIT ", about 12,000 entries"},
     {"--proxy", "HOST:PORT", JOIN | RUN, "join, run: an HTTP proxy that forwards requests to the validators"},
     {"--verbose", "", JOIN | RUN, "join, run: log each request"},
 };
@@ -70,6 +75,15 @@ static int parse_interval(const char *text, uint32_t *seconds) {
   return 0;
 }
 
+static int parse_list_limit(const char *text, size_t *bytes) {
+  char *end = NULL;
+  unsigned long number = strtoul(text, &end, 10);
+  if (!isdigit((unsigned char)*text) || *end || number == 0 || number > GREATEST_LIST_LIMIT)
+    return report("usage", "--max-list needs kilobytes from 1 to %lu, not \"%s\"", GREATEST_LIST_LIMIT, text);
+  *bytes = 1000 * number;
+  return 0;
+}
+
 static int parse_address(const char *text, http_address *address) {
   const char *colon = strrchr(text, ':');
   char *end = NULL;
@@ -95,7 +109,7 @@ static int collect(command name, int count, char **words, const char *values[FLA
     size_t size = strcspn(word, "=");
     flag i = 0;
     while (i < FLAG_COUNT && (strlen(FLAGS[i].name) != size || strncmp(FLAGS[i].name, word, size) != 0)) i++;
-    /* A word that is not a flag may be a token, which must not reach a log. */
+    /* A word that is not a flag may be a part of a token, which must not reach a log. */
     if (*word != '-') return report("usage", "`%s` takes only options, but word %d is none", COMMANDS[name], at + 2);
     if (i == FLAG_COUNT || !(FLAGS[i].commands & 1 << name))
       return report("usage", "`%s` has no option %.*s", COMMANDS[name], (int)size, word);
@@ -114,6 +128,10 @@ int options_parse(options *given, int count, char **words) {
   if (count <= 0) return report("usage", "give a command: join, run, status or key");
   for (int at = 0; at < count; at++)
     if (!strcmp(words[at], "--help") || !strcmp(words[at], "-h") || !strcmp(words[0], "help")) return 0;
+  /* Errors repeat paths and values. */
+  for (int at = 0; at < count; at++)
+    if (strstr(words[at], "skjoin1_"))
+      return report("usage", "word %d has a join token; give a file with it, or - for the standard input", at + 1);
   command name = COMMAND_VERSION;
   while (strcmp(COMMANDS[name], words[0]) != 0)
     if (name++ == COMMAND_STATUS) return report("usage", "give join, run, status or key, not \"%.20s\"", words[0]);
@@ -136,7 +154,8 @@ int options_parse(options *given, int count, char **words) {
   if (name == COMMAND_RUN && !given->out) return report("usage", "`run` needs --out FOLDER");
   if (values[KEY_FILE] && values[KEY_TYPE]) return report("usage", "give --key or --key-type, not both");
   if (values[ONCE] && values[INTERVAL]) return report("usage", "give --once or --interval, not both");
-  if (values[KEY_TYPE]) failure = parse_key_type(values[KEY_TYPE], &given->public_key_size);
+  failure = parse_list_limit(values[MAX_LIST] ? values[MAX_LIST] : DEFAULT_LIST_LIMIT, &given->list_limit);
+  if (!failure && values[KEY_TYPE]) failure = parse_key_type(values[KEY_TYPE], &given->public_key_size);
   if (!failure && values[INTERVAL]) failure = parse_interval(values[INTERVAL], &given->interval_seconds);
   if (!failure && values[PROXY]) failure = parse_address(values[PROXY], &given->proxy);
   return failure;

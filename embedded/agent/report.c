@@ -16,6 +16,8 @@ typedef struct {
 } remedy;
 
 #define NEW_TOKEN "get a new token (`swarmkeep fleet add --reissue`), and run `swarmkeep-lite join` with it."
+#define CHECK_KERNEL "Check that memory is free, and that the kernel has getrandom, as from Linux 3.17 on."
+#define RESTORE_KEY "Restore key.pem. Without it, the registrar has to run `swarmkeep fleet replace`."
 #define ASK_REGISTRAR "Ask the fleet's registrar: a hold can be released, a revocation is permanent."
 
 /* The last row of each table is for all other codes. */
@@ -29,17 +31,21 @@ static const remedy OWN[] = {
     {"wrong-key", USAGE, "Give the listed key with --key and an empty folder, or use the token of this device's key."},
     {"key-exists", USAGE,
      "Leave out --key and --key-type, or choose another folder with --data. Keys are never replaced."},
-    {"key-missing", MACHINE, "Restore key.pem. Without it, the registrar has to run `swarmkeep fleet replace`."},
-    {"state-damaged", MACHINE, "Use the version that wrote them. Otherwise remove state.0 and state.1, " NEW_TOKEN},
+    {"key-missing", MACHINE, RESTORE_KEY},
+    {"key-changed", MACHINE, RESTORE_KEY},
+    {"state-damaged", MACHINE,
+     "Try again, with the version that wrote them. Otherwise remove state.0 and state.1, " NEW_TOKEN},
     {"folder-locked", MACHINE, "Stop that process first, or choose another folder with --data."},
     {"file-missing", MACHINE, "Check the path."},
     {"file-forbidden", MACHINE,
      "Run the agent as the owner, on a writable file system, with a data folder of mode 0700."},
+    {"file-exposed", MACHINE, "If you trust its content, give it to the agent's account, with mode 0700 or 0600."},
     {"file-too-large", MACHINE, "Check that the path refers to the right file."},
     {"disk-full", MACHINE, "Free some space; data stored earlier is not affected."},
     {"file-error", MACHINE, "Check the path, the disk and the system log."},
     {"storage-failed", MACHINE, "Make the data folder writable, or free some space; the stored state is not affected."},
-    {"key-failed", MACHINE, "Check that memory is free, and that the kernel has getrandom, as from Linux 3.17 on."},
+    {"key-failed", MACHINE, CHECK_KERNEL},
+    {"port-failed", MACHINE, CHECK_KERNEL},
     {"hook-failed", MACHINE, "Test the command manually. While `run` is running, it is repeated until it succeeds."},
     {"tls-key-kept", MACHINE, "Delete that file when no program needs it."},
     {"owner-not-kept", MACHINE, "Add the agent's account to that group, or run it as root; then set the owner again."},
@@ -48,11 +54,14 @@ static const remedy OWN[] = {
     {"device-clock-wrong", MACHINE, "Set the machine's clock: other programs verify certificates by it."},
     {"no-x509", REFUSED,
      "If this persists, new group keys wait for `swarmkeep mesh certify`, or the fleet has no X.509."},
+    {"twins-missing", REFUSED, "Ask the fleet's registrar. If its peers accept only P-256, use the agent `swarmkeep`."},
     {"revoked", REFUSED, ASK_REGISTRAR},
     {"tls-files-invalid", NETWORK, "Correct the problem that the warnings of `run` describe, and run it again."},
     {"unreachable", NETWORK,
      "Check the network. Validators need Swarmkeep 0.7.0 or later, with their routes without TLS."},
     {"no-time", NETWORK, "Check that the device reaches most validators, within 20 s for each request."},
+    {"too-slow", NETWORK, "Try again; `run` does so itself. On a slow link, choose a longer --interval, or --no-crl."},
+    {"list-too-long", NETWORK, "If this persists, raise --max-list; the agent needs up to three times that in memory."},
     {"no-room", FAULT, "Report this to Swarmkeep's maintainers."},
     {NULL, NETWORK,
      "Try again; `run` does so itself. If this persists, a proxy alters answers. After a recovery, " NEW_TOKEN},
@@ -69,7 +78,8 @@ static const remedy REFUSALS[] = {
     {"keys-not-certified", NETWORK, "If this persists, ask the founder to run `swarmkeep mesh certify`."},
     {"plain-routes-off", REFUSED,
      "Ask the operators for `swarmkeep validator init --plain-routes`, or use `swarmkeep`."},
-    {NULL, NETWORK, "Try again; `run` does so itself. Swarmkeep's reference of errors explains the code."},
+    {NULL, NETWORK,
+     "Try again; `run` does so itself. See Swarmkeep's reference of errors; a code http-NNN is a proxy's."},
 };
 
 static bool warns;
@@ -117,12 +127,16 @@ int report_file(const char *path, const char *name, const char *participle) {
                 strerror(error));
 }
 
-int report_problem(sk_status problem, const char *refusal, const char *detail) {
+int report_refusal(const sk_action *sleep) {
+  char message[400];
+  (void)snprintf(message, sizeof message, "%s:%u has refused a request, in an unsigned answer", sleep->host,
+                 (unsigned)sleep->port);
+  return print(REFUSALS, warns, sleep->refusal, message);
+}
+
+int report_problem(sk_status problem, const char *detail) {
   const char *code = sk_code(problem);
   switch (problem) {
-    case SK_REFUSED:
-      return print(REFUSALS, warns, refusal ? refusal : code,
-                   "the validators have refused a request, in an unsigned answer");
     case SK_UNREACHABLE:
       return report(code, "no validator has answered; %s", detail);
     case SK_NO_TIME:
@@ -131,6 +145,8 @@ int report_problem(sk_status problem, const char *refusal, const char *detail) {
       return report(code, "the device's state cannot be written: %s", detail);
     case SK_KEY_FAILED:
       return report(code, "the device's key cannot sign");
+    case SK_PORT_FAILED:
+      return report(code, "the agent gets no random bytes or no memory");
     case SK_WRONG_KEY:
       return report(code, "the token or the stored certificate is for another key");
     case SK_NO_ROOM:

@@ -7,17 +7,19 @@
 #include "clock.h"
 #include "agent.h"
 
-/* Between checks, the agent restores deleted files this often, and repeats a failed write or hook. */
+/* The agent compares its files this often, both between checks and during a long one. */
 #define REPAIR_MILLISECONDS 30000
+#define LONGEST_HOOK_PAUSE 900000
 #define CLOCK_TOLERANCE_SECONDS 60
 
 typedef struct {
   data_folder *data;
   /* The hook is due at the start too, since an earlier process may have ended between a change and its hook. */
   bool is_hook_due;
-  tls_files changed; /* since the hook last succeeded */
+  tls_files changed;                 /* since the hook last succeeded */
+  uint64_t hook_pause, hook_resumes; /* in milliseconds, after a failure */
   /* Each of these is reported when it begins. */
-  bool is_listed, is_clock_wrong, lacks_x509;
+  bool is_listed, is_clock_wrong, lacks_x509, lacks_twins;
 } agent;
 
 static volatile sig_atomic_t is_service;
@@ -26,6 +28,17 @@ static volatile sig_atomic_t is_service;
 static void stop(int number) {
   hook_stop();
   _exit(is_service ? 0 : 128 + number);
+}
+
+static int run_hook(agent *it) {
+  const options *given = it->data->given;
+  int failure = hook_run(given->hook, given->out, tls_folder_names(it->changed).text);
+  it->is_hook_due = failure != 0;
+  if (!failure) it->changed = 0;
+  uint64_t pause = it->hook_pause ? 2 * it->hook_pause : REPAIR_MILLISECONDS;
+  it->hook_pause = !failure ? 0 : pause < LONGEST_HOOK_PAUSE ? pause : LONGEST_HOOK_PAUSE;
+  it->hook_resumes = clock_milliseconds() + it->hook_pause;
+  return failure;
 }
 
 /* Writes the files that have changed, and runs the hook. */
@@ -37,11 +50,9 @@ static int publish(agent *it) {
   int failure = tls_folder_write(it->data, &written);
   if (written) printf("wrote %s\n", tls_folder_names(written).text);
   it->changed |= written;
-  if (failure || !given->hook || !(it->is_hook_due || it->changed)) return failure;
-  failure = hook_run(given->hook, given->out, tls_folder_names(it->changed).text);
-  it->is_hook_due = failure != 0;
-  if (!failure) it->changed = 0;
-  return failure;
+  bool is_repeated = it->is_hook_due && clock_milliseconds() >= it->hook_resumes;
+  it->is_hook_due = it->is_hook_due || written;
+  return !failure && given->hook && (written || is_repeated) ? run_hook(it) : failure;
 }
 
 /* Returns whether a condition has just begun. */
@@ -60,12 +71,14 @@ static void warn_of_clock(agent *it, const sk_identity *identity) {
 }
 
 static int run_once(agent *it) {
-  uint64_t until_ms = 0;
+  check only = {0};
+  (void)check_continue(it->data, &only, CHECK_MILLISECONDS);
   report_as_warnings(true);
-  int problem = exchange_until_idle(it->data, &until_ms);
+  int problem = check_report(it->data, &only);
   report_as_warnings(false);
   sk_identity identity = data_folder_identity(it->data);
   warn_of_clock(it, &identity);
+  if (identity.fleet_expects_twins) validity_warn_of_twins();
   int failure = publish(it);
   if (failure) return failure;
   failure = validity_check(&identity, !it->data->given->has_no_crl);
@@ -79,22 +92,34 @@ static void restore(agent *it) {
   if (identity.expires > validity_now(&identity) && !lacks_list) (void)publish(it);
 }
 
-/* Does what is due, and waits until more is. */
-static void check_and_wait(agent *it) {
-  uint64_t until_ms = 0;
-  (void)exchange_until_idle(it->data, &until_ms);
+static void announce_changes(agent *it) {
   sk_identity identity = data_folder_identity(it->data);
-  bool has_failed = publish(it) != 0;
   warn_of_clock(it, &identity);
+  if (begins(&it->lacks_twins, it->lacks_twins || identity.fleet_expects_twins)) validity_warn_of_twins();
   if (it->is_listed && identity.standing == SK_STANDING_GOOD) puts("the device's hold has ended");
   if (begins(&it->is_listed, identity.standing == SK_STANDING_LISTED)) (void)validity_check_standing(&identity);
+}
+
+/* Does what is due, and waits until more is. On a slow link something is always due, so the library never sleeps. */
+static void check_and_wait(agent *it) {
+  check current = {0};
+  uint64_t end = clock_milliseconds() + CHECK_MILLISECONDS;
+  while (!check_continue(it->data, &current, REPAIR_MILLISECONDS) && clock_milliseconds() < end) {
+    restore(it);
+    announce_changes(it);
+  }
+  (void)check_report(it->data, &current);
+  (void)publish(it);
+  announce_changes(it);
+  sk_identity identity = data_folder_identity(it->data);
   if (begins(&it->lacks_x509, identity.compact.size > 0 && !validity_has_x509(&identity)))
     report_warning("no-x509", "the device lacks its X.509 certificate, or the mesh's, so TLS fails");
-  for (uint64_t now = clock_milliseconds(); now + REPAIR_MILLISECONDS < until_ms; now = clock_milliseconds()) {
-    clock_sleep_until(now + REPAIR_MILLISECONDS);
-    if (has_failed || tls_folder_lacks_files(it->data)) has_failed = publish(it) != 0;
+  if (current.action.kind != SK_SLEEP) return;
+  while (clock_milliseconds() + REPAIR_MILLISECONDS < current.action.until_ms) {
+    clock_sleep_until(clock_milliseconds() + REPAIR_MILLISECONDS);
+    (void)publish(it);
   }
-  clock_sleep_until(until_ms);
+  clock_sleep_until(current.action.until_ms);
 }
 
 int command_run(const options *given) {
@@ -103,7 +128,7 @@ int command_run(const options *given) {
   (void)signal(SIGINT, stop);
   agent it = {.is_hook_due = true};
   int failure = data_folder_open(&it.data, given);
-  if (!failure) failure = tls_folder_prepare(given);
+  if (!failure) failure = tls_folder_prepare(it.data);
   if (failure) return failure;
   if (given->is_once) return run_once(&it);
   report_as_warnings(true);

@@ -1,4 +1,5 @@
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -79,44 +80,65 @@ static int replace(int folder, const char *path, const file_content contents[FIL
   return failure;
 }
 
+/* Another user could have made the folder in a place like /tmp, to be given the key as the owner of tls.key. */
+static int open_folder(const char *path, int *folder) {
+  *folder = folder_create(path, 0755);
+  if (*folder < 0) return report_file(path, NULL, "created");
+  char copy[PATH_MAX];
+  (void)snprintf(copy, sizeof copy, "%s", path);
+  struct stat info;
+  struct stat parent;
+  if (fstat(*folder, &info) == 0 && !is_of_stranger(&info)) return 0;
+  if (stat(dirname(copy), &parent) == 0 && !(parent.st_mode & S_IWOTH)) return 0;
+  close(*folder);
+  return report("file-exposed", "%s belongs to another user, in a folder to which everybody can write", path);
+}
+
+static bool has_list(int folder) {
+  struct stat info;
+  return fstatat(folder, NAMES[LIST], &info, 0) == 0 && S_ISREG(info.st_mode);
+}
+
 int tls_folder_write(const data_folder *it, tls_files *changed) {
   const char *path = it->given->out;
   sk_identity identity = data_folder_identity(it);
-  int folder = folder_create(path, 0755);
-  if (folder < 0) return report_file(path, NULL, "created");
+  int folder = -1;
+  int failure = open_folder(path, &folder);
+  if (failure) return failure;
+  bool writes_list = it->list.size > 0 && !(it->is_list_outdated && has_list(folder));
   uint8_t buffer[KEY_DER_LIMIT];
   sk_bytes key = key_private_der(&it->store.key, buffer);
   file_content contents[FILE_COUNT] = {
       [KEY] = {"PRIVATE KEY", &key, 1},
       [ANCHORS] = {"CERTIFICATE", identity.anchors, identity.anchor_count},
-      [LIST] = {"X509 CRL", &it->list, it->list.size > 0 ? 1 : 0},
+      [LIST] = {"X509 CRL", &it->list, writes_list ? 1 : 0},
       [CHAIN] = {"CERTIFICATE", identity.chain, identity.chain_count},
   };
-  int failure = replace(folder, path, contents, changed);
+  failure = replace(folder, path, contents, changed);
   sodium_memzero(buffer, sizeof buffer);
   close(folder);
   return failure;
 }
 
-static bool has(const options *given, const char *name) {
-  char path[PATH_MAX];
-  return snprintf(path, sizeof path, "%s/%s", given->out, name) < PATH_MAX && access(path, F_OK) == 0;
+static void recall_list(data_folder *it, int folder) {
+  sk_bytes text;
+  if (!file_read(folder, NAMES[LIST], 2 * it->given->list_limit, &text)) return;
+  sk_bytes list = pem_decode((const char *)text.data, "X509 CRL-----", (uint8_t *)text.data, text.size);
+  if (sk_recall_list(it->device, list) == SK_OK) data_folder_keep_list(it, &list);
+  else file_release(&text);
 }
 
-int tls_folder_prepare(const options *given) {
-  int folder = folder_create(given->out, 0755);
-  if (folder < 0) return report_file(given->out, NULL, "created");
-  close(folder);
+int tls_folder_prepare(data_folder *it) {
+  const options *given = it->given;
+  int folder = -1;
+  int failure = open_folder(given->out, &folder);
+  if (failure) return failure;
+  if (has_list(folder) && !given->has_no_crl) recall_list(it, folder);
   /* The file stays, since a server without it may accept revoked peers. */
-  if (given->has_no_crl && has(given, NAMES[LIST]))
+  if (has_list(folder) && given->has_no_crl)
     report_warning("crl-not-kept", "%s/crl.pem is no longer updated, and will expire", given->out);
+  close(folder);
   return 0;
-}
-
-bool tls_folder_lacks_files(const data_folder *it) {
-  for (int file = 0; file < FILE_COUNT; file++)
-    if ((file != LIST || it->list.size > 0) && !has(it->given, NAMES[file])) return true;
-  return false;
 }
 
 tls_file_names tls_folder_names(tls_files files) {

@@ -7,6 +7,11 @@ uint64_t validity_now(const sk_identity *identity) { return identity->now ? iden
 
 bool validity_has_x509(const sk_identity *identity) { return identity->chain_count > 0 && identity->anchor_count > 0; }
 
+void validity_warn_of_twins(void) {
+  report_warning("twins-missing",
+                 "by an unsigned hint, the fleet uses the P-256 issuer, but this agent gets only Ed25519");
+}
+
 int validity_check_standing(const sk_identity *identity) {
   if (identity->standing != SK_STANDING_LISTED) return 0;
   return report("revoked", "the revocation list names this device, %" PRIu64 ", so peers refuse its certificate",

@@ -59,12 +59,16 @@ withTool("cmake", "swarmkeep-lite", () =>
         "run --out a --interval 10": 'not "10"',
         "run --out a --interval 25h": 'not "25h"',
         "run --out a --proxy 127.0.0.1:65536": 'not "127.0.0.1:65536"',
+        "run --out a --max-list 1MB": 'not "1MB"',
         "status --once": "has no option --once",
         "key --key-type rsa": 'not "rsa"',
         status: "(not-joined)",
       };
       for (const [words, text] of Object.entries(cases)) await expectFailure(lite(words), 2, text);
-      expect((await lite(`join ${token}`)).stderr).not.to.contain(token.slice(8, 30));
+      for (const words of ["join ", "join --token-file ", "key --key=", "run --out a --interval "])
+        expect((await lite(words + token)).stderr)
+          .to.contain("has a join token")
+          .and.not.to.contain(token.slice(8, 30));
       expect(existsSync(data)).to.equal(false);
     });
 
@@ -93,7 +97,7 @@ withTool("cmake", "swarmkeep-lite", () =>
 
     it("refuses a cut token, several tokens and the token of another key, and keeps no key from these", async () => {
       await expectFailure(joinWith(token.slice(0, -1)), 2, "(join-token-cut)");
-      await expectFailure(joinWith(`${token}\n${token}`), 2, "several join tokens");
+      await expectFailure(joinWith(`${token}\n${token}`), 2, "or several");
       await expectFailure(joinWith(token.padEnd(65_537)), 3, "(file-too-large)");
       await expectFailure(joinWith(encodeJoinToken(listedToken(mesh))), 2, "(wrong-key)");
       expect(existsSync(join(data, "key.pem"))).to.equal(false);
@@ -102,9 +106,11 @@ withTool("cmake", "swarmkeep-lite", () =>
     it("refuses a folder that others can write to, and one whose key or state is lost", async () => {
       mkdirSync(data);
       chmodSync(data, 0o777);
-      await expectFailure(joinWith(token), 3, "(file-forbidden)");
+      await expectFailure(joinWith(token), 3, "(file-exposed)");
       chmodSync(data, 0o700);
       await expectFailure(joinWith(`SN-1,${token},Berlin\r\n`), 5, "(unreachable)");
+      chmodSync(join(data, "key.pem"), 0o640);
+      await expectFailure(joinWith(token), 3, "key.pem (file-exposed)");
       rmSync(join(data, "key.pem"));
       await expectFailure(joinWith(token), 3, "(key-missing)");
       for (const slot of ["state.0", "state.1"]) writeFileSync(join(data, slot), "damaged");
@@ -115,7 +121,7 @@ withTool("cmake", "swarmkeep-lite", () =>
       const start = "HTTP/1.1 200 OK\r\n";
       const cases = [
         [`${start}Content-Length: 5\r\n\r\nabc`, "closed before the end"],
-        [`${start}content-length: 4194305\r\n\r\n`, "too long"],
+        [`${start}content-length: 100001\r\n\r\n`, "too long"],
         [`${start}content-length: 4294967297\r\n\r\na`, "not HTTP"],
         [`${start}content-length: 1\r\ncontent-length: 1\r\n\r\na`, "not HTTP"],
         [`${start}transfer-encoding: chunked\r\n\r\n0\r\n\r\n`, "not HTTP"],

@@ -22,11 +22,24 @@ export function agentUnderTest(folder: string): string {
   return script;
 }
 
+function preloading(name: string, folder: string): string {
+  const library = join(folder, `${name}.so`);
+  output("cc", ["-shared", "-fPIC", "-Wall", "-Werror", "-o", library, `test/embedded/${name}.c`]);
+  return `LD_PRELOAD=${library}`;
+}
+
 export const POWER_CUT_EXIT = 99;
 
-/** Compiles power-cut.c into a folder, and returns the words that run a program until its `step`-th operation. */
+/** Compiles power-cut.c into a folder, and returns the words of `env` that run a program until its `step`-th operation. */
 export function powerCut(folder: string): (step: number) => string[] {
-  const library = join(folder, "power-cut.so");
-  output("cc", ["-shared", "-fPIC", "-Wall", "-Werror", "-o", library, "test/embedded/power-cut.c"]);
-  return (step) => [`LD_PRELOAD=${library}`, `POWER_CUT_AT=${step}`];
+  const library = preloading("power-cut", folder);
+  return (step) => [library, `POWER_CUT_AT=${step}`];
+}
+
+export const CLOCK_END_EXIT = 98;
+
+/** Compiles quick-clock.c into a folder, and returns the words of `env` that run a program for simulated seconds. */
+export function quickClock(folder: string): (seconds: number, delay?: number) => string[] {
+  const library = preloading("quick-clock", folder);
+  return (seconds, delay = 0) => [library, `END_SECONDS=${seconds}`, `DELAY_SECONDS=${delay}`];
 }

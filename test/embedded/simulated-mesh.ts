@@ -124,13 +124,13 @@ export class SimulatedMesh {
   }
 
   async #exchange(request: Request): Promise<void> {
-    const { status, body, headers = this.headers } = this.relay(request, () => this.#answer(request));
+    const { status, body, headers = this.headers } = this.relay(request, () => this.answer(request));
     let code = "again";
     while (code === "again") ({ code } = await this.#call("answer", this.milliseconds, status, headers, body));
     this.requests.push({ ...request, result: code });
   }
 
-  #answer({ seat, path, body }: Request): Response {
+  answer({ seat, path, body }: Request): Response {
     if (path === "/v1/certificate") return this.isListed ? refusal("revoked") : ok(this.#issue(body));
     if (path === "/v1/time") {
       const nonce = decodeCbor(body, "nonce") as Uint8Array;

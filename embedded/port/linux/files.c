@@ -31,6 +31,8 @@ int folder_create(const char *path, mode_t mode) {
   return folder;
 }
 
+bool is_of_stranger(const struct stat *info) { return info->st_uid != geteuid() && info->st_uid != 0; }
+
 /* Returns the number of bytes, which is less than `size` only at the end of the file, or -1. */
 static ssize_t read_fully(int file, uint8_t *out, size_t size) {
   size_t done = 0;

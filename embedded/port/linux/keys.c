@@ -55,17 +55,19 @@ static bool from_der(private_key *key, const uint8_t *der, size_t size) {
   return false;
 }
 
-bool key_from_pem(private_key *key, const char *text) {
-  static const char mark[] = "PRIVATE KEY-----";
-  const char *start = strstr(text, mark);
-  const char *end = start ? strstr(start, "-----END ") : NULL;
-  if (!end || end < start + strlen(mark)) return false;
-  start += strlen(mark);
-  uint8_t der[KEY_DER_LIMIT];
+sk_bytes pem_decode(const char *text, const char *mark, uint8_t *out, size_t room) {
+  const char *line = strstr(text, mark);
+  const char *start = line ? line + strlen(mark) : "";
+  const char *end = strstr(start, "-----END ");
   size_t size = 0;
-  bool is_valid = sodium_base642bin(der, sizeof der, start, (size_t)(end - start), " \t\r\n", &size, NULL,
-                                    sodium_base64_VARIANT_ORIGINAL) == 0 &&
-                  from_der(key, der, size);
+  bool is_valid = end && sodium_base642bin(out, room, start, (size_t)(end - start), " \t\r\n", &size, NULL,
+                                           sodium_base64_VARIANT_ORIGINAL) == 0;
+  return (sk_bytes){out, is_valid ? size : 0};
+}
+
+bool key_from_pem(private_key *key, const char *text) {
+  uint8_t der[KEY_DER_LIMIT];
+  bool is_valid = from_der(key, der, pem_decode(text, "PRIVATE KEY-----", der, sizeof der).size);
   sodium_memzero(der, sizeof der);
   return is_valid;
 }

@@ -2,6 +2,7 @@
 #ifndef LINUX_PORT_H
 #define LINUX_PORT_H
 
+#include <sys/stat.h>
 #include <sys/types.h>
 
 #include "swarmkeep.h"
@@ -39,6 +40,10 @@ bool key_generate(private_key *key, size_t public_size);
 /* Signs as sk_port.sign does. */
 bool key_sign(const private_key *key, sk_bytes message, uint8_t signature[64]);
 
+/* Decodes the first block of PEM whose first line ends with `mark`, or returns nothing. `out` may be the text itself.
+ */
+sk_bytes pem_decode(const char *text, const char *mark, uint8_t *out, size_t room);
+
 /* Reads the first unencrypted key in a text: PKCS#8 or SEC 1, in PEM. */
 bool key_from_pem(private_key *key, const char *text);
 
@@ -70,6 +75,9 @@ typedef struct {
 
 /* Opens a folder, and creates it with `mode` if it is missing. Returns -1 for a failure. */
 int folder_create(const char *path, mode_t mode);
+
+/* Returns whether a file belongs neither to this process's account nor to root. */
+bool is_of_stranger(const struct stat *info);
 
 /* Reads a file onto the heap, with a zero byte after it. "-" is the standard input. EFBIG means more than `limit`. */
 bool file_read(int folder, const char *name, size_t limit, sk_bytes *content);
