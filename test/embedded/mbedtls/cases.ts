@@ -12,6 +12,7 @@ import { DAY, FIRST, MESH, SECOND, seed } from "../../../scripts/tooling/docs/ve
 import { LISTED, listing, tokenWith } from "../../../scripts/tooling/docs/vectors/tokens.js";
 import { CHECKOUT } from "../../../scripts/tooling/packages/files.js";
 import { shiftedClock } from "../../../scripts/tooling/test-clock.mjs";
+import { pem } from "../../../src/base/encoding/pem.js";
 import { meshAuthority, signedBySwarm } from "../../../src/ca/core/x509/x509-authority.js";
 import { crlToSign } from "../../../src/ca/core/x509/x509-crl.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
@@ -35,10 +36,6 @@ const ALERT = "error -0x7780";
 /** The errors of mbed TLS 3.6 and 4 for a certificate that Ed25519 has signed. */
 const UNKNOWN_ALGORITHM = /^error -0x(262e|2100)$/;
 
-const pem = (label: string, der: Uint8Array): string =>
-  `-----BEGIN ${label}-----\n${Buffer.from(der)
-    .toString("base64")
-    .replace(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`;
 const key = (policy = "ecdsa", secret: Uint8Array = SECRET): Command => ["key", policy, secret];
 const attach = (chain: readonly Uint8Array[]): Command => ["attach", chain.length, ...chain];
 
