@@ -48,6 +48,9 @@ extern "C" {
 #ifndef SK_WITH_LISTS
 #define SK_WITH_LISTS 1 /* revocation lists, besides the device's own proof */
 #endif
+#ifndef SK_WITH_NEIGHBOURS
+#define SK_WITH_NEIGHBOURS 1 /* presentations, signed messages, and the proofs that they need */
+#endif
 
 /* Bytes that somebody else owns. They need no alignment. A size of 0 means absent. */
 typedef struct {
@@ -59,7 +62,7 @@ typedef struct {
 
 typedef enum {
   SK_OK,
-  SK_AGAIN, /* sk_answer has done a part of its work: call it again with the same response */
+  SK_AGAIN, /* the call has done a part of its work: repeat it with the same input */
 
   /* The caller or the port. */
   SK_BAD_CALL,       /* sk_answer without an open request, or a function or switch that is missing */
@@ -98,7 +101,13 @@ typedef enum {
   SK_HEAD_STALE,
   SK_HEAD_FUTURE,
   SK_HEAD_ROLLBACK,
-  SK_MESSAGE_STALE
+  SK_MESSAGE_STALE,
+  SK_MESSAGE_FUTURE,
+  SK_WRONG_CHALLENGE,
+  SK_WRONG_AUDIENCE,
+  SK_OUT_OF_SCOPE,
+  SK_PROOF_MISSING,
+  SK_REVOKED /* or held. In a presentation, anybody can fake it */
 } sk_status;
 
 /* Returns the stable name of a result, such as "bad-signature". */
@@ -182,6 +191,10 @@ typedef struct {
   bool wants_list;
   /* Seconds between checks of the standing and the list. With 0, the library chooses as a client's agent does. */
   uint32_t interval_seconds;
+  /* Whether to keep the revocation proofs that presentations and signed messages need. */
+  bool wants_neighbours;
+  /* Whether to have the compact certificate signed with the BLS key from the next renewal on, as contracts require. */
+  bool wants_bls_certificate;
 } sk_options;
 
 /* A work area of this size suffices for all that is valid. 6 kB suffice for a token of up to 2,000 characters. */
@@ -323,6 +336,81 @@ typedef struct {
 
 /* Describes the committed state, and needs no network. Fails with SK_NOT_JOINED before sk_join. */
 sk_status sk_get_identity(const sk_device *device, sk_identity *identity);
+
+/* ---- Neighbours: presentations and signed messages, without the mesh ---- */
+
+/*
+ * These calls need sk_options.wants_neighbours (SK_BAD_CALL) and a finished join (SK_NOT_JOINED). They use the work
+ * area and may write a slot, so like sk_next they end the validity of an earlier action and identity.
+ *
+ * A call verifies at most one BLS signature. If it needs another, it returns SK_AGAIN: repeat it with the same
+ * arguments. The third call at the latest has the result. An output that exceeds `capacity` gives SK_NO_ROOM.
+ */
+
+/* Enough for any presentation or proof, and for a message beside its content. Most need less than 800 bytes. */
+#define SK_NEIGHBOUR_SIZE 2560
+
+/* What a verifier demands. Zero is the default of each field. */
+typedef struct {
+  const char *audience; /* names the verifier or the purpose, in up to 255 bytes of UTF-8; a message needs one */
+  const char *scope;    /* has to contain the neighbour's scope, or lie within it; by default this device's own */
+  bool needs_equal_scope;
+  uint32_t grace_seconds; /* for which an expired head still counts, up to 86,400; revocations since are not seen */
+
+  /* Presentations: after a start without the mesh, judge by the latest time known to have passed, not SK_NO_TIME. */
+  bool allows_unknown_time;
+
+  /* Messages. */
+  uint32_t maximum_age_seconds; /* from signing to receipt; by default 300 */
+  uint64_t received_at;         /* sk_identity.now when the message entered your own queue; by default now */
+  sk_bytes proof;               /* a revocation proof of the sender, which replaces the one in the message */
+} sk_policy;
+
+/* An accepted neighbour. Its pointers lead into the input. All is zero after a refusal. */
+typedef struct {
+  uint64_t index, device_class;
+  sk_bytes scope;       /* text */
+  uint64_t expires;     /* of its certificate */
+  uint64_t head_issued; /* it was not revoked at this time */
+  bool used_grace;
+
+  /* Messages. The library accepts a copy again: refuse an `index` and `id` that you have seen within the maximum age.
+   */
+  sk_bytes content, id;
+  uint64_t signed_at;
+} sk_neighbour;
+
+/* Answers a neighbour's challenge of 16 to 64 bytes. Needs no time. Fails with SK_PROOF_MISSING before the first proof.
+ */
+sk_status sk_present(sk_device *device, sk_bytes challenge, const char *audience, uint8_t *out, size_t capacity,
+                     sk_bytes *presentation);
+
+/*
+ * Verifies the answer to `challenge`: 16 to 64 random bytes that you use once. Learns from the proof in it, like
+ * sk_take_proof. A revoked neighbour gives SK_REVOKED, or SK_HEAD_ROLLBACK if it shows a proof from before.
+ */
+sk_status sk_verify_presentation(sk_device *device, uint64_t now_ms, const sk_policy *policy, sk_bytes challenge,
+                                 sk_bytes presentation, sk_neighbour *neighbour);
+
+/* Signs `content`, which must lie outside `out`. Needs the members' time (SK_NO_TIME). */
+sk_status sk_sign_message(sk_device *device, uint64_t now_ms, const char *audience, sk_bytes content, uint8_t *out,
+                          size_t capacity, sk_bytes *message);
+
+/* Needs the members' time. The content of a sender with an Ed25519 key has to fit into the work area (SK_NO_ROOM). */
+sk_status sk_verify_message(sk_device *device, uint64_t now_ms, const sk_policy *policy, sk_bytes message,
+                            sk_neighbour *neighbour);
+
+/*
+ * Returns a revocation proof under the newest head, to hand on together with `index`, the device that it is about.
+ * That is this device, unless it has no proof of its own under that head.
+ */
+sk_status sk_get_proof(sk_device *device, uint8_t *out, size_t capacity, sk_bytes *proof, uint64_t *index);
+
+/*
+ * Takes the revocation proof of the device `index` from anybody. A newer head becomes the one that neighbours are held
+ * to, and renews this device's own proof where the two allow it. An older head changes nothing, and is no error.
+ */
+sk_status sk_take_proof(sk_device *device, uint64_t now_ms, sk_bytes proof, uint64_t index);
 
 #ifdef __cplusplus
 }

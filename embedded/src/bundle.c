@@ -170,7 +170,7 @@ static bool is_endorsed(const sk_port *port, const uint8_t domain[32], const suc
   sk_put_number(&writer, link->since, 32);
   const sk_bytes type =
       SK_TEXT("KeySuccession(uint64 generation,uint64 ceremony,bytes32 blsKeyHash,bytes32 edKey,uint64 since)");
-  sk_statement_digest(port, domain, type, fields, hash);
+  sk_statement_digest(port, domain, type, SK_ARRAY(fields), hash);
   return port->verify_bls(signer.data, SK_NONE, SK_ARRAY(hash), link->signature.data);
 }
 

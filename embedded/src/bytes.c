@@ -19,6 +19,23 @@ bool sk_is_ascii(sk_bytes text, uint8_t least) {
   return true;
 }
 
+bool sk_is_utf8(sk_bytes text, bool allows_controls) {
+  static const uint32_t least[] = {0, 0x80, 0x800, 0x10000};
+  for (size_t i = 0; i < text.size;) {
+    uint32_t code = text.data[i++];
+    const unsigned more = (unsigned)((code >= 0xc0) + (code >= 0xe0) + (code >= 0xf0));
+    if ((more == 0 && code >= 0x80) || code >= 0xf8 || more > text.size - i) return false;
+    if (more > 0) code &= 0x3fU >> more;
+    for (unsigned k = 0; k < more; k++, i++) {
+      if (text.data[i] >> 6 != 2) return false;
+      code = code << 6 | (text.data[i] & 0x3fU);
+    }
+    if (code < least[more] || code > 0x10ffff || code >> 11 == 0xd800 >> 11) return false;
+    if (!allows_controls && (code < 0x20 || (code >= 0x7f && code < 0xa0))) return false;
+  }
+  return true;
+}
+
 sk_bytes sk_from(sk_bytes bytes, size_t offset) {
   return offset < bytes.size ? SK_BYTES(bytes.data + offset, bytes.size - offset) : SK_NONE;
 }

@@ -41,7 +41,8 @@ static sk_bytes read_cose_key(sk_reader *reader) {
 
 sk_status sk_compact_decode(sk_bytes encoded, sk_compact *compact) {
   if (encoded.size > SK_COMPACT_LIMIT) return SK_MALFORMED;
-  SK_TRY(sk_cose_decode(encoded, TYP_CERTIFICATE, COSE_EDDSA, &compact->payload, &compact->signature));
+  SK_TRY(
+      sk_cose_decode_either(encoded, TYP_CERTIFICATE, COSE_BLS, &compact->alg, &compact->payload, &compact->signature));
   sk_claims *claims = &compact->claims;
   sk_status status = SK_OK;
   sk_reader map = {compact->payload, &status};
@@ -65,6 +66,17 @@ sk_status sk_compact_decode(sk_bytes encoded, sk_compact *compact) {
   claims->device_class = sk_cbor_head(&map, CBOR_UINT, 0, UINT8_MAX);
   sk_require(&map, claims->not_before < claims->expires && sk_is_scope(claims->scope));
   return sk_end(&map);
+}
+
+bool sk_compact_is_signed(const sk_port *port, sk_keys keys, const uint8_t domain[32], const sk_compact *compact) {
+  if (compact->alg == COSE_EDDSA) {
+    return sk_cose_is_signed(port, keys.ed25519, TYP_CERTIFICATE, domain, compact->payload, compact->signature);
+  }
+  uint8_t memory[SK_COSE_PREFIX_LIMIT];
+  sk_writer prefix = SK_WRITER(memory);
+  sk_cose_put_prefix(&prefix, TYP_CERTIFICATE, COSE_BLS, domain, compact->payload.size);
+  return compact->signature.size == 96 &&
+         port->verify_bls(keys.bls.data, sk_written(&prefix), compact->payload, compact->signature.data);
 }
 
 /* ---- The X.509 form ---- */

@@ -9,6 +9,19 @@ uint64_t sk_now_at_least(const sk_device *device) {
   return device->session.has_time ? sk_now(device) : sk_max(device->state.saved_at, device->trust.committee.issued);
 }
 
+uint64_t sk_known_time(sk_device *device) {
+  sk_session *session = &device->session;
+  if (session->has_time) return sk_now(device);
+  const uint64_t signed_time = sk_max(sk_now_at_least(device), device->state.kept.issued);
+  if (session->known_time > 0 && device->now_ms >= session->known_ms) {
+    const uint64_t counted = session->known_time + (device->now_ms - session->known_ms) / 1000;
+    if (counted >= signed_time) return counted;
+  }
+  session->known_time = signed_time;
+  session->known_ms = device->now_ms;
+  return signed_time;
+}
+
 uint64_t sk_ms_at(const sk_device *device, uint64_t seconds) {
   if (!device->session.has_time) return SK_NEVER;
   const uint64_t now = sk_now(device);

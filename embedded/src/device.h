@@ -8,6 +8,13 @@
 
 /* ---- state.c: what survives a restart ---- */
 
+/* The memory of heads.c. Its two heads point into the device while they are newer than those in the slot. */
+typedef struct {
+  sk_proof_parts own, newest; /* the newest head lacks its branch after a failed write */
+  uint64_t index;             /* of the device in the newest proof */
+  uint64_t issued, saved;     /* the date of the newest head, and what that was when heads.c last wrote */
+} sk_kept;
+
 /* Bytes point into the slot in force. */
 typedef struct {
   sk_bytes terms, code, token_hash; /* of the token */
@@ -30,6 +37,7 @@ typedef struct {
   uint64_t saved_at; /* the time of the last write, as far as it was known */
 
   /* These change without a write, and are stored with the next one. */
+  sk_kept kept;
   sk_head head, list;
   uint64_t list_entries; /* the start of their hash */
 } sk_state;
@@ -53,6 +61,7 @@ typedef struct {
   uint64_t period, k;
   sk_bytes compact; /* the stored certificate, if any */
   bool lacks_leaf;
+  bool wants_bls;
   bool needs_leaf; /* the device has proof that the root has certified the trusted keys */
 } sk_applicant;
 
@@ -163,6 +172,7 @@ typedef struct {
   bool lacks_room;        /* a state has not fitted beside the stored bundle */
   uint64_t company_hint;
 
+  uint64_t known_time, known_ms; /* without the members' time: a time that had passed at that moment */
   bool has_time;
   int64_t clock_offset; /* as in sk_times */
   uint64_t time_hints_from_ms;
@@ -179,6 +189,12 @@ typedef struct {
   uint64_t sent_ms;
   uint8_t challenge[32]; /* the nonce for the time, or the hash of a request for a certificate or of a bundle */
 } sk_session;
+
+/* The result of a verification, under the hash of all its inputs. */
+typedef struct {
+  uint8_t hash[32];
+  bool is_valid;
+} sk_verdict;
 
 struct sk_device {
   const sk_port *port;
@@ -197,9 +213,16 @@ struct sk_device {
   uint64_t list_entries;
   uint8_t identity_hash[32];
 
+  uint8_t own_head[SK_SIGNED_HEAD_LIMIT], newest_head[SK_SIGNED_HEAD_LIMIT];
+  sk_verdict verdicts[4]; /* the latest first; one call can need three */
+
   char host[SK_ENDPOINT_LIMIT + 1], path[64];
   sk_writer buffer; /* the rest of the work area, for a token or a request; always copied, so it stays empty */
 };
+
+static inline bool sk_wants_neighbours(const sk_device *device) {
+  return SK_WITH_NEIGHBOURS && device->options.wants_neighbours;
+}
 
 /* ---- clock.c ---- */
 
@@ -207,6 +230,8 @@ struct sk_device {
 uint64_t sk_now(const sk_device *device);
 /* Returns the members' time, or else the latest time that is known to have passed. */
 uint64_t sk_now_at_least(const sk_device *device);
+/* Like sk_now_at_least, but also counts the newest head, and the time since the first call that knew of it. */
+uint64_t sk_known_time(sk_device *device);
 /* Converts a time to milliseconds of the monotonic clock. Returns 0 for the past, and SK_NEVER without the time. */
 uint64_t sk_ms_at(const sk_device *device, uint64_t seconds);
 /* Returns the time in milliseconds after a pause, which is shortened by up to `spread` percent at random. */

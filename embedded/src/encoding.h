@@ -38,6 +38,8 @@ bool sk_starts_with(sk_bytes bytes, sk_bytes prefix);
 bool sk_is_among(sk_bytes bytes, const sk_bytes *choices, size_t count);
 /* Whether all bytes are from `least` to the tilde. */
 bool sk_is_ascii(sk_bytes text, uint8_t least);
+/* By RFC 3629, section 4. */
+bool sk_is_utf8(sk_bytes text, bool allows_controls);
 /* Returns the bytes from `offset` on, which may be none. */
 sk_bytes sk_from(sk_bytes bytes, size_t offset);
 /* Reads up to 8 bytes as a big-endian number. */

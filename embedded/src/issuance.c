@@ -107,7 +107,7 @@ static sk_status sign(const sk_applicant *applicant, const code_key *code, int64
   if (!is_signed) return SK_KEY_FAILED;
 
   prefix.size = 0;
-  sk_put(&prefix, SK_TEXT("\xd2\x84")); /* tag 18, and an array of four */
+  sk_put(&prefix, COSE_SIGN1_START);
   sk_cose_put_header(&prefix, TYP_REQUEST, alg);
   sk_cbor_put_head(&prefix, CBOR_MAP, 0);
   sk_cbor_put_head(&prefix, CBOR_BYTES, payload->size);
@@ -132,7 +132,7 @@ static sk_status encode(const sk_applicant *applicant, bool is_join, const code_
   sk_cbor_put_head(entry(payload, KEY_EXPIRES), CBOR_UINT, not_before + token->lifetime);
   sk_cbor_put_text(entry(payload, KEY_SCOPE), token->scope);
   sk_put(entry(payload, KEY_CERTIFIED), own_key);
-  sk_cbor_put_int(entry(payload, KEY_ALGORITHM), COSE_EDDSA);
+  sk_cbor_put_int(entry(payload, KEY_ALGORITHM), applicant->wants_bls ? COSE_BLS : COSE_EDDSA);
   put_binding(applicant->port, entry(payload, KEY_BINDING), tls_pin);
   if (is_join) {
     put_enrolment(entry(payload, KEY_ENROLMENT), token, code != NULL ? SK_ARRAY(code->public_key) : token->listed_key);
@@ -219,12 +219,10 @@ sk_status sk_issued_verify(const sk_applicant *applicant, sk_bytes encoded, uint
 
   sk_compact compact;
   SK_TRY(sk_compact_decode(issued->compact, &compact));
+  if ((compact.alg == COSE_BLS) != applicant->wants_bls) return SK_WRONG_CERTIFICATE;
   if (compact.claims.generation < trust->group.generation) return SK_GENERATION_OLD;
   if (compact.claims.generation > trust->group.generation) return SK_GENERATION_UNKNOWN;
-  if (!sk_cose_is_signed(applicant->port, trust->group.keys.ed25519, TYP_CERTIFICATE, trust->domain, compact.payload,
-                         compact.signature)) {
-    return SK_BAD_SIGNATURE;
-  }
+  if (!sk_compact_is_signed(applicant->port, trust->group.keys, trust->domain, &compact)) return SK_BAD_SIGNATURE;
   if (compact.claims.not_before > now + SK_SKEW_SECONDS) return SK_NOT_YET_VALID;
   if (compact.claims.expires <= now) return SK_EXPIRED;
   const bool has_leaf = issued->leaf.size > 0;

@@ -74,23 +74,6 @@ static bool has_scheme(sk_bytes uri) {
   return false;
 }
 
-/* Whether a text is UTF-8 (RFC 3629, section 4) without control characters. */
-static bool is_plain_utf8(sk_bytes text) {
-  static const uint32_t least[] = {0x20, 0xa0, 0x800, 0x10000};
-  for (size_t i = 0; i < text.size;) {
-    uint32_t code = text.data[i++];
-    const unsigned more = (unsigned)((code >= 0xc0) + (code >= 0xe0) + (code >= 0xf0));
-    if ((more == 0 && code >= 0x7f) || code >= 0xf8 || more > text.size - i) return false;
-    if (more > 0) code &= 0x3fU >> more;
-    for (unsigned k = 0; k < more; k++, i++) {
-      if (text.data[i] >> 6 != 2) return false;
-      code = code << 6 | (text.data[i] & 0x3fU);
-    }
-    if (code < least[more] || code > 0x10ffff || code >> 11 == 0xd800 >> 11) return false;
-  }
-  return true;
-}
-
 /* ---- The names that follow from mesh, index and scope ---- */
 
 static void put_mesh_domain(sk_writer *name, const sk_leaf *leaf) {
@@ -202,7 +185,7 @@ static attribute read_attribute(sk_reader *subject) {
   if (sk_der_is(&pair, DER_PRINTABLE) || sk_der_is(&pair, DER_IA5)) found.tag = pair.rest.data[0];
   found.text = sk_der_content(&pair, found.tag);
   sk_require(&pair, found.text.size > 0);
-  sk_require(&pair, found.tag == DER_UTF8 ? is_plain_utf8(found.text) : sk_is_ascii(found.text, ' '));
+  sk_require(&pair, found.tag == DER_UTF8 ? sk_is_utf8(found.text, false) : sk_is_ascii(found.text, ' '));
   sk_end(&pair);
   return found;
 }

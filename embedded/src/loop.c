@@ -190,6 +190,7 @@ sk_status sk_next(sk_device *device, uint64_t now_ms, sk_action *action) {
   device->now_ms = now_ms;
   *action = (sk_action){.kind = SK_SLEEP, .until_ms = SK_NEVER, .refusal = ""};
   if (device->writes == 0) return SK_NOT_JOINED;
+  if (sk_wants_neighbours(device)) (void)sk_known_time(device); /* counts from the start */
   action->until_ms = close_handover(device);
   choose_action(device, action);
   action->identity_changed = sk_note_identity(device);

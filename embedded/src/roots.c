@@ -126,7 +126,7 @@ static bool is_named_successor(const sk_port *port, const uint8_t domain[32], co
   sk_put_number(&writer, step->is_spare, 32);
   const sk_bytes type =
       SK_TEXT("RootSuccession(uint64 number,bytes32 x,bytes32 y,bytes32 certificateHash,uint8 isSpare)");
-  sk_statement_digest(port, domain, type, fields, digest);
+  sk_statement_digest(port, domain, type, SK_ARRAY(fields), digest);
   sk_hash(port, SK_ARRAY(digest), hash);
   return step->signature.size == 64 && port->verify_p256(previous->point, hash, step->signature.data);
 }

@@ -20,10 +20,23 @@ static const uint16_t numbers[] = {
     FIELD(standing),      FIELD(saved_at),      FIELD(head.issued),
     FIELD(head.number),   FIELD(list.issued),   FIELD(list.number),
     FIELD(list_entries),  FIELD(has_fixed_end), FIELD(cross_offset),
+    FIELD(kept.index),    FIELD(kept.issued),   FIELD(kept.saved),
 };
 static const uint16_t strings[] = {
-    FIELD(terms), FIELD(code),      FIELD(token_hash), FIELD(bundle), FIELD(compact),
-    FIELD(leaf),  FIELD(authority), FIELD(cross),      FIELD(link),   FIELD(company),
+    FIELD(terms),
+    FIELD(code),
+    FIELD(token_hash),
+    FIELD(bundle),
+    FIELD(compact),
+    FIELD(leaf),
+    FIELD(authority),
+    FIELD(cross),
+    FIELD(link),
+    FIELD(company),
+    FIELD(kept.own.head),
+    FIELD(kept.own.branch),
+    FIELD(kept.newest.head),
+    FIELD(kept.newest.branch),
 };
 
 enum { HEADER_SIZE = 4 + 8 + 8 * SK_COUNT(numbers) + 4 * SK_COUNT(strings) };

@@ -21,21 +21,21 @@ void sk_domain(const sk_port *port, const sk_place *place, uint8_t domain[32]) {
   port->keccak256(SK_ARRAY(words), domain);
 }
 
-void sk_statement_digest(const sk_port *port, const uint8_t domain[32], sk_bytes type, const uint8_t fields[160],
+void sk_statement_digest(const sk_port *port, const uint8_t domain[32], sk_bytes type, sk_bytes fields,
                          uint8_t digest[32]) {
-  uint8_t words[6 * 32];
+  uint8_t words[7 * 32];
   port->keccak256(type, words);
-  memcpy(words + 32, fields, 160);
+  memcpy(words + 32, fields.data, fields.size);
   uint8_t message[2 + 2 * 32] = {0x19, 0x01};
   memcpy(message + 2, domain, 32);
-  port->keccak256(SK_ARRAY(words), message + 34);
+  port->keccak256(SK_BYTES(words, 32 + fields.size), message + 34);
   port->keccak256(SK_ARRAY(message), digest);
 }
 
 sk_status sk_cose_decode(sk_bytes encoded, int64_t typ, int64_t alg, sk_bytes *payload, sk_bytes *signature) {
   sk_status status = SK_OK;
   sk_reader object = {encoded, &status};
-  sk_require(&object, sk_skip(&object, SK_TEXT("\xd2\x84"))); /* tag 18, and an array of four */
+  sk_require(&object, sk_skip(&object, COSE_SIGN1_START));
   sk_reader header = {sk_cbor_bytes(&object, 0, 1024), &status};
   sk_cbor_head(&object, CBOR_MAP, 0, 0);
   *payload = sk_cbor_bytes(&object, 0, encoded.size);
@@ -49,6 +49,13 @@ sk_status sk_cose_decode(sk_bytes encoded, int64_t typ, int64_t alg, sk_bytes *p
   const int64_t found_typ = (int64_t)sk_cbor_uint(&header);
   SK_TRY(sk_end(&header));
   return found_typ == typ && found_alg == alg ? SK_OK : SK_WRONG_KIND;
+}
+
+sk_status sk_cose_decode_either(sk_bytes encoded, int64_t typ, int64_t other, int64_t *alg, sk_bytes *payload,
+                                sk_bytes *signature) {
+  const sk_status status = sk_cose_decode(encoded, typ, COSE_EDDSA, payload, signature);
+  *alg = status == SK_WRONG_KIND ? other : COSE_EDDSA;
+  return status == SK_WRONG_KIND ? sk_cose_decode(encoded, typ, other, payload, signature) : status;
 }
 
 void sk_cose_put_header(sk_writer *writer, int64_t typ, int64_t alg) {

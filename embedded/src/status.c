@@ -36,6 +36,12 @@ const char *sk_code(sk_status status) {
       [SK_HEAD_FUTURE] = "head-future",
       [SK_HEAD_ROLLBACK] = "head-rollback",
       [SK_MESSAGE_STALE] = "message-stale",
+      [SK_MESSAGE_FUTURE] = "message-future",
+      [SK_WRONG_CHALLENGE] = "wrong-challenge",
+      [SK_WRONG_AUDIENCE] = "wrong-audience",
+      [SK_OUT_OF_SCOPE] = "out-of-scope",
+      [SK_PROOF_MISSING] = "proof-missing",
+      [SK_REVOKED] = "revoked",
   };
   return (size_t)status < SK_COUNT(codes) ? codes[status] : "unknown";
 }

@@ -18,6 +18,7 @@ static sk_applicant applicant_of(const sk_device *device) {
       .k = state->k,
       .compact = state->compact,
       .lacks_leaf = state->lacks_leaf != 0,
+      .wants_bls = device->options.wants_bls_certificate,
       .needs_leaf = sk_has_authority(device),
   };
 }

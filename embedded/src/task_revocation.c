@@ -23,7 +23,7 @@ static uint64_t next_check(sk_device *device, sk_head head) {
     if (device->session.progress[device->session.task].answers < device->trust.committee.faults) return 0;
     sk_want_bundle(device);
   }
-  if (!device->options.wants_list)
+  if (!device->options.wants_list && !sk_wants_neighbours(device))
     return interval > 0 ? sk_ms_after(device, interval, 5) : sk_ms_after(device, 5 * HOUR, 40);
   const uint64_t regular = interval > 0 ? interval : sk_max(usual_pause(device, head), SHORTEST_PAUSE_SECONDS);
   return sk_ms_after(device, sk_min(regular, sk_max((head.expires - now) / 2, SHORTEST_PAUSE_SECONDS)), 5);
@@ -54,7 +54,7 @@ static sk_status standing_take(sk_device *device, sk_bytes body) {
   device->state.head = next.head;
   if (is_released) device->session.progress[TASK_CERTIFICATE] = (sk_progress){0};
   device->session.standing_due_ms = next_check(device, next.head);
-  return SK_OK;
+  return sk_wants_neighbours(device) ? sk_take_proof(device, device->now_ms, body, device->token.index) : SK_OK;
 }
 
 const sk_task sk_standing_task = {

@@ -79,6 +79,8 @@ static sk_status keep_bundle(sk_device *device, const sk_trust *trust, uint64_t 
   if (next.follows_token) {
     /* The thief of the previous keys may have signed any of these. */
     next.head = next.list = (sk_head){0};
+    next.kept = (sk_kept){0};
+    session->known_time = 0;
     next.follows_token = next.period = next.k = next.saved_at = 0;
     next.standing = SK_STANDING_UNKNOWN;
     session->has_time = false;
@@ -156,6 +158,10 @@ static sk_status time_take(sk_device *device, sk_bytes body) {
   const uint64_t latest = sk_now(device) + AHEAD_SECONDS;
   if (device->state.head.issued > latest) device->state.head = (sk_head){0};
   if (device->state.list.issued > latest) device->state.list = (sk_head){0};
+  if (device->state.kept.issued > latest) {
+    device->state.kept = (sk_kept){0};
+    session->standing_due_ms = 0;
+  }
   return SK_OK;
 }
 

@@ -53,6 +53,10 @@ sk_bytes sk_mesh_name(sk_bytes mesh_id, uint8_t out[SK_MESH_NAME_SIZE]);
 
 enum { COSE_ES256 = -7, COSE_EDDSA = -8, COSE_BLS = -65601 };
 enum { TYP_CERTIFICATE = 65000, TYP_HEAD = 65001, TYP_COMMITTEE = 65002, TYP_REQUEST = 65003 };
+enum { TYP_ANSWER = 65004, TYP_MESSAGE = 65070 };
+
+/* Tag 18, and an array of four. */
+#define COSE_SIGN1_START SK_TEXT("\xd2\x84")
 
 /* The most bytes that precede the payload in a Sig_structure. */
 enum { SK_COSE_PREFIX_LIMIT = 64 };
@@ -70,10 +74,13 @@ typedef struct {
 /* Reads two byte strings. */
 sk_keys sk_keys_read(sk_reader *reader);
 void sk_domain(const sk_port *port, const sk_place *place, uint8_t domain[32]);
-/* Hashes a statement of EIP-712 with five fields, each of 32 bytes. */
-void sk_statement_digest(const sk_port *port, const uint8_t domain[32], sk_bytes type, const uint8_t fields[160],
+/* Hashes a statement of EIP-712 whose up to six fields are each 32 bytes long. */
+void sk_statement_digest(const sk_port *port, const uint8_t domain[32], sk_bytes type, sk_bytes fields,
                          uint8_t digest[32]);
 sk_status sk_cose_decode(sk_bytes encoded, int64_t typ, int64_t alg, sk_bytes *payload, sk_bytes *signature);
+/* Decodes an object that is signed with Ed25519 or with the `other` algorithm. */
+sk_status sk_cose_decode_either(sk_bytes encoded, int64_t typ, int64_t other, int64_t *alg, sk_bytes *payload,
+                                sk_bytes *signature);
 void sk_cose_put_header(sk_writer *writer, int64_t typ, int64_t alg);
 /* Writes a Sig_structure up to the payload's content. */
 void sk_cose_put_prefix(sk_writer *writer, int64_t typ, int64_t alg, const uint8_t domain[32], size_t payload_size);
@@ -278,7 +285,8 @@ sk_bytes sk_token_address(const sk_token *token, unsigned position);
 
 /* ---- certificate.c and leaf_names.c ---- */
 
-enum { SK_COSE_KEY_LIMIT = 42 };
+/* The size of a P-256 key, and the place of x in either kind. */
+enum { SK_COSE_KEY_LIMIT = 42, SK_COSE_KEY_START = 8 };
 
 /* What both forms of a device's certificate state. */
 typedef struct {
@@ -289,6 +297,7 @@ typedef struct {
 typedef struct {
   sk_claims claims;
   sk_bytes serial, key; /* the key is an encoded COSE_Key */
+  int64_t alg;
   sk_bytes payload, signature;
 } sk_compact;
 
@@ -300,8 +309,8 @@ typedef struct {
 
 /* Encodes an Ed25519 key or a P-256 point, compressed or not, in `out`. Returns nothing for any other size. */
 sk_bytes sk_cose_key(sk_bytes public_key, uint8_t out[SK_COSE_KEY_LIMIT]);
-/* Decodes a compact certificate under the Ed25519 key. */
 sk_status sk_compact_decode(sk_bytes encoded, sk_compact *compact);
+bool sk_compact_is_signed(const sk_port *port, sk_keys keys, const uint8_t domain[32], const sk_compact *compact);
 /* Verifies an X.509 certificate with a P-256 or Ed25519 key, at a known time. */
 sk_status sk_leaf_verify(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t now, sk_leaf *leaf);
 /* The part of sk_leaf_verify that follows the claims and the issuer. */
@@ -336,6 +345,31 @@ typedef struct {
   uint64_t issued, number, expires;
 } sk_head;
 
+/* The two parts of a proof, in CBOR: the head with its algorithm and signature, and the word with its path. */
+typedef struct {
+  sk_bytes head, branch;
+} sk_proof_parts;
+
+enum { SK_SIGNED_HEAD_LIMIT = 179 };
+
+typedef struct {
+  sk_head head;
+  uint64_t words, block;
+  uint64_t index; /* of its device, which the encoding does not name */
+  int64_t alg;
+  sk_bytes root, payload, signature, word, path;
+  sk_proof_parts encoded;
+} sk_proof;
+
+void sk_proof_read_head(sk_reader *reader, sk_proof *proof);
+void sk_proof_read_branch(sk_reader *reader, sk_proof *proof);
+sk_status sk_proof_decode(sk_bytes encoded, uint64_t index, sk_proof *proof);
+/* Hashes the word with so many bytes of its path. */
+void sk_proof_node(const sk_port *port, const sk_proof *proof, size_t path_size, uint8_t node[32]);
+sk_status sk_proof_check_word(const sk_port *port, const sk_proof *proof);
+bool sk_is_listed(sk_bytes word, uint64_t index);
+/* Whether the previous keys may have signed a head that is shown at this time. */
+bool sk_head_may_be_former(const sk_group *group, sk_head head, uint64_t time);
 sk_status sk_head_check_time(sk_head head, uint64_t now);
 bool sk_head_is_older(sk_head head, sk_head than);
 /* Verifies a device's proof under the Ed25519 key. */

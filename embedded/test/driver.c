@@ -21,7 +21,7 @@ static FILE *output;
 static sk_trust trust;
 static sk_times times;
 static sk_device *device;
-static uint64_t work[SK_WORK_SIZE / 8], writes, cut_write, cut_size, random_state;
+static uint64_t work[(SK_WORK_SIZE + (1 << 20)) / 8], writes, cut_write, cut_size, random_state;
 
 static sk_bytes bytes(void) { return arguments[taken++]; }
 static uint64_t number(void) { return sk_number(bytes()); }
@@ -275,12 +275,14 @@ static sk_status issuance(void) {
   applicant.lacks_leaf = number() != 0;
   const sk_bytes pin = sk_committee_member(&trust.committee, position_of(number())).tls_pin;
   const uint64_t now = number();
+  const sk_bytes answer = bytes();
+  applicant.wants_bls = number() != 0;
   uint8_t memory[4096];
   sk_bytes request;
   SK_TRY(sk_request_encode(&applicant, applicant.compact.size == 0, now, pin, SK_WRITER(memory), &request));
   print(request);
   sk_issued issued;
-  SK_TRY(sk_issued_verify(&applicant, bytes(), now, &issued));
+  SK_TRY(sk_issued_verify(&applicant, answer, now, &issued));
   print_number(issued.period);
   print_number(issued.k);
   return SK_OK;
@@ -321,8 +323,11 @@ static sk_status storage(void) {
 }
 
 static sk_status open_device(void) {
-  const sk_options options = {.wants_list = number() != 0};
-  return sk_open(&device, &port, &options, work, (size_t)number());
+  sk_options options = {.wants_list = number() != 0};
+  const size_t size = (size_t)number();
+  options.wants_neighbours = number() != 0;
+  options.wants_bls_certificate = number() != 0;
+  return sk_open(&device, &port, &options, work, size);
 }
 
 static sk_status join(void) { return sk_join(device, bytes(), 1); }
@@ -372,16 +377,104 @@ static sk_status notes(void) {
   return SK_OK;
 }
 
+/* ---- Neighbours ---- */
+
+static uint8_t outgoing[2 * SK_NEIGHBOUR_SIZE];
+static char audience[512], scope[128];
+
+/* Takes an argument as a C string, or as a null pointer if it is empty. */
+static const char *string_in(char *memory, size_t capacity) {
+  const sk_bytes text = bytes();
+  snprintf(memory, capacity, "%.*s", (int)text.size, text.size > 0 ? (const char *)text.data : "");
+  return text.size > 0 ? memory : NULL;
+}
+
+/* Gives the device a bundle, and the time at the millisecond 0, as a vector states them. Can empty its memory. */
+static sk_status assume(void) {
+  const sk_bytes offered = bytes();
+  const uint64_t now = number();
+  const bool is_recovery = number() != 0;
+  device->session.has_time = now > 0;
+  device->session.clock_offset = (int64_t)(2000 * now);
+  sk_trust decoded;
+  SK_TRY(sk_bundle_decode(&port, offered, &decoded));
+  sk_state next = device->state;
+  next.bundle = offered;
+  next.handover_ends = decoded.group.handover_ends;
+  if (is_recovery) next.kept = (sk_kept){0};
+  return sk_commit(device, &next);
+}
+
+/* Verifies a presentation, or without a challenge a message. */
+static sk_status meet(void) {
+  const uint64_t now_ms = number();
+  const sk_bytes shown = bytes(), challenge = bytes();
+  sk_policy policy = {.audience = string_in(audience, sizeof audience)};
+  policy.scope = string_in(scope, sizeof scope);
+  policy.needs_equal_scope = number() != 0;
+  policy.grace_seconds = (uint32_t)number();
+  policy.allows_unknown_time = number() != 0;
+  policy.maximum_age_seconds = (uint32_t)number();
+  policy.received_at = number();
+  policy.proof = bytes();
+  sk_neighbour found;
+  SK_TRY(challenge.size > 0 ? sk_verify_presentation(device, now_ms, &policy, challenge, shown, &found)
+                            : sk_verify_message(device, now_ms, &policy, shown, &found));
+  print_number(found.index);
+  print(found.scope);
+  print_number(found.used_grace);
+  print(SK_BYTES(found.content.data, (size_t)sk_min(found.content.size, 64)));
+  print(found.id);
+  return SK_OK;
+}
+
+static sk_status present(void) {
+  const sk_bytes challenge = bytes();
+  const char *name = string_in(audience, sizeof audience);
+  sk_bytes made;
+  SK_TRY(sk_present(device, challenge, name, outgoing, (size_t)number(), &made));
+  print(made);
+  return SK_OK;
+}
+
+static sk_status sign_message(void) {
+  const uint64_t now_ms = number();
+  const char *name = string_in(audience, sizeof audience);
+  const sk_bytes content = bytes();
+  sk_bytes made;
+  SK_TRY(sk_sign_message(device, now_ms, name, content, outgoing, (size_t)number(), &made));
+  print(made);
+  return SK_OK;
+}
+
+static sk_status get_proof(void) {
+  sk_bytes made;
+  uint64_t index;
+  SK_TRY(sk_get_proof(device, outgoing, sizeof outgoing, &made, &index));
+  print(made);
+  print_number(index);
+  return SK_OK;
+}
+
+static sk_status take_proof(void) {
+  const uint64_t now_ms = number(), index = number();
+  return sk_take_proof(device, now_ms, bytes(), index);
+}
+
 static const struct {
   const char *name;
   sk_status (*run)(void);
 } commands[] = {
-    {"key", set_key},      {"signature", signature}, {"bundle", bundle},    {"update", update},
-    {"time", member_time}, {"agree", agree},         {"leaf", leaf},        {"token", token},
-    {"spent", spent},      {"issuance", issuance},   {"forget", forget},    {"cut", cut},
-    {"storage", storage},  {"join", join},           {"open", open_device}, {"next", next_action},
-    {"answer", answer},    {"identity", identity},   {"compact", compact},  {"proof", proof},
-    {"crl", crl},          {"notes", notes},         {"costs", take_costs}, {"starve", starve},
+    {"key", set_key},       {"signature", signature}, {"bundle", bundle},
+    {"update", update},     {"time", member_time},    {"agree", agree},
+    {"leaf", leaf},         {"token", token},         {"spent", spent},
+    {"issuance", issuance}, {"forget", forget},       {"cut", cut},
+    {"storage", storage},   {"join", join},           {"open", open_device},
+    {"next", next_action},  {"answer", answer},       {"identity", identity},
+    {"compact", compact},   {"proof", proof},         {"crl", crl},
+    {"notes", notes},       {"costs", take_costs},    {"starve", starve},
+    {"assume", assume},     {"meet", meet},           {"present", present},
+    {"sign", sign_message}, {"get-proof", get_proof}, {"take", take_proof},
 };
 
 static uint8_t digit(char c) { return (uint8_t)(c <= '9' ? c - '0' : c - 'a' + 10); }
@@ -396,6 +489,7 @@ static void run(char *line) {
     arguments[count] = SK_BYTES(data, size);
   }
   taken = 0;
+  for (size_t i = count; i < ARGUMENT_LIMIT; i++) arguments[i] = SK_NONE;
   output = open_memstream(&values, &size);
   sk_status status = SK_BAD_CALL;
   for (size_t i = 0; i < SK_COUNT(commands); i++) {

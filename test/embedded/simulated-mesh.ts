@@ -9,6 +9,7 @@ import { DEVICE, LISTED } from "../../scripts/tooling/docs/vectors/tokens.js";
 import { BUNDLE_1, CROSS_1, memberKey } from "../../scripts/tooling/docs/vectors/trust-objects.js";
 import { toBytes } from "../../src/base/crypto/bytes.js";
 import { type CborValue, decodeCbor, encodeCbor } from "../../src/base/encoding/cbor.js";
+import { COSE_ALG } from "../../src/base/statements/cose.js";
 import { certificateSerial } from "../../src/ca/core/certificate.js";
 import { type IssuanceRequest, decodeRequest } from "../../src/ca/core/request.js";
 import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
@@ -156,7 +157,8 @@ export class SimulatedMesh {
     const [{ generation }, device] = [this.keys, LISTED.p256];
     const fields = { index, scope, notBefore, expires, serial, generation, deviceClass: DEVICE.class };
     const leaf = this.#signed(deviceCertificateToSign({ ...fields, key: keyOf(device) }, [], this.#issuer()));
-    const compact = certificate({ ...fields, device, signer: this.keys.ed25519 });
+    const signer = request.algorithm === COSE_ALG.bls ? this.keys.bls : this.keys.ed25519;
+    const compact = certificate({ ...fields, device, signer });
     return encodeCbor([period, k, compact, leaf, generation, this.issuer, null]);
   }
 

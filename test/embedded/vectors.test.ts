@@ -32,9 +32,6 @@ const hex = (bytes: Uint8Array | null | undefined): string => Buffer.from(bytes 
 /** The sections for what the library does not do. */
 const NOT_RUN = {
   jointSignatures: "The library has no joint shards.",
-  presentations: "The library verifies no neighbours.",
-  messages: "The library verifies no neighbours.",
-  memories: "The library verifies no neighbours.",
 };
 
 describe("the C library's verification", () => {
@@ -114,7 +111,14 @@ describe("the C library's verification", () => {
       await trust(one.bundle);
       await call("key", one.algorithm === COSE_ALG.eddsa ? 32 : 65, one.secret);
       const state = [one.token, one.period, one.k, one.certificate, one.hasX509 === false];
-      const { code, numbers, values } = await call("issuance", ...state, one.seat, one.now, one.answer);
+      const { code, numbers, values } = await call(
+        "issuance",
+        ...state,
+        one.seat,
+        one.now,
+        one.answer,
+        one.groupAlgorithm === COSE_ALG.bls,
+      );
       // ECDSA's signatures differ, and with the proof of possession also the signature that covers it.
       const comparable = (request: Uint8Array | undefined): string =>
         one.algorithm === COSE_ALG.eddsa
@@ -126,11 +130,7 @@ describe("the C library's verification", () => {
       return code;
     }
 
-    it("has the requests and results of the joins and renewals under the Ed25519 key", () =>
-      expectResults(
-        [...JOINS, ...RENEWALS].filter(({ groupAlgorithm }) => groupAlgorithm === COSE_ALG.eddsa),
-        issue,
-      ));
+    it("has the requests and results of the joins and renewals", () => expectResults([...JOINS, ...RENEWALS], issue));
 
     it("has the results of the spent serials", () =>
       expectResults(SPENT_SERIALS, async ({ bundle, seat, request, period, signature }) => {
