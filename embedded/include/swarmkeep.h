@@ -342,6 +342,7 @@ sk_status sk_get_identity(const sk_device *device, sk_identity *identity);
 /*
  * These calls need sk_options.wants_neighbours (SK_BAD_CALL) and a finished join (SK_NOT_JOINED). They use the work
  * area and may write a slot, so like sk_next they end the validity of an earlier action and identity.
+ * What they learn can make a request due, so call sk_next afterwards.
  *
  * A call verifies at most one BLS signature. If it needs another, it returns SK_AGAIN: repeat it with the same
  * arguments. The third call at the latest has the result. An output that exceeds `capacity` gives SK_NO_ROOM.

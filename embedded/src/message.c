@@ -175,7 +175,7 @@ sk_status sk_verify_message(sk_device *device, uint64_t now_ms, const sk_policy 
   /* 5 to 9 */
   sk_keys keys;
   if (!sk_equal(shown.audience, sk_string(policy->audience))) return SK_WRONG_AUDIENCE;
-  SK_TRY(sk_keys_of(&device->trust.group, certificate->claims.generation, check.time, &keys));
+  SK_TRY(sk_check_generation(device, certificate, check.time, &keys));
   SK_TRY(sk_check_scope(&check, policy, certificate->claims.scope));
   if (!sk_equal(shown.serial, certificate->serial)) return SK_WRONG_CERTIFICATE;
   sk_writer prefix = device->buffer;

@@ -27,6 +27,12 @@ sk_bytes sk_string(const char *text) { return SK_BYTES(text, text == NULL ? 0 : 
 
 bool sk_is_audience(sk_bytes text) { return text.size <= SK_AUDIENCE_LIMIT && sk_is_utf8(text, true); }
 
+sk_status sk_check_generation(sk_device *device, const sk_compact *certificate, uint64_t time, sk_keys *keys) {
+  const sk_status status = sk_keys_of(&device->trust.group, certificate->claims.generation, time, keys);
+  if (status == SK_GENERATION_UNKNOWN) sk_want_bundle(device);
+  return status;
+}
+
 static bool contains(sk_bytes outer, sk_bytes inner) {
   if (!sk_starts_with(inner, outer)) return false;
   return inner.size == outer.size || inner.data[outer.size] == '/' || sk_starts_with(outer, SK_TEXT("geo:"));

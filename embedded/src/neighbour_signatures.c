@@ -70,10 +70,13 @@ sk_status sk_check_certificate_signature(sk_check *check, sk_keys keys, const sk
 sk_status sk_check_head_signature(sk_check *check, const sk_proof *proof) {
   const sk_group *group = &check->device->trust.group;
   const statement shown = {proof->alg, proof->payload, proof->signature, NULL, proof};
-  const sk_status status = verdict_on(check, group->keys, &shown);
+  sk_status status = verdict_on(check, group->keys, &shown);
   const uint64_t time = check->now > 0 ? check->time : sk_max(check->time, proof->head.expires);
-  if (status != SK_BAD_SIGNATURE || !sk_head_may_be_former(group, proof->head, time)) return status;
-  return verdict_on(check, group->former, &shown);
+  if (status == SK_BAD_SIGNATURE && sk_head_may_be_former(group, proof->head, time)) {
+    status = verdict_on(check, group->former, &shown);
+  }
+  if (status == SK_BAD_SIGNATURE) sk_want_bundle(check->device); /* the head may be of later keys */
+  return status;
 }
 
 int64_t sk_device_alg(const sk_compact *certificate) {

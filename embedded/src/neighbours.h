@@ -34,6 +34,8 @@ sk_status sk_check_begin(sk_check *check, sk_device *device, uint64_t now_ms, co
 /* Returns no bytes for a null pointer. */
 sk_bytes sk_string(const char *text);
 bool sk_is_audience(sk_bytes text);
+/* Finds the keys of a certificate. One of later keys is a hint to fetch the bundle. */
+sk_status sk_check_generation(sk_device *device, const sk_compact *certificate, uint64_t time, sk_keys *keys);
 sk_status sk_check_scope(const sk_check *check, const sk_policy *policy, sk_bytes scope);
 sk_neighbour sk_accepted(const sk_check *check, const sk_compact *certificate, const sk_proof *proof);
 

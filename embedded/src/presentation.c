@@ -98,7 +98,7 @@ sk_status sk_verify_presentation(sk_device *device, uint64_t now_ms, const sk_po
   /* 3 to 7 */
   const uint64_t time = check.now > 0 ? check.now : sk_max(check.time, shown.proof.head.issued);
   sk_keys keys;
-  SK_TRY(sk_keys_of(&device->trust.group, claims->generation, time, &keys));
+  SK_TRY(sk_check_generation(device, &shown.certificate, time, &keys));
   if (check.now > 0 && claims->not_before > time + SK_SKEW_SECONDS) return SK_NOT_YET_VALID;
   if (check.now > 0 && time >= claims->expires) return SK_EXPIRED;
   SK_TRY(sk_check_scope(&check, policy, claims->scope));

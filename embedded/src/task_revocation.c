@@ -46,6 +46,7 @@ static sk_status standing_take(sk_device *device, sk_bytes body) {
   bool is_listed;
   SK_TRY(sk_proof_verify(device->port, &device->trust, body, device->token.index, now, &next.head, &is_listed));
   if (sk_head_is_older(next.head, device->state.head)) return SK_HEAD_ROLLBACK;
+  if (sk_wants_neighbours(device) && next.head.issued < next.kept.issued) return SK_HEAD_ROLLBACK;
   next.standing = is_listed ? SK_STANDING_LISTED : SK_STANDING_GOOD;
   const bool has_changed = next.standing != device->state.standing;
   const bool is_released = has_changed && device->state.standing == SK_STANDING_LISTED;

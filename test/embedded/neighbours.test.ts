@@ -160,8 +160,7 @@ describe("the C library's neighbours", () => {
       const take = async (index: number, changes: ProofChanges) =>
         (await finish("take", mesh.milliseconds, index, proofOf(index, changes))).code;
       const present = async () => (await call("present", CHALLENGE, AUDIENCE, OUT_BYTES)).values[0] as Buffer;
-      const sign = (audience: string, content: string) =>
-        call("sign", mesh.milliseconds, audience, content, OUT_BYTES);
+      const sign = (audience: string, content: string) => call("sign", mesh.milliseconds, audience, content, OUT_BYTES);
       const terms = () => ({ trust: trustOf(mesh.bundle), checks: CHECKS, now: mesh.now, scope: DEVICE.scope });
 
       async function handedOn(): Promise<[Uint8Array, number | undefined]> {
@@ -286,8 +285,9 @@ describe("the C library's neighbours", () => {
         const changes = { issued: NOW + 10, revoked: [SIBLING] };
         await take(FAR, changes);
         expect(await handedOn()).to.deep.equal([proofOf(FAR, changes), FAR]);
-        await mesh.run();
-        expect(mesh.requests.filter(({ path }) => path.startsWith("/v1/drl/proof"))).to.have.length(2);
+        expect(await mesh.run()).to.equal("head-rollback");
+        expect(await mesh.run(60)).to.equal("ok");
+        expect((await handedOn())[1]).to.equal(DEVICE.index);
       });
 
       it("learns of its own revocation from a neighbour", async () => {
@@ -358,11 +358,33 @@ describe("the C library's neighbours", () => {
         expect(await verify(presentationOf(NEAR, {}, renewed))).to.equal("accepted");
       });
 
-      it("accepts a certificate of the previous keys only on the day after a re-key, also across a reset", async () => {
-        const [since, list] = [mesh.now + 60, committeeAt(SECOND, mesh.now + 60)];
-        await mesh.run(60);
+      async function rekey(): Promise<number> {
+        await mesh.run(600);
+        const [since, list] = [mesh.now, committeeAt(SECOND, mesh.now)];
         Object.assign(mesh, { keys: SECOND, cross: CROSS_2, former: { keys: FIRST, since } });
         mesh.bundle = bundle({ crosses: [CROSS_1, CROSS_2], list, successions: [succession(FIRST, SECOND, since)] });
+        return since;
+      }
+
+      for (const [part, keys, code] of [
+        ["certificate", SECOND, "generation-unknown"],
+        ["head", FIRST, "bad-signature"],
+      ] as const) {
+        it(`fetches the bundle when a neighbour shows a ${part} of later keys`, async () => {
+          await rekey();
+          const shown = presentationOf(
+            FAR,
+            {},
+            certificateOf(FAR, { generation: keys.generation, signer: keys.ed25519 }),
+          );
+          expect(await verify(shown)).to.equal(code);
+          await mesh.run();
+          expect(await verify(shown)).to.equal("accepted");
+        });
+      }
+
+      it("accepts a certificate of the previous keys only on the day after a re-key, also across a reset", async () => {
+        const since = await rekey();
         await mesh.run(6 * HOUR);
         expect(await verify(presentationOf(FAR))).to.equal("accepted");
         const inBls = certificateOf(FAR, { signer: FIRST.bls });
