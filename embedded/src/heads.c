@@ -45,19 +45,19 @@ static bool shows_clear(const sk_port *port, const sk_proof *known, const sk_pro
                                          : has_subtree_of(port, known, shown);
 }
 
-/* Returns the device's own branch under the head of `proof`, or nothing if the two proofs do not yield it. */
-static sk_bytes own_branch_under(const sk_device *device, const sk_proof *proof, const sk_proof *own) {
-  const size_t apart = length_apart(proof, own);
-  if (apart == 0) return proof->encoded.branch;
-  if (own->index / 256 >= proof->words || !has_subtree_of(device->port, proof, own)) return SK_NONE;
+/* Returns the device's own branch under the head of `known`, or nothing if the two proofs do not yield it. */
+static sk_bytes own_branch_under(const sk_device *device, const sk_proof *known, const sk_proof *own) {
+  const size_t apart = length_apart(known, own);
+  if (apart == 0) return known->encoded.branch;
+  if (own->index / 256 >= known->words || !has_subtree_of(device->port, known, own)) return SK_NONE;
   uint8_t sibling[32];
-  sk_proof_node(device->port, proof, apart - 32, sibling);
+  sk_proof_node(device->port, known, apart - 32, sibling);
   sk_writer branch = device->buffer;
   sk_cbor_put_bytes(&branch, own->word);
-  sk_cbor_put_head(&branch, CBOR_BYTES, proof->path.size);
+  sk_cbor_put_head(&branch, CBOR_BYTES, known->path.size);
   sk_put(&branch, SK_BYTES(own->path.data, apart - 32));
   sk_put(&branch, SK_ARRAY(sibling));
-  sk_put(&branch, sk_from(proof->path, apart));
+  sk_put(&branch, sk_from(known->path, apart));
   return sk_written(&branch);
 }
 
@@ -153,18 +153,18 @@ sk_status sk_check_head(sk_check *check, const sk_proof *proof) {
 
 /* ---- Handing over ---- */
 
-sk_status sk_take_proof(sk_device *device, uint64_t now_ms, sk_bytes encoded, uint64_t index) {
+sk_status sk_take_proof(sk_device *device, uint64_t now_ms, sk_bytes proof, uint64_t index) {
   /* A newer head only makes the device stricter, so it is welcome for as long as any policy could accept an older one.
    */
   const sk_policy lenient = {.grace_seconds = SK_DAY_SECONDS, .allows_unknown_time = true};
   sk_check check;
-  sk_proof proof;
+  sk_proof decoded;
   SK_TRY(sk_check_begin(&check, device, now_ms, &lenient));
-  SK_TRY(sk_proof_decode(encoded, index, &proof));
-  SK_TRY(sk_proof_check_word(device->port, &proof));
-  SK_TRY(check_dates(&check, &proof));
-  SK_TRY(sk_check_head_signature(&check, &proof));
-  return learn(device, &proof);
+  SK_TRY(sk_proof_decode(proof, index, &decoded));
+  SK_TRY(sk_proof_check_word(device->port, &decoded));
+  SK_TRY(check_dates(&check, &decoded));
+  SK_TRY(sk_check_head_signature(&check, &decoded));
+  return learn(device, &decoded);
 }
 
 static void put_proof(sk_writer *writer, sk_proof_parts proof) {
@@ -179,15 +179,15 @@ void sk_put_own_proof(const sk_device *device, sk_writer *writer) {
   put_proof(writer, own);
 }
 
-sk_status sk_get_proof(sk_device *device, uint8_t *out, size_t capacity, sk_bytes *encoded, uint64_t *index) {
-  *encoded = SK_NONE;
+sk_status sk_get_proof(sk_device *device, uint8_t *out, size_t capacity, sk_bytes *proof, uint64_t *index) {
+  *proof = SK_NONE;
   if (!sk_wants_neighbours(device)) return SK_BAD_CALL;
   const sk_proof own = own_proof(device), newest = newest_proof(device);
   const sk_proof *best = sk_head_is_older(own.head, newest.head) && newest.word.size > 0 ? &newest : &own;
   if (best->word.size == 0) return SK_PROOF_MISSING;
   sk_writer writer = {out, capacity, 0, false};
   put_proof(&writer, best->encoded);
-  *encoded = sk_written(&writer);
+  *proof = sk_written(&writer);
   *index = best->index;
   return writer.is_full ? SK_NO_ROOM : SK_OK;
 }

@@ -13,7 +13,7 @@ typedef struct {
   uint64_t signed_at;
   sk_bytes proof, content, signature;
   sk_compact certificate;
-} message;
+} decoded_message;
 
 /* Writes the Sig_structure up to the content. */
 static void put_prefix(sk_writer *writer, const sk_device *device, sk_bytes header, sk_bytes content) {
@@ -31,10 +31,10 @@ static sk_writer *entry(sk_writer *map, int32_t key) {
 }
 
 sk_status sk_sign_message(sk_device *device, uint64_t now_ms, const char *audience, sk_bytes content, uint8_t *out,
-                          size_t capacity, sk_bytes *encoded) {
+                          size_t capacity, sk_bytes *message) {
   const sk_port *port = device->port;
   sk_compact own;
-  *encoded = SK_NONE;
+  *message = SK_NONE;
   SK_TRY(sk_own_certificate(device, &own));
   const sk_bytes receiver = sk_string(audience);
   if (receiver.size == 0 || !sk_is_audience(receiver) || content.size > CONTENT_LIMIT) return SK_BAD_CALL;
@@ -70,7 +70,7 @@ sk_status sk_sign_message(sk_device *device, uint64_t now_ms, const char *audien
   if (has_proof) sk_put_own_proof(device, entry(&writer, HEADER_PROOF));
   sk_cbor_put_bytes(&writer, content);
   sk_cbor_put_bytes(&writer, SK_ARRAY(signature));
-  *encoded = sk_written(&writer);
+  *message = sk_written(&writer);
   return writer.is_full ? SK_NO_ROOM : SK_OK;
 }
 
@@ -108,7 +108,7 @@ static sk_status check_type(sk_bytes header) {
 }
 
 /* 1 to 4 */
-static sk_status decode(sk_bytes encoded, message *shown) {
+static sk_status decode(sk_bytes encoded, decoded_message *shown) {
   sk_status status = encoded.size <= CONTENT_LIMIT + SK_NEIGHBOUR_SIZE ? SK_OK : SK_MALFORMED;
   sk_reader object = {encoded, &status};
   sk_require(&object, sk_skip(&object, COSE_SIGN1_START));
@@ -141,7 +141,7 @@ static sk_status decode(sk_bytes encoded, message *shown) {
 }
 
 /* 10 to 12 */
-static sk_status check_signing_time(const message *shown, uint64_t received, uint64_t maximum_age) {
+static sk_status check_signing_time(const decoded_message *shown, uint64_t received, uint64_t maximum_age) {
   const sk_claims *claims = &shown->certificate.claims;
   if (shown->signed_at > received + SK_SKEW_SECONDS) return SK_MESSAGE_FUTURE;
   if (received > shown->signed_at + (maximum_age > 0 ? maximum_age : DEFAULT_AGE_SECONDS)) return SK_MESSAGE_STALE;
@@ -159,17 +159,17 @@ static sk_status check_proof(sk_check *check, sk_bytes encoded, uint64_t index, 
   return sk_is_listed(proof->word, index) ? SK_REVOKED : SK_OK;
 }
 
-sk_status sk_verify_message(sk_device *device, uint64_t now_ms, const sk_policy *policy, sk_bytes encoded,
+sk_status sk_verify_message(sk_device *device, uint64_t now_ms, const sk_policy *policy, sk_bytes message,
                             sk_neighbour *neighbour) {
   *neighbour = (sk_neighbour){0};
   sk_check check;
-  message shown;
+  decoded_message shown;
   SK_TRY(sk_check_begin(&check, device, now_ms, policy));
   if (check.now == 0) return SK_NO_TIME;
   if (sk_string(policy->audience).size == 0 || policy->received_at > check.now + SK_SKEW_SECONDS) return SK_BAD_CALL;
   check.is_message = true;
   if (policy->received_at > 0) check.time = policy->received_at;
-  SK_TRY(decode(encoded, &shown));
+  SK_TRY(decode(message, &shown));
   const sk_compact *certificate = &shown.certificate;
 
   /* 5 to 9 */

@@ -9,13 +9,13 @@ typedef struct {
   sk_proof proof;
   int64_t alg; /* This and the rest are of the answer. */
   sk_bytes payload, signature, challenge, certificate_hash, audience;
-} presentation;
+} decoded_presentation;
 
 sk_status sk_present(sk_device *device, sk_bytes challenge, const char *audience, uint8_t *out, size_t capacity,
-                     sk_bytes *encoded) {
+                     sk_bytes *presentation) {
   const sk_port *port = device->port;
   sk_compact own;
-  *encoded = SK_NONE;
+  *presentation = SK_NONE;
   SK_TRY(sk_own_certificate(device, &own));
   if (!sk_is_audience(sk_string(audience))) return SK_BAD_CALL;
   if (challenge.size < SHORTEST_CHALLENGE || challenge.size > LONGEST_CHALLENGE) return SK_MALFORMED;
@@ -48,12 +48,12 @@ sk_status sk_present(sk_device *device, sk_bytes challenge, const char *audience
   sk_put_own_proof(device, &writer);
   sk_cbor_put_bytes(&writer, sk_from(sk_written(&work), payload.size));
   if (writer.is_full || work.is_full) return SK_NO_ROOM;
-  *encoded = sk_written(&writer);
+  *presentation = sk_written(&writer);
   return SK_OK;
 }
 
 /* 1 */
-static sk_status decode(sk_bytes encoded, presentation *shown) {
+static sk_status decode(sk_bytes encoded, decoded_presentation *shown) {
   sk_status status = SK_OK;
   sk_reader parts = {encoded, &status};
   sk_cbor_array(&parts, 3, 3);
@@ -80,12 +80,12 @@ static sk_status refuse_listed(sk_check *check, const sk_proof *proof) {
 }
 
 sk_status sk_verify_presentation(sk_device *device, uint64_t now_ms, const sk_policy *policy, sk_bytes challenge,
-                                 sk_bytes encoded, sk_neighbour *neighbour) {
+                                 sk_bytes presentation, sk_neighbour *neighbour) {
   *neighbour = (sk_neighbour){0};
   sk_check check;
-  presentation shown;
+  decoded_presentation shown;
   SK_TRY(sk_check_begin(&check, device, now_ms, policy));
-  SK_TRY(decode(encoded, &shown));
+  SK_TRY(decode(presentation, &shown));
   const sk_claims *claims = &shown.certificate.claims;
 
   /* 2 */

@@ -168,26 +168,29 @@ describe("the C library's neighbours", () => {
         return [Uint8Array.from(values[0] ?? []), numbers[1]];
       }
 
-      async function join(wantsBls = false): Promise<void> {
-        mesh = new SimulatedMesh(call);
+      async function join(wantsBls = false, device = LISTED.p256): Promise<void> {
+        mesh = Object.assign(new SimulatedMesh(call), { device });
         await call("forget");
-        await call("key", 65, seed("listed device"));
+        await call("key", device === LISTED.p256 ? 65 : 32, seed("listed device"));
         await restart(wantsBls);
-        await call("join", tokenWith(listing(LISTED.p256)));
+        await call("join", tokenWith(listing(device)));
         expect(await mesh.run()).to.equal("ok");
       }
 
       beforeEach(() => join());
 
-      it("is accepted by swarmkeep/verify, with a presentation and with a message", async () => {
-        const asked = { challenge: CHALLENGE, audience: AUDIENCE, memory: emptyMemory() };
-        const accepted = { accepted: true, index: DEVICE.index };
-        expect(verifyPresentation({ ...terms(), ...asked, presentation: await present() })).to.include(accepted);
-        const [message = new Uint8Array()] = (await sign("telemetry", "23.5")).values;
-        const result = verifyMessage({ ...terms(), audience: "telemetry", message });
-        expect(result).to.include({ ...accepted, signedAt: mesh.now });
-        expect(result.accepted && Buffer.from(result.content).toString()).to.equal("23.5");
-      });
+      for (const [kind, device] of Object.entries(LISTED)) {
+        it(`makes a presentation and a message with its ${kind} key, which swarmkeep/verify accepts`, async () => {
+          await join(false, device);
+          const asked = { challenge: CHALLENGE, audience: AUDIENCE, memory: emptyMemory() };
+          const accepted = { accepted: true, index: DEVICE.index };
+          expect(verifyPresentation({ ...terms(), ...asked, presentation: await present() })).to.include(accepted);
+          const [message = new Uint8Array()] = (await sign("telemetry", "23.5")).values;
+          const result = verifyMessage({ ...terms(), audience: "telemetry", message });
+          expect(result).to.include({ ...accepted, signedAt: mesh.now });
+          expect(result.accepted && Buffer.from(result.content).toString()).to.equal("23.5");
+        });
+      }
 
       it("accepts a message of swarmkeep/verify for five minutes, and reports its content and id", async () => {
         const id = seed("id").slice(0, 16);
@@ -280,6 +283,19 @@ describe("the C library's neighbours", () => {
           expect(await handedOn()).to.deep.equal([proofOf(DEVICE.index, changes), DEVICE.index]);
         });
       }
+
+      it("derives its own proof from every word of a larger list, and accepts older heads of other words", async () => {
+        const [words, revoked] = [11, [] as number[]];
+        await take(NEAR, { words, issued: NOW + 1 });
+        for (let word = 0; word < words; word++) {
+          const older = presentationOf(256 * ((word + 1) % words) + 9, { words, issued: NOW + 1 + word, revoked });
+          revoked.push(256 * word + 7);
+          const changes = { words, issued: NOW + 2 + word, revoked };
+          await take(256 * word, changes);
+          expect(await handedOn()).to.deep.equal([proofOf(DEVICE.index, changes), DEVICE.index]);
+          expect(await verify(older)).to.equal("accepted");
+        }
+      });
 
       it("hands on another's proof and asks the mesh, if its own subtree has changed", async () => {
         const changes = { issued: NOW + 10, revoked: [SIBLING] };

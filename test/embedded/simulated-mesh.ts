@@ -57,6 +57,8 @@ export class SimulatedMesh {
   company: Uint8Array | undefined;
   headers = "";
   isListed = false;
+  /** The key that it certifies. */
+  device = LISTED.p256;
   issuer = "ed25519";
   /** Certificates end at this time, unless it is less than five minutes away. */
   grantEnds = 0;
@@ -87,9 +89,7 @@ export class SimulatedMesh {
 
   list(base?: number): Uint8Array {
     const dates = { number: this.now, base, thisUpdate: this.now, nextUpdate: this.now + HEAD_LIFETIME };
-    const entries = this.isListed
-      ? [{ serial: new Uint8Array(16).fill(1), revoked: NOW, reason: undefined }]
-      : [];
+    const entries = this.isListed ? [{ serial: new Uint8Array(16).fill(1), revoked: NOW, reason: undefined }] : [];
     return this.#signed(crlToSign({ ...dates, entries }, this.#issuer()));
   }
 
@@ -154,7 +154,7 @@ export class SimulatedMesh {
     const { index, scope, notBefore } = first;
     const expires = Math.min(first.expires, this.grantEnds > notBefore + 300 ? this.grantEnds : Infinity);
     const serial = certificateSerial({ meshId: MESH.meshId, index, period, k });
-    const [{ generation }, device] = [this.keys, LISTED.p256];
+    const [{ generation }, device] = [this.keys, this.device];
     const fields = { index, scope, notBefore, expires, serial, generation, deviceClass: DEVICE.class };
     const leaf = this.#signed(deviceCertificateToSign({ ...fields, key: keyOf(device) }, [], this.#issuer()));
     const signer = request.algorithm === COSE_ALG.bls ? this.keys.bls : this.keys.ed25519;
