@@ -45,7 +45,8 @@ const [NEAR, SIBLING, FAR] = [261, 5, 600];
 const CHECKS = { bls: blstBls, device: nativeSignatures };
 const [PINS] = PRESENTATIONS as [PresentationCase];
 
-const trustOf = (encoded: Uint8Array) => verifyBundle(encoded, { rootFingerprint: PINS.rootFingerprint }, CHECKS);
+const trustOf = (encoded: Uint8Array) =>
+  verifyBundle(encoded, { rootFingerprint: PINS.rootFingerprint, now: undefined }, CHECKS);
 const emptyMemory = () => new HeadMemory(undefined, () => undefined);
 const codeOf = (result: ReturnType<typeof verifyPresentation>) => (result.accepted ? "accepted" : result.refusal.code);
 
